@@ -206,6 +206,12 @@ impl<T> Receiver<T> {
         self.take(&mut self.0.state.lock())
     }
 
+    /// Returns whether the queue has no item that is to be taken at once.
+    pub(crate) fn is_quiet(&self) -> bool {
+        let state = self.0.state.lock();
+        state.items.is_empty() || state.quiet_until.is_some()
+    }
+
     /// Takes the items that are in the queue now, in order.
     pub(crate) fn try_iter(&self) -> impl Iterator<Item = T> {
         std::iter::from_fn(|| self.try_recv().ok())

@@ -28,7 +28,7 @@ use crate::{
     Error, Options,
     handoff::{Sender, bounded, unbounded},
     op::{Op, Queued},
-    syncer,
+    syncer::{self, Syncer},
     watch::Watch,
     writer::Writer,
 };
@@ -72,9 +72,10 @@ impl RocksStore {
         let compactor = Compactor::new(Arc::clone(&disk), Arc::clone(&watch), end, options.quiet_after);
         store.start("storage-compact", move || compactor.run())?;
         store.compacting = Some(compacting);
-        let writer = Writer::new(Arc::clone(&disk), Arc::clone(&watch), to_write, to_syncer);
+        let syncer = Arc::new(Syncer::new(Arc::clone(&disk), Arc::clone(&watch)));
+        let writer = Writer::new(disk, watch, to_write, to_syncer, Arc::clone(&syncer));
         store.start("storage-writer", move || writer.run())?;
-        store.start("storage-syncer", move || syncer::run(&disk, &watch, &written))?;
+        store.start("storage-syncer", move || syncer.run(&written))?;
         Ok(Arc::new(store))
     }
 

@@ -3,7 +3,13 @@
 //! It takes all batches that were handed over since its last sync, so that one sync serves all of them, while the writer goes
 //! on with the next. A sync that fails is never tried again: what the page cache still holds is unknown then.
 
-use std::time::Instant;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
+    time::Instant,
+};
 
 use crate::{
     done::{Done, newest_appends},
@@ -25,43 +31,75 @@ pub(crate) struct Written {
     pub(crate) part: bool,
 }
 
-pub(crate) fn run(disk: &Disk, watch: &Watch, written: &Receiver<Written>) {
-    let mut batches = Vec::new();
-    let mut unsynced = false;
-    while let Ok(first) = written.recv() {
-        batches.push(first);
-        batches.extend(written.try_iter().take(BATCHES_MAX));
-        unsynced = true;
-        if batches.iter().any(|batch| batch.sync) && sync(disk, watch) {
-            unsynced = false;
-        }
-        if batches.iter().any(|batch| batch.part) {
-            watch.set_part_unsynced(false);
-        }
-        let completions = batches.drain(..).flat_map(|batch| batch.completions).collect();
-        complete(watch, completions);
-    }
-    if unsynced {
-        // The store closes in good order: nothing waits, but nothing need be lost.
-        sync(disk, watch);
-    }
+/// Makes batches durable. The writer does it itself for a small batch when nothing else is to be done: to wake another
+/// thread would take longer than to write what comes meanwhile.
+pub(crate) struct Syncer {
+    disk: Arc<Disk>,
+    watch: Arc<Watch>,
+    /// Batches that were handed over and are not completed.
+    handed: AtomicUsize,
+    /// Whether something was written that nobody has synced.
+    unsynced: AtomicBool,
 }
 
-/// Syncs the log; returns whether everything that was written is durable now.
-fn sync(disk: &Disk, watch: &Watch) -> bool {
-    if watch.failure().is_some() {
-        return false;
+impl Syncer {
+    pub(crate) fn new(disk: Arc<Disk>, watch: Arc<Watch>) -> Self {
+        Syncer { disk, watch, handed: AtomicUsize::new(0), unsynced: AtomicBool::new(false) }
     }
-    let start = Instant::now();
-    match disk.sync() {
-        Ok(()) => {
-            watch.progressed();
-            watch.metrics.synced(start.elapsed());
-            true
+
+    /// Notes that the writer hands a batch over. Only the writer calls this and [`Syncer::is_idle`].
+    pub(crate) fn expect(&self) {
+        self.handed.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Returns whether everything that was handed over is completed.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.handed.load(Ordering::Acquire) == 0
+    }
+
+    /// Works until the writer is gone.
+    pub(crate) fn run(&self, written: &Receiver<Written>) {
+        let mut batches = Vec::new();
+        while let Ok(first) = written.recv() {
+            batches.push(first);
+            batches.extend(written.try_iter().take(BATCHES_MAX));
+            let count = batches.len();
+            self.settle(&mut batches);
+            self.handed.fetch_sub(count, Ordering::Release);
         }
-        Err(error) => {
-            watch.fail(error);
-            false
+        if self.unsynced.load(Ordering::Relaxed) {
+            // The store closes in good order: nothing waits, but nothing need be lost.
+            self.sync();
+        }
+    }
+
+    /// Syncs if somebody waits for it, and calls the completions.
+    pub(crate) fn settle(&self, batches: &mut Vec<Written>) {
+        let is_synced = batches.iter().any(|batch| batch.sync) && self.sync();
+        self.unsynced.store(!is_synced, Ordering::Relaxed);
+        if batches.iter().any(|batch| batch.part) {
+            self.watch.set_part_unsynced(false);
+        }
+        complete(&self.watch, batches.drain(..).flat_map(|batch| batch.completions).collect());
+    }
+
+    /// Syncs the log; returns whether everything that was written is durable now.
+    fn sync(&self) -> bool {
+        let watch = &self.watch;
+        if watch.failure().is_some() {
+            return false;
+        }
+        let start = Instant::now();
+        match self.disk.sync() {
+            Ok(()) => {
+                watch.progressed();
+                watch.metrics.synced(start.elapsed());
+                true
+            }
+            Err(error) => {
+                watch.fail(error);
+                false
+            }
         }
     }
 }
@@ -79,7 +117,7 @@ fn complete(watch: &Watch, completions: Vec<Done>) {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::{Arc, Mutex};
+    use std::sync::Mutex;
 
     use types::GroupId;
 

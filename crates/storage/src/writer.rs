@@ -1,6 +1,7 @@
 //! The writer: one thread that turns the operations of all groups, in their order, into one RocksDB batch at a time.
 //!
-//! Batches are written without a sync and handed to the [syncer](crate::syncer); while that syncs, the next batch is written.
+//! Batches are written without a sync and handed to the [syncer](crate::syncer); while that syncs, the next batch is written. When
+//! there is nothing else to do, the writer syncs by itself.
 
 mod batch;
 mod group_log;
@@ -15,9 +16,9 @@ use crate::{
     done::Done,
     handoff::{Nothing, Receiver, Sender},
     op::{Op, Queued},
-    options::MIB,
+    options::{KIB, MIB},
     rocks::Disk,
-    syncer::Written,
+    syncer::{Syncer, Written},
     watch::Watch,
 };
 
@@ -26,6 +27,8 @@ use crate::{
 const BATCH_BYTES: usize = 4 * MIB;
 /// A batch is closed when it has this many operations.
 const BATCH_OPERATIONS: usize = 1024;
+/// A batch of at most this size may be synced by the writer: what comes meanwhile is written as quickly afterwards.
+const ALONE_BYTES: usize = 64 * KIB;
 /// What a key, tags and lengths add to an operation's payload. Only for the capacity of a batch.
 const OPERATION_OVERHEAD_BYTES: usize = 64;
 /// How often the writer looks whether the last part of a large checkpoint is synced, when it has nothing else to do.
@@ -36,6 +39,7 @@ pub(crate) struct Writer {
     watch: Arc<Watch>,
     operations: Receiver<Queued>,
     written: Sender<Written>,
+    syncer: Arc<Syncer>,
     logs: GroupLogs,
     lane: Lane,
 }
@@ -46,8 +50,9 @@ impl Writer {
         watch: Arc<Watch>,
         operations: Receiver<Queued>,
         written: Sender<Written>,
+        syncer: Arc<Syncer>,
     ) -> Self {
-        Writer { disk, watch, operations, written, logs: GroupLogs::default(), lane: Lane::default() }
+        Writer { disk, watch, operations, written, syncer, logs: GroupLogs::default(), lane: Lane::default() }
     }
 
     /// Works until the store is dropped and everything queued is handed over.
@@ -60,6 +65,11 @@ impl Writer {
                 if self.watch.failure().is_some() { self.refuse(&mut taken) } else { self.write(&mut taken, bytes) };
             self.watch.dequeue(bytes);
             self.watch.metrics.wrote(count, bytes, self.watch.queued_bytes());
+            if bytes <= ALONE_BYTES && !batch.part && self.syncer.is_idle() && self.operations.is_quiet() {
+                self.syncer.settle(&mut vec![batch]);
+                continue;
+            }
+            self.syncer.expect();
             if self.written.send(batch).is_err() {
                 // The syncer is gone, which its supervisor has reported.
                 return;

@@ -122,20 +122,28 @@ fn deleted_blobs_are_gone_and_their_entries_stay() {
 
 #[test]
 fn completions_of_one_sync_come_in_order_with_the_newest_append_of_each_group() {
+    // A small batch is synced by the thread that writes, a large one while that writes the next.
+    for (first, is_written_meanwhile) in [(10, false), (100_000, true)] {
+        check_completions(first, is_written_meanwhile);
+    }
+}
+
+fn check_completions(first: usize, is_written_meanwhile: bool) {
     let folder = tempfile::tempdir().unwrap();
     let (store, saboteur, _) = open_sabotaged(folder.path());
     let calls = Calls::default();
     saboteur.hold_syncs();
-    store.append(A, records(1..2, 10), calls.note("first sync"));
+    store.append(A, records(1..2, first), calls.note("first sync"));
     saboteur.wait_held();
     store.append(A, records(2..3, 10), calls.note("a 2"));
     store.append(B, records(1..2, 10), calls.note("b 1"));
     store.save_vote(A, Bytes::from_static(b"v"), calls.note("vote"));
     store.append(A, records(3..4, 10), calls.note("a 3"));
     store.truncate_after(B, Some(1), calls.note("truncate"));
-    // The next batches are written while the sync runs.
-    until("writing during a sync", || store.read_log(A, 3..4, usize::MAX).is_ok());
-    until("an empty queue", || store.queued_bytes() == 0);
+    if is_written_meanwhile {
+        until("writing during a sync", || store.read_log(A, 3..4, usize::MAX).is_ok());
+        until("an empty queue", || store.queued_bytes() == 0);
+    }
     assert_eq!(calls.seen(), []);
     let (done, result) = waiter();
     store.barrier(done);
