@@ -155,7 +155,9 @@ impl Wire {
     /// Moves bytes until the connection is closed and all output written, the socket breaks, or a deadline passes.
     async fn converse(&mut self, socket: &mut Socket, shutdown: &Shutdown, patience: Duration) -> io::Result<()> {
         let timer = tokio::time::sleep(NEVER);
-        tokio::pin!(timer);
+        // Made once: all connections wait in one list, under one lock.
+        let stopping = shutdown.triggered();
+        tokio::pin!(timer, stopping);
         let mut deadline: Option<Instant> = None;
         // With the last bytes of a TLS handshake the first of AMQP may have come.
         self.read(socket)?;
@@ -176,7 +178,7 @@ impl Wire {
                 () = self.mailbox.arrived() => Wake::Mail,
                 () = timer.as_mut() => Wake::Timer,
                 () = yield_now(), if self.is_behind => Wake::Turn,
-                () = shutdown.triggered(), if !is_stopping => Wake::Shutdown,
+                () = stopping.as_mut(), if !is_stopping => Wake::Shutdown,
             };
             match wake {
                 Wake::Socket(ready) => {

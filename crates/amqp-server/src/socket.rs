@@ -4,14 +4,17 @@ mod secure;
 
 use std::{
     io::{self, IoSlice},
+    pin::pin,
     sync::Arc,
+    task::{Context, Poll, Waker},
 };
 
 use bytes::BytesMut;
 use rustls::{ServerConfig, ServerConnection};
 use tokio::{
-    io::{Interest, Ready},
+    io::{AsyncReadExt, Interest, Ready},
     net::TcpStream,
+    task::unconstrained,
 };
 
 use self::secure::Secure;
@@ -64,8 +67,13 @@ impl Socket {
     }
 
     /// Reads once into the free part of the buffer, without TLS.
-    pub(crate) fn read_plain(&self, buffer: &mut BytesMut) -> io::Result<usize> {
-        self.stream.try_read_buf(buffer)
+    pub(crate) fn read_plain(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
+        // Unlike `try_read_buf` this takes a short read to mean that the socket is empty, and saves the call that would find it so.
+        // The driver waits for the socket by itself.
+        match pin!(unconstrained(self.stream.read_buf(buffer))).poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(read) => read,
+            Poll::Pending => Err(io::ErrorKind::WouldBlock.into()),
+        }
     }
 
     /// Reads and decrypts up to about `most` bytes. `None` for a socket without TLS.
