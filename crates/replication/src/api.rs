@@ -21,6 +21,9 @@ pub trait Groups: Send + Sync + 'static {
     /// commands on disk and the leader has applied them. When the leader changes, the commands are sent again, and are
     /// applied once all the same. Chunks of one session for one group are applied in the order of the calls. The caller
     /// bounds the bytes that it has in flight.
+    ///
+    /// A chunk that only asks for depths may be answered from the leader's memory. It counts all that this node submitted before,
+    /// and may count what is submitted while it waits.
     fn submit(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>, blob: Blob);
 
     /// Returns whether this node leads the given shard group now. It is a hint for placing a queue near its declarer.

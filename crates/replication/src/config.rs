@@ -128,7 +128,7 @@ impl Default for Checkpoints {
 /// (`election_max`) and a random time between `election_min` and `election_max`.
 #[derive(Clone, Copy, Debug)]
 pub struct Timers {
-    /// How often a leader sends heartbeats.
+    /// How often a leader sends heartbeats; half as often while its group has no traffic.
     pub heartbeat: Duration,
     /// Shortest time that a follower waits before it stands for election.
     pub election_min: Duration,

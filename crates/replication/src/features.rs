@@ -19,7 +19,9 @@ impl Features {
     pub(crate) const STATISTICS: Features = Features(4);
     /// Members tell the cluster in which zone they are. This came with the level of statistics.
     pub(crate) const ZONES: Features = Features::STATISTICS;
+    /// Leaders tell of the depths of queues without an entry in the log.
+    pub(crate) const LOOKS: Features = Features(5);
     /// The level of this version. Whatever is new in a log gets the next level, and is proposed only when all nodes
     /// have reached it.
-    pub(crate) const OWN: Features = Features::STATISTICS;
+    pub(crate) const OWN: Features = Features::LOOKS;
 }

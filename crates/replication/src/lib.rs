@@ -43,6 +43,7 @@ mod peers;
 mod queues;
 mod raft;
 mod raft_types;
+mod rounds;
 mod witness;
 
 pub use api::{

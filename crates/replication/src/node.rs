@@ -7,6 +7,7 @@ mod inspect;
 mod join;
 mod leadership;
 mod links;
+mod looks;
 mod memories;
 mod pacing;
 mod peer_service;
@@ -42,7 +43,11 @@ pub use self::{
     replicas::ReplicaState,
     resources::{Amount, LimitBytes, ResourceLimits, Resources},
 };
-use self::{memories::Memories, routes::Routes};
+use self::{
+    looks::{Looks, Request},
+    memories::Memories,
+    routes::Routes,
+};
 use crate::{
     api::{
         self, AlarmKind, AppliedChange, AskError, BoxFuture, Groups, Metadata, MetadataUnavailable, Pace, PeerAnswer,
@@ -63,6 +68,7 @@ use crate::{
     peers::{Peers, alarms::Alarms, ask::Asking, counts::Counts, health::Health, liveness::Liveness},
     queues::{client::GroupClient, effects::EffectQueue, shard::ShardMachine},
     raft::{batcher::Route, group::Group, network::Asked},
+    rounds::Rounds,
 };
 
 /// So many queues are looked at while their machine does nothing else: some ten microseconds.
@@ -111,6 +117,8 @@ struct Inner {
     peer_boots: Mutex<BTreeMap<NodeId, u64>>,
     memories: Memories,
     forwarded: AtomicU64,
+    looks: Looks,
+    rounds: Rounds,
     /// Peers that lead groups and were told of the pace of this node's sessions since the link to them came up.
     paced: Mutex<BTreeSet<NodeId>>,
 }
@@ -228,7 +236,14 @@ impl Inner {
 
 impl Groups for Replication {
     fn submit(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>, blob: Blob) {
-        self.0.client(group).submit(session, token, commands, blob);
+        let looked = if blob.slot_count() > 0 {
+            Err(Request { group, session, token, commands })
+        } else {
+            self.0.look(Request { group, session, token, commands })
+        };
+        if let Err(Request { commands, .. }) = looked {
+            self.0.client(group).submit(session, token, commands, blob);
+        }
         if group.local_node().is_some_and(|node| !self.is_node_up(node)) {
             self.0.memories.look();
         }

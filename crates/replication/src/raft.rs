@@ -9,6 +9,7 @@ pub(crate) mod entry_cache;
 pub(crate) mod group;
 pub(crate) mod group_time;
 pub(crate) mod latency;
+pub(crate) mod lease;
 pub(crate) mod log_size;
 pub(crate) mod log_store;
 pub(crate) mod network;

@@ -25,6 +25,7 @@ use crate::{
         health::{Health, ROUND},
         liveness::Liveness,
     },
+    rounds::Rounds,
 };
 
 /// A voter counts as away when nothing was heard of it for this long. A failover takes no longer than two seconds.
@@ -156,10 +157,11 @@ pub(crate) async fn watch(
     health: Arc<Health>,
     peers: Arc<Peers>,
     majorities: Arc<Majorities>,
+    rounds: Rounds,
     may_have_clients: impl Fn() -> bool,
 ) {
     loop {
-        tokio::time::sleep(ROUND).await;
+        rounds.next(ROUND).await;
         health.round(&peers, may_have_clients());
         majorities.look(&health);
     }

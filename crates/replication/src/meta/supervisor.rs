@@ -16,10 +16,11 @@ use crate::{
     meta::{changes::GroupChanges, machine::MetaState},
     peers::liveness::Liveness,
     raft::{checkpoints::Standing, group::Group, reconfigure::Progress},
+    rounds::{self, Rounds},
 };
 
 /// How often a group is looked after when nothing wakes its supervisor.
-const ROUND: Duration = Duration::from_millis(250);
+const ROUND: Duration = rounds::SHORT;
 /// How long a leader that is not the preferred one leads a group before it hands it over.
 const BALANCE_AFTER: Duration = Duration::from_secs(5);
 /// Most entries that the preferred node may be behind when it is given the leadership.
@@ -33,6 +34,7 @@ pub(crate) struct Supervisor<M: Machine, K> {
     pub node: NodeId,
     pub liveness: Arc<Liveness>,
     pub timers: Timers,
+    pub rounds: Rounds,
     pub checkpoints: Checkpoints,
     pub shutdown: Shutdown,
     pub boot: u64,
@@ -86,7 +88,7 @@ where
         self.duty.checkpoint_index = self.snapshot_index();
         loop {
             tokio::select! {
-                () = tokio::time::sleep(ROUND) => {}
+                () = self.rounds.next(ROUND) => {}
                 () = self.liveness.changed() => {}
                 () = self.changes.changed() => {}
                 () = self.shutdown.triggered() => return,
@@ -206,7 +208,7 @@ where
             let matched = now.replication.as_ref().and_then(|all| all.get(&node.0).cloned().flatten());
             matched.map_or(0, |id| id.index) + BALANCE_LAG_MAX >= now.last_log_index.unwrap_or(0)
         };
-        if caught_up && self.group.raft.trigger().transfer_leader(node.0).await.is_ok() {
+        if caught_up && self.group.offer_to(node).await {
             let to = self.meta.members().name(node);
             tracing::info!(group_id = %self.group.id, to, "transferring the group's leadership to another node");
             self.duty.leading_since = Some(Instant::now());

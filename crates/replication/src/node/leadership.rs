@@ -48,9 +48,9 @@ impl Inner {
         let heirs = group.matched().into_iter().map(|(node, matched)| (NodeId(node), matched));
         let heirs = heirs.filter(|(node, _)| voters.contains(node) && is_fit(*node));
         let heir = heirs.max_by_key(|(node, matched)| (self.members.may_lead(*node), *matched));
-        if let Some((NodeId(heir), _)) = heir {
+        if let Some((heir, _)) = heir {
             // A group that failed has nothing to hand over.
-            group.raft.trigger().transfer_leader(heir).await.ok();
+            group.offer_to(heir).await;
         }
     }
 

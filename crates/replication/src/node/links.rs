@@ -33,6 +33,8 @@ impl Inner {
                 let (group, consumer, queue, pace) = wire::pace_from(&pace, from);
                 self.follow_pace(group, consumer, queue, pace);
             }
+            Kind::Look(look) => self.answer_look(from, &look),
+            Kind::Looked(looked) => self.looked(&looked),
             Kind::Anew(_) => self.reissue_to(from),
             Kind::Leader(leader) => self.learn_leader(GroupId(leader.group), from, leader.term),
             Kind::Applied(applied) => self.meta.spread(from, applied.index),
@@ -112,6 +114,7 @@ impl LinkEvents for Inner {
             return;
         }
         self.client(GroupId::local(peer)).link_down();
+        self.look_no_more(Some(peer));
         if self.liveness.down(peer, why) {
             tracing::warn!(peer = self.members.name(peer), %why, "peer is down");
             self.alarms.peers_changed();

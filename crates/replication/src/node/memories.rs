@@ -16,10 +16,11 @@ use crate::{
     api::ChunkReplies,
     peers::{answers::AnswerResult, liveness::Verdict},
     queues::client::Orphan,
+    rounds,
 };
 
 /// How often it is checked whether the metadata has dropped the queues, when nothing else reports it.
-const ROUND: Duration = Duration::from_millis(250);
+const ROUND: Duration = rounds::SHORT;
 /// How long a session waits for the metadata to drop the queues. After that, no majority can have changed it, and the
 /// session is told that the outcome is unknown, as for any group that does not answer.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -52,7 +53,7 @@ impl Inner {
     pub(super) async fn answer_for_memories(self: Arc<Self>) {
         loop {
             tokio::select! {
-                () = tokio::time::sleep(ROUND) => {}
+                () = self.rounds.next(ROUND) => {}
                 () = self.memories.wake.notified() => {}
                 () = self.liveness.changed() => {}
                 () = self.meta.changes().memory_lost() => {}

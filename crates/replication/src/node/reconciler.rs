@@ -45,7 +45,7 @@ impl Reconciler {
             }
             self.inner.say_zone().await;
             // The sender is as old as the node: it is not dropped.
-            tokio::time::timeout(ROUND, changes.changed()).await.ok();
+            tokio::time::timeout_at(self.inner.rounds.after(Instant::now(), ROUND), changes.changed()).await.ok();
         }
     }
 

@@ -1,7 +1,7 @@
 //! Takes the leadership from a node whose disk hangs. Heartbeats do not need the disk, so without this nobody else
 //! would notice.
 
-use std::time::Duration;
+use std::{sync::atomic::Ordering, time::Duration};
 
 use super::{Inner, Replication};
 use crate::{machine::Machine, raft::group::Group};
@@ -54,6 +54,7 @@ impl<M: Machine> Group<M> {
     /// replace it.
     pub(crate) fn be_silent(&self, silent: bool) {
         let active = !silent || self.voters().len() == 1;
+        self.is_silent.store(!active, Ordering::Relaxed);
         self.raft.runtime_config().heartbeat(active);
         // One that may not stand for election is let when it may, by whoever waits for that.
         if self.keeps_promise() {

@@ -15,7 +15,9 @@ use storage::{GroupState, LogStore};
 use telemetry::{Shutdown, task::TaskKind};
 use types::{GroupId, NodeId};
 
-use super::{Inner, Joined, Replication, StartError, memories::Memories, reconciler::Reconciler, routes::Routes};
+use super::{
+    Inner, Joined, Replication, StartError, looks::Looks, memories::Memories, reconciler::Reconciler, routes::Routes,
+};
 use crate::{
     api::{MetadataObserver, Sessions},
     blocking,
@@ -45,6 +47,7 @@ use crate::{
         entry_cache::EntryCache,
         group::{Context, Group},
     },
+    rounds::Rounds,
 };
 
 /// Key of the mark that all groups which this node founds were created. From then on, a group without data is one of
@@ -72,6 +75,7 @@ impl Replication {
             peers: Arc::clone(&inner.peers),
             asked: Arc::clone(&inner.asked),
             health: Arc::clone(&inner.health),
+            rounds: inner.rounds,
             shutdown: joined.shutdown.clone(),
         };
         inner.start_local(&context);
@@ -83,7 +87,7 @@ impl Replication {
             move || inner.members.own_state().serves_clients() || inner.counts.is_any_here()
         };
         let (peers, majorities) = (Arc::clone(&inner.peers), Arc::clone(&inner.majorities));
-        let telling = majority::watch(Arc::clone(&inner.health), peers, majorities, may_have_clients);
+        let telling = majority::watch(Arc::clone(&inner.health), peers, majorities, inner.rounds, may_have_clients);
         let telling = until(telling, context.shutdown.clone());
         telemetry::task::spawn(TaskKind::Critical(context.shutdown.clone()), "health", telling);
         let begun = with_store(&context, |store| store.read_node_value(BEGUN)).await?.is_some();
@@ -183,6 +187,8 @@ impl Inner {
             peer_boots: Mutex::default(),
             memories: Memories::default(),
             forwarded: AtomicU64::new(0),
+            looks: Looks::default(),
+            rounds: Rounds::begin(),
             paced: Mutex::default(),
         }
     }
@@ -190,9 +196,10 @@ impl Inner {
     /// Calls [`client::GroupClient::tick`] for all groups, each second.
     async fn tick_clients(self: Arc<Self>) {
         loop {
-            tokio::time::sleep(Duration::from_millis(client::TICK_MS)).await;
+            self.rounds.next(Duration::from_millis(client::TICK_MS)).await;
             let clients: Vec<_> = self.clients.read().values().cloned().collect();
             clients.iter().for_each(|client| client.tick());
+            self.look_no_more(None);
         }
     }
 
@@ -214,6 +221,7 @@ impl Inner {
             machine: Arc::clone(&self.local_machine),
             node: self.identity.node,
             boot: self.boot,
+            rounds: self.rounds,
             grace: context.config.timers.peer_grace,
             liveness: Arc::clone(&self.liveness),
             meta: Arc::clone(&self.meta),
@@ -301,6 +309,7 @@ impl Inner {
             node: self.identity.node,
             liveness: Arc::clone(&self.liveness),
             timers: context.config.timers,
+            rounds: self.rounds,
             checkpoints: context.config.checkpoints,
             shutdown: context.shutdown.clone(),
             boot: self.boot,

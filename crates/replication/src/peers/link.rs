@@ -2,12 +2,11 @@
 
 use std::{error::Error as _, fmt, io, sync::Arc, time::Duration};
 
+use futures_util::{StreamExt, stream};
 use proto::generated::peer::{
     Batch, FoundReply, FoundRequest, Hello, JoinReply, JoinRequest, Message, message::Kind, peer_client::PeerClient,
 };
 use telemetry::{Shutdown, task::TaskKind};
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::{
     Code, Streaming,
     transport::{Channel, Endpoint},
@@ -17,9 +16,6 @@ use types::NodeId;
 use crate::peers::{Local, MESSAGE_BYTES_MAX, VERSION, outbox::Outbox, server::STARTING, wire};
 use crate::{environment::Network, features::Features};
 
-/// Most batches between an outbox and the HTTP/2 stream. Each has up to 1 MiB, so there are few: the rest waits in the
-/// outbox, where it can still be gathered into larger batches.
-pub(crate) const BATCHES: usize = 2;
 /// How long one attempt to connect may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a node may take to let another one join: it has to write that down in the metadata.
@@ -31,6 +27,9 @@ const BACKOFF_MAX: Duration = Duration::from_millis(500);
 pub(crate) const STREAM_WINDOW: u32 = 8 * 1024 * 1024;
 /// See [`STREAM_WINDOW`].
 pub(crate) const CONNECTION_WINDOW: u32 = 32 * 1024 * 1024;
+
+/// Largest HTTP/2 frame. Each is a write of its own, which the default of 16 KiB makes 64 for one append.
+pub(crate) const FRAME_BYTES: u32 = 256 * 1024;
 
 /// What a link is for. Each kind has a connection of its own, so that votes never wait behind bodies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,11 +104,11 @@ impl Link {
         let mut backoff = BACKOFF_MIN;
         loop {
             let why = match self.connect().await {
-                Ok((sender, replies, (boot, features))) => {
+                Ok((replies, (boot, features))) => {
                     backoff = BACKOFF_MIN;
                     self.outbox.open();
                     self.events.up(self.peer, self.kind, boot, features);
-                    if let Some(error) = self.exchange(sender, replies).await {
+                    if let Some(error) = self.receive(replies).await {
                         tracing::warn!(peer = self.name, error, "the connection to a peer failed, reconnecting");
                     }
                     self.outbox.close();
@@ -123,15 +122,13 @@ impl Link {
         }
     }
 
-    async fn connect(&self) -> Result<(mpsc::Sender<Batch>, Streaming<Batch>, (u64, Features)), Down> {
+    async fn connect(&self) -> Result<(Streaming<Batch>, (u64, Features)), Down> {
         let endpoint = endpoint(&self.address).map_err(|_| Down::Unreachable)?;
         let channel = self.network.connect(endpoint).await.map_err(|error| why(&error))?;
         let mut client = client(channel);
-        let (sender, receiver) = mpsc::channel(BATCHES);
         let hello = hello(&self.local, self.peer);
         let first = Batch { messages: vec![wire::message(Kind::Hello(hello))] };
-        sender.try_send(first).map_err(|_| Down::Unreachable)?;
-        let requests = ReceiverStream::new(receiver);
+        let requests = stream::iter([first]).chain(self.outbox.batches(self.kind));
         let opening = async {
             let reply = match self.kind {
                 LinkKind::Raft => client.raft(requests).await,
@@ -152,31 +149,20 @@ impl Link {
             }
         })?;
         let hello = hello.and_then(hello_of).ok_or(Down::Unreachable)?;
-        Ok((sender, replies, (hello.boot, Features(hello.features))))
+        Ok((replies, (hello.boot, Features(hello.features))))
     }
 
-    /// Sends and receives until either direction ends. Returns the error, if there was one; when the connection was
-    /// merely lost, returns `None`, since the link is then reported as down anyway.
-    async fn exchange(&self, sender: mpsc::Sender<Batch>, mut replies: Streaming<Batch>) -> Option<String> {
-        let send = async {
-            loop {
-                let messages = self.outbox.take().await;
-                if sender.send(Batch { messages }).await.is_err() {
-                    return None;
-                }
+    /// Receives until the stream ends. Returns the error, if there was one; when the connection was merely lost, returns
+    /// `None`, since the link is then reported as down anyway.
+    async fn receive(&self, mut replies: Streaming<Batch>) -> Option<String> {
+        loop {
+            match replies.message().await {
+                Ok(Some(batch)) => batch.messages.into_iter().for_each(|m| self.events.message(self.peer, m)),
+                Ok(None) => return None,
+                // With a source it is the connection that was lost.
+                Err(status) => return status.source().is_none().then(|| status.message().to_owned()),
             }
-        };
-        let receive = async {
-            loop {
-                match replies.message().await {
-                    Ok(Some(batch)) => batch.messages.into_iter().for_each(|m| self.events.message(self.peer, m)),
-                    Ok(None) => return None,
-                    // With a source it is the connection that was lost.
-                    Err(status) => return status.source().is_none().then(|| status.message().to_owned()),
-                }
-            }
-        };
-        tokio::select! { end = send => end, end = receive => end }
+        }
     }
 }
 

@@ -27,7 +27,7 @@ use types::{GroupId, NodeId};
 
 use crate::peers::{
     Local, MESSAGE_BYTES_MAX, VERSION,
-    link::{self, BATCHES, EXPELLED},
+    link::{self, EXPELLED, LinkKind},
     outbox::Outbox,
     snapshot, wire,
 };
@@ -99,6 +99,7 @@ pub(crate) async fn serve(service: Service, listener: Box<dyn Listening>) -> Res
     let router = tonic::transport::Server::builder()
         .initial_stream_window_size(link::STREAM_WINDOW)
         .initial_connection_window_size(link::CONNECTION_WINDOW)
+        .max_frame_size(link::FRAME_BYTES)
         .http2_keepalive_interval(Some(Duration::from_secs(5)))
         .http2_keepalive_timeout(Some(Duration::from_secs(3)))
         .add_service(service);
@@ -147,7 +148,7 @@ impl Service {
     }
 
     /// Takes the first batch, checks who speaks, and starts the task that handles the rest.
-    async fn open(&self, request: Request<Streaming<Batch>>, forward: bool) -> Result<Response<BatchStream>, Status> {
+    async fn open(&self, request: Request<Streaming<Batch>>, kind: LinkKind) -> Result<Response<BatchStream>, Status> {
         let (local, certificate) = (self.local()?, certificate(&request));
         let mut requests = request.into_inner();
         let first = requests.message().await?.and_then(|batch| batch.messages.into_iter().next());
@@ -158,12 +159,13 @@ impl Service {
         let outbox = Arc::new(Outbox::default());
         outbox.open();
         outbox.push(wire::message(Kind::Hello(link::hello(&local, peer))));
-        let (sender, replies) = mpsc::channel(BATCHES);
+        let replies = outbox.batches(kind).map(Ok);
         let (node, boot) = (Arc::clone(&self.node), hello.boot);
         node.stream(peer, boot, true);
-        let stream = Incoming { peer, boot, node, outbox, streams: BTreeMap::new(), forward };
-        telemetry::task::spawn(TaskKind::Background, format!("stream from node {peer}"), stream.run(requests, sender));
-        Ok(Response::new(Box::pin(ReceiverStream::new(replies).map(Ok))))
+        let stream =
+            Incoming { peer, boot, node, outbox, streams: BTreeMap::new(), forward: kind == LinkKind::Forward };
+        telemetry::task::spawn(TaskKind::Background, format!("stream from node {peer}"), stream.run(requests));
+        Ok(Response::new(Box::pin(replies)))
     }
 }
 
@@ -174,15 +176,15 @@ impl Peer for Service {
     type ForwardStream = BatchStream;
 
     async fn raft(&self, request: Request<Streaming<Batch>>) -> Result<Response<BatchStream>, Status> {
-        self.open(request, false).await
+        self.open(request, LinkKind::Raft).await
     }
 
     async fn control(&self, request: Request<Streaming<Batch>>) -> Result<Response<BatchStream>, Status> {
-        self.open(request, false).await
+        self.open(request, LinkKind::Control).await
     }
 
     async fn forward(&self, request: Request<Streaming<Batch>>) -> Result<Response<BatchStream>, Status> {
-        self.open(request, true).await
+        self.open(request, LinkKind::Forward).await
     }
 
     async fn snapshot(
@@ -257,28 +259,16 @@ impl Drop for Incoming {
 const APPENDS_MAX: usize = 64;
 
 impl Incoming {
-    async fn run(mut self, mut requests: Streaming<Batch>, replies: mpsc::Sender<Batch>) {
-        let outbox = Arc::clone(&self.outbox);
-        let send = async {
-            loop {
-                let messages = outbox.take().await;
-                if replies.send(Batch { messages }).await.is_err() {
-                    return;
-                }
+    async fn run(mut self, mut requests: Streaming<Batch>) {
+        while let Ok(Some(batch)) = requests.message().await {
+            // Who was removed while its stream was open learns that when it dials again.
+            if self.node.is_gone(self.peer) {
+                break;
             }
-        };
-        let receive = async {
-            while let Ok(Some(batch)) = requests.message().await {
-                // Who was removed while its stream was open learns that when it dials again.
-                if self.node.is_gone(self.peer) {
-                    return;
-                }
-                for message in batch.messages {
-                    self.handle(message);
-                }
+            for message in batch.messages {
+                self.handle(message);
             }
-        };
-        tokio::select! { () = send => {}, () = receive => {} }
+        }
         self.outbox.close();
     }
 

@@ -17,8 +17,7 @@ use tonic::Status;
 use types::{GroupId, NodeId};
 
 use crate::peers::{
-    Peers,
-    link::{self, BATCHES},
+    Peers, link,
     server::{Port, invalid},
     wire,
 };
@@ -26,6 +25,9 @@ use crate::{
     blocking, log_codec,
     raft_types::{C, SnapshotData, Vote},
 };
+
+/// Most parts that wait for the HTTP/2 stream. Each has up to 1 MiB.
+const PARTS_AHEAD: usize = 2;
 
 /// Number of bytes of bodies or state after which a part is sent.
 const PART_BYTES: usize = 1024 * 1024;
@@ -135,7 +137,7 @@ pub(crate) async fn send(
         live: live.iter().copied().take(PART_INDEXES).collect(),
         segments: Some(count(&snapshot.snapshot.segments)),
     };
-    let (sender, parts) = mpsc::channel(BATCHES);
+    let (sender, parts) = mpsc::channel(PARTS_AHEAD);
     let feed = feed(sender, start, live, &snapshot.snapshot.segments, source);
     let mut client = link::client(channel);
     let call = async { client.snapshot(ReceiverStream::new(parts)).await.map_err(|status| status.to_string()) };

@@ -26,6 +26,7 @@ use crate::{
         reconcile::Reconcile,
     },
     raft::{batcher::Submission, group_time::GroupTime},
+    rounds::Rounds,
 };
 
 /// Message bodies in this node's memory, by the number of their batch.
@@ -150,6 +151,7 @@ pub(crate) struct LocalSupervisor {
     pub node: NodeId,
     pub boot: u64,
     pub grace: Duration,
+    pub rounds: Rounds,
     pub liveness: Arc<Liveness>,
     pub meta: Arc<MetaState>,
     /// Queues of the group whose settings have changed.
@@ -167,7 +169,7 @@ impl LocalSupervisor {
         let mut reconcile = Reconcile::default();
         loop {
             tokio::select! {
-                () = tokio::time::sleep(SUPERVISOR_ROUND) => {}
+                () = self.rounds.next(SUPERVISOR_ROUND) => {}
                 () = self.liveness.changed() => {}
                 () = self.changes.changed() => {}
             }

@@ -16,10 +16,10 @@ const EVERY: Duration = Duration::from_secs(10);
 /// How often the broker is reminded of queues that have ended and that the metadata still has.
 const REMIND_EVERY: Duration = Duration::from_secs(1);
 /// Number of queues whose settings are compared in one round, though nothing says that they have changed. In a group
-/// with 10,000 queues, that takes 12 s for all of them.
-const COMPARED_MAX: usize = 200;
+/// with 10,000 queues, that takes 50 s for all of them.
+const COMPARED_MAX: usize = 40;
 /// Most queues of the metadata and the machine that are compared in one round, while both are locked. In a group with
-/// 100,000 queues, that takes 5 s for all of them. While many queues are being declared, the two differ all the time.
+/// 100,000 queues, that takes 2 s for all of them. While many queues are being declared, the two differ all the time.
 const LOOKED_MAX: usize = 10_000;
 /// Most items of any other kind that are handled in one round.
 const WORK_MAX: usize = 1000;

@@ -12,11 +12,22 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use types::{Blob, GroupId, NodeId, Timestamp};
 
-use crate::{raft::group_time::GroupTime, raft_types::Batch};
+use crate::{
+    raft::{entry_cache::CACHE_BYTES_MAX, group_time::GroupTime},
+    raft_types::Batch,
+};
 
 /// Most proposals that are in flight, that is not applied yet. More would add latency, not throughput: the disk's queue
 /// is full already.
-pub(crate) const IN_FLIGHT_MAX: u32 = 8;
+const IN_FLIGHT_MAX: usize = 8;
+/// Most proposals in flight while they and the chunks that wait have less than [`WORTH_BYTES`] together. An entry costs as much processor
+/// time as dozens of messages in it, so that a third small one delays more than it gains.
+const SMALL_IN_FLIGHT_MAX: usize = 2;
+/// See [`SMALL_IN_FLIGHT_MAX`]. Unit: bytes.
+const WORTH_BYTES: usize = 64 * 1024;
+/// Nothing more is proposed while this much is in flight. Half of the entry cache, so that followers and consumers get large messages
+/// from there and not from the disk. Unit: bytes.
+const IN_FLIGHT_BYTES_MAX: usize = CACHE_BYTES_MAX / 2;
 /// Most chunks of one entry.
 const CHUNKS_MAX: usize = 512;
 /// An entry closes when it has grown to this size. One chunk larger than that is an entry of its own.
@@ -49,7 +60,24 @@ pub(crate) struct Batcher {
 struct State {
     queue: VecDeque<Submission>,
     leading: Option<u64>,
-    in_flight: u32,
+    /// Size of the chunks in the queue. Unit: bytes.
+    queued_bytes: usize,
+    /// The sizes of the proposals that are not applied yet, in order. Unit: bytes.
+    in_flight: VecDeque<usize>,
+}
+
+impl Submission {
+    fn bytes(&self) -> usize {
+        self.chunk.len() + self.blob.as_bytes().len()
+    }
+}
+
+impl State {
+    fn may_propose(&self) -> bool {
+        let bytes: usize = self.in_flight.iter().sum();
+        let most = if bytes + self.queued_bytes < WORTH_BYTES { SMALL_IN_FLIGHT_MAX } else { IN_FLIGHT_MAX };
+        !self.queue.is_empty() && self.in_flight.len() < most && bytes < IN_FLIGHT_BYTES_MAX
+    }
 }
 
 impl Batcher {
@@ -59,8 +87,9 @@ impl Batcher {
         if state.leading.is_none() {
             return;
         }
+        state.queued_bytes += submission.bytes();
         state.queue.push_back(submission);
-        let wake = state.in_flight < IN_FLIGHT_MAX;
+        let wake = state.may_propose();
         drop(state);
         if wake {
             self.wake.notify_one();
@@ -86,8 +115,8 @@ impl Batcher {
     /// Notes that one of this term's proposals was applied.
     pub(crate) fn applied(&self) {
         let mut state = self.state.lock();
-        state.in_flight = state.in_flight.saturating_sub(1);
-        let wake = !state.queue.is_empty();
+        state.in_flight.pop_front();
+        let wake = state.may_propose();
         drop(state);
         if wake {
             self.wake.notify_one();
@@ -103,20 +132,21 @@ impl Batcher {
     /// `clock` once per entry.
     pub(crate) fn next(&self, clock: impl FnOnce() -> Timestamp) -> Option<Batch> {
         let mut state = self.state.lock();
-        if state.leading.is_none() || state.in_flight >= IN_FLIGHT_MAX || state.queue.is_empty() {
+        if !state.may_propose() {
             return None;
         }
         let mut bytes = 0;
         let mut chunks: Vec<Submission> = Vec::new();
         while let Some(next) = state.queue.front() {
-            let size = next.chunk.len() + next.blob.as_bytes().len();
+            let size = next.bytes();
             if chunks.len() >= CHUNKS_MAX || (!chunks.is_empty() && bytes + size > ENTRY_BYTES_MAX) {
                 break;
             }
             bytes += size;
             chunks.extend(state.queue.pop_front());
         }
-        state.in_flight += 1;
+        state.queued_bytes -= bytes;
+        state.in_flight.push_back(bytes);
         drop(state);
         Some(assemble(&chunks, self.time(clock())))
     }
@@ -188,7 +218,7 @@ mod tests {
     fn what_arrives_while_proposals_are_in_flight_becomes_one_entry() {
         let batcher = Batcher::default();
         batcher.lead(1, Timestamp(0));
-        for _ in 0..IN_FLIGHT_MAX {
+        for _ in 0..SMALL_IN_FLIGHT_MAX {
             batcher.push(chunk("x"));
             assert!(batcher.next(|| Timestamp(1)).is_some());
         }
@@ -200,6 +230,22 @@ mod tests {
         let (at, chunks) = disassemble(batch.head).unwrap();
         assert_eq!(at, Timestamp(3));
         assert_eq!(chunks, [Bytes::from_static(b"a"), Bytes::from_static(b"b")]);
+    }
+
+    #[test]
+    fn the_size_of_entries_decides_how_many_are_in_flight() {
+        let in_flight = |bytes: usize| {
+            let batcher = Batcher::default();
+            batcher.lead(1, Timestamp(0));
+            let submission = Submission { chunk: vec![0; bytes].into(), blob: Blob::default() };
+            let propose = || {
+                batcher.push(submission.clone());
+                batcher.next(|| Timestamp(1))
+            };
+            std::iter::from_fn(propose).count()
+        };
+        let sizes = [100, WORTH_BYTES, IN_FLIGHT_BYTES_MAX / 2, IN_FLIGHT_BYTES_MAX + 1];
+        assert_eq!(sizes.map(in_flight), [SMALL_IN_FLIGHT_MAX, IN_FLIGHT_MAX, 2, 1]);
     }
 
     #[test]

@@ -121,7 +121,7 @@ impl Inner {
 }
 
 /// What an entry costs in memory, about. Unit: bytes.
-fn size(entry: &Entry) -> usize {
+pub(crate) fn size(entry: &Entry) -> usize {
     match &entry.payload {
         EntryPayload::Normal(batch) => batch.head.len() + batch.blob.as_bytes().len() + 128,
         EntryPayload::Blank | EntryPayload::Membership(_) => 128,

@@ -1,45 +1,51 @@
 //! One replicated group on this node: openraft around a machine, the task that proposes entries, and the requests of
-//! other nodes ([`Port`]).
+//! other nodes ([`port`]).
 
+mod leadership;
+mod port;
+mod pulse;
 mod take_over;
 
-use std::{collections::BTreeSet, io, pin::Pin, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    io,
+    sync::{Arc, atomic::AtomicBool},
+    time::Duration,
+};
 
-use bytes::Bytes;
-use futures_util::{FutureExt, Stream, StreamExt, stream::FuturesUnordered};
+use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use openraft::{
     Raft,
     errors::{ClientWriteError, Fatal},
     impls::ProgressResponder,
-    raft::{
-        AppendEntriesRequest, StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
-        VoteResponse,
-    },
     storage::RaftLogStorage,
-    type_config::alias::SnapshotOf,
 };
 use parking_lot::Mutex;
 use storage::LogStore;
 use telemetry::{Shutdown, task::TaskKind};
-use tokio::{sync::oneshot, time::Instant};
-use tokio_stream::wrappers::ReceiverStream;
+use tokio::{
+    sync::{oneshot, watch},
+    time::Instant,
+};
 use types::{GroupId, NodeId};
 
 use crate::{
-    BoxFuture, blocking,
+    blocking,
     config::Config,
     machine::Machine,
-    peers::{Live, Peers, Port, health::Health},
+    peers::{Live, Peers, health::Health},
     raft::{
         batcher::Batcher,
         entry_cache::EntryCache,
         latency::Latency,
+        lease::Lease,
         log_store::GroupLog,
         network::{Asked, Factory},
         retained_vote::Promise,
         state_machine::{Panicked, StateMachine},
     },
-    raft_types::{self, Batch, C, SnapshotData, Vote},
+    raft_types::{self, Batch, C},
+    rounds::Rounds,
     witness::Witness,
 };
 
@@ -48,9 +54,6 @@ const REFUSED_PAUSE: Duration = Duration::from_millis(100);
 
 /// Number of bytes waiting for the disk above which nothing more is proposed or taken in.
 const STORE_QUEUED_MAX: usize = 64 * 1024 * 1024;
-/// A follower takes in nothing more when its disk has synced nothing for this long. Unit: milliseconds. A slow sync
-/// takes less.
-const STALLED_MS: u64 = 1_000;
 /// How long to wait before looking again at a full queue.
 const PAUSE: Duration = Duration::from_millis(5);
 /// How long a group's tasks may take to release its machine when the replica is closed.
@@ -67,6 +70,7 @@ pub(crate) struct Context {
     pub peers: Arc<Peers>,
     pub asked: Arc<Asked>,
     pub health: Arc<Health>,
+    pub rounds: Rounds,
     /// Ends the node; in the context of one group, ends that group.
     pub shutdown: Shutdown,
 }
@@ -86,6 +90,11 @@ pub(crate) struct Group<M: Machine> {
     panicked: Panicked,
     /// How long its proposals take.
     pub latency: Latency,
+    leadership: Arc<Lease>,
+    /// Set while the replica sends no heartbeats, because its disk hangs.
+    pub is_silent: AtomicBool,
+    /// The last term in which a node that lacks entries of this replica has tried to take the group over.
+    outdone: watch::Sender<u64>,
     /// When openraft noted the vote that it began with. Only a later time means that a leader was heard.
     began_at: Option<raft_types::Instant>,
     lease: Duration,
@@ -126,7 +135,10 @@ impl<M: Machine> Group<M> {
                 blob: Arc::new(move |index| store.read_blob(id, index)),
             }
         };
-        let network = Factory { group: id, peers: Arc::clone(&context.peers), asked: Arc::clone(&context.asked), live };
+        let (peers, asked, leadership) =
+            (Arc::clone(&context.peers), Arc::clone(&context.asked), Arc::<Lease>::default());
+        let (lease, spare) = (Arc::clone(&leadership), Arc::default());
+        let network = Factory { group: id, peers, asked, lease, spare, rounds: context.rounds, live };
         let config = openraft::Config {
             enable_elect: promise.allows(log.last_log_id()),
             ..context.config.timers.raft(&context.config.cluster_name)
@@ -152,6 +164,9 @@ impl<M: Machine> Group<M> {
             witness,
             panicked,
             latency,
+            leadership,
+            is_silent: AtomicBool::new(false),
+            outdone: watch::Sender::new(0),
             began_at,
             lease,
             life,
@@ -160,18 +175,20 @@ impl<M: Machine> Group<M> {
             group.initialize(&voters).await?;
         }
         let group = Arc::new(group);
-        let kind = TaskKind::Critical(context.shutdown.clone());
-        telemetry::task::spawn(
-            kind,
-            format!("batcher of group {id}"),
-            Arc::clone(&group).propose(context.shutdown.clone()),
-        );
-        if !group.keeps_promise() {
-            let shutdown = context.shutdown.clone();
-            let work = Arc::clone(&group).catch_up(shutdown);
+        group.start(context);
+        Ok(group)
+    }
+
+    fn start(self: &Arc<Self>, context: &Context) {
+        let (id, shutdown) = (self.id, || context.shutdown.clone());
+        let proposing = Arc::clone(self).propose(shutdown());
+        telemetry::task::spawn(TaskKind::Critical(shutdown()), format!("batcher of group {id}"), proposing);
+        let pulse = Arc::clone(self).pulse(context.rounds, context.config.timers.heartbeat);
+        telemetry::task::spawn(TaskKind::Critical(shutdown()), format!("pulse of group {id}"), pulse);
+        if !self.keeps_promise() {
+            let work = Arc::clone(self).catch_up(shutdown());
             telemetry::task::spawn(TaskKind::Background, format!("promise of group {id}"), work);
         }
-        Ok(group)
     }
 
     async fn read(
@@ -370,65 +387,6 @@ impl<M: Machine> Group<M> {
     /// Whether this node's replica leads.
     pub(crate) fn is_leader(&self) -> bool {
         self.batcher.leading().is_some() && self.raft.is_leader()
-    }
-}
-
-impl<M: Machine> Port for Group<M> {
-    fn stream_append(
-        &self,
-        requests: ReceiverStream<AppendEntriesRequest<C>>,
-    ) -> Pin<Box<dyn Stream<Item = Option<StreamAppendResult<C>>> + Send>> {
-        // A disk that hangs takes nothing in: what is taken in waits in memory. Nor does a full one, which would stop the node: this
-        // replica is behind then, and the others go on.
-        let store = Arc::clone(&self.store);
-        let requests = requests.then(move |request| {
-            let store = Arc::clone(&store);
-            async move {
-                while store.queued_bytes() > STORE_QUEUED_MAX || store.stalled_ms() > STALLED_MS || store.is_full() {
-                    tokio::time::sleep(PAUSE).await;
-                }
-                request
-            }
-        });
-        Box::pin(self.raft.stream_append(Box::pin(requests)).map(Result::ok))
-    }
-
-    fn vote(&self, request: VoteRequest<C>, pre_vote: bool) -> BoxFuture<Option<VoteResponse<C>>> {
-        if !self.promise.allows(request.last_log_id) {
-            let refusal =
-                VoteResponse::new(self.log.vote().unwrap_or_else(|| Vote::new(0, 0)), self.promise.last, false);
-            return Box::pin(std::future::ready(Some(refusal)));
-        }
-        let raft = self.raft.clone();
-        Box::pin(
-            async move { if pre_vote { raft.pre_vote(request).await.ok() } else { raft.vote(request).await.ok() } },
-        )
-    }
-
-    fn transfer(&self, request: TransferLeaderRequest<C>) -> BoxFuture<Option<TransferLeaderResponse<C>>> {
-        let is_here = request.to_node_id() == self.raft.node_id();
-        if is_here && (self.health.is_stalled() || !self.keeps_promise()) {
-            return Box::pin(async { None }); // It could not even note its vote, or may not stand.
-        }
-        let raft = self.raft.clone();
-        Box::pin(async move { raft.handle_transfer_leader(request).await.ok() })
-    }
-
-    fn install(&self, vote: Vote, snapshot: SnapshotOf<C, SnapshotData>) -> BoxFuture<Result<Vote, String>> {
-        let raft = self.raft.clone();
-        Box::pin(async move {
-            raft.install_full_snapshot(vote, snapshot).await.map(|done| done.vote).map_err(|error| error.to_string())
-        })
-    }
-
-    fn put_blobs(&self, blobs: Vec<(u64, Bytes)>) -> BoxFuture<()> {
-        let (store, group) = (Arc::clone(&self.store), self.id);
-        Box::pin(async move {
-            while store.queued_bytes() > STORE_QUEUED_MAX {
-                tokio::time::sleep(PAUSE).await;
-            }
-            store.put_blobs(group, blobs);
-        })
     }
 }
 

@@ -1,8 +1,11 @@
 //! The network that openraft uses. It carries each follower's append stream, votes and transfers of leadership over the
 //! links between the nodes, which all groups share, and sends snapshots on connections of their own.
 
+mod append;
+mod gather;
+
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::BTreeMap,
     future::Future,
     sync::{
         Arc,
@@ -11,41 +14,29 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{Stream, StreamExt, future::BoxFuture, stream::BoxStream};
+use futures_util::{Stream, future::BoxFuture, stream::BoxStream};
 use openraft::{
     AnyError, OptionalSend, RaftNetworkFactory,
     errors::{RPCError, ReplicationClosed, StreamingError, Unreachable},
     network::{Backoff, NetBackoff, NetSnapshot, NetStreamAppend, NetTransferLeader, NetVote, RPCOption},
     raft::{
-        AppendEntriesRequest, SnapshotResponse, StreamAppendError, StreamAppendResult, TransferLeaderError,
-        TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+        AppendEntriesRequest, SnapshotResponse, StreamAppendResult, TransferLeaderError, TransferLeaderRequest,
+        TransferLeaderResponse, VoteRequest, VoteResponse,
     },
     type_config::alias::SnapshotOf,
 };
 use parking_lot::Mutex;
 use proto::generated::peer::{self as p, message::Kind};
-use tokio::{
-    sync::{mpsc, oneshot},
-    time::Instant,
-};
+use tokio::sync::{mpsc, oneshot};
 use types::{GroupId, NodeId};
 
-use crate::peers::{Peers, link::LinkKind, outbox::Outbox, server, snapshot, wire};
+use self::{append::AppendStream, gather::Spare};
 use crate::{
-    injected_bugs,
-    raft_types::{C, LogId, SnapshotData, Vote},
+    peers::{Peers, link::LinkKind, snapshot, wire},
+    raft::lease::Lease,
+    raft_types::{C, SnapshotData, Vote},
+    rounds::Rounds,
 };
-
-/// Most appends of one stream that are sent and not answered. openraft's follower side pipelines 64.
-const IN_FLIGHT_MAX: usize = 32;
-/// A stream on which an answer has been due for this long is broken off: a hung follower must not pin the log. A slow
-/// fsync takes less.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// When the oldest append has not been answered for this long, the stream sends nothing more: what arrives keeps
-/// followers from electing another leader, even when this one hears no answers. Heartbeats have a link of their own, so
-/// a slow disk disturbs nobody.
-const HOLD_AFTER: Duration = Duration::from_millis(500);
 
 /// How long a stream waits for its link before it reports that the peer cannot be reached.
 const LINK_WAIT: Duration = Duration::from_millis(200);
@@ -53,9 +44,6 @@ const LINK_WAIT: Duration = Duration::from_millis(200);
 const BACKOFF: Duration = Duration::from_millis(50);
 /// Pause after a snapshot that the peer did not take.
 const SNAPSHOT_PAUSE: Duration = Duration::from_millis(500);
-
-/// How long a stream waits before it looks again whether it may send, while no answer is due either.
-const FULL_PAUSE: Duration = Duration::from_millis(5);
 
 type Rpc<T> = Result<T, RPCError<C>>;
 
@@ -124,6 +112,10 @@ pub(crate) struct Factory {
     pub group: GroupId,
     pub peers: Arc<Peers>,
     pub asked: Arc<Asked>,
+    /// Learns who has heard this node as the leader.
+    pub lease: Arc<Lease>,
+    pub spare: Arc<Spare>,
+    pub rounds: Rounds,
     /// Access to the blobs that the machine needs now, for snapshots.
     pub live: snapshot::Live,
 }
@@ -162,124 +154,6 @@ fn unreachable(target: NodeId) -> RPCError<C> {
     RPCError::Unreachable(Unreachable::new(&LinkDown(target)))
 }
 
-/// One append stream. When it is dropped, the peer is told that it has ended.
-struct AppendStream<S> {
-    input: Option<S>,
-    group: GroupId,
-    stream: u64,
-    seq: u64,
-    target: NodeId,
-    asked: Arc<Asked>,
-    outbox: Arc<Outbox>,
-    replies: mpsc::Receiver<p::AppendReply>,
-    in_flight: VecDeque<Sent>,
-    ended: bool,
-}
-
-/// One append that is not answered.
-struct Sent {
-    seq: u64,
-    prev: Option<LogId>,
-    last: Option<LogId>,
-    at: Instant,
-}
-
-impl<S> Drop for AppendStream<S> {
-    fn drop(&mut self) {
-        self.asked.streams.lock().remove(&self.stream);
-        self.asked.owners.lock().remove(&self.stream);
-        let end = p::StreamEnd { group: self.group.0, stream: self.stream };
-        self.outbox.push(wire::message(Kind::StreamEnd(end)));
-    }
-}
-
-/// Waits until an append that was sent at `oldest` is old enough to hold others back ([`HOLD_AFTER`]).
-async fn hold(oldest: Option<Instant>) {
-    match oldest {
-        Some(at) => tokio::time::sleep_until(at + HOLD_AFTER).await,
-        None => std::future::pending().await,
-    }
-}
-
-impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendStream<S> {
-    async fn next(&mut self) -> Option<Rpc<StreamAppendResult<C>>> {
-        if self.ended {
-            return None;
-        }
-        loop {
-            let oldest = self.in_flight.front().map(|sent| sent.at);
-            let is_held = oldest.is_some_and(|at| at.elapsed() >= HOLD_AFTER);
-            let may_send = self.in_flight.len() < IN_FLIGHT_MAX && !self.outbox.is_full() && !is_held;
-            let owed = !self.in_flight.is_empty();
-            if self.input.is_none() && !owed {
-                return None;
-            }
-            let request = async {
-                match (&mut self.input, may_send) {
-                    (Some(input), true) => input.next().await,
-                    _ => std::future::pending().await,
-                }
-            };
-            // Every branch may be dropped: a request is taken whole or not at all, and so is an answer.
-            tokio::select! {
-                biased;
-                reply = self.replies.recv() => return Some(self.answered(reply)),
-                request = request => match request {
-                    Some(request) => if !self.send(request) {
-                        self.ended = true;
-                        return Some(Err(unreachable(self.target)));
-                    },
-                    None => self.input = None,
-                },
-                // Nobody tells when the outbox, which all groups share, has drained.
-                () = tokio::time::sleep(FULL_PAUSE), if !may_send && !owed => {}
-                () = hold(oldest), if owed && may_send => {}
-                () = tokio::time::sleep(ANSWER_TIMEOUT), if owed => {
-                    self.ended = true;
-                    return Some(Err(unreachable(self.target)));
-                }
-            }
-        }
-    }
-
-    fn send(&mut self, request: AppendEntriesRequest<C>) -> bool {
-        self.seq += 1;
-        let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
-        self.in_flight.push_back(Sent { seq: self.seq, prev: request.prev_log_id, last, at: Instant::now() });
-        let request = server::append_to_wire(self.group, self.stream, self.seq, &request);
-        self.outbox.push(wire::message(Kind::Append(request)))
-    }
-
-    fn answered(&mut self, reply: Option<p::AppendReply>) -> Rpc<StreamAppendResult<C>> {
-        let result = self.result(reply);
-        self.ended = !matches!(result, Ok(Ok(_)));
-        result
-    }
-
-    fn result(&mut self, reply: Option<p::AppendReply>) -> Rpc<StreamAppendResult<C>> {
-        use p::append_reply::Result as R;
-        let (Some(reply), Some(Sent { seq, prev, last, .. })) = (reply, self.in_flight.pop_front()) else {
-            return Err(unreachable(self.target));
-        };
-        if reply.seq != seq {
-            return Err(unreachable(self.target));
-        }
-        Ok(match reply.result() {
-            R::Matched => Ok(last),
-            R::Partial => Ok(reply.log_id.map(wire::log_id_from)),
-            R::Conflict => match prev {
-                Some(prev) => Err(StreamAppendError::Conflict(prev)),
-                None => return Err(unreachable(self.target)),
-            },
-            R::HigherVote if injected_bugs::ack_of_old_term() => Ok(last),
-            R::HigherVote => {
-                Err(StreamAppendError::HigherVote(wire::vote_from(reply.vote).map_err(|_| unreachable(self.target))?))
-            }
-            R::Failed => return Err(unreachable(self.target)),
-        })
-    }
-}
-
 impl NetStreamAppend<C> for Client {
     fn stream_append<'s, S>(
         &'s mut self,
@@ -289,9 +163,8 @@ impl NetStreamAppend<C> for Client {
     where
         S: Stream<Item = AppendEntriesRequest<C>> + OptionalSend + Unpin + 'static,
     {
-        let shared = &self.shared;
-        let outbox = shared.peers.outbox(self.target, self.kind);
-        let (group, target, kind, asked) = (shared.group, self.target, self.kind, Arc::clone(&shared.asked));
+        let (target, kind) = (self.target, self.kind);
+        let outbox = self.shared.peers.outbox(target, kind);
         Box::pin(async move {
             let Some(outbox) = outbox else {
                 // openraft pauses before it reads the next request, and so not at all when a stream does not begin.
@@ -302,22 +175,7 @@ impl NetStreamAppend<C> for Client {
             if kind == LinkKind::Raft && tokio::time::timeout(LINK_WAIT, outbox.opened()).await.is_err() {
                 return Err(unreachable(target));
             }
-            let (sender, replies) = mpsc::channel(IN_FLIGHT_MAX + 1);
-            let stream = asked.number();
-            asked.owners.lock().insert(stream, (target, kind));
-            asked.streams.lock().insert(stream, sender);
-            let state = AppendStream {
-                input: Some(input),
-                group,
-                stream,
-                seq: 0,
-                target,
-                asked,
-                outbox,
-                replies,
-                in_flight: VecDeque::new(),
-                ended: false,
-            };
+            let state = AppendStream::open(self, outbox, input);
             let answers = futures_util::stream::unfold(state, |mut state| async move {
                 state.next().await.map(|answer| (answer, state))
             });
@@ -451,7 +309,15 @@ mod tests {
         let local = Local { cluster_id: bytes::Bytes::new(), node: NodeId(1), boot: 1 };
         let live = snapshot::Live { indexes: Arc::new(Vec::new), is_in_memory: true, blob: Arc::new(|_| Ok(None)) };
         let peers = Arc::new(Peers::new(network, local, Vec::new()));
-        let factory = Factory { group: GroupId(1), peers, asked: Arc::default(), live };
+        let factory = Factory {
+            group: GroupId(1),
+            peers,
+            asked: Arc::default(),
+            lease: Arc::default(),
+            spare: Arc::default(),
+            rounds: Rounds::begin(),
+            live,
+        };
         let mut client = factory.client(2, LinkKind::Raft);
         let option = RPCOption::new(Duration::from_secs(1));
         let begin = client.stream_append(stream::empty::<AppendEntriesRequest<C>>(), option);

@@ -9,6 +9,7 @@ mod failover;
 mod gate;
 mod joining_snapshots;
 mod large;
+mod looks;
 mod majority;
 mod membership;
 mod memories;

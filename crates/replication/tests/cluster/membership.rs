@@ -130,8 +130,7 @@ fn a_node_leaves_with_its_replicas_moved_and_its_data_deleted() {
     until("its data is gone", || cluster.on_disk_of(leaver, GROUP) == storage::GroupState::default());
     publish(cluster.node(other), 3, 1..=1);
     cluster.kill(leaver);
-    let stats = cluster.node(other).stats(GROUP, QUEUE);
-    assert_eq!(stats.enqueued, 51);
+    until("the last message is there", || cluster.node(other).stats(GROUP, QUEUE).enqueued == 51);
 }
 
 #[test]

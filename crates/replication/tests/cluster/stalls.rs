@@ -121,3 +121,20 @@ fn a_follower_whose_disk_is_full_takes_nothing_in_until_there_is_room() {
     cluster.gate(victim).set_no_room(false);
     until("it has everything", || cluster.node(victim).stats(group, QUEUE).enqueued == 500);
 }
+
+#[test]
+fn any_two_disks_confirm_whichever_follower_was_spare_and_also_without_that_of_the_leader() {
+    let (cluster, group) = (Cluster::in_memory(), GroupId(1));
+    cluster.settle();
+    create_everywhere(&cluster, 0);
+    let mut serials = 2..;
+    for at in 0..3 {
+        serials.by_ref().take(20).for_each(|serial| publish(&cluster, 0, group, serial, 1));
+        cluster.gate(at).hang();
+        serials.by_ref().take(5).for_each(|serial| publish(&cluster, 0, group, serial, 1));
+        let leader = cluster.node(cluster.leader(group));
+        assert_eq!(leader.stats(group, QUEUE).enqueued, serials.start - 2);
+        cluster.gate(at).resume();
+    }
+    until("all replicas have all", || cluster.nodes().all(|node| node.stats(group, QUEUE).enqueued == 75));
+}

@@ -13,10 +13,12 @@ use telemetry::Shutdown;
 use tokio::task::JoinHandle;
 
 use super::{LimitBytes, Resources};
-use crate::{api::AlarmKind, node::Replication};
+use crate::{api::AlarmKind, node::Replication, rounds};
 
 /// How often the disk is looked at: a fast disk fills half a gigabyte in a second.
 const ROUND: Duration = Duration::from_millis(100);
+/// With this much room before the alarm, the disk is looked at only together with memory: no node writes that in a second. Unit: bytes.
+const AMPLE_BYTES: u64 = 8 << 30;
 /// How often memory is looked at. The allocator gives pages back with some delay, so more often would only flap.
 const MEMORY_ROUND: Duration = Duration::from_secs(1);
 /// How long the disk alarm stands at least: at the edge it would come and go with each look.
@@ -78,12 +80,16 @@ impl Replication {
                     "resource limits"
                 );
             }
-            if let Some(space) = asking.space().await {
+            let is_due = memory_seen.is_none_or(|at| at.elapsed() >= MEMORY_ROUND);
+            let is_tight = alarms.disk || is_low(last_space, limit.disk_free.saturating_add(AMPLE_BYTES), None);
+            if (is_due || is_tight)
+                && let Some(space) = asking.space().await
+            {
                 last_space = space;
                 *resources.disk_free.lock() = Some(space.free);
                 alarms.disk = is_low(space, limit.disk_free, low_since);
             }
-            if memory_seen.is_none_or(|at| at.elapsed() >= MEMORY_ROUND) {
+            if is_due {
                 memory_seen = Some(Instant::now());
                 let resident = resources.memory_used();
                 alarms.memory = resident.zip(limit.memory).is_some_and(|(resident, limit)| resident > limit);
@@ -102,7 +108,7 @@ impl Replication {
                 );
             }
             tokio::select! {
-                () = tokio::time::sleep(ROUND) => {}
+                () = self.0.rounds.next(if is_tight { ROUND } else { rounds::SHORT }) => {}
                 () = shutdown.triggered() => return,
             }
         }

@@ -21,7 +21,12 @@ impl<M: Machine> Group<M> {
     /// Waits for this node's `turn`, and stands for election if nobody leads by then.
     pub(crate) async fn take_over(&self, node: NodeId, gone: NodeId, turn: usize) {
         let turns = u32::try_from(turn).unwrap_or(u32::MAX);
-        tokio::time::sleep(TURN.saturating_mul(turns)).await;
+        let (mut outdone, term) = (self.outdone.subscribe(), self.term());
+        tokio::select! {
+            () = tokio::time::sleep(TURN.saturating_mul(turns)) => {}
+            // The first in turn lacks entries, as a spare follower does. Of three voters it needs this one's vote, and gets none.
+            _ = outdone.wait_for(|tried| *tried > term), if turn == 1 && self.voters().len() == 3 => {}
+        }
         // Once it has voted for another it knows no leader: the other may win.
         if self.leader() != Some(gone) {
             return;

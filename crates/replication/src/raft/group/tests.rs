@@ -2,7 +2,11 @@
 
 use std::time::Instant;
 
-use openraft::EntryPayload;
+use bytes::Bytes;
+use openraft::{
+    EntryPayload,
+    raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest},
+};
 use storage::sim::{SimStore, SyncMode};
 
 use super::*;
@@ -12,8 +16,8 @@ use crate::{
     environment::Environment,
     log_codec::log_id,
     machine::EntryAt,
-    peers::Local,
-    raft_types::{Batch, Entry, LogId, Membership},
+    peers::{Local, Port},
+    raft_types::{Batch, Entry, LogId, Membership, Vote},
 };
 
 const NODE: NodeId = NodeId(1);
@@ -74,6 +78,7 @@ fn context() -> Context {
         store: Arc::new(SimStore::new(SyncMode::Immediate)),
         peers: Arc::new(peers),
         asked: Arc::default(),
+        rounds: Rounds::begin(),
         health: Arc::new(Health::new(Clock::default())),
         shutdown: Shutdown::new(),
     }

@@ -1,0 +1,28 @@
+//! Whether this node's replica leads for sure, and how it offers that to another.
+
+use std::time::Duration;
+
+use types::NodeId;
+
+use super::Group;
+use crate::machine::Machine;
+
+/// How long nobody else can lead after a follower has heard the leader, with room for clocks that differ in speed: followers vote for
+/// nobody else for `election_max`, which is longer.
+const PART_OF_LEASE: f64 = 0.6;
+
+impl<M: Machine> Group<M> {
+    /// Returns whether this node's replica leads and nobody else can have led up to now. So whatever its machine had before this call
+    /// was true then.
+    pub(crate) fn leads_alone(&self, own: NodeId, is_up: impl Fn(NodeId) -> bool) -> bool {
+        let Some(term) = self.batcher.leading().filter(|_| self.raft.is_leader()) else { return false };
+        let length: Duration = self.lease.mul_f64(PART_OF_LEASE);
+        self.leadership.holds(own, term, length, &self.voters_by_config(), is_up)
+    }
+
+    /// Asks another voter to take over. Returns whether the group could be told to.
+    pub(crate) async fn offer_to(&self, heir: NodeId) -> bool {
+        self.leadership.offer(self.term());
+        self.raft.trigger().transfer_leader(heir.0).await.is_ok()
+    }
+}

@@ -1,0 +1,221 @@
+//! The stream of appends from a leader to one follower: sends openraft's requests without waiting for answers, and pairs the
+//! answers with them.
+
+use std::{collections::VecDeque, pin::Pin, sync::Arc, time::Duration};
+
+use futures_util::{Stream, StreamExt};
+use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use proto::generated::peer::{self as p, message::Kind};
+use tokio::{
+    sync::mpsc,
+    time::{Instant, Sleep},
+};
+use types::{GroupId, NodeId};
+
+use super::{Asked, Client, Rpc, gather::Gather, unreachable};
+use crate::{
+    injected_bugs,
+    peers::{link::LinkKind, outbox::Outbox, server, wire},
+    raft::lease::Lease,
+    raft_types::{C, LogId},
+};
+
+/// Most appends of one stream that are sent and not answered. openraft's follower side pipelines 64.
+const IN_FLIGHT_MAX: usize = 32;
+/// A stream on which an answer has been due for this long is broken off: a hung follower must not pin the log. A slow
+/// fsync takes less.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// When the oldest append has not been answered for this long, the stream sends nothing more: what arrives keeps
+/// followers from electing another leader, even when this one hears no answers. Heartbeats have a link of their own, so
+/// a slow disk disturbs nobody.
+const HOLD_AFTER: Duration = Duration::from_millis(500);
+
+/// How long a stream waits before it looks again whether it may send, while no answer is due either.
+const FULL_PAUSE: Duration = Duration::from_millis(5);
+
+/// One append stream. When it is dropped, the peer is told that it has ended.
+pub(super) struct AppendStream<S> {
+    input: Option<S>,
+    group: GroupId,
+    stream: u64,
+    seq: u64,
+    target: NodeId,
+    kind: LinkKind,
+    asked: Arc<Asked>,
+    lease: Arc<Lease>,
+    outbox: Arc<Outbox>,
+    replies: mpsc::Receiver<p::AppendReply>,
+    in_flight: VecDeque<Sent>,
+    gather: Gather,
+    /// When the last answer came.
+    heard: Instant,
+    /// Wakes the stream when something is to be seen to though nothing comes. It is set anew only when it has rung or would ring
+    /// too late, since that costs more than to be woken once too often.
+    alarm: Pin<Box<Sleep>>,
+    ended: bool,
+}
+
+/// One append that is not answered.
+struct Sent {
+    seq: u64,
+    term: u64,
+    prev: Option<LogId>,
+    last: Option<LogId>,
+    at: Instant,
+}
+
+impl<S> Drop for AppendStream<S> {
+    fn drop(&mut self) {
+        self.asked.streams.lock().remove(&self.stream);
+        self.asked.owners.lock().remove(&self.stream);
+        let end = wire::message(Kind::StreamEnd(p::StreamEnd { group: self.group.0, stream: self.stream }));
+        if self.kind == LinkKind::Control {
+            // Each heartbeat is a stream. Its end goes with the next one.
+            self.outbox.push_quietly(end);
+        } else {
+            self.outbox.push(end);
+        }
+    }
+}
+
+impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendStream<S> {
+    /// Begins a stream of the client's group to its peer.
+    pub(super) fn open(client: &Client, outbox: Arc<Outbox>, input: S) -> Self {
+        let Client { target, kind, ref shared } = *client;
+        let (sender, replies) = mpsc::channel(IN_FLIGHT_MAX + 1);
+        let stream = shared.asked.number();
+        shared.asked.owners.lock().insert(stream, (target, kind));
+        shared.asked.streams.lock().insert(stream, sender);
+        // A change of the metadata is answered when all nodes have applied it.
+        let spare = (shared.group != GroupId::META).then(|| Arc::clone(&shared.spare));
+        AppendStream {
+            input: Some(input),
+            group: shared.group,
+            stream,
+            seq: 0,
+            target,
+            kind,
+            asked: Arc::clone(&shared.asked),
+            lease: Arc::clone(&shared.lease),
+            outbox,
+            replies,
+            in_flight: VecDeque::new(),
+            gather: Gather::new(spare, shared.rounds),
+            heard: Instant::now(),
+            alarm: Box::pin(tokio::time::sleep(ANSWER_TIMEOUT)),
+            ended: false,
+        }
+    }
+
+    /// Sends requests until an answer comes, and returns that; `None` when the stream has ended.
+    pub(super) async fn next(&mut self) -> Option<Rpc<StreamAppendResult<C>>> {
+        if self.ended {
+            return None;
+        }
+        loop {
+            let oldest = self.in_flight.front().map(|sent| sent.at);
+            let is_held = oldest.is_some_and(|at| at.elapsed() >= HOLD_AFTER);
+            let may_send = self.in_flight.len() < IN_FLIGHT_MAX && !self.outbox.is_full() && !is_held;
+            if self.input.is_none() && oldest.is_none() {
+                return None;
+            }
+            let is_alarmed = self.set_alarm(oldest, may_send);
+            let request = async {
+                match (&mut self.input, may_send) {
+                    (Some(input), true) => input.next().await,
+                    _ => std::future::pending().await,
+                }
+            };
+            // Every branch may be dropped: a request is taken whole or not at all, and so is an answer.
+            let to_send = tokio::select! {
+                biased;
+                reply = self.replies.recv() => return Some(self.answered(reply)),
+                request = request => match request {
+                    Some(request) => self.gather.offer(request, Instant::now()),
+                    None => {
+                        self.input = None;
+                        self.gather.take()
+                    }
+                },
+                () = self.alarm.as_mut(), if is_alarmed => {
+                    if oldest.is_some_and(|at| at.max(self.heard).elapsed() >= ANSWER_TIMEOUT) {
+                        break;
+                    }
+                    self.gather.due().filter(|due| *due <= Instant::now()).and_then(|_| self.gather.take())
+                }
+            };
+            if to_send.is_some_and(|request| !self.send(request)) {
+                break;
+            }
+        }
+        self.ended = true;
+        Some(Err(unreachable(self.target)))
+    }
+
+    /// Has the stream woken when what it has gathered is due, when it may send no more, when an answer is overdue, or to look whether
+    /// the outbox has drained, which nobody tells. Returns whether any of that can happen.
+    fn set_alarm(&mut self, oldest: Option<Instant>, may_send: bool) -> bool {
+        let at = match oldest {
+            Some(at) if may_send => Some(at + HOLD_AFTER),
+            Some(at) => Some(at.max(self.heard) + ANSWER_TIMEOUT),
+            None if may_send => None,
+            None => Some(Instant::now() + FULL_PAUSE),
+        };
+        let Some(at) = at.into_iter().chain(self.gather.due()).min() else { return false };
+        if self.alarm.is_elapsed() || self.alarm.deadline() > at {
+            self.alarm.as_mut().reset(at);
+        }
+        true
+    }
+
+    fn send(&mut self, request: AppendEntriesRequest<C>) -> bool {
+        self.seq += 1;
+        let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
+        self.in_flight.push_back(Sent {
+            seq: self.seq,
+            term: request.vote.leader_id.term,
+            prev: request.prev_log_id,
+            last,
+            at: Instant::now(),
+        });
+        let request = server::append_to_wire(self.group, self.stream, self.seq, &request);
+        self.outbox.push(wire::message(Kind::Append(request)))
+    }
+
+    fn answered(&mut self, reply: Option<p::AppendReply>) -> Rpc<StreamAppendResult<C>> {
+        self.heard = Instant::now();
+        let result = self.result(reply);
+        match result {
+            Ok(Ok(matched)) => self.gather.matched(matched),
+            Ok(Err(_)) | Err(_) => self.ended = true,
+        }
+        result
+    }
+
+    fn result(&mut self, reply: Option<p::AppendReply>) -> Rpc<StreamAppendResult<C>> {
+        use p::append_reply::Result as R;
+        let (Some(reply), Some(Sent { seq, term, prev, last, at })) = (reply, self.in_flight.pop_front()) else {
+            return Err(unreachable(self.target));
+        };
+        if reply.seq != seq {
+            return Err(unreachable(self.target));
+        }
+        if matches!(reply.result(), R::Matched | R::Partial) {
+            self.lease.heard(self.target, term, at);
+        }
+        Ok(match reply.result() {
+            R::Matched => Ok(last),
+            R::Partial => Ok(reply.log_id.map(wire::log_id_from)),
+            R::Conflict => match prev {
+                Some(prev) => Err(StreamAppendError::Conflict(prev)),
+                None => return Err(unreachable(self.target)),
+            },
+            R::HigherVote if injected_bugs::ack_of_old_term() => Ok(last),
+            R::HigherVote => {
+                Err(StreamAppendError::HigherVote(wire::vote_from(reply.vote).map_err(|_| unreachable(self.target))?))
+            }
+            R::Failed => return Err(unreachable(self.target)),
+        })
+    }
+}
