@@ -68,6 +68,8 @@ pub(crate) struct NodeSection {
     pub data_dir: PathBuf,
     /// Where the node stands; empty: nobody has said.
     pub zone: String,
+    /// Threads for clients and replication; 0: one less than there are cores.
+    pub threads: u8,
 }
 
 /// `[listen]`

@@ -31,6 +31,10 @@ pub(crate) const KEYS: &[Key] = &[
         "node.zone",
         "Where the node stands: its availability zone or rack. What is in one zone may fail together; queues are replicated over as many zones as there are",
     ),
+    key(
+        "node.threads",
+        "Threads for clients and replication; 0: one less than there are cores, and at least one. The store and HTTP have their own",
+    ),
     key("listen.amqp", "Where AMQP clients connect, host:port; several with commas between"),
     key(
         "listen.amqps",
@@ -79,7 +83,10 @@ pub(crate) const KEYS: &[Key] = &[
         "Whether a node that was removed from the cluster moves its old data aside at its next start, and joins as a new one",
     ),
     key("cluster.shards", "Shard groups of a new cluster; 0: as many as its nodes have cores, from 2 to 8 of each"),
-    key("cluster.heartbeat_ms", "Interval of a leader's heartbeats, in milliseconds"),
+    key(
+        "cluster.heartbeat_ms",
+        "Interval of a leader's heartbeats, in milliseconds; twice as long while its group has no traffic",
+    ),
     key("cluster.election_min_ms", "Shortest time without a leader before an election, in milliseconds"),
     key("cluster.election_max_ms", "Longest time without a leader before an election, in milliseconds"),
     key(

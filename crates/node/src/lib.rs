@@ -25,6 +25,7 @@ mod serving;
 mod set_aside;
 mod stall;
 mod supervisor;
+mod threads;
 mod token;
 
 use std::{env, process::ExitCode};
@@ -51,7 +52,7 @@ enum Command {
     /// Makes an authority, and certificates for nodes and clients
     Certs(certs::Args),
     /// Generates load and measures throughput and latency
-    Perf(perf::Args),
+    Perf(perf::CommandLine),
     /// Asks the node on this machine how it is, for probes that run a command
     Healthcheck(kubernetes::Healthcheck),
     /// Waits until the cluster can do without this node; a pod runs it before it is stopped
@@ -83,7 +84,7 @@ pub fn main() -> ExitCode {
         Command::RecoverLostMajority(args) => recover::main(&args),
         Command::Ctl(args) => Ok(ctl::run(&args)),
         Command::Certs(args) => certs::run(&args),
-        Command::Perf(args) => runtime().and_then(|runtime| runtime.block_on(perf::run(args))),
+        Command::Perf(args) => runtime().and_then(|runtime| runtime.block_on(args.run())),
         Command::Healthcheck(args) => args.run(),
         Command::Prestop(args) => args.run(),
         Command::ScaleDown(args) => args.run(),

@@ -19,7 +19,10 @@ use replication::{
 };
 use storage::{LogStore, RocksStore, damage};
 use telemetry::{Cause, Shutdown, task::TaskKind};
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::{
+    runtime::Handle,
+    signal::unix::{Signal, SignalKind, signal},
+};
 use types::ShortStr;
 
 use crate::{
@@ -33,7 +36,7 @@ use crate::{
     predecessor::{self, Held},
     rejoin, release, scraping,
     serving::{self, Clients},
-    stall, supervisor, token,
+    stall, supervisor, threads, token,
 };
 
 /// How long stopping may take after the store has failed: each of its steps has a shorter limit.
@@ -46,10 +49,13 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
     let config = Config::load(flags)?;
     logging::start_node(&config.log)?;
     config.tell_notes();
-    crate::runtime()?.block_on(run(config))
+    // HTTP ends first: its requests use the other runtime.
+    let messages = threads::for_messages(config.node.threads)?;
+    let http = threads::for_http()?;
+    messages.block_on(run(config, http.handle()))
 }
 
-async fn run(mut config: Config) -> anyhow::Result<ExitCode> {
+async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCode> {
     let definitions = config.definitions.to_import().map(Definitions::read).transpose()?;
     let turn = Arc::new(Turn::new(definitions.is_some()));
     let root = Shutdown::new();
@@ -58,10 +64,12 @@ async fn run(mut config: Config) -> anyhow::Result<ExitCode> {
     let admin_token = make_data_dir(&config.node.data_dir)?;
     let certificates = Certificates::load(&config)?;
     let statistics = Statistics::announcing(config.product.rabbitmq_version.clone(), config.auth.mechanisms.clone());
+    let on_http_threads = http_threads.enter();
     let (front, http) = front::serve(&config, &certificates, files.http, &statistics, &root)?;
     metrics::describe();
     metrics::connections_max(&config);
     let prometheus = scraping::serve(&front, &config, &root);
+    drop(on_http_threads);
     certificates.clone().watch(&root)?;
     let peer = wait_for_predecessor(&config, &front)?;
     front.waits_for("opening the store");
@@ -82,8 +90,7 @@ async fn run(mut config: Config) -> anyhow::Result<ExitCode> {
     let replication = Replication::start(joined, sessions, observer).await?;
     attach(&broker, &replication);
 
-    let resources = Resources::new(config.resource_limits(), memory::limit_bytes(), memory::resident_bytes);
-    let resources = Arc::new(resources);
+    let resources = Arc::new(Resources::new(config.resource_limits(), memory::limit_bytes(), memory::resident_bytes));
     watch(&config, &broker, &store, &replication, &resources, &root)?;
     release::watch(&config.kubernetes, &cluster_id, &replication, &root);
     let answers = Answers { name: config.node.name.clone(), broker: Arc::clone(&broker), turn: Arc::clone(&turn) };

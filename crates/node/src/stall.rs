@@ -8,7 +8,7 @@ use replication::Replication;
 use storage::{LogStore, RocksStore};
 use telemetry::Shutdown;
 
-/// How often it is looked.
+/// How often the task looks while the disk hangs.
 const ROUND: Duration = Duration::from_millis(100);
 /// A sync that takes longer than this costs the node its leaderships: half of the time for which publishers may wait when a leader's disk
 /// hangs, and far longer than a sync takes on a disk that is only slow.
@@ -18,8 +18,9 @@ const STALL_MS: u64 = 5_000;
 pub(crate) async fn watch(store: Arc<RocksStore>, replication: Replication, shutdown: Shutdown) {
     let mut stalled = false;
     loop {
+        let earliest = if stalled { 0 } else { STALL_MS.saturating_sub(store.stalled_ms()) };
         tokio::select! {
-            () = tokio::time::sleep(ROUND) => {}
+            () = tokio::time::sleep(ROUND.max(Duration::from_millis(earliest))) => {}
             () = shutdown.triggered() => return,
         }
         let stalled_ms = store.stalled_ms();

@@ -22,6 +22,7 @@ use crate::{
     progress::tell,
     report_file::ReportFile,
     stats::{Latencies, LatencySummary},
+    subscribe::Queues,
     units::{grouped, human_rate, human_us, index, ns_to_seconds, rate},
 };
 
@@ -36,11 +37,12 @@ struct Report {
     lost: u64,
 }
 
-/// Opens connections and reports how fast that went; closes each at once, or holds all for a while.
+/// Opens connections and reports how fast that went; closes each at once, or holds all for a while. With `queues`, each
+/// connection also subscribes to one.
 ///
 /// # Errors
 /// When a broker cannot be reached or refuses.
-pub(crate) async fn run(args: ConnectArgs) -> Result<ExitCode> {
+pub(crate) async fn run(args: ConnectArgs, queues: Option<Queues>) -> Result<ExitCode> {
     args.check()?;
     let file = ReportFile::open(args.json.as_deref())?;
     let clock = Clock::new();
@@ -48,7 +50,7 @@ pub(crate) async fn run(args: ConnectArgs) -> Result<ExitCode> {
     let mut tasks = JoinSet::new();
     let start = clock.now_ns();
     for _ in 0..args.concurrency {
-        tasks.spawn(open(args.clone(), clock, Arc::clone(&next)));
+        tasks.spawn(open(args.clone(), queues.clone(), clock, Arc::clone(&next)));
     }
     let mut latencies = Latencies::new();
     let mut held = Vec::new();
@@ -93,7 +95,12 @@ impl Report {
     }
 }
 
-async fn open(args: ConnectArgs, clock: Clock, next: Arc<AtomicU64>) -> Result<(Latencies, Vec<Client>)> {
+async fn open(
+    args: ConnectArgs,
+    queues: Option<Queues>,
+    clock: Clock,
+    next: Arc<AtomicU64>,
+) -> Result<(Latencies, Vec<Client>)> {
     let options = ConnectOptions { heartbeat_s: args.heartbeat, time_max: CONNECT_TIME_MAX };
     let mut latencies = Latencies::new();
     let mut held = Vec::new();
@@ -105,8 +112,11 @@ async fn open(args: ConnectArgs, clock: Clock, next: Arc<AtomicU64>) -> Result<(
         let start = clock.now_ns();
         let broker = args.uri.broker(index(number));
         let mut client = Client::connect(broker, &format!("perf connection {number}"), options).await?;
-        if args.channel {
+        if args.channel || queues.is_some() {
             client.open_channel().await?;
+        }
+        if let Some(queues) = &queues {
+            queues.subscribe(&mut client, number).await?;
         }
         latencies.record(start, clock.now_ns());
         if args.hold.is_some() {

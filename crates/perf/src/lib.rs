@@ -49,6 +49,7 @@ mod secure;
 mod seq_set;
 mod stage;
 mod stats;
+mod subscribe;
 mod topology;
 mod trusting;
 mod units;
@@ -62,6 +63,35 @@ pub use args::{Command, ConnectArgs, DeclareArgs, QueueType, RunArgs};
 pub use uri::{Uri, UriError, UriList};
 
 /// The command line of `quorate perf`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct CommandLine {
+    #[command(subcommand)]
+    measurement: Measurement,
+}
+
+/// Programs match [`Command`] whole, so further commands are added here.
+#[derive(Clone, Debug, clap::Subcommand)]
+enum Measurement {
+    #[command(flatten)]
+    Basic(Command),
+    /// Open connections that each declare a queue, bind it and consume from it, as services do when they start.
+    Subscribe(subscribe::SubscribeArgs),
+}
+
+impl CommandLine {
+    /// Runs the measurement that the command line asks for.
+    ///
+    /// # Errors
+    /// As [`run()`].
+    pub async fn run(self) -> anyhow::Result<ExitCode> {
+        match self.measurement {
+            Measurement::Basic(command) => run(Args { command }).await,
+            Measurement::Subscribe(args) => connect::run(args.connect, Some(args.queues)).await,
+        }
+    }
+}
+
+/// The measurements that other programs can put together and [run()].
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
     /// What to measure.
@@ -77,6 +107,6 @@ pub async fn run(args: Args) -> anyhow::Result<ExitCode> {
     match args.command {
         Command::Run(args) => run::run(*args).await,
         Command::Declare(args) => declare::run(args).await,
-        Command::Connect(args) => connect::run(args).await,
+        Command::Connect(args) => connect::run(args, None).await,
     }
 }

@@ -12,7 +12,7 @@ use super::{
 
 impl Default for NodeSection {
     fn default() -> Self {
-        NodeSection { name: "node1".to_owned(), data_dir: PathBuf::from("data"), zone: String::new() }
+        NodeSection { name: "node1".to_owned(), data_dir: PathBuf::from("data"), zone: String::new(), threads: 0 }
     }
 }
 
