@@ -2,38 +2,45 @@
 //! turn.
 //!
 //! Absolute figures vary by host and by hour; what counts is the ratio within one run. So with another broker each load
-//! runs on one and then on the other, round after round, and the medians of the rounds are compared.
+//! runs on one and then on the other, round after round, and each pair of runs gives a ratio.
 
+mod activity;
 mod asking;
+mod load;
 mod outcome;
+mod page;
+mod rabbitmq;
 mod table;
 mod usage;
 mod work;
 
-use std::{fs, path::Path, process::Command};
+use std::path::Path;
 
 use anyhow::{Result, ensure};
 
 use self::{
-    asking::Asking,
-    outcome::Outcome,
-    usage::Usage,
+    load::Generator,
+    outcome::{Figure, Outcome, Spread},
+    rabbitmq::RabbitMq,
     work::{WORKS, Work},
 };
 use crate::{
     cargo,
     cluster::{Cluster, ClusterSpec, NODES},
-    paths, shell,
+    paths,
 };
 
+/// The value of `--against` that has the task start the other broker.
+const RABBITMQ: &str = "rabbitmq";
 /// The offset of the cluster's ports from the standard ones.
 const PORT_OFFSET: u16 = 3000;
 
 /// What to measure, and against what.
 #[derive(Clone, Debug, clap::Args)]
 pub struct BenchArgs {
-    /// Another broker to run the same works on, such as amqp://guest:guest@127.0.0.1:7672; several nodes with commas
-    #[arg(long, value_name = "URI[,URI...]")]
+    /// Another broker to run the same works on, such as amqp://guest:guest@127.0.0.1:7672; several nodes with commas.
+    /// Alone, or with `rabbitmq`: three nodes of RabbitMQ, which are started from Debian's package
+    #[arg(long, value_name = "URI[,URI...]", num_args = 0..=1, default_missing_value = RABBITMQ)]
     against: Option<String>,
     /// Processes of the other broker, for its CPU time
     #[arg(long, value_delimiter = ',', value_name = "PID[,PID...]", requires = "against")]
@@ -50,15 +57,18 @@ pub struct BenchArgs {
     /// How often each work runs on each broker
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
-    /// Only works whose name contains this
+    /// Only works whose name contains this; may be given several times
     #[arg(long, value_name = "TEXT")]
-    only: Option<String>,
+    only: Vec<String>,
+    /// Write the figures into docs/reference/performance.md, with a plot
+    #[arg(long, requires = "against", conflicts_with = "only")]
+    write: bool,
 }
 
 /// A broker on which loads run.
 #[derive(Clone)]
 struct Broker {
-    name: &'static str,
+    name: String,
     uris: String,
     pids: Vec<u32>,
     /// `host:port` of each node's metrics; empty for a broker whose metrics have other names.
@@ -74,6 +84,15 @@ struct Series {
     theirs: Vec<Outcome>,
 }
 
+impl Series {
+    /// Returns our figure divided by the other broker's of the same round.
+    fn ratios(&self, figure: Figure) -> Option<Spread> {
+        let ratios =
+            self.ours.iter().zip(&self.theirs).filter_map(|(ours, theirs)| Some(figure(ours)? / figure(theirs)?));
+        Spread::of(ratios.filter(|ratio| ratio.is_finite()))
+    }
+}
+
 /// Builds the broker, starts a cluster, runs the loads and prints the comparison.
 ///
 /// # Errors
@@ -81,91 +100,90 @@ struct Series {
 pub fn run(args: &BenchArgs) -> Result<()> {
     let root = paths::root()?;
     let binary = cargo::build_broker(&root)?;
-    let works = WORKS.iter().filter(|work| args.only.as_ref().is_none_or(|only| work.name.contains(only.as_str())));
+    let works =
+        WORKS.iter().filter(|work| args.only.is_empty() || args.only.iter().any(|only| work.name.contains(only)));
     let mut series = works.map(|work| Series { work, ours: Vec::new(), theirs: Vec::new() }).collect::<Vec<_>>();
     ensure!(!series.is_empty(), "no work has such a name");
     let cluster = Cluster::new(ClusterSpec::beside(&root, "bench", PORT_OFFSET));
-    cluster.clean()?;
-    if args.tls {
-        cluster.up_secure(&binary)?
-    } else {
-        cluster.up(&binary)?
-    }
-    let result = measure(&cluster, args, &mut series);
+    let mut comparison = String::new();
+    let result = compare(&cluster, &binary, args, &mut series, &mut comparison)
+        .and_then(|()| measure_alone(&cluster, &binary, args, &mut series));
     cluster.clean()?;
     // What was measured before a failure is still worth seeing.
-    let comparison = match args {
-        BenchArgs { tls: true, .. } => "TLS : plain = ratio",
-        BenchArgs { asked: true, .. } => "asked : left alone = ratio",
-        _ => "quorate : other = ratio",
-    };
-    println!("\n{}", table::render(&series, comparison));
-    result
+    println!("\n{}", table::render(&series, &comparison));
+    result?;
+    if args.write { page::write(&root, &series, &comparison) } else { Ok(()) }
 }
 
-fn measure(cluster: &Cluster, args: &BenchArgs, series: &mut [Series]) -> Result<()> {
-    let mut ours = ours(cluster)?;
-    let mut theirs = args.against.as_ref().map(|uris| Broker {
-        name: "the other broker",
-        uris: uris.clone(),
-        pids: args.against_pids.clone(),
-        http: Vec::new(),
-        is_asked: false,
-    });
-    if args.tls {
-        let secure = Broker { name: "with TLS", uris: cluster.spec().secure_uris().join(","), ..ours.clone() };
-        theirs = Some(Broker { name: "without", ..ours });
-        ours = secure;
-    }
-    if args.asked {
-        let asked = Broker { name: "asked", is_asked: true, ..ours.clone() };
-        theirs = Some(Broker { name: "left alone", ..ours });
-        ours = asked;
-    }
-    for round in 1..=args.rounds {
-        for one in &mut *series {
-            println!("\n{} (round {round} of {})", one.work.name, args.rounds);
-            one.ours.push(run_work(&ours, cluster, one.work, args.seconds)?);
-            if let Some(theirs) = &theirs {
-                one.theirs.push(run_work(theirs, cluster, one.work, args.seconds)?);
+/// Runs the loads that any broker can take, and names the brokers in `comparison`.
+fn compare(
+    cluster: &Cluster,
+    binary: &Path,
+    args: &BenchArgs,
+    series: &mut [Series],
+    comparison: &mut String,
+) -> Result<()> {
+    let start = || RabbitMq::start(cluster.spec().folder.with_file_name("bench-rabbitmq"));
+    let rabbitmq = (args.against.as_deref() == Some(RABBITMQ)).then(start).transpose()?;
+    let own = Broker::found(cluster, binary, args.tls)?;
+    let named = |name: &str| Broker { name: name.to_owned(), ..own.clone() };
+    let (ours, theirs) = if args.tls {
+        (Broker { uris: cluster.spec().secure_uris().join(","), ..named("TLS") }, Some(named("plain")))
+    } else if args.asked {
+        (Broker { is_asked: true, ..named("asked") }, Some(named("left alone")))
+    } else {
+        let given = args.against.clone().map(|uris| Broker::other("other", uris, args.against_pids.clone()));
+        (own, rabbitmq.as_ref().map(RabbitMq::broker).or(given))
+    };
+    *comparison =
+        theirs.as_ref().map_or_else(|| ours.name.clone(), |theirs| format!("{} : {}", ours.name, theirs.name));
+    for one in series.iter_mut().filter(|one| !one.work.needs_cluster()) {
+        println!("\n{}", one.work.name);
+        for round in 0..args.rounds {
+            let mut turns = [(Some(&ours), &mut one.ours), (theirs.as_ref(), &mut one.theirs)];
+            // The second may find a disk that is still busy with the work of the first.
+            turns.rotate_left(usize::from(round % 2 == 1));
+            for (broker, outcomes) in turns {
+                outcomes.extend(broker.map(|broker| broker.measure(cluster, one.work, args.seconds)).transpose()?);
             }
         }
     }
     Ok(())
 }
 
-fn ours(cluster: &Cluster) -> Result<Broker> {
-    let mut pids = Vec::new();
-    for number in 1..=NODES {
-        pids.extend(cluster.pid(number)?);
+/// Runs the loads that need a new cluster each time.
+fn measure_alone(cluster: &Cluster, binary: &Path, args: &BenchArgs, series: &mut [Series]) -> Result<()> {
+    for one in series.iter_mut().filter(|one| one.work.needs_cluster()) {
+        println!("\n{}", one.work.name);
+        for _ in 0..args.rounds {
+            one.ours.push(Broker::found(cluster, binary, args.tls)?.measure(cluster, one.work, args.seconds)?);
+        }
     }
-    ensure!(pids.len() == NODES, "a node has ended");
-    let http = cluster.spec().nodes().into_iter().map(|node| node.http).collect();
-    Ok(Broker { name: "quorate", uris: cluster.spec().uris().join(","), pids, http, is_asked: false })
+    Ok(())
 }
 
-/// Runs one load on one broker. The load generator is the cluster's own binary for both brokers.
-fn run_work(broker: &Broker, cluster: &Cluster, work: &Work, seconds: u32) -> Result<Outcome> {
-    let report = cluster.spec().folder.join("perf.json");
-    let before = Usage::of(broker)?;
-    let mut perf = Command::new(cluster.spec().binary());
-    perf.args(["perf", "run", "--uri", &broker.uris, "--seconds", &seconds.to_string()]).args(work.arguments);
-    perf.arg("--json").arg(&report);
-    let pids = broker.pids.iter().map(u32::to_string).collect::<Vec<_>>();
-    if !pids.is_empty() {
-        perf.args(["--broker-pids", &pids.join(",")]);
+impl Broker {
+    /// Founds the own cluster anew.
+    fn found(cluster: &Cluster, binary: &Path, has_tls: bool) -> Result<Self> {
+        cluster.clean()?;
+        if has_tls { cluster.up_secure(binary) } else { cluster.up(binary) }?;
+        let mut pids = Vec::new();
+        for number in 1..=NODES {
+            pids.extend(cluster.pid(number)?);
+        }
+        ensure!(pids.len() == NODES, "a node has ended");
+        let http = cluster.spec().nodes().into_iter().map(|node| node.http).collect();
+        Ok(Broker { http, ..Broker::other("Quorate", cluster.spec().uris().join(","), pids) })
     }
-    let asking = broker.is_asked.then(|| Asking::begin(broker.http.clone()));
-    shell::quiet(&mut perf)?;
-    asking.map(Asking::end).transpose()?;
-    let used = Usage::of(broker)?.since(&before);
-    let outcome = read(&report, &used)?;
-    println!("  {}: {outcome}", broker.name);
-    Ok(outcome)
-}
 
-fn read(report: &Path, used: &Usage) -> Result<Outcome> {
-    let outcome = Outcome::read(&fs::read(report)?, used)?;
-    fs::remove_file(report)?;
-    Ok(outcome)
+    /// A broker that is known by AMQP and its processes alone.
+    fn other(name: &str, uris: String, pids: Vec<u32>) -> Self {
+        Broker { name: name.to_owned(), uris, pids, http: Vec::new(), is_asked: false }
+    }
+
+    fn measure(&self, cluster: &Cluster, work: &Work, seconds: u32) -> Result<Outcome> {
+        let outcome = Generator { broker: self, cluster, seconds }.measure(work.load)?;
+        println!("  {}: {outcome}", self.name);
+        Ok(outcome)
+    }
 }

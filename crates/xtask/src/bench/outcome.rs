@@ -5,17 +5,26 @@ use std::fmt;
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 
-use super::usage::Usage;
+use super::{table::TABLES, usage::Usage};
+
+/// Takes one figure from an outcome.
+pub(super) type Figure = fn(&Outcome) -> Option<f64>;
 
 /// The figures of one run. Those that are not known are `None`.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Outcome {
-    /// Messages that were confirmed and consumed, whichever is less. Unit: messages per second.
-    pub(super) rate: f64,
-    /// Half of the messages took less than this from publish to confirm. Unit: microseconds.
-    pub(super) confirm_p50_us: Option<f64>,
-    /// 99 of a hundred messages took less than this from publish to confirm. Unit: microseconds.
-    pub(super) confirm_p99_us: Option<f64>,
+    /// Messages that were confirmed and consumed, whichever is less; or requests that were answered. Unit: per second.
+    pub(super) rate: Option<f64>,
+    /// Half of them waited less than this for their confirm or answer.
+    pub(super) p50_ms: Option<f64>,
+    /// 99 of a hundred waited less than this.
+    pub(super) p99_ms: Option<f64>,
+    /// 999 of a thousand waited less than this.
+    pub(super) p999_ms: Option<f64>,
+    /// Resident memory of all nodes at the end.
+    pub(super) memory_mib: Option<f64>,
+    /// How often the threads of the busiest node were woken. Unit: per second.
+    pub(super) wakes: Option<f64>,
     /// CPU time of all nodes per message. Unit: microseconds.
     pub(super) cpu_us: Option<f64>,
     /// Cores that all nodes kept busy.
@@ -57,12 +66,20 @@ struct Total {
 struct Latency {
     p50_us: f64,
     p99_us: f64,
+    p999_us: f64,
+}
+
+#[derive(Deserialize)]
+struct Pass {
+    per_second: f64,
+    latency: Option<Latency>,
 }
 
 #[derive(Deserialize)]
 struct Cpu {
     us_per_message: f64,
     cores: f64,
+    rss_bytes: f64,
 }
 
 impl Outcome {
@@ -70,47 +87,44 @@ impl Outcome {
     pub(super) fn read(report: &[u8], used: &Usage) -> Result<Self> {
         let report: Report = serde_json::from_slice(report).context("the load generator's report has another form")?;
         ensure!(report.missing == 0, "{} messages were lost", report.missing);
-        let stage = report.stages.first().context("the load generator's report is empty")?;
+        let stage = report.stages.last().context("the load generator's report is empty")?;
         let published = stage.total.sent * report.config.size;
+        let confirmed = if published > 0.0 { stage.confirmed_per_second } else { f64::INFINITY };
         Ok(Outcome {
-            rate: stage.confirmed_per_second.min(stage.consumed_per_second),
-            confirm_p50_us: stage.confirm_latency.as_ref().map(|latency| latency.p50_us),
-            confirm_p99_us: stage.confirm_latency.as_ref().map(|latency| latency.p99_us),
             cpu_us: stage.brokers.as_ref().map(|cpu| cpu.us_per_message),
             cores: stage.brokers.as_ref().map(|cpu| cpu.cores),
+            memory_mib: stage.brokers.as_ref().map(|cpu| cpu.rss_bytes / f64::from(1 << 20)),
             kernel_factor: factor(&used.kernel, published),
             store_factor: factor(&used.store, published),
+            ..Outcome::timed(confirmed.min(stage.consumed_per_second), stage.confirm_latency.as_ref())
         })
     }
 
-    /// The median of each figure over several runs; `None` without runs.
-    pub(super) fn median(outcomes: &[Outcome]) -> Option<Outcome> {
-        let all = |figure: fn(&Outcome) -> Option<f64>| median(outcomes.iter().filter_map(figure).collect());
-        Some(Outcome {
-            rate: all(|o| Some(o.rate))?,
-            confirm_p50_us: all(|o| o.confirm_p50_us),
-            confirm_p99_us: all(|o| o.confirm_p99_us),
-            cpu_us: all(|o| o.cpu_us),
-            cores: all(|o| o.cores),
-            kernel_factor: all(|o| o.kernel_factor),
-            store_factor: all(|o| o.store_factor),
-        })
+    /// Makes an outcome from the part of a report on queues or connections that a JSON pointer names.
+    pub(super) fn of_pass(report: &[u8], pointer: &str) -> Result<Self> {
+        let report: serde_json::Value = serde_json::from_slice(report)?;
+        let pass = report.pointer(pointer).and_then(|pass| Pass::deserialize(pass).ok());
+        let pass = pass.context("the load generator's report has another form")?;
+        Ok(Outcome::timed(pass.per_second, pass.latency.as_ref()))
+    }
+
+    fn timed(rate: f64, latency: Option<&Latency>) -> Self {
+        Outcome {
+            rate: Some(rate),
+            p50_ms: latency.map(|latency| latency.p50_us / 1e3),
+            p99_ms: latency.map(|latency| latency.p99_us / 1e3),
+            p999_ms: latency.map(|latency| latency.p999_us / 1e3),
+            ..Outcome::default()
+        }
     }
 }
 
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:.0} messages/s", self.rate)?;
-        if let (Some(p50), Some(p99)) = (self.confirm_p50_us, self.confirm_p99_us) {
-            write!(f, ", confirm p50 {:.2} ms, p99 {:.2} ms", p50 / 1e3, p99 / 1e3)?;
-        }
-        if let (Some(us), Some(cores)) = (self.cpu_us, self.cores) {
-            write!(f, ", {us:.1} us of CPU a message, {cores:.2} cores")?;
-        }
-        if let Some(factor) = self.store_factor.or(self.kernel_factor) {
-            write!(f, ", {factor:.2} bytes written per byte and node")?;
-        }
-        Ok(())
+        let columns = TABLES.into_iter().flatten();
+        let known =
+            columns.filter_map(|(title, figure, decimals)| Some(format!("{title} {:.decimals$}", figure(self)?)));
+        f.write_str(&known.collect::<Vec<_>>().join(", "))
     }
 }
 
@@ -120,9 +134,28 @@ fn factor(written: &[u64], published: f64) -> Option<f64> {
     (published > 0.0).then(|| most / published)
 }
 
-fn median(mut values: Vec<f64>) -> Option<f64> {
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied()
+/// One figure over several rounds.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Spread {
+    pub(super) median: f64,
+    pub(super) least: f64,
+    pub(super) most: f64,
+}
+
+impl Spread {
+    /// Returns `None` without values.
+    pub(super) fn of(values: impl IntoIterator<Item = f64>) -> Option<Self> {
+        let mut values: Vec<f64> = values.into_iter().collect();
+        values.sort_by(f64::total_cmp);
+        let (least, most) = (*values.first()?, *values.last()?);
+        Some(Spread { median: values[values.len() / 2].midpoint(values[(values.len() - 1) / 2]), least, most })
+    }
+
+    /// The median, and the range where the rounds differ.
+    pub(super) fn text(&self, decimals: usize) -> String {
+        let [median, least, most] = [self.median, self.least, self.most].map(|value| format!("{value:.decimals$}"));
+        if least == most { median } else { format!("{median} ({least}-{most})") }
+    }
 }
 
 #[cfg(test)]
@@ -131,13 +164,14 @@ mod tests {
 
     const REPORT: &str = r#"{"config": {"size": 1024, "uri": "x"}, "missing": 0, "queues": [], "stages": [{
         "confirmed_per_second": 500.5, "consumed_per_second": 400.0, "total": {"sent": 1000, "confirmed": 1000},
-        "confirm_latency": {"p50_us": 600, "p99_us": 2000}, "brokers": {"us_per_message": 12.5, "cores": 0.7}}]}"#;
+        "confirm_latency": {"p50_us": 600, "p99_us": 2000, "p999_us": 3000},
+        "brokers": {"us_per_message": 12.5, "cores": 0.7, "rss_bytes": 1048576}}]}"#;
 
     #[test]
     fn a_report_becomes_figures() {
         let used = Usage { kernel: vec![1_024_000, 2_048_000], store: Vec::new() };
         let outcome = Outcome::read(REPORT.as_bytes(), &used).unwrap();
-        assert_eq!((outcome.rate, outcome.confirm_p99_us, outcome.cpu_us), (400.0, Some(2000.0), Some(12.5)));
+        assert_eq!((outcome.rate, outcome.p99_ms, outcome.cpu_us), (Some(400.0), Some(2.0), Some(12.5)));
         assert_eq!((outcome.kernel_factor, outcome.store_factor), (Some(2.0), None));
     }
 
@@ -149,9 +183,8 @@ mod tests {
 
     #[test]
     fn the_median_stands_for_all_rounds() {
-        let outcome = Outcome::read(REPORT.as_bytes(), &Usage::default()).unwrap();
-        let rounds = [9.0, 1.0, 5.0].map(|rate| Outcome { rate, ..outcome });
-        assert_eq!(Outcome::median(&rounds).unwrap().rate, 5.0);
-        assert_eq!(Outcome::median(&[]), None);
+        assert_eq!(Spread::of([9.0, 1.0, 5.0]), Some(Spread { median: 5.0, least: 1.0, most: 9.0 }));
+        assert_eq!(Spread::of([1.0, 2.0]).unwrap().median, 1.5);
+        assert_eq!(Spread::of([]), None);
     }
 }

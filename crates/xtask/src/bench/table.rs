@@ -1,64 +1,78 @@
-//! Prints the figures of all loads as a table.
+//! Prints the figures of all loads as tables, which are Markdown too.
 
-use comfy_table::{CellAlignment, Table, presets::UTF8_BORDERS_ONLY};
+use comfy_table::{Table, presets::ASCII_MARKDOWN};
 
-use super::{Outcome, Series};
+use super::{
+    Series,
+    outcome::{Figure, Spread},
+};
 
 /// A column: its title, how to get its figure, and how many decimals it is shown with.
-type Column = (&'static str, fn(&Outcome) -> Option<f64>, usize);
+pub(super) type Column = (&'static str, Figure, usize);
 
-/// The columns of the table.
-const COLUMNS: [Column; 6] = [
-    ("messages/s", |o| Some(o.rate), 0),
-    ("CPU us/message", |o| o.cpu_us, 1),
-    ("confirm p50 ms", |o| o.confirm_p50_us.map(|us| us / 1e3), 2),
-    ("confirm p99 ms", |o| o.confirm_p99_us.map(|us| us / 1e3), 2),
-    ("disk bytes/byte", |o| o.kernel_factor, 2),
-    ("RocksDB bytes/byte", |o| o.store_factor, 2),
+/// The columns of each table.
+pub(super) const TABLES: [&[Column]; 3] = [
+    &[("per second", |o| o.rate, 0), ("CPU us/message", |o| o.cpu_us, 1), ("cores", |o| o.cores, 3)],
+    &[("p50 ms", |o| o.p50_ms, 2), ("p99 ms", |o| o.p99_ms, 2), ("p99.9 ms", |o| o.p999_ms, 1)],
+    &[
+        ("disk bytes/byte", |o| o.kernel_factor, 2),
+        ("RocksDB bytes/byte", |o| o.store_factor, 2),
+        ("memory MiB", |o| o.memory_mib, 0),
+        ("wake-ups/s", |o| o.wakes, 0),
+    ],
 ];
 
-/// Formats the table, with one row per load. With another broker, cells are `ours : theirs = ratio`, which
-/// `comparison` says in words.
-pub(super) fn render(series: &[Series], comparison: &'static str) -> String {
-    let mut table = Table::new();
-    table.load_preset(UTF8_BORDERS_ONLY);
-    let compared = series.iter().any(|one| !one.theirs.is_empty());
-    let what = if compared { comparison } else { "quorate" };
-    table.set_header(std::iter::once(what).chain(COLUMNS.iter().map(|(title, ..)| *title)));
-    for one in series {
-        let (ours, theirs) = (Outcome::median(&one.ours), Outcome::median(&one.theirs));
-        let cell = |(_, figure, decimals): &Column| {
-            cell(ours.as_ref().and_then(figure), theirs.as_ref().and_then(figure), *decimals)
-        };
-        table.add_row(std::iter::once(one.work.name.to_owned()).chain(COLUMNS.iter().map(cell)));
-    }
-    for column in table.column_iter_mut().skip(1) {
-        column.set_cell_alignment(CellAlignment::Right);
-    }
-    table.to_string()
+/// Formats the tables, with one row per load. With another broker, cells are `ours : theirs = ratio (least-most)`;
+/// `comparison` says who they are.
+pub(super) fn render(series: &[Series], comparison: &str) -> String {
+    let render = |columns: &[Column]| {
+        let mut table = Table::new();
+        table.load_preset(ASCII_MARKDOWN);
+        table.set_header(std::iter::once(comparison).chain(columns.iter().map(|(title, ..)| *title)));
+        for one in series {
+            let cells: Vec<_> = columns.iter().map(|(_, figure, decimals)| cell(one, *figure, *decimals)).collect();
+            if cells.iter().any(Option::is_some) {
+                let cells = cells.into_iter().map(Option::unwrap_or_default);
+                table.add_row(std::iter::once(one.work.name.to_owned()).chain(cells));
+            }
+        }
+        format!("{table}\n")
+    };
+    TABLES.map(render).join("\n")
 }
 
-fn cell(ours: Option<f64>, theirs: Option<f64>, decimals: usize) -> String {
-    match (ours, theirs) {
-        (None, None) => "-".to_owned(),
-        (Some(ours), None) => format!("{ours:.decimals$}"),
-        (None, Some(theirs)) => format!("- : {theirs:.decimals$}"),
-        (Some(ours), Some(theirs)) if theirs > 0.0 => {
-            format!("{ours:.decimals$} : {theirs:.decimals$} = {:.2}", ours / theirs)
+fn cell(series: &Series, figure: Figure, decimals: usize) -> Option<String> {
+    let ours = Spread::of(series.ours.iter().filter_map(figure))?;
+    let theirs = Spread::of(series.theirs.iter().filter_map(figure));
+    Some(match (theirs, series.ratios(figure)) {
+        (Some(theirs), Some(ratio)) => {
+            format!("{:.decimals$} : {:.decimals$} = {}", ours.median, theirs.median, ratio.text(2))
         }
-        (Some(ours), Some(theirs)) => format!("{ours:.decimals$} : {theirs:.decimals$}"),
-    }
+        _ => ours.text(decimals),
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::bench::{outcome::Outcome, work::WORKS};
+
+    fn rates(ours: &[f64], theirs: &[f64]) -> Option<String> {
+        let all =
+            |rates: &[f64]| rates.iter().map(|rate| Outcome { rate: Some(*rate), ..Outcome::default() }).collect();
+        cell(&Series { work: &WORKS[0], ours: all(ours), theirs: all(theirs) }, |o| o.rate, 0)
+    }
 
     #[test]
     fn cells_hold_what_is_known() {
-        assert_eq!(cell(Some(60_000.0), Some(15_000.0), 0), "60000 : 15000 = 4.00");
-        assert_eq!(cell(Some(12.34), None, 1), "12.3");
-        assert_eq!(cell(None, None, 1), "-");
-        assert_eq!(cell(Some(1.0), Some(0.0), 0), "1 : 0");
+        assert_eq!(rates(&[60_000.0], &[15_000.0]).unwrap(), "60000 : 15000 = 4.00");
+        assert_eq!(rates(&[12.3, 9.0, 20.0], &[]).unwrap(), "12 (9-20)");
+        assert_eq!(rates(&[1.0], &[0.0]).unwrap(), "1");
+        assert_eq!(rates(&[], &[]), None);
+    }
+
+    #[test]
+    fn ratios_are_taken_round_by_round() {
+        assert_eq!(rates(&[10.0, 40.0, 90.0], &[10.0, 5.0, 30.0]).unwrap(), "40 : 10 = 3.00 (1.00-8.00)");
     }
 }

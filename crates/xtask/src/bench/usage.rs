@@ -7,12 +7,12 @@ use anyhow::{Context, Result, ensure};
 use super::Broker;
 use crate::http;
 
-/// The counters of a node's store that together are all bytes that RocksDB writes.
-const WRITTEN: [&str; 4] = [
+/// The counters of a node's store that together are all bytes that RocksDB writes. Those of flushes and compactions
+/// include blob files.
+const WRITTEN: [&str; 3] = [
     "quorate_storage_wal_bytes_total",
     "quorate_storage_flush_bytes_total",
     "quorate_storage_compaction_write_bytes_total",
-    "quorate_storage_blob_file_bytes_total",
 ];
 
 /// Bytes written, one number per node; empty where it is not known.

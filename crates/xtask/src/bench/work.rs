@@ -6,19 +6,62 @@
 pub(super) struct Work {
     /// The load's name in the table.
     pub(super) name: &'static str,
-    /// The arguments for `quorate perf run`.
-    pub(super) arguments: &'static [&'static str],
+    pub(super) load: Load,
 }
 
-/// All standard loads.
-pub(super) const WORKS: [Work; 6] = [
-    Work { name: "1 + 1, 1 KiB", arguments: &["--size", "1024"] },
-    Work {
-        name: "4 + 4 on 4 queues, 1 KiB",
-        arguments: &["--publishers", "4", "--consumers", "4", "--queues", "4", "--size", "1024"],
-    },
-    Work { name: "1 + 1, 16 B", arguments: &["--size", "16"] },
-    Work { name: "1 + 1, 16 KiB", arguments: &["--size", "16k"] },
-    Work { name: "1 + 1, 1 KiB, one at a time", arguments: &["--size", "1024", "--confirm-window", "1"] },
-    Work { name: "1 + 1, 1 KiB, 1,000/s", arguments: &["--size", "1024", "--rate", "1000"] },
+/// What the load generator does.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Load {
+    /// `quorate perf run` with these arguments.
+    Run(&'static str),
+    /// One publisher and one consumer at this part of the rate that the same broker has reached just before.
+    Part(f64),
+    /// One client declares new queues, one after the other.
+    Declare,
+    /// One client declares queues that are there.
+    DeclareAgain,
+    /// One client deletes queues.
+    Delete,
+    /// Nothing, beside many queues and connections.
+    Idle,
+    /// The clients of a killed node declare, bind and consume on the other nodes.
+    Return,
+}
+
+impl Work {
+    /// Returns whether the rate is given, not measured.
+    pub(super) fn is_paced(&self) -> bool {
+        matches!(self.load, Load::Part(_)) || matches!(self.load, Load::Run(arguments) if arguments.contains("--rate"))
+    }
+
+    /// Returns whether the load needs a new cluster of its own, and so cannot run on another broker.
+    pub(super) fn needs_cluster(&self) -> bool {
+        matches!(self.load, Load::Idle | Load::Return)
+    }
+}
+
+const fn run(name: &'static str, arguments: &'static str) -> Work {
+    Work { name, load: Load::Run(arguments) }
+}
+
+/// All standard loads. The first takes a new cluster past its first log files; those that leave a disk with much to tidy come late.
+pub(super) static WORKS: [Work; 18] = [
+    run("1 + 1, 1 KiB", "--size 1024"),
+    run("1 + 1, 1 KiB, 1,000/s", "--size 1024 --rate 1000"),
+    run("1 + 1, 1 KiB, one at a time", "--size 1024 --confirm-window 1"),
+    run("drain with prefetch 1", "--messages 3000 --fill --drain --prefetch 1 --ack-every 1"),
+    Work { name: "declare a new queue", load: Load::Declare },
+    Work { name: "declare a queue that is there", load: Load::DeclareAgain },
+    Work { name: "delete a queue", load: Load::Delete },
+    run("500 publishers that wait", "--publishers 500 --consumers 6 --queues 6 --confirm-window 1"),
+    run("5,000 publishers that wait", "--publishers 5000 --consumers 6 --queues 6 --confirm-window 1"),
+    Work { name: "10 % of the most", load: Load::Part(0.1) },
+    Work { name: "50 % of the most", load: Load::Part(0.5) },
+    Work { name: "80 % of the most", load: Load::Part(0.8) },
+    run("4 + 4 on 4 queues, 1 KiB", "--publishers 4 --consumers 4 --queues 4 --size 1024"),
+    run("1 + 1, 16 B", "--size 16"),
+    run("1 + 1, 16 KiB", "--size 16k"),
+    run("20 + 4, 8 MiB", "--publishers 20 --consumers 4 --size 8M --confirm-window 1 --prefetch 4 --ack-every 1"),
+    Work { name: "idle: 10,000 queues, 1,000 connections", load: Load::Idle },
+    Work { name: "10,000 clients return after a kill", load: Load::Return },
 ];

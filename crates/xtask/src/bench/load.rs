@@ -1,0 +1,111 @@
+//! Puts one load on one broker. The load generator is the cluster's own binary for all brokers.
+
+use std::{
+    fs,
+    io::{BufRead, BufReader},
+    process::{Child, Command, Stdio},
+    thread,
+    time::Duration,
+};
+
+use anyhow::{Context, Result, ensure};
+
+use super::{Broker, activity::Activity, asking::Asking, outcome::Outcome, usage::Usage, work::Load};
+use crate::{cluster::Cluster, shell};
+
+/// How many queues one client declares or deletes.
+const FEW_QUEUES: &str = "declare --connections 1 --count 100";
+/// The clients that lose their node.
+const SUBSCRIBERS: &str = "subscribe --count 10k --concurrency 500";
+/// How long a cluster gets to end what it has begun before it counts as idle: leaders move after five seconds.
+const SETTLING: Duration = Duration::from_secs(8);
+
+/// A load generator and the broker that it works on.
+pub(super) struct Generator<'a> {
+    pub(super) broker: &'a Broker,
+    pub(super) cluster: &'a Cluster,
+    /// How long a load runs, with its warm-up.
+    pub(super) seconds: u32,
+}
+
+/// A load generator that holds connections until this is dropped.
+struct Holding(Child);
+
+impl Drop for Holding {
+    fn drop(&mut self) {
+        // It has ended by itself when all its connections were lost.
+        self.0.kill().ok();
+        self.0.wait().ok();
+    }
+}
+
+impl Generator<'_> {
+    /// Runs the load and returns its figures.
+    pub(super) fn measure(&self, load: Load) -> Result<Outcome> {
+        let asking = self.broker.is_asked.then(|| Asking::begin(self.broker.http.clone()));
+        let uris = &self.broker.uris;
+        let outcome = match load {
+            Load::Run(arguments) => self.run(arguments, self.seconds),
+            Load::Part(part) => {
+                let most = self.run("--warmup 1", 3)?.rate.unwrap_or_default();
+                self.run(&format!("--rate {:.0}", (most * part).max(1.0)), self.seconds)
+            }
+            Load::Declare => Outcome::of_pass(&self.report(FEW_QUEUES, uris)?, "/declare"),
+            Load::Delete => Outcome::of_pass(&self.report(FEW_QUEUES, uris)?, "/delete"),
+            Load::DeclareAgain => {
+                self.report(&format!("{FEW_QUEUES} --keep"), uris)?;
+                Outcome::of_pass(&self.report(FEW_QUEUES, uris)?, "/declare")
+            }
+            Load::Idle => self.idle(),
+            Load::Return => self.lose_node(),
+        };
+        asking.map(Asking::end).transpose()?;
+        outcome
+    }
+
+    fn run(&self, arguments: &str, seconds: u32) -> Result<Outcome> {
+        let pids: String = self.broker.pids.iter().map(|pid| format!(" --broker-pids {pid}")).collect();
+        let before = Usage::of(self.broker)?;
+        let report = self.report(&format!("run --seconds {seconds} {arguments}{pids}"), &self.broker.uris)?;
+        Outcome::read(&report, &Usage::of(self.broker)?.since(&before))
+    }
+
+    fn idle(&self) -> Result<Outcome> {
+        self.report("declare --count 10k --connections 6 --window 50 --keep", &self.broker.uris)?;
+        let _clients = self.hold("connect --count 1000 --channel", &self.broker.uris)?;
+        thread::sleep(SETTLING);
+        let before = Activity::of(&self.broker.pids)?;
+        thread::sleep(Duration::from_secs(self.seconds.into()));
+        Ok(Activity::of(&self.broker.pids)?.since(&before))
+    }
+
+    fn lose_node(&self) -> Result<Outcome> {
+        let (first, others) = self.broker.uris.split_once(',').context("the cluster has only one node")?;
+        let _clients = self.hold(SUBSCRIBERS, first)?;
+        self.cluster.kill(&[1])?;
+        Outcome::of_pass(&self.report(&format!("{SUBSCRIBERS} --hold 0"), others)?, "")
+    }
+
+    /// Returns when all connections are open.
+    fn hold(&self, arguments: &str, uris: &str) -> Result<Holding> {
+        let mut perf = self.command(arguments, uris);
+        let mut holding = Holding(perf.args(["--hold", "3600"]).stdout(Stdio::piped()).spawn()?);
+        let mut line = String::new();
+        BufReader::new(holding.0.stdout.as_mut().context("the load generator has no output")?).read_line(&mut line)?;
+        ensure!(line.starts_with("opened"), "`quorate perf {arguments}` has not opened its connections");
+        Ok(holding)
+    }
+
+    /// Runs the load generator to its end, and returns its report.
+    fn report(&self, arguments: &str, uris: &str) -> Result<Vec<u8>> {
+        let file = self.cluster.spec().folder.join("perf.json");
+        shell::quiet(self.command(arguments, uris).arg("--json").arg(&file))?;
+        fs::read(&file).with_context(|| format!("cannot read {}", file.display()))
+    }
+
+    fn command(&self, arguments: &str, uris: &str) -> Command {
+        let mut perf = Command::new(self.cluster.spec().binary());
+        perf.arg("perf").args(arguments.split_whitespace()).args(["--uri", uris]);
+        perf
+    }
+}

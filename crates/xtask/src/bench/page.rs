@@ -1,0 +1,118 @@
+//! Writes the figures of a run into the manual: the tables with command, host and date, and a plot.
+
+use std::{
+    env,
+    fs::{self, File},
+    io::Write,
+    path::Path,
+    process::Command,
+    thread,
+    time::Instant,
+};
+
+use anyhow::{Context, Result};
+
+use super::{Series, outcome::Spread, table};
+use crate::shell;
+
+const PAGE: &str = "docs/reference/performance.md";
+const PLOT: &str = "docs/images/performance.svg";
+/// The lines between which the page has the figures.
+const MARKS: [&str; 2] = ["<!-- figures: written by cargo xtask bench --write -->\n", "<!-- end of figures -->\n"];
+/// Where a ratio of 1 lies in the plot, and how far from it one of 10. Unit: pixels.
+const AXIS: (f64, f64) = (340.0, 200.0);
+
+/// Replaces the figures of the page and the plot.
+pub(super) fn write(root: &Path, series: &[Series], comparison: &str) -> Result<()> {
+    let words: Vec<String> = env::args().skip(1).map(|word| without_login(&word)).collect();
+    let date = shell::capture(Command::new("date").args(["-u", "+%F"]))?;
+    let figures = format!(
+        "\n`cargo xtask {}`, {}, on {}.\n\n![Rates, {comparison}](../images/performance.svg)\n\n{}\n",
+        words.join(" "),
+        date.trim(),
+        host(&root.join("target"))?,
+        table::render(series, comparison),
+    );
+    let page = fs::read_to_string(root.join(PAGE)).with_context(|| format!("cannot read {PAGE}"))?;
+    let page = replace(&page, &figures).with_context(|| format!("{PAGE} lacks the lines {MARKS:?}"))?;
+    fs::write(root.join(PAGE), page)?;
+    fs::write(root.join(PLOT), plot(series, comparison))?;
+    println!("wrote {PAGE} and {PLOT}");
+    Ok(())
+}
+
+/// The address of another broker has its password in it.
+fn without_login(word: &str) -> String {
+    word.split_once("amqp")
+        .filter(|_| word.contains("://"))
+        .map_or_else(|| word.to_owned(), |(flag, _)| format!("{flag}URI"))
+}
+
+fn replace(page: &str, figures: &str) -> Option<String> {
+    let (before, rest) = page.split_once(MARKS[0])?;
+    Some([before, MARKS[0], figures, MARKS[1], rest.split_once(MARKS[1])?.1].concat())
+}
+
+/// Describes the processor, and the disk of a folder.
+fn host(folder: &Path) -> Result<String> {
+    let info = fs::read_to_string("/proc/cpuinfo")?;
+    let model = info.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
+    let path = folder.join("bench-fsync");
+    let mut file = File::create(&path)?;
+    let mut times = Vec::new();
+    for _ in 0..500 {
+        file.write_all(&[1; 4096])?;
+        let since = Instant::now();
+        file.sync_data()?;
+        times.push(since.elapsed().as_secs_f64() * 1e3);
+    }
+    fs::remove_file(path)?;
+    let (cores, model) = (thread::available_parallelism()?, model.map_or(env::consts::ARCH, |(_, name)| name));
+    let sync_ms = Spread::of(times).map_or(0.0, |spread| spread.median);
+    Ok(format!("{cores} cores ({model}) and one disk whose `fdatasync` of 4 KiB takes {sync_ms:.2} ms"))
+}
+
+/// Draws the ratio of the rates for each load that runs as fast as it can: a bar to the median, a line over all rounds.
+fn plot(series: &[Series], comparison: &str) -> String {
+    let x = |ratio: f64| AXIS.0 + AXIS.1 * ratio.clamp(0.4, 100.0).log10();
+    let rows = series.iter().filter(|one| !one.work.is_paced());
+    let rows: Vec<_> = rows.filter_map(|one| Some((one.work.name, one.ratios(|outcome| outcome.rate)?))).collect();
+    let bottom = 44 + 24 * rows.len();
+    let mut svg = vec![format!(
+        r#"<svg xmlns="http://www.w3.org/2000/svg" width="800" height="{}" font-family="sans-serif" font-size="13">
+<rect width="100%" height="100%" fill="white"/><text x="12" y="22" font-weight="bold">Rates, {comparison}</text>"#,
+        bottom + 28
+    )];
+    for tick in [0.5, 1.0, 2.0, 5.0, 10.0, 20.0, 50.0] {
+        let (x, y) = (x(tick), bottom + 16);
+        svg.push(format!(r#"<path d="M{x:.0} 36V{bottom}" stroke="lightgray"/><text x="{x:.0}" y="{y}" text-anchor="middle">{tick}</text>"#));
+    }
+    for ((name, ratio), y) in rows.into_iter().zip((52..).step_by(24)) {
+        let [one, median, least, most] = [1.0, ratio.median, ratio.least, ratio.most].map(x);
+        svg.push(format!(r#"<text x="12" y="{y}" dy="4">{name}</text><path d="M{one:.0} {y}H{median:.0}" stroke="steelblue" stroke-width="14"/>"#));
+        svg.push(format!(
+            r#"<path d="M{least:.0} {y}H{most:.0}" stroke="black"/><text x="{:.0}" y="{y}" dx="6" dy="4">{:.1}</text>"#,
+            most.max(one),
+            ratio.median
+        ));
+    }
+    svg.join("\n") + "\n</svg>\n"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_figures_of_the_page_are_replaced() {
+        let page = |figures: &str| ["text\n", MARKS[0], figures, MARKS[1], "more\n"].concat();
+        assert_eq!(replace(&page("old\n"), "new\n"), Some(page("new\n")));
+        assert_eq!(replace("text\n", "new\n"), None);
+    }
+
+    #[test]
+    fn no_password_gets_into_the_page() {
+        assert_eq!(without_login("--against=amqps://ann:secret@host"), "--against=URI");
+        assert_eq!(without_login("rabbitmq"), "rabbitmq");
+    }
+}
