@@ -21,7 +21,7 @@ const SECOND: &str = "2.35.0";
 
 /// Builds version 2, a program in Rust. It is there from the next run on.
 pub(super) fn second(place: &Place) -> Result<Prepared> {
-    let folder = place.cache.join(format!("rabbitmqadmin-{SECOND}"));
+    let folder = place.cache.join(format!("rabbitmqadmin-{SECOND}-unchecked"));
     let program = folder.join("bin/rabbitmqadmin");
     if !program.is_file() {
         let mut install = Command::new("cargo");
@@ -32,7 +32,9 @@ pub(super) fn second(place: &Place) -> Result<Prepared> {
         install
             .arg("rabbitmqadmin")
             .env("CARGO_TARGET_DIR", place.cache.join("target"))
-            .env("CARGO_PROFILE_DEV_DEBUG", "0");
+            .env("CARGO_PROFILE_DEV_DEBUG", "0")
+            // As in its releases. With them, its parser of arguments panics in `import definitions`.
+            .env("CARGO_PROFILE_DEV_DEBUG_ASSERTIONS", "false");
         shell::quiet(install.env("CARGO_INCREMENTAL", "0").current_dir(&place.cache))?;
         fs::remove_dir_all(place.cache.join("target"))?;
     }
