@@ -38,7 +38,7 @@ pub(crate) struct Syncer {
     watch: Arc<Watch>,
     /// Batches that were handed over and are not completed.
     handed: AtomicUsize,
-    /// Whether something was written that nobody has synced.
+    /// Set while a write waits for its sync.
     unsynced: AtomicBool,
 }
 

@@ -28,7 +28,7 @@ const QUEUES_MAX: usize = 64;
 /// How long a leader may take to answer. It has nothing to wait for.
 const LIMIT: Duration = Duration::from_millis(500);
 
-/// What the sessions of this node have asked leaders.
+/// The open questions of this node's sessions to leaders.
 #[derive(Debug, Default)]
 pub(super) struct Looks {
     next: AtomicU64,

@@ -9,7 +9,7 @@ pub(super) struct Work {
     pub(super) load: Load,
 }
 
-/// What the load generator does.
+/// A task of the load generator.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Load {
     /// `quorate perf run` with these arguments.

@@ -1,4 +1,4 @@
-//! Whether this node's replica leads for sure, and how it offers that to another.
+//! Finds out whether this node's replica leads for sure, and offers the lead to another.
 
 use std::time::Duration;
 

@@ -21,7 +21,7 @@ use crate::{
     rounds::Rounds,
 };
 
-/// What all groups have gathered is sent at multiples of this. With [`WAIT_MIN`] it is what a confirm loses, once, when a disk of the
+/// All groups send their gathered entries at multiples of this. With [`WAIT_MIN`] it is what a confirm loses, once, when a disk of the
 /// majority hesitates.
 const PERIOD: Duration = Duration::from_millis(5);
 /// Least time that the others have to commit an entry that was kept from the spare follower.
@@ -35,11 +35,11 @@ const TURNS_MAX: u32 = 50;
 
 type Request = AppendEntriesRequest<C>;
 
-/// Whether a group has a spare follower. It has at most one, so that two never leave the work to each other.
+/// The spare follower of a group. A group has at most one, so that two never leave the work to each other.
 #[derive(Debug, Default)]
 pub(crate) struct Spare(AtomicBool);
 
-/// What one append stream has gathered.
+/// The entries that one append stream has gathered.
 #[derive(Debug)]
 pub(super) struct Gather {
     /// `None` in a group whose followers all need everything at once.
