@@ -18,6 +18,7 @@ pub mod report;
 pub mod rust_client;
 pub mod sasl;
 pub mod secure;
+pub mod senders;
 pub mod stock;
 pub mod suites;
 pub mod tools;

@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use clap::{Parser, ValueEnum};
 use conformance::{
     adversarial, bad_input, behaviours, edges, life, minority, ordinary, power_loss, report::Report, rust_client, sasl,
-    secure, stock, suites, tools,
+    secure, senders, stock, suites, tools,
 };
 use xtask::{
     cluster::{Cluster, ClusterSpec, NODES},
@@ -65,6 +65,8 @@ enum Part {
     Tools,
     /// The stock clients over TLS, with good certificates and bad ones (needs --broker)
     Secure,
+    /// The Python package, require-origin, logins by OAuth 2.0, Keystone and HTTP, oslo.messaging (needs --broker)
+    Senders,
     /// Two of three nodes are gone (needs --broker)
     Minority,
     /// kill -9 of all nodes at once (needs --broker)
@@ -131,6 +133,9 @@ fn run(args: &Args) -> Result<()> {
         }
         if let Some(broker) = args.broker.as_ref().filter(|_| wanted(Part::Secure)) {
             secure::run(&root, broker, args.port_offset + SECURE_PORTS, &mut report)?;
+        }
+        if let Some(broker) = args.broker.as_ref().filter(|_| wanted(Part::Senders)) {
+            senders::run(&root, broker, args.port_offset + LIFE_PORTS, &mut report)?;
         }
         if wanted(Part::Minority) && args.broker.is_some() {
             minority::run(&cluster, &mut report);

@@ -112,8 +112,12 @@ impl Driver {
         // A socket that has no address any more is found to be lost as soon as it is read.
         let local = socket.tcp().local_addr().unwrap_or(peer);
         let handler = ConnectionHandler::accepted(broker, peer, local);
+        let mut connection = Connection::new(protocol, clock::now());
+        if broker.has_login_backends() {
+            connection.allow_long_login();
+        }
         let wire = Wire {
-            connection: Connection::new(protocol, clock::now()),
+            connection,
             mailbox: handler.mailbox(),
             handler,
             input: Input::new(),
@@ -131,6 +135,11 @@ impl Driver {
     /// Notes what TLS knows of the client.
     pub(crate) fn secured(&mut self, secured: broker::Secured) {
         self.wire.handler.secured(secured);
+    }
+
+    /// Tells the broker of the certificate that the client has shown.
+    pub(crate) fn certified(&mut self, shown: &tls::Certificate) {
+        self.wire.handler.certified(shown.digest(), shown.hosts());
     }
 
     /// Serves the client until its connection is over.

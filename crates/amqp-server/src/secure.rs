@@ -44,6 +44,9 @@ impl SecureClients {
         let protocol = Arc::clone(&self.connection);
         let mut driver = Driver::with(socket, client, protocol, config.shutdown_patience, broker, shutdown);
         if let Some(secured) = secured {
+            if let Some(shown) = &secured.certificate {
+                driver.certified(shown);
+            }
             driver.secured(for_broker(secured, self.login_from));
         }
         driver.run().await;

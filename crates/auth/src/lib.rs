@@ -20,6 +20,8 @@ mod permission;
 mod scram;
 pub mod text;
 mod topic;
+mod variables;
+pub mod wildcard;
 
 pub use credentials::{
     CHALLENGE, Credentials, SaslError, amqplain_credentials, challenged_password, parse_plain, user_name,
@@ -35,3 +37,4 @@ pub use pattern::{Pattern, PatternCache, PatternError};
 pub use permission::{Access, Grants, Kind};
 pub use scram::{SCRAM_SALT_LEN, ScramExchange, ScramFirst, ScramVerifier, scram_salt};
 pub use topic::{TopicContext, TopicGrants, check_topic_pattern};
+pub use variables::{Variables, with_literal};

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use crate::pattern::{Pattern, PatternCache};
+use crate::{
+    Variables,
+    pattern::{Pattern, PatternCache},
+};
 
 /// The kind of permission that an operation needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,6 +60,12 @@ impl Grants {
     /// Compiles a user's three patterns, or takes them from the cache.
     pub fn new(cache: &PatternCache, configure: &str, write: &str, read: &str) -> Self {
         Grants { configure: cache.get(configure), write: cache.get(write), read: cache.get(read) }
+    }
+
+    /// Does as [`Grants::new`] with patterns that may have variables: those to configure, to write and to read.
+    pub fn of(cache: &PatternCache, who: &Variables<'_>, patterns: [&str; 3]) -> Self {
+        let [configure, write, read] = patterns.map(|pattern| cache.get(&who.expand(pattern)));
+        Grants { configure, write, read }
     }
 
     /// Whether the user has the permission `access` on the exchange or queue `name`.

@@ -3,11 +3,12 @@
 //! Patterns may hold variables, such as `{username}`, which stand for the literal text of the user's name, virtual host
 //! or client id. Nothing in a name can widen a pattern.
 
-use std::{fmt::Write, sync::Arc};
+use std::sync::Arc;
 
 use crate::{
     pattern::{Pattern, PatternCache},
     permission::Access,
+    variables::{Variables, escaped},
 };
 
 /// The values of the variables in a user's topic patterns.
@@ -56,7 +57,7 @@ impl TopicGrants {
 /// When the pattern is no regular expression, or too large a one.
 pub fn check_topic_pattern(pattern: &str) -> Result<(), crate::PatternError> {
     let context = TopicContext { username: b"u", vhost: b"v", client_id: Some(b"c") };
-    Pattern::new(&expand(pattern, &context).unwrap_or_default()).map(drop)
+    Variables::check(&expand(pattern, &context).unwrap_or_default())
 }
 
 /// Replaces the variables in a pattern. Returns `None` when the pattern has a variable without a value.
@@ -73,7 +74,7 @@ fn expand(pattern: &str, context: &TopicContext<'_>) -> Option<String> {
         let known = variables.into_iter().find_map(|(name, value)| Some((from_brace.strip_prefix(name)?, value)));
         match known {
             Some((after, value)) => {
-                push_escaped(&mut expanded, value?);
+                expanded.push_str(&escaped(value?));
                 rest = after;
             }
             None => {
@@ -84,17 +85,6 @@ fn expand(pattern: &str, context: &TopicContext<'_>) -> Option<String> {
     }
     expanded.push_str(rest);
     Some(expanded)
-}
-
-/// Appends an expression that matches exactly these bytes.
-fn push_escaped(out: &mut String, value: &[u8]) {
-    for byte in value {
-        if byte.is_ascii_alphanumeric() || *byte == b'_' {
-            out.push(char::from(*byte));
-        } else {
-            write!(out, "\\x{byte:02x}").expect("a string takes everything");
-        }
-    }
 }
 
 #[cfg(test)]

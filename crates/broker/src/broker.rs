@@ -4,6 +4,7 @@ mod admin;
 mod alarms;
 mod connections;
 mod features;
+mod keys;
 mod local_client;
 mod local_queues;
 mod logins;
@@ -16,7 +17,7 @@ use std::{
     sync::Arc,
 };
 
-use metadata::{Event, Machine};
+use metadata::{Event, Machine, senders};
 use queue::{Cancelled, Command, QueueEnded};
 use replication::{
     AlarmKind, ChunkReplies, Counts, DeadLetterBatch, Groups, Metadata, MetadataObserver, SessionDelivery, Sessions,
@@ -28,10 +29,11 @@ pub use self::{
     admin::{AdminError, NewQueue},
     features::Feature,
     local_client::{ClientError, Fetched, LocalClient, Settlement},
-    logins::LoginRefused,
+    logins::{LoginRefused, Principal},
     messages::{Moved, Seen},
 };
 use crate::{
+    Security,
     changes::EndedQueues,
     config::Config,
     connection::ConnectionHandler,
@@ -60,8 +62,13 @@ impl std::fmt::Debug for Broker {
 impl Broker {
     /// Makes a broker that is not attached yet: metadata may change already, connections may not come yet.
     pub fn new(config: Config) -> Arc<Self> {
+        Self::with_security(config, Security::default())
+    }
+
+    /// Does as [`Broker::new`], with other settings for logins and senders than the usual ones.
+    pub fn with_security(config: Config, security: Security) -> Arc<Self> {
         Arc::new(Broker {
-            services: Arc::new(Services::new(config)),
+            services: Arc::new(Services::new(config, security)),
             ended: Arc::default(),
             dead_letters: Arc::default(),
             events: Events::default(),
@@ -72,10 +79,13 @@ impl Broker {
     /// second call changes nothing.
     pub fn attach(&self, groups: Arc<dyn Groups>, metadata: Arc<dyn Metadata>, counts: Arc<dyn Counts>) {
         let (tables, registry) = (Arc::clone(self.services.tables()), Arc::clone(self.services.registry()));
-        let is_first = self.services.attach(Backend { groups, metadata, counts, tables, registry });
+        let senders = Arc::clone(self.services.senders());
+        let is_first = self.services.attach(Backend { groups, metadata, counts, tables, senders, registry });
         debug_assert!(is_first, "a broker is attached once");
         metrics::start();
         let machine = self.services.metadata().read();
+        self.services.senders().follow_keys(&machine);
+        self.services.senders().follow_policies(&machine);
         self.services.traced_vhosts().follow(&machine);
         self.events.rebuild(&machine);
         self.create_local_queues(&machine);
@@ -95,6 +105,11 @@ impl Broker {
         self.services.config()
     }
 
+    /// Returns the settings for logins and senders.
+    pub fn security(&self) -> &Security {
+        self.services.security()
+    }
+
     /// Raises (or, with `None`, clears) the node's alarm: while it stands, connections that publish are told
     /// `connection.blocked` with this reason, and are not read.
     pub fn set_alarm(&self, reason: Option<&str>) {
@@ -108,6 +123,19 @@ impl Broker {
             None => info!("publishers are no longer blocked"),
         }
         self.services.registry().broadcast(|| Mail::AlarmChanged);
+    }
+
+    fn follow_senders(&self, machine: &Machine, events: &[Event]) {
+        for event in events {
+            match event {
+                Event::PolicyChanged { .. } => self.services.senders().follow_policies(machine),
+                Event::GlobalParameterChanged { name } if name.as_bytes() == senders::DOUBTS => {
+                    self.services.follow_doubts(machine);
+                }
+                Event::GlobalParameterChanged { .. } => self.services.senders().follow_keys(machine),
+                _ => {}
+            }
+        }
     }
 
     /// Closes the connections of deleted users, and those to deleted virtual hosts.
@@ -195,6 +223,7 @@ impl Sessions for Broker {
 
 impl MetadataObserver for Broker {
     fn changed(&self, machine: &Machine, events: &[Event]) {
+        self.follow_senders(machine, events);
         self.services.tables().apply(events);
         self.services.deleted_queues().apply(events);
         if events.iter().any(concerns_access) {
@@ -210,6 +239,8 @@ impl MetadataObserver for Broker {
     }
 
     fn replaced(&self, machine: &Machine) {
+        self.services.senders().follow_keys(machine);
+        self.services.senders().follow_policies(machine);
         self.services.tables().rebuild(machine);
         self.services.access().changed();
         self.create_local_queues(machine);
@@ -233,6 +264,7 @@ fn concerns_access(event: &Event) -> bool {
     match event {
         Event::UserChanged { .. }
         | Event::UserDeleted { .. }
+        | Event::PolicyChanged { .. }
         | Event::PermissionsChanged { .. }
         | Event::TopicPermissionsChanged { .. }
         | Event::VhostCreated { .. }
@@ -241,7 +273,6 @@ fn concerns_access(event: &Event) -> bool {
         | Event::ExchangeDeclared { .. }
         | Event::ExchangeChanged { .. }
         | Event::ExchangeDeleted { .. }
-        | Event::PolicyChanged { .. }
         | Event::ParameterChanged { .. }
         | Event::GlobalParameterChanged { .. }
         | Event::ClusterChanged

@@ -17,6 +17,7 @@ mod declaring;
 mod describe;
 mod endpoint;
 mod events;
+mod external;
 mod firehose;
 mod limits;
 mod log;
@@ -28,13 +29,17 @@ mod pending;
 mod progress;
 mod publishing;
 mod retry;
+mod rights;
 mod scram;
 mod shared;
+mod stamp;
 mod vhost;
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use amqp_connection::{Connection, Event};
+use bytes::Bytes;
+use identity::Identity;
 use types::{FieldTable, ShortStr};
 
 use self::{
@@ -43,6 +48,7 @@ use self::{
 };
 use crate::{
     Secured, metrics,
+    security::Certified,
     services::{Mailbox, Services, Turnover, mailbox::Mail},
     statistics::{Count, MessageSizes},
 };
@@ -80,6 +86,11 @@ impl ConnectionHandler {
         self.shared.secured = Some(secured);
     }
 
+    /// Notes the SHA-256 and the host names of the client's certificate, before the first event.
+    pub fn certified(&mut self, digest: [u8; 32], hosts: Vec<String>) {
+        self.shared.certified = Some(Box::new(Certified { digest, hosts }));
+    }
+
     /// Returns the mailbox, at which the connection's task waits.
     pub fn mailbox(&self) -> Arc<Mailbox> {
         Arc::clone(&self.shared.mailbox)
@@ -98,7 +109,7 @@ impl ConnectionHandler {
             }
             Event::LoginResponse { response } => self.shared.answer_challenge(conn, &response),
             Event::Open { vhost } => self.shared.open(conn, &vhost),
-            Event::UpdateSecret { reason, .. } => self.update_secret(conn, &reason),
+            Event::UpdateSecret { new_secret, reason } => self.update_secret(conn, new_secret, &reason),
             Event::ChannelOpened { channel } => self.open_channel(conn, channel),
             Event::ChannelClosed { channel } => self.close_channel(channel),
             Event::Closed => self.close(conn),
@@ -115,8 +126,19 @@ impl ConnectionHandler {
     }
 
     /// Logs a client in whose user was checked elsewhere, in place of [`Event::Login`].
-    pub(crate) fn log_in_as(&mut self, conn: &mut Connection, user: &ShortStr, client_properties: &FieldTable) {
-        self.shared.log_in_as(conn, user, client_properties);
+    pub(crate) fn log_in_as(
+        &mut self,
+        conn: &mut Connection,
+        user: &ShortStr,
+        identity: Option<Arc<Identity>>,
+        client_properties: &FieldTable,
+    ) {
+        self.shared.log_in_as(conn, user, identity, client_properties);
+    }
+
+    /// Returns the stamp of the message that a client of the HTTP API has fetched last.
+    pub(crate) fn fetched_stamp(&self) -> &[u8] {
+        &self.shared.fetched_stamp
     }
 
     /// Returns why publishers are blocked, if they are.
@@ -208,14 +230,21 @@ impl ConnectionHandler {
         tally.sizes = MessageSizes::default();
     }
 
-    fn update_secret(&mut self, conn: &mut Connection, reason: &ShortStr) {
-        if !self.shared.update_secret(conn, reason) {
-            return;
+    fn update_secret(&mut self, conn: &mut Connection, secret: Bytes, reason: &ShortStr) {
+        if !self.shared.ask_about_secret(secret) && self.shared.update_secret(conn, reason) {
+            self.recheck(conn);
+            conn.update_secret_ok();
         }
+    }
+
+    /// Ends the consumers of queues that the user may not read any more.
+    fn recheck(&mut self, conn: &mut Connection) {
+        self.shared.set_rechecking(true);
         for channel in self.channels.values_mut() {
+            channel.touch(&mut self.shared.touched);
             channel.recheck_consumers(&mut Context::new(&mut self.shared, conn));
         }
-        conn.update_secret_ok();
+        self.shared.set_rechecking(false);
     }
 
     fn open_channel(&mut self, conn: &mut Connection, number: u16) {

@@ -63,6 +63,11 @@ impl Failure {
         Self::soft(ReplyCode::AccessRefused, text).into_denial()
     }
 
+    /// Makes a 541 for a record that is damaged.
+    pub(crate) fn unreadable() -> Self {
+        Self::internal("a stored message cannot be read")
+    }
+
     /// Says that the client lacks a right.
     pub(crate) fn into_denial(self) -> Self {
         Failure { is_denial: true, ..self }

@@ -35,12 +35,14 @@ mod names;
 pub mod passwords;
 mod reply_to;
 mod secured;
+mod security;
 mod services;
 pub mod statistics;
 mod vhost_templates;
 
 pub use broker::{
-    AdminError, Broker, ClientError, Feature, Fetched, LocalClient, LoginRefused, Moved, NewQueue, Seen, Settlement,
+    AdminError, Broker, ClientError, Feature, Fetched, LocalClient, LoginRefused, Moved, NewQueue, Principal, Seen,
+    Settlement,
 };
 pub use config::Config;
 pub use connection::ConnectionHandler;
@@ -48,6 +50,7 @@ pub use connection::ConnectionHandler;
 pub use connection::ConnectionHandler as ConnectionSession;
 pub use message::way::{Fate, Fullness, Inquiry, Leg, LegKind, NearBinding, Note, Place, PlaceKind, Way, Weight};
 pub use secured::{ClientCertificate, Secured};
+pub use security::Security;
 pub use services::{
     attempts::{LoginCounts, LoginProtocol, LoginSource},
     mailbox::Mailbox,

@@ -4,6 +4,7 @@
 
 pub(crate) mod batch;
 pub(crate) mod expiration;
+pub(crate) mod guard;
 pub(crate) mod options;
 pub(crate) mod properties;
 pub(crate) mod ranges;

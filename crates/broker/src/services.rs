@@ -10,11 +10,13 @@ pub(crate) mod announcer;
 pub(crate) mod attempts;
 pub(crate) mod backend;
 mod deleted_queues;
+pub(crate) mod external;
 pub(crate) mod logins;
 pub(crate) mod mailbox;
 pub(crate) mod metadata_barrier;
 pub(crate) mod registry;
 pub(crate) mod scram_salts;
+pub(crate) mod senders;
 pub(crate) mod tables;
 pub(crate) mod traced_vhosts;
 pub(crate) mod usage;
@@ -41,10 +43,11 @@ pub(crate) use self::{
     mailbox::Mailbox,
     metadata_barrier::MetadataBarrier,
     registry::Registry,
+    senders::Senders,
     tables::Tables,
     traced_vhosts::TracedVhosts,
 };
-use crate::{config::Config, listing::Client, metrics};
+use crate::{Security, config::Config, listing::Client, metrics};
 
 /// Declarations of all clients of a node that are ahead of their turns. The metadata group does so many in a fraction
 /// of a second: a client that has just one to make does not wait longer.
@@ -53,6 +56,10 @@ const DECLARATIONS_AHEAD_MAX: usize = 2048;
 /// The services of one node.
 pub(crate) struct Services {
     config: Config,
+    security: Security,
+    senders: Arc<Senders>,
+    /// Doubts about logins that the other nodes are still to hear of; `None`: no task tells them.
+    untold_doubts: Mutex<Option<identity::Doubts>>,
     registry: Arc<Registry>,
     tables: Arc<Tables>,
     access: AccessTable,
@@ -77,11 +84,14 @@ impl std::fmt::Debug for Services {
 
 impl Services {
     /// Makes services without a way to the groups, which [`Services::attach`] adds.
-    pub(crate) fn new(config: Config) -> Self {
+    pub(crate) fn new(config: Config, security: Security) -> Self {
         let registry = Arc::new(Registry::new(config.node, config.serial_base));
         let announcer = Announcer::new(&registry);
         Services {
             config,
+            senders: Arc::new(Senders::new(security.records_senders)),
+            security,
+            untold_doubts: Mutex::default(),
             registry,
             tables: Arc::default(),
             access: AccessTable::default(),
@@ -126,6 +136,16 @@ impl Services {
     /// Returns the settings.
     pub(crate) fn config(&self) -> &Config {
         &self.config
+    }
+
+    /// Returns the settings for logins and senders.
+    pub(crate) fn security(&self) -> &Security {
+        &self.security
+    }
+
+    /// Returns the state of senders.
+    pub(crate) fn senders(&self) -> &Arc<Senders> {
+        &self.senders
     }
 
     /// Returns who is connected.

@@ -3,6 +3,7 @@
 mod actions;
 mod arguments;
 mod cluster;
+mod senders;
 mod top;
 
 use std::process::ExitCode;
@@ -95,6 +96,12 @@ pub(crate) enum Topic {
     /// Exports and imports everything that is declared, as RabbitMQ's JSON document
     #[command(subcommand)]
     Definitions(Definitions),
+    /// The keys that sign deliveries
+    #[command(subcommand)]
+    Keys(senders::Keys),
+    /// Checks that stored messages were not altered
+    #[command(subcommand)]
+    Audit(senders::Audit),
 }
 
 impl Topic {
@@ -106,6 +113,8 @@ impl Topic {
             | Topic::Top(_)
             | Topic::Cluster(_)
             | Topic::Alarms
+            | Topic::Keys(_)
+            | Topic::Audit(_)
             | Topic::Vhosts(_)
             | Topic::Users(_) => false,
             Topic::Limits(command) => {

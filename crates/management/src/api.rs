@@ -36,7 +36,9 @@ mod queues;
 mod replicas;
 mod resources;
 mod rights;
+pub(crate) mod senders;
 mod session;
+pub(crate) mod stored;
 mod trace;
 mod upkeep;
 mod users;
@@ -69,6 +71,7 @@ pub(crate) fn routes() -> Routes {
         limits::routes(),
         session::routes(),
         attempts::routes(),
+        senders::routes(),
         features::routes(),
         upkeep::routes(),
         links::routes(),

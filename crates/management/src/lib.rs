@@ -37,6 +37,7 @@ use serde_json::Value;
 use types::FieldTable;
 
 pub use api::certificates::SecureListener;
+pub use api::stored::StoredQuestion;
 pub use clients::{
     clients,
     question::{ClientsAnswer, ClientsQuestion, Wanted},

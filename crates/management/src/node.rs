@@ -250,6 +250,11 @@ impl View for Node {
         Box::pin(async move { peers::logins(&peers, NodeId(node), what).await })
     }
 
+    fn stored(&self, question: crate::StoredQuestion) -> BoxFuture<Vec<(u64, Value)>> {
+        let peers = self.replication.clone();
+        Box::pin(async move { peers::stored(&peers, question).await })
+    }
+
     fn forget_past(&self, node: Option<u64>) -> BoxFuture<()> {
         let peers = self.replication.clone();
         Box::pin(async move { peers::forget_past(&peers, node.map(NodeId)).await })

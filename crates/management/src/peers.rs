@@ -14,7 +14,10 @@ use types::{NodeId, ShortStr};
 
 use crate::{
     ClientsOf, ClientsQuestion, EventsQuestion, LoginsOf, Statistics, StatisticsQuestion,
-    api::events,
+    api::{
+        events,
+        stored::{self, StoredQuestion},
+    },
     clients::{add_tls, share},
     definitions::turn::{Stage, Turn},
     logins,
@@ -39,6 +42,7 @@ enum Question {
     Events(EventsQuestion),
     Logins(LoginsOf),
     ForgetPast,
+    Stored(StoredQuestion),
     Clients(ClientsQuestion),
     CloseOfUser { user: String, reason: String },
 }
@@ -105,6 +109,7 @@ impl PeerAnswer for Answers {
                     return encode(&events::of_this_node(broker.config().node.0, &question));
                 }
                 Ok(Question::Logins(what)) => return encode(&logins::answer(&broker, what)),
+                Ok(Question::Stored(question)) => return encode(&stored::answer(&broker, question).await),
                 // Whoever has statistics answers this before.
                 Ok(Question::Statistics(_) | Question::ForgetPast) => return Bytes::new(),
                 Err(error) => {
@@ -134,6 +139,11 @@ pub(crate) async fn statistics(peers: &Replication, question: StatisticsQuestion
 /// Asks the other nodes that understand it what has happened there.
 pub(crate) async fn events(peers: &Replication, question: EventsQuestion) -> Vec<(u64, Value)> {
     ask_new(peers, &Question::Events(question)).await
+}
+
+/// Asks the other nodes for the hashes of their stored messages.
+pub(crate) async fn stored(peers: &Replication, question: StoredQuestion) -> Vec<(u64, Value)> {
+    ask_new(peers, &Question::Stored(question)).await
 }
 
 /// Asks the other nodes a question that older versions do not know.

@@ -105,6 +105,11 @@ pub(crate) fn all() -> Routes {
         .get(Everybody, "Shows the nodes and Raft groups, and what the cluster waits for", cluster)
         .at("/quorate/v1/queues/{vhost}/{name}")
         .get(Everybody, "Shows which node leads a queue, and which have its replicas", queue)
+        .merge(Routes::new("Senders").at("/.well-known/jwks.json").get(
+            Everybody,
+            "Shows the public keys with which consumers check signed deliveries",
+            api::senders::key_set,
+        ))
         .merge(site::routes())
         .nest("/api", api::routes())
 }

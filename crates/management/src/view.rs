@@ -99,6 +99,11 @@ pub trait View: Send + Sync + 'static {
         Box::pin(async { None })
     }
 
+    /// Returns the other nodes' hashes of stored messages, by their ids. Waits for the network.
+    fn stored(&self, _question: crate::StoredQuestion) -> BoxFuture<Vec<(u64, Value)>> {
+        Box::pin(async { Vec::new() })
+    }
+
     /// Lets another node, or all, forget how their figures were in the past. Waits for the network.
     fn forget_past(&self, _node: Option<u64>) -> BoxFuture<()> {
         Box::pin(async {})

@@ -33,6 +33,7 @@ mod queue;
 mod refusal;
 mod reply;
 mod reply_text;
+pub mod senders;
 mod user;
 mod vhost;
 

@@ -6,6 +6,7 @@ mod file;
 mod load;
 mod quantity;
 mod rabbitmq;
+mod security;
 mod spelling;
 mod text;
 mod tls;
@@ -28,7 +29,7 @@ use replication::{Amount, ResourceLimits};
 use serde::{Deserialize, Serialize};
 
 use self::vhosts::{DefaultLimitsSection, DefaultPoliciesSection};
-pub(crate) use self::{address::NOWHERE, spelling::is_slip, variables::is_of_interest};
+pub(crate) use self::{address::NOWHERE, security::SendersSection, spelling::is_slip, variables::is_of_interest};
 use crate::addresses;
 
 const MIB: u64 = 1024 * 1024;
@@ -47,6 +48,7 @@ pub(crate) struct Config {
     pub limits: LimitsSection,
     pub proxy_protocol: ProxyProtocolSection,
     pub auth: AuthSection,
+    pub senders: SendersSection,
     pub defaults: DefaultsSection,
     pub definitions: DefinitionsSection,
     pub default_limits: DefaultLimitsSection,
@@ -220,6 +222,9 @@ pub(crate) struct AuthSection {
     pub certificate_login_from: String,
     /// How new passwords are stored.
     pub password_hashing: String,
+    /// Empty: only the cluster's own users log in.
+    pub backends_file: PathBuf,
+    pub default_exchange_checks_queue: bool,
 }
 
 impl AuthSection {

@@ -158,6 +158,16 @@ pub(crate) const KEYS: &[Key] = &[
         "auth.password_hashing",
         "How new passwords are stored: argon2id, rabbit_password_hashing_sha256 or rabbit_password_hashing_sha512",
     ),
+    key("auth.backends_file", "A TOML file of login back ends: OAuth 2.0 issuers, Keystone, HTTP services"),
+    key(
+        "auth.default_exchange_checks_queue",
+        "A publisher to the default exchange also needs the permission to write to the queue",
+    ),
+    key(
+        "senders.record",
+        "Stores the sender with each message once all nodes can read it; from then on no node can go back to an older version",
+    ),
+    key("senders.key_days", "A new key signs deliveries after so many days; 0: only after quorate ctl keys rotate"),
     key("defaults.vhost", "The first virtual host of a new cluster"),
     key("defaults.user", "The first user of a new cluster"),
     key("defaults.password", "The first user's password"),

@@ -20,6 +20,7 @@ mod reference;
 mod rejoin;
 mod release;
 mod scraping;
+mod senders;
 mod server;
 mod serving;
 mod set_aside;

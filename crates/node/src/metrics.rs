@@ -16,12 +16,13 @@ const METRICS: &[Metric] = &[Metric::gauge(
 )];
 
 /// The crates' tables under their headings, in the order of the reference.
-pub(crate) const TABLES: [(&str, &[Metric]); 8] = [
+pub(crate) const TABLES: [(&str, &[Metric]); 9] = [
     ("Messages and clients", broker::metrics::METRICS),
     ("Sockets of clients", amqp_server::metrics::METRICS),
     ("Replication", replication::metrics::METRICS),
     ("Disk", storage::metrics::METRICS),
     ("HTTP", management::metrics::METRICS),
+    ("Login back ends", identity::metrics::METRICS),
     ("Certificates", tls::metrics::METRICS),
     ("The process", telemetry::metrics::METRICS),
     ("Limits", METRICS),

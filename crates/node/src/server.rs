@@ -14,8 +14,8 @@ use auth::{LoopbackUsers, Mechanism};
 use broker::Broker;
 use management::{Answers, Definitions, Informed, Node, Process, ProductView, Server, Statistics, Turn};
 use replication::{
-    Checkpoints, Counts, Environment, Founder, Groups, Hints, Joined, Metadata, MetadataObserver, OwnState, PeerTls,
-    Replication, Resources, Sessions, StartError, Tcp, Timers,
+    Checkpoints, Counts, Environment, Founder, Groups, Hints, Joined, Metadata, OwnState, PeerTls, Replication,
+    Resources, StartError, Tcp, Timers,
 };
 use storage::{LogStore, RocksStore, damage};
 use telemetry::{Cause, Shutdown, task::TaskKind};
@@ -35,6 +35,7 @@ use crate::{
     open_files::OpenFiles,
     predecessor::{self, Held},
     rejoin, release, scraping,
+    senders::Keeper,
     serving::{self, Clients},
     stall, supervisor, threads, token,
 };
@@ -57,6 +58,7 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
 
 async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCode> {
     let definitions = config.definitions.to_import().map(Definitions::read).transpose()?;
+    let security = config.security()?;
     let turn = Arc::new(Turn::new(definitions.is_some()));
     let root = Shutdown::new();
     let files = OpenFiles::claim(config.listen.connections_max);
@@ -83,11 +85,9 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
         () = stop_signal.come(&root) => return Ok(ExitCode::SUCCESS),
     };
     front.waits_for("opening the queues");
-    let broker = Broker::new(broker_config(&config, &joined)?);
-    let sessions: Arc<dyn Sessions> = broker.clone();
-    let observer: Arc<dyn MetadataObserver> = broker.clone();
+    let broker = Broker::with_security(broker_config(&config, &joined)?, security);
     let cluster_id = joined.identity().cluster_id.clone();
-    let replication = Replication::start(joined, sessions, observer).await?;
+    let replication = Replication::start(joined, broker.clone(), broker.clone()).await?;
     attach(&broker, &replication);
 
     let resources = Arc::new(Resources::new(config.resource_limits(), memory::limit_bytes(), memory::resident_bytes));
@@ -108,6 +108,7 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     front.of_cluster(&release::hex(&cluster_id)).open(Arc::new(node), Arc::clone(&broker), admin_token);
     let ready = async {
         replication.caught_up().await;
+        Keeper::new(&config, &broker, &replication, &store).start(&root).await;
         match &definitions {
             Some(definitions) => definitions.import(&broker, &replication, &turn).await,
             None => Ok(()),

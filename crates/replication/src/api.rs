@@ -47,6 +47,14 @@ pub trait Groups: Send + Sync + 'static {
     fn active_consumer(&self, _group: GroupId, _queue: QueueId) -> Option<ConsumerKey> {
         None
     }
+
+    /// Reads a page of the entries of this node's replica that still hold a message, from an index on.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    fn stored_entries(&self, _group: GroupId, _from: u64) -> BoxFuture<Result<StoredEntries, String>> {
+        Box::pin(async { Ok(StoredEntries::default()) })
+    }
 }
 
 /// Whether a session takes more messages for one of its consumers.
@@ -276,6 +284,20 @@ pub trait Metadata: Send + Sync + 'static {
     fn without_argon2id(&self) -> Option<String> {
         None
     }
+
+    /// Returns a description of a member that may be unable to read the senders of messages; `None` when there is none.
+    fn without_senders(&self) -> Option<String> {
+        None
+    }
+}
+
+/// Log entries that still hold a message.
+#[derive(Clone, Debug, Default)]
+pub struct StoredEntries {
+    /// Each index with its blob, which is empty if the store has lost it.
+    pub blobs: Vec<(u64, Bytes)>,
+    /// The index of the next such entry.
+    pub next: Option<u64>,
 }
 
 /// A change of metadata that this node has applied.

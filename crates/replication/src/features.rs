@@ -21,7 +21,9 @@ impl Features {
     pub(crate) const ZONES: Features = Features::STATISTICS;
     /// Leaders tell of the depths of queues without an entry in the log.
     pub(crate) const LOOKS: Features = Features(5);
+    /// Message records have stamps, and policies have settings of senders.
+    pub(crate) const SENDERS: Features = Features(6);
     /// The level of this version. Whatever is new in a log gets the next level, and is proposed only when all nodes
     /// have reached it.
-    pub(crate) const OWN: Features = Features::LOOKS;
+    pub(crate) const OWN: Features = Features::SENDERS;
 }

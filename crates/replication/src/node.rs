@@ -18,6 +18,7 @@ mod resources;
 mod routes;
 mod stall;
 mod start;
+mod stored;
 mod zones;
 
 use std::{
@@ -51,7 +52,7 @@ use self::{
 use crate::{
     api::{
         self, AlarmKind, AppliedChange, AskError, BoxFuture, Groups, Metadata, MetadataUnavailable, Pace, PeerAnswer,
-        PeerAsk, Sessions,
+        PeerAsk, Sessions, StoredEntries,
     },
     clock::Clock,
     cluster::{
@@ -107,6 +108,7 @@ struct Inner {
     asking: Arc<Asking>,
     routes: Arc<Routes>,
     sessions: Arc<dyn Sessions>,
+    store: Arc<dyn storage::LogStore>,
     meta: Arc<MetaState>,
     meta_group: OnceLock<Arc<Group<MetaMachine>>>,
     shards: RwLock<BTreeMap<GroupId, Arc<Group<ShardMachine>>>>,
@@ -257,6 +259,10 @@ impl Groups for Replication {
         (1..=self.0.identity.shards).map(GroupId).collect()
     }
 
+    fn stored_entries(&self, group: GroupId, from: u64) -> BoxFuture<Result<StoredEntries, String>> {
+        self.read_stored(group, from)
+    }
+
     fn is_node_up(&self, node: NodeId) -> bool {
         node == self.0.identity.node || self.0.liveness.is_up(node)
     }
@@ -288,6 +294,10 @@ impl Metadata for Replication {
 
     fn without_look_around(&self) -> Option<String> {
         self.0.older(Features::LOOK_AROUND)
+    }
+
+    fn without_senders(&self) -> Option<String> {
+        self.0.without_senders()
     }
 
     fn without_argon2id(&self) -> Option<String> {

@@ -65,6 +65,11 @@ impl Routes {
         &self.histories
     }
 
+    /// The exchanges that the message reaches behind the one that it was published to.
+    pub fn further_exchanges(&self) -> impl Iterator<Item = &ShortStr> {
+        self.exchanges.iter().map(|(name, _)| name)
+    }
+
     /// Whether the message goes to no queue, neither now nor later.
     pub fn is_empty(&self) -> bool {
         self.queues.queues.is_empty() && self.delayed.queues.is_empty()

@@ -16,6 +16,8 @@ use crate::Error;
 
 /// Version of all layouts in this file.
 pub(crate) const FORMAT: u32 = 1;
+/// The same layouts, with message records that may have stamps.
+pub(crate) const FORMAT_STAMPED: u32 = 2;
 /// Key of [`FORMAT`] in the default family.
 pub(crate) const FORMAT_KEY: &[u8] = b"format";
 

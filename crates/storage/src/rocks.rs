@@ -79,6 +79,15 @@ impl RocksStore {
         Ok(Arc::new(store))
     }
 
+    /// Raises the folder's format to 2: its messages may have stamps, and versions that cannot read these do not open
+    /// it. Blocks until that is durable.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub fn mark_stamped(&self) -> Result<(), Error> {
+        open::write_format(&self.disk.db, crate::keys::FORMAT_STAMPED)
+    }
+
     fn start(&mut self, name: &'static str, body: impl FnOnce() + Send + 'static) -> Result<(), Error> {
         let watch = Arc::clone(&self.watch);
         let supervised = move || {

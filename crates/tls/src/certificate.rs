@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use rustls::pki_types::{CertificateDer, ServerName};
+use sha2::{Digest, Sha256};
 use time::{OffsetDateTime, macros::format_description};
 use x509_parser::{certificate::X509Certificate, extensions::GeneralName, prelude::FromDer};
 
@@ -82,6 +83,11 @@ impl Certificate {
         let Ok(name) = ServerName::try_from(host) else { return false };
         let Ok(certificate) = rustls::server::ParsedCertificate::try_from(&self.der) else { return false };
         rustls::client::verify_server_name(&certificate, &name).is_ok()
+    }
+
+    /// Returns its SHA-256.
+    pub fn digest(&self) -> [u8; 32] {
+        Sha256::digest(&self.der).into()
     }
 
     /// Its host names and addresses.

@@ -6,10 +6,12 @@
 //!
 //! ```text
 //! blob   = records | count x end u32 LE (from the start of the records) | count u32 LE
-//! record = exchange len u8 | exchange | key len u8 | key | properties len u32 LE | properties | body
+//! record = exchange len u8 | exchange | key len u8 | key | properties len u32 LE | [stamp] | properties | body
+//! stamp  = len u8, or 255 and len u16 LE | bytes
 //! ```
 //! The highest bit of the properties' length marks a dead letter: the broker has made its `x-death` headers itself. In
-//! all other records such headers come from a client, and mean nothing.
+//! all other records such headers come from a client, and mean nothing. The next bit says that there is a stamp, which
+//! names the sender; records of format 1 have none (ADR 0048).
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -17,6 +19,8 @@ use crate::ShortStr;
 
 /// The bit that marks a dead letter in the properties' length. The length itself stays far below.
 const DEAD_LETTER: u32 = 1 << 31;
+/// The bit that says that a stamp follows.
+const STAMPED: u32 = 1 << 30;
 
 /// One message as it is stored, decoded. All parts are slices of one buffer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,18 +69,34 @@ impl MessageRecord {
     ///
     /// # Errors
     /// When the bytes are cut short.
-    pub fn decode(mut record: Bytes) -> Result<Self, RecordError> {
+    pub fn decode(record: Bytes) -> Result<Self, RecordError> {
+        Self::decode_with(record, Bytes::advance).map(|(message, ())| message)
+    }
+
+    /// Decodes a record, and returns its stamp too, which is empty if it has none.
+    ///
+    /// # Errors
+    /// When the bytes are cut short.
+    pub fn decode_stamped(record: Bytes) -> Result<(Self, Bytes), RecordError> {
+        Self::decode_with(record, Bytes::split_to)
+    }
+
+    fn decode_with<S>(mut record: Bytes, take: impl Fn(&mut Bytes, usize) -> S) -> Result<(Self, S), RecordError> {
         let exchange = take_short(&mut record)?;
         let routing_key = take_short(&mut record)?;
-        if record.len() < 4 {
+        let marked = record.try_get_u32_le().map_err(|_| RecordError)?;
+        let properties_len = offset(marked & !(DEAD_LETTER | STAMPED));
+        let stamp_len = match if marked & STAMPED == 0 { Ok(0) } else { record.try_get_u8() } {
+            Ok(u8::MAX) => record.try_get_u16_le(),
+            short => short.map(u16::from),
+        };
+        let stamp_len = usize::from(stamp_len.map_err(|_| RecordError)?);
+        if record.len() < stamp_len + properties_len {
             return Err(RecordError);
         }
-        let properties_len = usize::try_from(record.get_u32_le() & !DEAD_LETTER).map_err(|_| RecordError)?;
-        if record.len() < properties_len {
-            return Err(RecordError);
-        }
+        let stamp = take(&mut record, stamp_len);
         let properties = record.split_to(properties_len);
-        Ok(MessageRecord { exchange, routing_key, properties, body: record })
+        Ok((MessageRecord { exchange, routing_key, properties, body: record }, stamp))
     }
 
     /// Whether the record is that of a dead letter, so that the broker has made its `x-death` headers. Returns false
@@ -112,7 +132,7 @@ impl BlobBuilder {
     /// # Panics
     /// When the blob would exceed 4 GiB or a name 255 bytes, which the callers' limits exclude.
     pub fn push(&mut self, parts: &RecordParts<'_>) -> u32 {
-        self.put(parts, 0)
+        self.push_stamped(parts, &[], false)
     }
 
     /// Adds the record of a dead letter, whose `x-death` headers the broker has made, and returns its slot.
@@ -120,16 +140,33 @@ impl BlobBuilder {
     /// # Panics
     /// As [`BlobBuilder::push`].
     pub fn push_dead_letter(&mut self, parts: &RecordParts<'_>) -> u32 {
-        self.put(parts, DEAD_LETTER)
+        self.push_stamped(parts, &[], true)
     }
 
-    fn put(&mut self, parts: &RecordParts<'_>, mark: u32) -> u32 {
+    /// Adds a record with the stamp of its sender, unless that is empty, and returns its slot.
+    ///
+    /// # Panics
+    /// As [`BlobBuilder::push`], and for a stamp of 64 KiB.
+    pub fn push_stamped(&mut self, parts: &RecordParts<'_>, stamp: &[u8], is_dead_letter: bool) -> u32 {
+        let mark = if is_dead_letter { DEAD_LETTER } else { 0 } | if stamp.is_empty() { 0 } else { STAMPED };
         let body_len: usize = parts.body.iter().map(Bytes::len).sum();
-        self.records.reserve(6 + parts.exchange.len() + parts.routing_key.len() + parts.properties.len() + body_len);
+        self.records.reserve(
+            9 + stamp.len() + parts.exchange.len() + parts.routing_key.len() + parts.properties.len() + body_len,
+        );
         self.put_short(parts.exchange);
         self.put_short(parts.routing_key);
-        let properties_len = u32::try_from(parts.properties.len()).expect("a content header fits a frame");
+        let properties_len = u32::try_from(parts.properties.len()).ok().filter(|len| *len < STAMPED);
+        let properties_len = properties_len.expect("a content header stays below 1 GiB");
         self.records.put_u32_le(properties_len | mark);
+        match u8::try_from(stamp.len()) {
+            Ok(0) => {}
+            Ok(len) if len < u8::MAX => self.records.put_u8(len),
+            _ => {
+                self.records.put_u8(u8::MAX);
+                self.records.put_u16_le(u16::try_from(stamp.len()).expect("a stamp holds two names"));
+            }
+        }
+        self.records.put_slice(stamp);
         self.records.put_slice(parts.properties);
         for piece in parts.body {
             self.records.put_slice(piece);

@@ -10,11 +10,12 @@ mod load;
 mod outcome;
 mod page;
 mod rabbitmq;
+mod senders;
 mod table;
 mod usage;
 mod work;
 
-use std::path::Path;
+use std::{num::NonZeroU32, path::Path};
 
 use anyhow::{Result, ensure};
 
@@ -48,9 +49,12 @@ pub struct BenchArgs {
     /// Measure clients with TLS beside clients without, on the same cluster, whose nodes have TLS between them
     #[arg(long, conflicts_with = "against")]
     tls: bool,
-    /// Measure clients while the HTTP API and the metrics are asked once a second beside clients while they are not
-    #[arg(long, conflicts_with_all = ["against", "tls"])]
-    asked: bool,
+    /// Measure clients while the HTTP API and the metrics are asked, so often a second, beside clients while they are not
+    #[arg(long, conflicts_with_all = ["against", "tls"], value_name = "N", num_args = 0..=1, default_missing_value = "1")]
+    asked: Option<NonZeroU32>,
+    /// Measure each view of senders beside a cluster that records none
+    #[arg(long, conflicts_with_all = ["against", "tls", "asked"], requires = "only")]
+    senders: bool,
     /// How long each work runs, with two seconds of warm-up
     #[arg(long, default_value_t = 10)]
     seconds: u32,
@@ -73,8 +77,8 @@ struct Broker {
     pids: Vec<u32>,
     /// `host:port` of each node's metrics; empty for a broker whose metrics have other names.
     http: Vec<String>,
-    /// Whether the HTTP API is asked meanwhile.
-    is_asked: bool,
+    /// The requests a second to the HTTP API meanwhile.
+    asked: Option<NonZeroU32>,
 }
 
 /// All outcomes of one load, on the own cluster and on the other broker.
@@ -104,6 +108,9 @@ pub fn run(args: &BenchArgs) -> Result<()> {
         WORKS.iter().filter(|work| args.only.is_empty() || args.only.iter().any(|only| work.name.contains(only)));
     let mut series = works.map(|work| Series { work, ours: Vec::new(), theirs: Vec::new() }).collect::<Vec<_>>();
     ensure!(!series.is_empty(), "no work has such a name");
+    if args.senders {
+        return senders::run(&root, &binary, args, &series.iter().map(|one| one.work).collect::<Vec<_>>());
+    }
     let cluster = Cluster::new(ClusterSpec::beside(&root, "bench", PORT_OFFSET));
     let mut comparison = String::new();
     let result = compare(&cluster, &binary, args, &mut series, &mut comparison)
@@ -129,8 +136,8 @@ fn compare(
     let named = |name: &str| Broker { name: name.to_owned(), ..own.clone() };
     let (ours, theirs) = if args.tls {
         (Broker { uris: cluster.spec().secure_uris().join(","), ..named("TLS") }, Some(named("plain")))
-    } else if args.asked {
-        (Broker { is_asked: true, ..named("asked") }, Some(named("left alone")))
+    } else if args.asked.is_some() {
+        (Broker { asked: args.asked, ..named("asked") }, Some(named("left alone")))
     } else {
         let given = args.against.clone().map(|uris| Broker::other("other", uris, args.against_pids.clone()));
         (own, rabbitmq.as_ref().map(RabbitMq::broker).or(given))
@@ -178,7 +185,7 @@ impl Broker {
 
     /// A broker that is known by AMQP and its processes alone.
     fn other(name: &str, uris: String, pids: Vec<u32>) -> Self {
-        Broker { name: name.to_owned(), uris, pids, http: Vec::new(), is_asked: false }
+        Broker { name: name.to_owned(), uris, pids, http: Vec::new(), asked: None }
     }
 
     fn measure(&self, cluster: &Cluster, work: &Work, seconds: u32) -> Result<Outcome> {

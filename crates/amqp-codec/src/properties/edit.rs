@@ -148,3 +148,30 @@ impl<'a> PropertiesEdit<'a> {
         self
     }
 }
+
+impl PropertiesView<'_> {
+    /// Appends the properties to `buf`, without the headers whose names are `unwanted`, and with `entries` of a field
+    /// table, which are encoded already, behind the others.
+    ///
+    /// # Errors
+    /// When the headers are damaged.
+    pub fn replace_headers(
+        &self,
+        unwanted: impl Fn(&[u8]) -> bool,
+        entries: &[u8],
+        buf: &mut BytesMut,
+    ) -> Result<(), DecodeError> {
+        let (before, after) = self.around_headers();
+        buf.put_u16(self.flags() | Property::Headers.flag());
+        buf.put_slice(before);
+        let mut copied = Ok(());
+        write::with_length(buf, |buf| {
+            if let Some(old) = self.headers_raw() {
+                copied = table::copy_entries(&old, |name| !unwanted(name), buf);
+            }
+            buf.put_slice(entries);
+        });
+        buf.put_slice(after);
+        copied
+    }
+}

@@ -28,6 +28,8 @@ pub struct Tuning {
 
 /// The largest frame before both sides have agreed on one; as RabbitMQ's `initial_frame_max`. Unit: bytes.
 const INITIAL_FRAME_MAX: u32 = 8192;
+/// The same where passwords may be tokens, which can list hundreds of roles. Unit: bytes.
+const LONG_LOGIN_FRAME_MAX: u32 = 64 * 1024;
 
 impl Tuning {
     /// The limits that hold before `connection.tune-ok`.
@@ -35,6 +37,11 @@ impl Tuning {
 }
 
 impl Connection {
+    /// Lets the frames of the login have 64 KiB. To be called before the first bytes are handed in.
+    pub fn allow_long_login(&mut self) {
+        self.tuning.frame_max = LONG_LOGIN_FRAME_MAX;
+    }
+
     /// The limits that client and server have agreed on, or those that hold before they do.
     pub fn tuning(&self) -> Tuning {
         self.tuning

@@ -58,6 +58,7 @@ impl Broker {
         {
             return Err(AdminError::Refused { code: refusal.reply_code(), text: refusal.reply_text() });
         }
+        self.check_policies_of_senders(&command)?;
         if command.has_look_around()
             && let Some(old) = self.services.metadata().without_look_around()
         {

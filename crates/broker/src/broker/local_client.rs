@@ -17,6 +17,7 @@ use amqp_codec::{
 };
 use amqp_connection::{Connection, Event};
 use bytes::{Bytes, BytesMut};
+use identity::Identity;
 use replication::clock;
 use types::{FieldTable, FieldValue, ShortStr};
 
@@ -40,6 +41,7 @@ pub struct LocalClient {
     connection: Connection,
     handler: ConnectionHandler,
     user: ShortStr,
+    identity: Option<Arc<Identity>>,
     input: BytesMut,
     hearing: Hearing,
     deadline: Instant,
@@ -110,6 +112,20 @@ impl Broker {
         peer: SocketAddr,
         vhost: &ShortStr,
     ) -> Result<LocalClient, ClientError> {
+        self.open_client_as(user, None, peer, vhost).await
+    }
+
+    /// Does as [`Broker::open_client`] for a user who may be one of a login back end.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn open_client_as(
+        self: &Arc<Self>,
+        user: &ShortStr,
+        identity: Option<Arc<Identity>>,
+        peer: SocketAddr,
+        vhost: &ShortStr,
+    ) -> Result<LocalClient, ClientError> {
         let settings = amqp_connection::Config {
             frame_max: 0,
             heartbeat_s: 0,
@@ -120,6 +136,7 @@ impl Broker {
             connection: Connection::new(Arc::new(settings), clock::now()),
             handler: ConnectionHandler::accepted(self, peer, SocketAddr::new(peer.ip(), 0)),
             user: user.clone(),
+            identity,
             input: BytesMut::from(&b"AMQP\0\0\x09\x01"[..]),
             hearing: Hearing::default(),
             deadline: Instant::now() + PATIENCE,
@@ -171,6 +188,11 @@ impl LocalClient {
         let basic::GetOk { delivery_tag, redelivered, exchange, routing_key, message_count } = got;
         let properties = BasicProperties::decode(properties).map_err(|_| ClientError::Unavailable)?;
         Ok(Some(Fetched { delivery_tag, redelivered, exchange, routing_key, message_count, properties, body }))
+    }
+
+    /// Returns the stamp of the message that was fetched last, which names its sender.
+    pub fn last_stamp(&self) -> &[u8] {
+        self.handler.fetched_stamp()
     }
 
     /// Settles all messages up to that one, and waits until that is done.
@@ -256,13 +278,15 @@ impl LocalClient {
 
     /// Has the broker act on what was sent and on its mail, and takes what it says.
     fn act(&mut self) -> Result<(), ClientError> {
-        let LocalClient { connection, handler, user, input, hearing, .. } = self;
+        let LocalClient { connection, handler, user, identity, input, hearing, .. } = self;
         connection.handle_bytes(clock::now(), input);
         handler.on_mail(connection);
         while let Some(event) = connection.poll_event() {
             match event {
                 // The HTTP API has checked the password.
-                Event::Login { client_properties, .. } => handler.log_in_as(connection, user, &client_properties),
+                Event::Login { client_properties, .. } => {
+                    handler.log_in_as(connection, user, identity.take(), &client_properties)
+                }
                 other => handler.on_event(connection, other),
             }
         }

@@ -1,16 +1,20 @@
 //! Logins that are no AMQP client's, and the passwords of users.
 
-use std::net::IpAddr;
+use std::{net::IpAddr, sync::Arc};
 
-use auth::Algorithm;
+use auth::{Algorithm, Credentials};
 use bytes::Bytes;
+use identity::Identity;
 use metadata::{PasswordHash, User};
 use types::ShortStr;
 
 use super::Broker;
 use crate::{
     passwords,
-    services::attempts::{LoginCounts, LoginProtocol, LoginSource},
+    services::{
+        attempts::{LoginCounts, LoginProtocol, LoginSource},
+        external::Admitted,
+    },
 };
 
 /// Why somebody may not log in: for the log, not for whoever tries.
@@ -18,7 +22,50 @@ use crate::{
 #[error("{0}")]
 pub struct LoginRefused(String);
 
+/// A user who has logged in, through any back end.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Principal {
+    /// The user's name, which need not be the one that came with the secret.
+    pub name: ShortStr,
+    /// The user's tags.
+    pub tags: Vec<ShortStr>,
+    /// The user as a back end knows them; `None` for an internal user with internal permissions.
+    pub identity: Option<Arc<Identity>>,
+}
+
 impl Broker {
+    /// Returns whether there are back ends beside the cluster's own users.
+    pub fn has_login_backends(&self) -> bool {
+        !self.services.security().backends.is_empty()
+    }
+
+    /// Does as [`Broker::log_in`], and asks the login back ends, too.
+    ///
+    /// # Errors
+    /// The reason for the log.
+    pub async fn log_in_by_chain(&self, name: &[u8], secret: &[u8], peer: IpAddr) -> Result<Principal, LoginRefused> {
+        let backends = &self.services.security().backends;
+        let user = ShortStr::from_bytes(Bytes::copy_from_slice(name)).ok().filter(|_| !secret.is_empty());
+        let credentials = user.map(|user| Credentials { user, password: Bytes::copy_from_slice(secret) });
+        let admitted = match credentials.filter(|credentials| backends.takes(credentials)) {
+            Some(credentials) => {
+                let admitted = self.services.log_in_by_chain(credentials.clone(), peer, None).await;
+                self.services.attempts().note(LoginProtocol::Http, peer, &credentials.user, admitted.is_ok());
+                admitted.map_err(LoginRefused)?
+            }
+            None => Admitted::Internal(self.log_in(name, secret, peer).await?),
+        };
+        let (login, name, tags) = match admitted {
+            Admitted::Internal(User { name, tags, .. }) => (backends.for_internal(&name, &tags), name, tags),
+            Admitted::External(login) => {
+                let (name, tags) = (login.identity().name.clone(), self.services.tags_of(login.identity()));
+                (Some(login), name, tags)
+            }
+        };
+        Ok(Principal { name, tags, identity: login.map(|login| Arc::clone(login.identity())) })
+    }
+
     /// Returns the user, when the password is right and they may come from that address. Never keeps the calling thread
     /// busy: what takes long is done on others.
     ///

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use metadata::ConnectionId;
+use origin::Stamped;
 use queue::{Command, Got, Refusal, Reply, SlotRange};
-use replication::{Answer, ChunkReplies, PeekedRecords};
+use replication::{Answer, ChunkReplies, PeekedRecords, StoredEntries};
 use routing::QueueRef;
 use tokio::sync::mpsc;
 use types::{Blob, ConsumerKey, GroupId, MessageRecord, QueueId, RecordParts, SessionId, ShortStr};
@@ -40,6 +41,13 @@ pub struct Seen {
     pub next: Option<u64>,
 }
 
+/// Messages with their stamps, and the position of the next.
+#[derive(Debug, Default)]
+struct Page {
+    messages: Vec<Stamped>,
+    next: Option<u64>,
+}
+
 /// What became of an order to move messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Moved {
@@ -64,7 +72,7 @@ struct Mover {
 struct Answers(mpsc::Sender<ChunkReplies>);
 
 /// A message that the mover holds.
-type Held = (Got, MessageRecord, bool);
+type Held = (Got, Stamped, bool);
 
 impl Listener for Answers {
     fn replied(&self, _token: u64, replies: ChunkReplies) {
@@ -80,18 +88,35 @@ impl Broker {
     ///
     /// # Errors
     /// When no majority answers.
-    pub async fn look_at(
+    pub async fn look_at(&self, queue: QueueId, from: u64, count: usize, bytes_max: u64) -> Result<Seen, AdminError> {
+        let (messages, next) = self.look_at_stamped(queue, from, count, bytes_max).await?;
+        Ok(Seen { messages: messages.into_iter().map(|stamped| stamped.message).collect(), next })
+    }
+
+    /// Reads a page of the entries of this node's replica of a group that still hold a message.
+    ///
+    /// # Errors
+    /// When the store cannot be read.
+    pub async fn stored_entries(&self, group: GroupId, from: u64) -> Result<StoredEntries, String> {
+        self.services.groups().stored_entries(group, from).await
+    }
+
+    /// Does as [`Broker::look_at`], and returns the messages with their stamps, and the position of the next.
+    ///
+    /// # Errors
+    /// When no majority answers.
+    pub async fn look_at_stamped(
         &self,
         queue: QueueId,
         from: u64,
         count: usize,
         mut bytes_max: u64,
-    ) -> Result<Seen, AdminError> {
-        let mut seen = Seen { messages: Vec::new(), next: Some(from) };
+    ) -> Result<(Vec<Stamped>, Option<u64>), AdminError> {
+        let mut seen = Page { messages: Vec::new(), next: Some(from) };
         while let Some(from) = seen.next {
             let wanted = count.saturating_sub(seen.messages.len());
             let mut found = self.peek(queue, from, bytes_max).await?;
-            let bytes = |records: &[MessageRecord]| records.iter().map(size).sum::<u64>();
+            let bytes = |records: &[Stamped]| records.iter().map(size).sum::<u64>();
             if found.messages.len() > wanted {
                 // Only the queue knows where the first that is too many stands.
                 found = self.peek(queue, from, bytes(&found.messages[..wanted])).await?;
@@ -103,7 +128,7 @@ impl Broker {
                 break;
             }
         }
-        Ok(seen)
+        Ok((seen.messages, seen.next))
     }
 
     /// Moves the first ready messages of a queue behind those of another, as they are: `most` of them, or all that are
@@ -160,18 +185,18 @@ impl Broker {
         }
     }
 
-    async fn peek(&self, queue: QueueId, from: u64, bytes_max: u64) -> Result<Seen, AdminError> {
-        let Some((group, _)) = self.place_of(queue) else { return Ok(Seen::default()) };
+    async fn peek(&self, queue: QueueId, from: u64, bytes_max: u64) -> Result<Page, AdminError> {
+        let Some((group, _)) = self.place_of(queue) else { return Ok(Page::default()) };
         for _ in 0..ASKED_MAX {
             let command = Command::Peek { queue, from, bytes_max };
             let answers = self.services.backend().ask(group, vec![command], Blob::default()).await;
             let Some(answers) = answers.map_err(|_| AdminError::Unavailable)? else { continue };
             let Some(Answer::Peeked(PeekedRecords { records, next })) = answers.into_iter().next() else {
-                return Ok(Seen::default());
+                return Ok(Page::default());
             };
             // A record that is damaged on this disk cannot be shown.
-            let messages = records.into_iter().filter_map(|record| MessageRecord::decode(record).ok()).collect();
-            return Ok(Seen { messages, next });
+            let messages = records.into_iter().filter_map(|record| Stamped::decode(record).ok()).collect();
+            return Ok(Page { messages, next });
         }
         Err(AdminError::Unavailable)
     }
@@ -229,7 +254,7 @@ impl Mover {
             match answer {
                 Answer::Got(got, record) => {
                     let is_dead_letter = MessageRecord::is_dead_letter(&record);
-                    let message = MessageRecord::decode(record).map_err(|_| ClientError::Unavailable)?;
+                    let message = Stamped::decode(record).map_err(|_| ClientError::Unavailable)?;
                     held.push((got, message, is_dead_letter));
                 }
                 Answer::Reply(Reply::Refused(Refusal::SingleActiveConsumer)) => {
@@ -246,7 +271,10 @@ impl Mover {
     /// Gives messages to the target; returns the slots of those that it does not take.
     async fn give(&mut self, held: &[Held]) -> Result<Vec<SlotRange>, ClientError> {
         let mut batch = Batch::new(self.target.group);
-        for (_, message, is_dead_letter) in held {
+        let source = self.backend.metadata.read().queue_by_id(self.source.1).map(|queue| queue.name.clone());
+        let source = source.unwrap_or_default();
+        for (_, Stamped { message, stamp }, is_dead_letter) in held {
+            let stamp = self.backend.senders.passed_on(stamp, "moved", source.as_bytes());
             let parts = RecordParts {
                 exchange: message.exchange.as_bytes(),
                 routing_key: message.routing_key.as_bytes(),
@@ -256,7 +284,7 @@ impl Mover {
             // What cannot be read was refused when the message was published.
             let options = MessageOptions::read(&message.properties, None).ok();
             let asks = options.map_or_else(Asks::default, |options| options.finish(&message.properties, false).0);
-            batch.push(&self.target, &parts, *is_dead_letter, asks);
+            batch.push(&self.target, &parts, &stamp, *is_dead_letter, asks);
         }
         let (enqueue, blob) = batch.finish();
         // Without an answer they may have been refused.
@@ -292,8 +320,8 @@ impl Drop for Mover {
     }
 }
 
-fn size(message: &MessageRecord) -> u64 {
-    u64::try_from(message.body.len()).unwrap_or(u64::MAX)
+fn size(stamped: &Stamped) -> u64 {
+    u64::try_from(stamped.message.body.len()).unwrap_or(u64::MAX)
 }
 
 fn gone() -> ClientError {

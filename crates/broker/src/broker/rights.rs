@@ -18,8 +18,7 @@ impl Broker {
         access: Access,
         (kind, name): (Kind, &ShortStr),
     ) -> Result<(), String> {
-        let permissions = || self.read_metadata().permissions(user.as_bytes(), vhost.as_bytes()).cloned();
-        let grants = self.services.access().grants(user, vhost, permissions);
+        let grants = self.services.grants(user, vhost, &[]);
         if grants.is_some_and(|grants| grants.allows(access, kind, name.as_bytes())) {
             return Ok(());
         }
@@ -38,7 +37,7 @@ impl Broker {
     ) -> Result<(), String> {
         let found = self.services.tables().read().exchange(vhost.as_bytes(), exchange.as_bytes()).map(|info| info.kind);
         match found {
-            Some(ExchangeKind::Topic) => self.services.check_topic(user, vhost, access, (exchange, key)),
+            Some(ExchangeKind::Topic) => self.services.check_topic(user, vhost, access, (exchange, key), &[]),
             Some(_) | None => Ok(()),
         }
     }

@@ -148,11 +148,20 @@ async fn give(
     let mut routes = Routes::new();
     for record in records {
         let is_dead_letter = MessageRecord::is_dead_letter(&record);
-        let Ok(message) = MessageRecord::decode(record) else {
+        let Ok((message, stamp)) = MessageRecord::decode_stamped(record) else {
             warn!(%vhost, "a stored message cannot be read");
             continue;
         };
-        let route = route_kept(backend, vhost, destination, &message, &mut routes);
+        let stamp = backend.senders.passed_on(&stamp, "replayed", b"");
+        let mut route = route_kept(backend, vhost, destination, &message, &mut routes);
+        if backend.senders.has_guards() {
+            let headers = routing::Properties::headers(&RawProperties(&message.properties)).unwrap_or_default();
+            let copies = routing_keys(&headers, "CC");
+            let keys: Vec<_> = copies.iter().chain([&message.routing_key]).map(ShortStr::as_bytes).collect();
+            let way = if let Target::Exchange(name) = destination { Some((name, &routes)) } else { None };
+            let machine = backend.metadata.read();
+            backend.senders.guard_of_stored(&machine, vhost.as_bytes(), &stamp, &keys).restrict(way, &mut route);
+        }
         let mut asks = Asks { options: options_of(&message.properties), delay: Delay::None };
         let mut properties = message.properties.clone();
         if route.is_delayed()
@@ -169,7 +178,7 @@ async fn give(
         };
         for part in &route.parts {
             let batch = batches.entry(part.group).or_insert_with(|| Batch::new(part.group));
-            batch.push(part, &parts, is_dead_letter, asks);
+            batch.push(part, &parts, &stamp, is_dead_letter, asks);
         }
     }
     for (group, batch) in batches {

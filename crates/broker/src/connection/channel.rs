@@ -18,7 +18,7 @@ use super::{
     declaring::Declaring,
     endpoint::Endpoint,
     publishing::Publishing,
-    retry::{self, EVENT_BYTES},
+    retry::{self, EVENT_BYTES, Retry},
     shared::{Context, Shared},
 };
 use crate::{
@@ -31,6 +31,9 @@ use crate::{
 /// How long a channel that acts on what has waited may keep its thread: routing some hundred messages can take that
 /// long.
 const TURN: Duration = Duration::from_millis(10);
+
+/// Most questions to a login back end for one event. A message needs two, and one more for each key in `CC` and `BCC`.
+const QUESTIONS_MAX: u8 = 64;
 
 /// A channel, from the broker's side.
 ///
@@ -52,8 +55,10 @@ pub(crate) struct Channel {
     pub(crate) activity: Activity,
     /// Whether it is noted for operators after this batch.
     pub(super) is_touched: bool,
-    /// Whether what has waited waits for others to have a turn.
+    /// Set while the backlog waits for others to have a turn, or for a login back end.
     is_turn_over: bool,
+    /// The number of questions that a login back end was asked for the current event.
+    questions: u8,
     backlog: VecDeque<Event>,
     backlog_bytes: usize,
 }
@@ -69,6 +74,7 @@ impl Channel {
             activity: Activity::default(),
             is_touched: false,
             is_turn_over: false,
+            questions: 0,
             backlog: VecDeque::new(),
             backlog_bytes: 0,
         }
@@ -98,7 +104,9 @@ impl Channel {
             return;
         }
         let begin = Instant::now();
-        while let Some(event) = self.backlog.pop_front() {
+        while !self.is_turn_over
+            && let Some(event) = self.backlog.pop_front()
+        {
             if begin.elapsed() >= TURN {
                 self.backlog.push_front(event);
                 self.end_turn(cx.shared);
@@ -222,6 +230,30 @@ impl Channel {
             | Event::ChannelClosed { .. }
             | Event::Closed => {}
         }
+        if !self.is_turn_over {
+            self.questions = 0;
+        }
+    }
+
+    /// Puts an event back that has failed for want of a login back end's answer, until that is there.
+    ///
+    /// # Errors
+    /// The failure, if it has another reason.
+    pub(super) fn ask_backend(&mut self, shared: &mut Shared, retry: Retry, failure: Failure) -> Result<(), Failure> {
+        let (channel, to) = (self.endpoint.number, self.endpoint.address());
+        let may_ask = failure.is_denial && self.questions < QUESTIONS_MAX;
+        if !may_ask || !shared.ask_unanswered(shared.vhost.clone(), Mail::Resume { to }) {
+            return Err(failure);
+        }
+        let event = match retry {
+            Retry::Method(method) => Event::Method { channel, method },
+            Retry::Publish(publish) => Event::Publish { channel, publish },
+        };
+        self.questions += 1;
+        self.is_turn_over = true;
+        self.wait_with(shared, event_bytes(&event));
+        self.backlog.push_front(event);
+        Ok(())
     }
 
     fn publish(&mut self, cx: &mut Context<'_>, publish: Publish) {
@@ -229,18 +261,25 @@ impl Channel {
         if retry::is_worth_it(&failure) {
             let caller = Caller { operation: self.declaring.operations.next_id(), ..Caller::PUBLISH };
             self.try_later(cx, caller, publish.into());
-        } else {
+        } else if let Err(failure) = self.ask_backend(cx.shared, publish.into(), failure) {
             self.fail(cx, &failure, Caller::PUBLISH);
         }
     }
 
     fn call(&mut self, cx: &mut Context<'_>, method: Method) {
         let caller = self.declaring.caller(&method);
-        let again = retry::may_miss(&method).then(|| method.clone());
+        let again = (retry::may_miss(&method) || cx.shared.external.is_some()).then(|| method.clone());
         let Err(failure) = self.method(cx, caller, method) else { return };
         match again {
-            Some(method) if retry::is_worth_it(&failure) => self.try_later(cx, caller, method.into()),
-            Some(_) | None => self.fail(cx, &failure, caller),
+            Some(method) if retry::may_miss(&method) && retry::is_worth_it(&failure) => {
+                self.try_later(cx, caller, method.into())
+            }
+            Some(method) => {
+                if let Err(failure) = self.ask_backend(cx.shared, method.into(), failure) {
+                    self.fail(cx, &failure, caller);
+                }
+            }
+            None => self.fail(cx, &failure, caller),
         }
     }
 }

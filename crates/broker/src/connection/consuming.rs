@@ -13,8 +13,10 @@ mod deliver;
 mod direct_reply;
 mod get;
 pub(crate) mod prefetch;
+mod send;
 mod settle;
 mod supply;
+mod view;
 
 use types::{GroupId, QueueId, ShortStr};
 

@@ -8,6 +8,7 @@ use amqp_codec::ReplyCode;
 use amqp_connection::Connection;
 use auth::{Credentials, Mechanism};
 use bytes::{BufMut, Bytes, BytesMut};
+use identity::Identity;
 use metadata::PasswordHash;
 use telemetry::audit::{self, Who};
 use types::{FieldTable, ShortStr};
@@ -92,12 +93,22 @@ impl Shared {
     }
 
     /// Logs a client in whose user was checked elsewhere.
-    pub(crate) fn log_in_as(&mut self, conn: &mut Connection, user: &ShortStr, client_properties: &FieldTable) {
+    pub(crate) fn log_in_as(
+        &mut self,
+        conn: &mut Connection,
+        user: &ShortStr,
+        identity: Option<Arc<Identity>>,
+        client_properties: &FieldTable,
+    ) {
         self.mechanism = ShortStr::from_static("PLAIN");
         self.note_name(client_properties);
         let client_properties = client_properties.clone();
         self.login = Some(Box::new(Login { client_properties, claimed: ShortStr::EMPTY, stored: None, scram: None }));
-        self.admit(conn, Ok(user.clone()));
+        self.is_of_api = true;
+        match identity.map(|identity| self.assume(identity, user.clone())) {
+            Some(user) => self.end_login(conn, Ok(user)),
+            None => self.admit(conn, Ok(user.clone())),
+        }
     }
 
     /// Goes on with the login of a client that has answered the challenge with `connection.secure-ok`.
@@ -127,7 +138,12 @@ impl Shared {
         if password.is_empty() {
             return self.end_login(conn, Err("the password is empty, which is never accepted".to_owned()));
         }
-        let attempt = self.services.attempt(user, password, self.peer.ip());
+        let credentials = Credentials { user, password };
+        let backends = &self.services.security().backends;
+        if backends.takes(&credentials) || (credentials.user.is_empty() && !backends.is_empty()) {
+            return self.ask_chain(credentials);
+        }
+        let attempt = self.services.attempt(credentials.user, credentials.password, self.peer.ip());
         if let Some(login) = &mut self.login {
             login.stored.clone_from(&attempt.stored);
         }
@@ -179,8 +195,9 @@ impl Shared {
         let Login { client_properties, claimed, .. } = *login;
         match verdict {
             Ok(user) => {
-                self.tell_login(&claimed, &self.mechanism, None);
-                self.services.attempts().note(LoginProtocol::Amqp, self.peer.ip(), &claimed, true);
+                self.authorize_by_backend(&user.name);
+                self.tell_login(&user.name, &self.mechanism, None);
+                self.services.attempts().note(LoginProtocol::Amqp, self.peer.ip(), &user.name, true);
                 metrics::logged_in();
                 audit::logged_in(&Who::amqp(user.name.as_bytes(), self.peer), &self.mechanism.to_string_lossy());
                 self.user = Some(user);
@@ -192,6 +209,17 @@ impl Shared {
                 self.note_refused(&claimed, &why);
                 conn.login_refused();
             }
+        }
+    }
+
+    /// Lets a back end decide what an internal user may do, if the settings say so.
+    fn authorize_by_backend(&mut self, name: &ShortStr) {
+        if self.external.is_some() || self.services.security().backends.is_empty() {
+            return;
+        }
+        let tags = self.services.metadata().read().user(name.as_bytes()).map(|user| user.tags.clone());
+        if let Some(login) = self.services.security().backends.for_internal(name, &tags.unwrap_or_default()) {
+            self.follow(login, name.clone());
         }
     }
 

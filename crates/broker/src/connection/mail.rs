@@ -51,6 +51,7 @@ impl ConnectionHandler {
             Mail::Resume { to } => self.with_channel(conn, to, Channel::next_turn),
             Mail::SessionsLost(group) => self.on_sessions_lost(conn, group),
             Mail::LoginChecked(verdict) => self.shared.login_checked(conn, verdict),
+            Mail::Backend(news) => self.on_news(conn, *news),
             Mail::AlarmChanged => self.shared.follow_alarm(conn),
             Mail::ForceClose(reason) => conn.close(ReplyCode::ConnectionForced, &reason),
             Mail::Released => conn.release(),

@@ -131,9 +131,10 @@ impl ChunkDraft {
         route: &Arc<Route>,
         part: &RoutePart,
         record: &RecordParts<'_>,
+        stamp: &[u8],
         asks: Asks,
     ) -> (u32, u32) {
-        let slot = self.blob.push(record);
+        let slot = self.blob.push_stamped(record, stamp, false);
         let size = self.blob.record_len(slot).expect("the slot was just written");
         let at = match self.enqueue_at {
             Some(at) => at,

@@ -97,12 +97,12 @@ impl Channel {
     pub(crate) fn try_again(&mut self, cx: &mut Context<'_>, caller: Caller, retry: Retry) -> Result<(), Failure> {
         self.waits_no_more(cx.shared, retry.bytes());
         cx.knows_all = true;
-        let result = match retry {
-            Retry::Method(method) => self.method(cx, caller, method),
-            Retry::Publish(publish) => self.publishing.publish(cx, &mut self.endpoint, &publish),
+        let result = match &retry {
+            Retry::Method(method) => self.method(cx, caller, method.clone()),
+            Retry::Publish(publish) => self.publishing.publish(cx, &mut self.endpoint, publish),
         };
         cx.knows_all = false;
-        result
+        result.or_else(|failure| self.ask_backend(cx.shared, retry, failure))
     }
 
     /// Gives up, since nobody can say what there is. A message that is to be confirmed is refused, and the channel goes

@@ -3,21 +3,23 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use amqp_connection::Connection;
-use auth::{Access, Fingerprint, Grants, Kind, text};
+use auth::{Fingerprint, Grants};
 use bytes::Bytes;
 use metadata::ConnectionId;
 use routing::Routes;
 use types::{ShortStr, Timestamp};
 
 use super::{
+    external::External,
     login::{Login, User},
     publishing::TablesVersion,
+    stamp::Stamps,
 };
 use crate::{
     Secured,
-    failure::Failure,
     listing::Client,
     metrics::Tally,
+    security::Certified,
     services::{Mailbox, Services, mailbox::Address},
 };
 
@@ -84,7 +86,20 @@ pub(crate) struct Shared {
     pub(crate) routes: Routes,
     /// What it counts until the next flush.
     pub(crate) tally: Tally,
-    grants: Option<(u64, Option<Arc<Grants>>)>,
+    /// The certificate that it has shown.
+    pub(super) certified: Option<Box<Certified>>,
+    /// Its login and rights, if a back end decides them.
+    pub(super) external: Option<Box<External>>,
+    /// Set for a client that acts for a user of the HTTP API.
+    pub(super) is_of_api: bool,
+    /// The stamp of the message that such a client has fetched last.
+    pub(super) fetched_stamp: Bytes,
+    /// Numbers and stamps its messages.
+    pub(super) stamps: Stamps,
+    /// Grows when its own rights may have changed.
+    pub(super) rights_version: u64,
+    /// The permissions of an internal user, and the version at which they were looked up.
+    pub(super) grants: Option<(u64, Option<Arc<Grants>>)>,
 }
 
 /// What the handlers of a channel act on, beside the channel.
@@ -148,13 +163,22 @@ impl Shared {
             is_blocked: false,
             routes: Routes::new(),
             tally: Tally::default(),
+            certified: None,
+            external: None,
+            is_of_api: false,
+            fetched_stamp: Bytes::new(),
+            stamps: Stamps::default(),
+            rights_version: 0,
             grants: None,
         }
     }
 
     /// Returns the version of the node's tables.
     pub(crate) fn tables_version(&self) -> TablesVersion {
-        TablesVersion { routes: self.services.tables().version(), access: self.services.access().version() }
+        TablesVersion {
+            routes: self.services.tables().version(),
+            access: self.services.access().version() + self.rights_version,
+        }
     }
 
     /// Tells a channel's operation when this node knows of everything that was declared before, or that no majority
@@ -162,57 +186,6 @@ impl Shared {
     pub(crate) fn await_knowledge(&self, to: Address, operation: u64) {
         let metadata = &self.services.backend().metadata;
         self.services.metadata_barrier().wait(metadata, &self.mailbox, to, operation);
-    }
-
-    /// Refuses with 403 unless the user may do that.
-    pub(crate) fn check(&mut self, access: Access, kind: Kind, name: &ShortStr) -> Result<(), Failure> {
-        if self.allows(access, kind, name) {
-            return Ok(());
-        }
-        let user = self.user_name();
-        Err(Failure::access_refused(text::access_refused(access, kind, name.as_bytes(), &self.vhost, &user)))
-    }
-
-    /// Refuses with 403 unless the user may do anything with it.
-    pub(crate) fn check_any(&mut self, kind: Kind, name: &ShortStr) -> Result<(), Failure> {
-        if self.allows(Access::Write, kind, name) || self.allows(Access::Read, kind, name) {
-            return Ok(());
-        }
-        self.check(Access::Configure, kind, name)
-    }
-
-    /// Refuses with 403 unless the user may use that routing key with that topic exchange.
-    pub(crate) fn check_topic(&self, access: Access, exchange: &ShortStr, key: &ShortStr) -> Result<(), Failure> {
-        let checked = self.services.check_topic(&self.user_name(), &self.vhost, access, (exchange, key));
-        checked.map_err(Failure::access_refused)
-    }
-
-    /// Refuses with 406 a message that says it comes from another user, unless the user may say so.
-    pub(crate) fn check_user_id(&self, user_id: &ShortStr) -> Result<(), Failure> {
-        match &self.user {
-            Some(User { name, is_impersonator: false }) if user_id != name => Err(Failure::of_user_id(user_id, name)),
-            Some(_) | None => Ok(()),
-        }
-    }
-
-    /// Forgets what the user may do, to look it up anew.
-    pub(crate) fn forget_grants(&mut self) {
-        self.grants = None;
-    }
-
-    fn allows(&mut self, access: Access, kind: Kind, name: &ShortStr) -> bool {
-        let version = self.services.access().version();
-        if self.grants.as_ref().is_none_or(|(at, _)| *at != version) {
-            let user = self.user_name();
-            let machine = || {
-                let machine = self.services.metadata().read();
-                machine.permissions(user.as_bytes(), self.vhost.as_bytes()).cloned()
-            };
-            let grants = self.services.access().grants(&user, &self.vhost, machine);
-            self.grants = Some((version, grants));
-        }
-        let grants = self.grants.as_ref().and_then(|(_, grants)| grants.as_ref());
-        grants.is_some_and(|grants| grants.allows(access, kind, name.as_bytes()))
     }
 
     /// Blocks or unblocks a publisher as the node's alarm says.

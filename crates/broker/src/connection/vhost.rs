@@ -5,7 +5,7 @@ use tracing::info;
 use types::ShortStr;
 
 use super::{login::User, shared::Shared};
-use crate::{failure::Failure, metrics};
+use crate::{failure::Failure, metrics, services::external::News};
 
 impl Shared {
     /// Opens a virtual host for the client.
@@ -20,6 +20,7 @@ impl Shared {
                 self.tell_connection_created();
                 self.log_connected();
             }
+            Err(_) if self.ask_unanswered(vhost.clone(), News::Vhost(vhost.clone()).into()) => {}
             Err(failure) => {
                 metrics::client_error();
                 self.log_refused(&self.user_name(), &failure.text);
@@ -45,7 +46,10 @@ impl Shared {
         self.user = Some(user);
         self.forget_grants();
         let vhost = self.vhost.clone();
-        if let Err(failure) = self.check_vhost_access(&vhost) {
+        self.set_rechecking(true);
+        let entered = self.check_vhost_access(&vhost);
+        self.set_rechecking(false);
+        if let Err(failure) = entered {
             metrics::client_error();
             let update = amqp_codec::methods::connection::UpdateSecret::INFO;
             conn.hard_error(failure.code, &failure.text, update.class_id, update.method_id);
@@ -56,7 +60,7 @@ impl Shared {
         true
     }
 
-    fn check_vhost(&self, vhost: &ShortStr) -> Result<(), Failure> {
+    fn check_vhost(&mut self, vhost: &ShortStr) -> Result<(), Failure> {
         self.check_node_limit()?;
         {
             let machine = self.services.metadata().read();
@@ -67,14 +71,5 @@ impl Shared {
             self.check_user_limit(&machine)?;
         }
         self.check_vhost_access(vhost)
-    }
-
-    fn check_vhost_access(&self, vhost: &ShortStr) -> Result<(), Failure> {
-        let machine = self.services.metadata().read();
-        let user = self.user_name();
-        match machine.permissions(user.as_bytes(), vhost.as_bytes()) {
-            Some(_) => Ok(()),
-            None => Err(Failure::not_allowed(auth::text::vhost_refused(vhost, &user))),
-        }
     }
 }

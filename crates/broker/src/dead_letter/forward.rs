@@ -93,7 +93,7 @@ impl Worker {
             for (letter, record) in letters {
                 let Some(id) = self.pending.begin(source, letter) else { continue };
                 let is_dead_letter = MessageRecord::is_dead_letter(&record);
-                let (Some(settings), Ok(message)) = (&settings, MessageRecord::decode(record)) else {
+                let (Some(settings), Ok((message, stamp))) = (&settings, MessageRecord::decode_stamped(record)) else {
                     finished.extend(self.pending.unrouted(id));
                     continue;
                 };
@@ -104,7 +104,13 @@ impl Worker {
                     finished.extend(self.pending.unrouted(id));
                     continue;
                 };
-                let route = self.route(&machine, &table, settings, &letter, &rewritten);
+                let stamp = backend.senders.passed_on(&stamp, letter.reason.as_str(), settings.queue.as_bytes());
+                let mut route = self.route(&machine, &table, settings, &letter, &rewritten);
+                if backend.senders.has_guards() {
+                    let keys: Vec<_> = rewritten.routing_keys.iter().map(ShortStr::as_bytes).collect();
+                    let guard = backend.senders.guard_of_stored(&machine, settings.vhost.as_bytes(), &stamp, &keys);
+                    guard.restrict(Some((&settings.exchange, &self.routes)), &mut route);
+                }
                 let delay = if route.is_delayed() { rewritten.take_delay_ms() } else { None };
                 let options = EnqueueOptions { priority: rewritten.priority, ..EnqueueOptions::default() };
                 let asks = Asks { options, delay: delay.map_or(Delay::None, Delay::For) };
@@ -114,7 +120,7 @@ impl Worker {
                     properties: &rewritten.properties,
                     body: std::slice::from_ref(&message.body),
                 };
-                finished.extend(self.gather(&mut drafts, id, route, &parts, asks));
+                finished.extend(self.gather(&mut drafts, id, route, (&parts, &stamp), asks));
             }
         }
         for draft in drafts {
@@ -157,7 +163,7 @@ impl Worker {
         drafts: &mut Vec<Draft>,
         id: u64,
         route: Route,
-        parts: &RecordParts<'_>,
+        (parts, stamp): (&RecordParts<'_>, &[u8]),
         asks: Asks,
     ) -> Option<Finished> {
         if route.parts.is_empty() {
@@ -171,7 +177,7 @@ impl Worker {
             is_sent = true;
             self.pending.expect(id);
             let draft = draft_of(drafts, part.group);
-            draft.batch.push(&part, parts, true, asks);
+            draft.batch.push(&part, parts, stamp, true, asks);
             draft.letters.push((id, part.runs(asks).map(|(queue, _)| queue).collect()));
         }
         if is_sent { None } else { self.pending.finish(id) }

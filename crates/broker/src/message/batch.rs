@@ -27,8 +27,15 @@ impl Batch {
     }
 
     /// Adds a message for these queues. `is_dead_letter`: its `x-death` is the broker's own.
-    pub(crate) fn push(&mut self, part: &RoutePart, parts: &RecordParts<'_>, is_dead_letter: bool, asks: Asks) {
-        let slot = if is_dead_letter { self.blob.push_dead_letter(parts) } else { self.blob.push(parts) };
+    pub(crate) fn push(
+        &mut self,
+        part: &RoutePart,
+        parts: &RecordParts<'_>,
+        stamp: &[u8],
+        is_dead_letter: bool,
+        asks: Asks,
+    ) {
+        let slot = self.blob.push_stamped(parts, stamp, is_dead_letter);
         self.enqueue.sizes.push(body_size(parts.body));
         let runs = &mut self.enqueue.runs;
         for (queue, options) in part.runs(asks) {

@@ -262,7 +262,8 @@ pub(crate) fn find(machine: &Machine, table: &Table, inquiry: &Inquiry, here: He
     let options = MessageOptions::read(&properties, None);
     let mut graph = Graph::new(machine, table, &inquiry.vhost, &properties, here);
     let first = graph.start(&inquiry.exchange);
-    match refusal::of(machine, inquiry, options) {
+    let guarded = |options| refusal::of_origin(machine, table, inquiry, &properties, options);
+    match refusal::of(machine, inquiry, options).and_then(guarded) {
         Ok(options) => graph.follow(first, inquiry, options),
         Err((note, refusal)) => graph.refuse(first, note, refusal),
     }

@@ -8,8 +8,7 @@ use std::{
     },
 };
 
-use auth::{Access, Grants, PatternCache, TopicContext, TopicGrants, text};
-use metadata::TopicPermissions;
+use auth::{Access, Grants, PatternCache, TopicContext, TopicGrants, Variables, text};
 use parking_lot::Mutex;
 use types::ShortStr;
 
@@ -27,7 +26,7 @@ pub(crate) struct AccessTable {
 type UserInVhost = (ShortStr, ShortStr);
 
 impl AccessTable {
-    /// Returns a number that grows with every change of users and permissions.
+    /// Returns a number that grows with every change of users, permissions and policies.
     pub(crate) fn version(&self) -> u64 {
         self.version.load(Ordering::Acquire)
     }
@@ -37,40 +36,31 @@ impl AccessTable {
         self.compiled.lock().clear();
         self.version.fetch_add(1, Ordering::AcqRel);
     }
+}
 
-    /// Returns what that user may do with the routing keys of an exchange. Only regular expressions are kept: routes
-    /// are, by who asks.
-    pub(crate) fn topic_grants(&self, who: &TopicContext<'_>, permissions: &TopicPermissions) -> TopicGrants {
-        TopicGrants::new(&self.patterns, who, &permissions.write, &permissions.read)
-    }
-
-    /// Returns what the user may do in the vhost; `None`: nothing.
+impl Services {
+    /// Returns what the user may do in the vhost with a certificate for these hosts; `None`: nothing.
     ///
-    /// `permissions` looks them up in metadata. A change that comes meanwhile raises the version after this look-up, so
-    /// that whoever asks again under the new version does not find what is outdated.
-    pub(crate) fn grants(
-        &self,
-        user: &ShortStr,
-        vhost: &ShortStr,
-        permissions: impl FnOnce() -> Option<metadata::Permissions>,
-    ) -> Option<Arc<Grants>> {
-        let key = (user.clone(), vhost.clone());
-        if let Some(known) = self.compiled.lock().get(&key) {
-            return known.clone();
+    /// A change that comes meanwhile raises the version after this look-up, so that whoever asks again under the new
+    /// version does not find what is outdated.
+    pub(crate) fn grants(&self, user: &ShortStr, vhost: &ShortStr, hosts: &[String]) -> Option<Arc<Grants>> {
+        // With a certificate they may be those of one client, whose connection keeps them.
+        let (table, key) = (self.access(), hosts.is_empty().then(|| (user.clone(), vhost.clone())));
+        if let Some(known) = key.as_ref().and_then(|key| table.compiled.lock().get(key).cloned()) {
+            return known;
         }
-        let before = self.version();
-        let grants = permissions()
-            .map(|patterns| Grants::new(&self.patterns, &patterns.configure, &patterns.write, &patterns.read))
-            .map(Arc::new);
-        let mut compiled = self.compiled.lock();
-        if self.version() == before {
+        let before = table.version();
+        let who = Variables { username: user.as_bytes(), vhost: vhost.as_bytes(), hosts };
+        let patterns = self.metadata().read().permissions(who.username, who.vhost).cloned();
+        let grants =
+            patterns.map(|of| Arc::new(Grants::of(&table.patterns, &who, [&of.configure, &of.write, &of.read])));
+        let mut compiled = table.compiled.lock();
+        if let Some(key) = key.filter(|_| table.version() == before) {
             compiled.insert(key, grants.clone());
         }
         grants
     }
-}
 
-impl Services {
     /// Checks that a user may use a routing key with an exchange, where topic permissions are set.
     ///
     /// # Errors
@@ -81,12 +71,15 @@ impl Services {
         vhost: &ShortStr,
         access: Access,
         (exchange, key): (&ShortStr, &ShortStr),
+        hosts: &[String],
     ) -> Result<(), String> {
         let machine = self.metadata().read();
         let permissions = machine.topic_permissions(user.as_bytes(), vhost.as_bytes(), exchange.as_bytes());
         let Some(permissions) = permissions else { return Ok(()) };
         let who = TopicContext { username: user.as_bytes(), vhost: vhost.as_bytes(), client_id: None };
-        if self.access().topic_grants(&who, permissions).allows(access, key.as_bytes()) {
+        let variables = Variables { username: who.username, vhost: who.vhost, hosts };
+        let [write, read] = [&permissions.write, &permissions.read].map(|pattern| variables.expand(pattern));
+        if TopicGrants::new(&self.access().patterns, &who, &write, &read).allows(access, key.as_bytes()) {
             return Ok(());
         }
         Err(text::topic_refused(access, key.as_bytes(), exchange, vhost, user))

@@ -7,7 +7,7 @@ use queue::Command;
 use replication::{Answer, ChunkReplies, Counts, Groups, Metadata, MetadataUnavailable};
 use types::{Blob, GroupId, QueueId};
 
-use super::{Registry, Tables};
+use super::{Registry, Senders, Tables};
 
 /// What work on queues needs, whoever does it.
 pub(crate) struct Backend {
@@ -19,6 +19,8 @@ pub(crate) struct Backend {
     pub(crate) counts: Arc<dyn Counts>,
     /// The routing table.
     pub(crate) tables: Arc<Tables>,
+    /// Stamps and guards messages.
+    pub(crate) senders: Arc<Senders>,
     /// Where answers are heard.
     pub(crate) registry: Arc<Registry>,
 }

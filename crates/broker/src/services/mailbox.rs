@@ -17,7 +17,7 @@ use replication::{ChunkReplies, MetadataUnavailable, SessionDelivery};
 use tokio::sync::Notify;
 use types::{GroupId, SessionId};
 
-use super::logins::Verdict;
+use super::{external::News, logins::Verdict};
 
 /// How a proposed change of metadata ended.
 pub(crate) type Completion = Result<Reply, MetadataUnavailable>;
@@ -91,12 +91,20 @@ pub(crate) enum Mail {
     },
     /// The client's password was checked.
     LoginChecked(Verdict),
+    /// A login back end has answered.
+    Backend(Box<News>),
     /// The node's alarm was raised or cleared.
     AlarmChanged,
     /// What was exclusive to the connection is gone.
     Released,
     /// An operator ends this connection.
     ForceClose(String),
+}
+
+impl From<News> for Mail {
+    fn from(news: News) -> Self {
+        Mail::Backend(Box::new(news))
+    }
 }
 
 /// The mailbox of one connection.

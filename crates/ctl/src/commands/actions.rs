@@ -11,7 +11,7 @@ use super::{
         Bindings, Channels, Connections, Consumers, Definitions, Exchanges, Limits, Parameters, Permissions, Policies,
         Queues, TopicPermissions, Users, Vhosts,
     },
-    cluster, top,
+    cluster, senders, top,
 };
 use crate::{
     client::{Client, part},
@@ -26,6 +26,8 @@ pub(super) fn act(client: &Client, topic: &Topic, format: Format) -> Result<Stri
         Topic::Nodes => show("nodes", &["name", "id", "running", "address"]),
         Topic::Top(options) => top::act(client, options, format),
         Topic::Cluster(command) => cluster::act(client, command, format),
+        Topic::Keys(command) => senders::keys(client, command, format),
+        Topic::Audit(senders::Audit::Verify) => senders::verify(client, format),
         Topic::Alarms => alarms(client),
         Topic::Vhosts(command) => vhosts(client, command, format),
         Topic::Users(command) => users(client, command, format),
@@ -140,6 +142,13 @@ fn users(client: &Client, command: &Users, format: Format) -> Result<String> {
     let path = |name: &str| format!("users/{}", part(name));
     match command {
         Users::List => return shown(client, "users", &["name", "tags", "limits"], format),
+        Users::Whoami => {
+            let mut caller = client.get("whoami")?;
+            if let Some(fields) = caller.as_object_mut() {
+                fields.entry("backend").or_insert_with(|| json!("internal"));
+            }
+            return Ok(output::list(&[caller], &columns(&["name", "backend", "tags", "expires"]), format));
+        }
         Users::Add { name, password: Some(password), tags, .. } => {
             client.put(&path(name), &json!({"password": password, "tags": tags}))?;
         }
@@ -295,6 +304,7 @@ fn queues(client: &Client, command: &Queues, format: Format) -> Result<String> {
             let body = json!({"durable": !transient, "auto_delete": auto_delete, "arguments": arguments});
             client.put(&path(vhost, name), &body)?;
         }
+        Queues::Peek { name, count, vhost } => return senders::peek(client, &path(vhost, name), *count, format),
         Queues::Purge { name, vhost } => client.delete(&format!("{}/contents", path(vhost, name)), None)?,
         Queues::Delete { name, if_unused, if_empty, vhost } => {
             let query = format!("?if-unused={if_unused}&if-empty={if_empty}");

@@ -64,6 +64,8 @@ pub(crate) enum Vhosts {
 pub(crate) enum Users {
     /// All users
     List,
+    /// Shows whom the node takes the caller for, and which back end has checked the login
+    Whoami,
     /// Creates a user, or changes its password and tags
     Add {
         name: String,
@@ -268,6 +270,15 @@ pub(crate) enum Queues {
     /// Deletes all messages that wait in a queue
     Purge {
         name: String,
+        #[arg(long, default_value = VHOST)]
+        vhost: String,
+    },
+    /// Shows the first ready messages with their senders, and leaves them as they are
+    Peek {
+        name: String,
+        /// How many
+        #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=500))]
+        count: u16,
         #[arg(long, default_value = VHOST)]
         vhost: String,
     },

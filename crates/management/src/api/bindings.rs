@@ -184,7 +184,7 @@ async fn one(State(app): State<App>, caller: Caller, ends: Ends) -> Outcome {
 async fn bind(State(app): State<App>, caller: Caller, ends: Ends, Body(new): Body<New>) -> Outcome {
     let routing_key = short("the routing key", &new.routing_key.unwrap_or_default())?;
     let arguments = fields::from_json(&new.arguments).map_err(|why| Failure::bad_request(why.to_string()))?;
-    caller.may_bind(&app, &ends.vhost, (&ends.source, &ends.destination), &routing_key)?;
+    caller.may_bind(&app, &ends.vhost, (&ends.source, &ends.destination), &routing_key).await?;
     let properties_key = properties_key(&routing_key, &arguments);
     let Ends { vhost, source, destination, .. } = ends;
     // Relative to the request's path, as in RabbitMQ: clients take the last part for the key.
@@ -200,7 +200,7 @@ async fn unbind(State(app): State<App>, caller: Caller, ends: Ends) -> Outcome {
     caller.enters(&app, &ends.vhost.to_string())?;
     let found = ends.find(&app.broker.read_metadata());
     let routing_key = found.as_ref().map_or(ShortStr::EMPTY, |binding| binding.routing_key.clone());
-    caller.may_bind(&app, &ends.vhost, (&ends.source, &ends.destination), &routing_key)?;
+    caller.may_bind(&app, &ends.vhost, (&ends.source, &ends.destination), &routing_key).await?;
     let arguments = found.ok_or_else(Failure::not_found)?.arguments;
     let Ends { vhost, source, destination, .. } = ends;
     let unbind = Unbind { vhost, source, destination, routing_key, arguments, connection: ConnectionId::default() };

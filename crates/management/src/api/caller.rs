@@ -1,12 +1,17 @@
 //! Authenticates the caller of a request and says what the caller may do. A caller is a user with name, password and
 //! tags, or somebody who can read the node's token file.
 
+use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
+
 use axum::{
     extract::{ConnectInfo, FromRequestParts},
     http::{StatusCode, header, request::Parts},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
+use futures_util::{StreamExt, stream};
+use identity::{Identity, Question};
 use metadata::Machine;
+use origin::Authority;
 use telemetry::audit::{self, Who};
 use types::ShortStr;
 
@@ -18,18 +23,46 @@ const NOT_SET_UP: &str = "the cluster is not set up yet";
 
 const NOT_POLICYMAKER: &str = "User not authorised to access object";
 
+/// A login back end is asked about so many virtual hosts at once.
+const ASKED_AT_ONCE: usize = 8;
+
 /// The authenticated sender of a request.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Caller {
     /// Name of the user; `None` for a caller with the node's token, who administers the node from its own machine.
     pub(crate) user: Option<ShortStr>,
     tags: Vec<String>,
+    /// The user as a login back end knows them.
+    pub(crate) identity: Option<Arc<Identity>>,
+    /// The virtual hosts that such a back end lets the user enter.
+    vhosts: BTreeSet<ShortStr>,
 }
 
 impl Caller {
     /// Returns the caller who has the node's token, with administrator rights.
     fn local() -> Self {
-        Caller { user: None, tags: vec!["administrator".to_owned()] }
+        Caller { tags: vec!["administrator".to_owned()], ..Caller::default() }
+    }
+
+    /// Returns whether the cluster itself has checked the login.
+    pub(crate) fn is_internal(&self) -> bool {
+        self.identity.as_ref().is_none_or(|identity| identity.authority == Authority::Internal)
+    }
+
+    /// Returns the identity whose back end decides what the caller may do; `None`: internal permissions do.
+    pub(crate) fn deciding(&self) -> Option<&Identity> {
+        self.identity.as_deref().filter(|identity| !identity.has_internal_rights())
+    }
+
+    /// Asks the back end beforehand, since lists are filtered while the metadata is locked.
+    async fn find_vhosts(&mut self, app: &App, from: IpAddr) {
+        let Some(identity) = self.deciding().filter(|_| !self.has(&["administrator"])) else { return };
+        let all: Vec<_> = app.broker.read_metadata().vhosts().map(|vhost| vhost.name.clone()).collect();
+        let ask = |vhost: ShortStr| async move {
+            identity.find_out(vhost.as_bytes(), &Question::Vhost(from)).await.then_some(vhost)
+        };
+        let answers: Vec<_> = stream::iter(all).map(ask).buffer_unordered(ASKED_AT_ONCE).collect().await;
+        self.vhosts = answers.into_iter().flatten().collect();
     }
 
     fn has(&self, tags: &[&str]) -> bool {
@@ -89,7 +122,10 @@ impl Caller {
     /// Returns whether the caller may see what is in a vhost: administrators, and users with permissions there.
     pub(crate) fn sees(&self, machine: &Machine, vhost: &[u8]) -> bool {
         self.has(&["administrator"])
-            || self.user.as_ref().is_some_and(|user| machine.permissions(user.as_bytes(), vhost).is_some())
+            || match self.deciding() {
+                Some(_) => self.vhosts.contains(vhost),
+                None => self.user.as_ref().is_some_and(|user| machine.permissions(user.as_bytes(), vhost).is_some()),
+            }
     }
 
     /// Returns whether the caller may know that a vhost is there, and how much happens in it: monitors learn that of all.
@@ -142,27 +178,34 @@ impl FromRequestParts<App> for Caller {
             return Ok(Caller::local());
         }
         let refused = Failure::login_refused;
-        let pair = STANDARD.decode(value.trim()).ok().filter(|_| scheme.eq_ignore_ascii_case("basic"));
+        let (mechanism, pair) = if scheme.eq_ignore_ascii_case("bearer") && app.broker.has_login_backends() {
+            // A token is a password without a name.
+            ("Bearer", Some(format!(":{}", value.trim()).into_bytes()))
+        } else {
+            ("Basic", STANDARD.decode(value.trim()).ok().filter(|_| scheme.eq_ignore_ascii_case("basic")))
+        };
         let pair = pair.ok_or_else(refused)?;
         let at = pair.iter().position(|byte| *byte == b':').ok_or_else(refused)?;
         let (name, password) = (&pair[..at], &pair[at + 1..]);
         let peer = parts.extensions.get::<ConnectInfo<Peer>>().ok_or_else(refused)?.0.address;
-        let user = match app.broker.log_in(name, password, peer.ip()).await {
+        let user = match app.broker.log_in_by_chain(name, password, peer.ip()).await {
             Ok(user) => user,
             // A node knows no users before the cluster has its first one, or while it has not copied the metadata.
             Err(_) if !app.broker.read_metadata().is_bootstrapped() => return Err(Failure::unavailable(NOT_SET_UP)),
             Err(reason) => {
                 let (user, reason) = (String::from_utf8_lossy(name), reason.to_string());
                 tracing::warn!(user = &*user, remote = %peer, reason, "login to the HTTP API refused");
-                audit::login_refused(&Who::http(name, peer), "Basic", &reason);
+                audit::login_refused(&Who::http(name, peer), mechanism, &reason);
                 return Err(refused());
             }
         };
-        note_sender(parts, Who::http(name, peer));
-        let caller = Caller { user: Some(user.name), tags: user.tags.iter().map(ShortStr::to_string).collect() };
+        note_sender(parts, Who::http(user.name.as_bytes(), peer));
+        let tags = user.tags.iter().map(ShortStr::to_string).collect();
+        let mut caller = Caller { user: Some(user.name), tags, identity: user.identity, vhosts: BTreeSet::new() };
         if !caller.has(&["administrator", "monitoring", "policymaker", "management"]) {
             return Err(Failure::not_authorized("Not management user"));
         }
+        caller.find_vhosts(app, peer.ip()).await;
         Ok(caller)
     }
 }
@@ -177,7 +220,7 @@ mod tests {
     use super::*;
 
     fn caller(tags: &[&str]) -> Caller {
-        Caller { user: None, tags: tags.iter().map(|tag| (*tag).to_owned()).collect() }
+        Caller { tags: tags.iter().map(|tag| (*tag).to_owned()).collect(), ..Caller::default() }
     }
 
     #[test]

@@ -99,7 +99,7 @@ async fn put(State(app): State<App>, caller: Caller, Names([vhost, name]): Names
         arguments: fields::from_json(&new.arguments).map_err(|why| Failure::bad_request(why.to_string()))?,
         history: None,
     };
-    caller.may_declare(&app, Kind::Exchange, (&declare.vhost, &declare.name), &declare.arguments)?;
+    caller.may_declare(&app, Kind::Exchange, (&declare.vhost, &declare.name), &declare.arguments).await?;
     answer_put(&app.broker.change(Command::DeclareExchange(declare)).await.map_err(refused)?)
 }
 
@@ -110,7 +110,7 @@ async fn delete(
     Query(unless): Query<Unless>,
 ) -> Outcome {
     let delete = DeleteExchange { vhost, name: named(name), if_unused: unless.if_unused.as_deref() == Some("true") };
-    caller.may(&app, Access::Configure, Kind::Exchange, (&delete.vhost, &delete.name))?;
+    caller.may(&app, Access::Configure, Kind::Exchange, (&delete.vhost, &delete.name)).await?;
     gone(&app.broker.change(Command::DeleteExchange(delete)).await.map_err(refused)?)
 }
 

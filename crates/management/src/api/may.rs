@@ -113,7 +113,8 @@ fn on_name(
         Access::Write => &patterns.write,
         Access::Read => &patterns.read,
     };
-    let grants = Grants::new(&PatternCache::new(), &patterns.configure, &patterns.write, &patterns.read);
+    let who = auth::Variables { username: user.name.as_bytes(), vhost: vhost.as_bytes(), hosts: &[] };
+    let grants = Grants::of(&PatternCache::new(), &who, [&patterns.configure, &patterns.write, &patterns.read]);
     let allowed = grants.allows(access, kind, name.as_bytes());
     let name = if kind == Kind::Exchange && name.is_empty() { "amq.default".to_owned() } else { name.to_string() };
     Verdict { allowed, pattern: Some(pattern.clone()), text: compared(pattern, &name, allowed) }

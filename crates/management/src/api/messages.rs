@@ -10,9 +10,10 @@ use axum::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use broker::{ClientError, Fetched, LocalClient, Moved, Settlement};
 use bytes::Bytes;
+use origin::Stamped;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use types::{MessageRecord, ShortStr};
+use types::ShortStr;
 
 use super::{
     body::{Body, Whole},
@@ -20,6 +21,7 @@ use super::{
     outcome::{Failure, Outcome, found, short},
     path::{Names, exchange as named},
     rights::{missing, refused},
+    senders,
 };
 use crate::{
     listener::Peer,
@@ -103,7 +105,7 @@ async fn publish(
     Body(publish): Body<Publish>,
 ) -> Outcome {
     let exchange = named(name);
-    caller.may(&app, Access::Write, Kind::Exchange, (&vhost, &exchange))?;
+    caller.may(&app, Access::Write, Kind::Exchange, (&vhost, &exchange)).await?;
     if !exchange.is_empty() && app.broker.read_metadata().exchange(vhost.as_bytes(), exchange.as_bytes()).is_none() {
         return Err(missing("exchange"));
     }
@@ -132,7 +134,7 @@ async fn get(
     Names([vhost, name]): Names<2>,
     Body(get): Body<Get>,
 ) -> Outcome {
-    caller.may(&app, Access::Read, Kind::Queue, (&vhost, &name))?;
+    caller.may(&app, Access::Read, Kind::Queue, (&vhost, &name)).await?;
     if app.broker.read_metadata().queue(vhost.as_bytes(), name.as_bytes()).is_none() {
         return Err(missing("queue"));
     }
@@ -155,7 +157,7 @@ async fn get(
         let Some(message) = client.get(name.clone()).await.map_err(failed)? else { break };
         last = Some(message.delivery_tag);
         bytes += MESSAGE_BYTES + show.truncate.map_or(message.body.len(), |most| most.min(message.body.len()));
-        shown.push(fetched(&message, show));
+        shown.push(fetched(&message, client.last_stamp(), show));
     }
     if let Some(last) = last {
         client.settle(last, settlement).await.map_err(failed)?;
@@ -169,15 +171,16 @@ async fn look(
     Names([vhost, name]): Names<2>,
     Query(look): Query<Look>,
 ) -> Outcome {
-    caller.may(&app, Access::Read, Kind::Queue, (&vhost, &name))?;
+    caller.may(&app, Access::Read, Kind::Queue, (&vhost, &name)).await?;
     let queue = app.broker.read_metadata().queue(vhost.as_bytes(), name.as_bytes()).map(|queue| queue.id);
     let queue = queue.ok_or_else(Failure::not_found)?;
     let count = look.count.unwrap_or(SEEN).min(SEEN_MAX);
     let bytes_max = u64::try_from(ANSWER_BYTES).unwrap_or(u64::MAX);
-    let seen = app.broker.look_at(queue, look.from.unwrap_or(0), count, bytes_max).await.map_err(refused)?;
+    let (seen, next) =
+        app.broker.look_at_stamped(queue, look.from.unwrap_or(0), count, bytes_max).await.map_err(refused)?;
     let show = Show { is_auto: true, truncate: Some(look.truncate.unwrap_or(SEEN_BODY)) };
-    let messages: Vec<Value> = seen.messages.iter().map(|message| record(message, show)).collect();
-    found(&json!({ "messages": messages, "next": seen.next }))
+    let messages: Vec<Value> = seen.iter().map(|message| record(message, show)).collect();
+    found(&json!({ "messages": messages, "next": next }))
 }
 
 async fn move_on(
@@ -188,9 +191,8 @@ async fn move_on(
     Body(order): Body<Move>,
 ) -> Outcome {
     let to = short("the queue's name", &order.to)?;
-    caller.may(&app, Access::Read, Kind::Queue, (&vhost, &name))?;
-    // Whoever may publish to the default exchange may give messages to any queue.
-    caller.may(&app, Access::Write, Kind::Exchange, (&vhost, &ShortStr::EMPTY))?;
+    caller.may(&app, Access::Read, Kind::Queue, (&vhost, &name)).await?;
+    caller.may_move_to(&app, &vhost, &to).await?;
     let count = order.count.map(count).transpose()?.map(|count| u64::try_from(count).unwrap_or(u64::MAX));
     let source = app.broker.check_unlocked(&vhost, &name).map_err(refused)?;
     let target = app.broker.check_unlocked(&vhost, &to).map_err(refused)?;
@@ -212,7 +214,7 @@ async fn open(app: &App, caller: &Caller, peer: &Peer, vhost: &ShortStr) -> Resu
         let why = "messages are published and taken by users: log in with a name and a password, not with a token";
         return Err(Failure::bad_request(why));
     };
-    app.broker.open_client(user, peer.address, vhost).await.map_err(failed)
+    app.broker.open_client_as(user, caller.identity.clone(), peer.address, vhost).await.map_err(failed)
 }
 
 /// Refuses what AMQP refuses, as RabbitMQ does: with the reply code before the text.
@@ -238,20 +240,22 @@ fn is_auto(encoding: &str) -> Result<bool, Failure> {
     }
 }
 
-fn fetched(message: &Fetched, show: Show) -> Value {
+fn fetched(message: &Fetched, stamp: &[u8], show: Show) -> Value {
     let mut view = json!({
         "payload_bytes": message.body.len(), "redelivered": message.redelivered,
         "exchange": message.exchange.to_string(), "routing_key": message.routing_key.to_string(),
         "message_count": message.message_count, "properties": properties::to_json(&message.properties),
+        "sender": senders::of_stamp(stamp),
     });
     show.add_body(&message.body, &mut view);
     view
 }
 
-fn record(message: &MessageRecord, show: Show) -> Value {
+fn record(Stamped { message, stamp }: &Stamped, show: Show) -> Value {
     let mut view = json!({
         "payload_bytes": message.body.len(), "exchange": message.exchange.to_string(),
         "routing_key": message.routing_key.to_string(), "properties": properties::of_record(&message.properties),
+        "sender": senders::of_stamp(stamp),
     });
     show.add_body(&message.body, &mut view);
     view

@@ -82,7 +82,11 @@ async fn overview(State(app): State<App>, caller: Caller, query: ListQuery) -> O
 
 pub(crate) async fn whoami(caller: Caller) -> Outcome {
     let name = caller.user.as_ref().map_or_else(|| "local administrator".to_owned(), ToString::to_string);
-    found(&json!({"name": name, "tags": caller.tags(), "is_internal_user": true}))
+    let mut view = json!({"name": name, "tags": caller.tags(), "is_internal_user": caller.is_internal()});
+    if let Some(identity) = &caller.identity {
+        (view["backend"], view["expires"]) = (json!(identity.backend), json!(identity.expires_s));
+    }
+    found(&view)
 }
 
 /// Answers with a hash of the state of each replica on this node, by which replicas can be compared while nothing

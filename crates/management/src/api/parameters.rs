@@ -188,7 +188,8 @@ pub(crate) async fn global_one(State(app): State<App>, caller: Caller, Path(name
 /// Returns the global parameters, and the cluster's id among them.
 fn globals(app: &App) -> Vec<(String, Value)> {
     let machine = app.broker.read_metadata();
-    let set = machine.global_parameters().filter(|(name, _)| **name != *CLUSTER_ID);
+    let set =
+        machine.global_parameters().filter(|(name, _)| **name != *CLUSTER_ID && !metadata::senders::is_hidden(name));
     let set = set.map(|(name, value)| (name.to_string(), parsed(value)));
     let id = (!app.cluster_id.is_empty()).then(|| (CLUSTER_ID.to_owned(), Value::from(&*app.cluster_id)));
     set.chain(id).collect()

@@ -42,7 +42,7 @@ impl TryFrom<&Rights> for Permissions {
     fn try_from(rights: &Rights) -> Result<Self, Failure> {
         let Rights { configure, write, read } = rights;
         for (what, text) in [("configure", configure), ("write", write), ("read", read)] {
-            auth::Pattern::new(text).map_err(|why| Failure::bad_request(format!("{what}: {why}")))?;
+            auth::Variables::check(text).map_err(|why| Failure::bad_request(format!("{what}: {why}")))?;
         }
         Ok(Permissions { configure: configure.clone(), write: write.clone(), read: read.clone() })
     }

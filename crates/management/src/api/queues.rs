@@ -133,7 +133,7 @@ async fn put(State(app): State<App>, caller: Caller, Names([vhost, name]): Names
         auto_delete: is_set(new.auto_delete),
         arguments: fields::from_json(&new.arguments).map_err(|why| Failure::bad_request(why.to_string()))?,
     };
-    caller.may_declare(&app, Kind::Queue, (&new.vhost, &new.name), &new.arguments)?;
+    caller.may_declare(&app, Kind::Queue, (&new.vhost, &new.name), &new.arguments).await?;
     if let Some(node) = node.as_deref().filter(|node| !node.is_empty())
         && !app.view.cluster().nodes.iter().any(|there| there.name == node && there.live)
     {
@@ -149,20 +149,20 @@ async fn delete(
     Names(names): Names<2>,
     Query(unless): Query<Unless>,
 ) -> Outcome {
-    let queue = find(&app, &caller, Access::Configure, &names)?;
+    let queue = find(&app, &caller, Access::Configure, &names).await?;
     let is_true = |condition: Option<String>| condition.as_deref() == Some("true");
     app.broker.delete_queue(queue, is_true(unless.if_unused), is_true(unless.if_empty)).await?;
     no_content()
 }
 
 async fn purge(State(app): State<App>, caller: Caller, Names(names): Names<2>) -> Outcome {
-    let queue = find(&app, &caller, Access::Read, &names)?;
+    let queue = find(&app, &caller, Access::Read, &names).await?;
     app.broker.purge_queue(queue).await?;
     no_content()
 }
 
 async fn act(State(app): State<App>, caller: Caller, Names(names): Names<2>, Body(order): Body<Value>) -> Outcome {
-    find(&app, &caller, Access::Configure, &names)?;
+    find(&app, &caller, Access::Configure, &names).await?;
     let action = order.get("action").ok_or_else(|| Failure::bad_request("[{key_missing,action}]"))?;
     let action = action.as_str().map_or_else(|| action.to_string(), str::to_owned);
     // Queues were synchronised by hand while they had mirrors.
@@ -170,8 +170,8 @@ async fn act(State(app): State<App>, caller: Caller, Names(names): Names<2>, Bod
 }
 
 /// Returns the id of a queue, for a caller with that permission.
-fn find(app: &App, caller: &Caller, access: Access, [vhost, name]: &[ShortStr; 2]) -> Result<QueueId, Failure> {
-    caller.may(app, access, Kind::Queue, (vhost, name))?;
+async fn find(app: &App, caller: &Caller, access: Access, [vhost, name]: &[ShortStr; 2]) -> Result<QueueId, Failure> {
+    caller.may(app, access, Kind::Queue, (vhost, name)).await?;
     let machine = app.broker.read_metadata();
     machine.queue(vhost.as_bytes(), name.as_bytes()).map(|queue| queue.id).ok_or_else(Failure::not_found)
 }

@@ -1,8 +1,9 @@
 //! What callers may do with exchanges and queues: what their permissions allow, as through AMQP. Administrators may do everything.
 
-use auth::{Access, Kind};
+use auth::{Access, Kind, text};
 use broker::AdminError;
-use metadata::Target;
+use identity::Question;
+use metadata::{ExchangeKind, Target, senders};
 use types::{FieldTable, FieldValue, ShortStr};
 
 use super::{caller::Caller, outcome::Failure};
@@ -17,7 +18,7 @@ impl Caller {
     ///
     /// # Errors
     /// 404 when there is no such vhost, 401 when the caller lacks the permission.
-    pub(super) fn may(
+    pub(super) async fn may(
         &self,
         app: &App,
         access: Access,
@@ -25,10 +26,15 @@ impl Caller {
         (vhost, name): (&ShortStr, &ShortStr),
     ) -> Result<(), Failure> {
         self.enters(app, &vhost.to_string())?;
-        match self.limited() {
-            Some(user) => app.broker.check_access(user, vhost, access, (kind, name)).map_err(Failure::access_refused),
-            None => Ok(()),
+        let Some(user) = self.limited() else { return Ok(()) };
+        match self.deciding() {
+            None => app.broker.check_access(user, vhost, access, (kind, name)),
+            Some(identity) if identity.find_out(vhost.as_bytes(), &Question::resource(access, kind, name)).await => {
+                Ok(())
+            }
+            Some(_) => Err(text::access_refused(access, kind, name.as_bytes(), vhost, user)),
         }
+        .map_err(Failure::access_refused)
     }
 
     /// Checks that the caller may enter a vhost to change something there.
@@ -47,14 +53,14 @@ impl Caller {
     ///
     /// # Errors
     /// As [`Caller::may`].
-    pub(super) fn may_declare(
+    pub(super) async fn may_declare(
         &self,
         app: &App,
         kind: Kind,
         named: (&ShortStr, &ShortStr),
         arguments: &FieldTable,
     ) -> Result<(), Failure> {
-        self.may(app, Access::Configure, kind, named)?;
+        self.may(app, Access::Configure, kind, named).await?;
         let (vhost, name) = (named.0.as_bytes(), named.1.as_bytes());
         let (argument, is_there) = match kind {
             Kind::Exchange => ("alternate-exchange", app.broker.read_metadata().exchange(vhost, name).is_some()),
@@ -66,15 +72,18 @@ impl Caller {
         let Some(next) = arguments.get(argument).and_then(FieldValue::as_str) else { return Ok(()) };
         // A longer name is refused as such.
         let Ok(next) = ShortStr::copy_from(next) else { return Ok(()) };
-        self.may(app, Access::Read, kind, named)?;
-        self.may(app, Access::Write, Kind::Exchange, (named.0, &next))
+        self.may(app, Access::Read, kind, named).await?;
+        if let Some(target) = app.broker.security().dead_letter_target(arguments) {
+            self.may(app, Access::Write, Kind::Queue, (named.0, &target)).await?;
+        }
+        self.may(app, Access::Write, Kind::Exchange, (named.0, &next)).await
     }
 
     /// Checks that the caller may bind the destination to the source with that routing key, or undo that.
     ///
     /// # Errors
     /// As [`Caller::may`].
-    pub(super) fn may_bind(
+    pub(super) async fn may_bind(
         &self,
         app: &App,
         vhost: &ShortStr,
@@ -85,14 +94,37 @@ impl Caller {
             Target::Queue(name) => (Kind::Queue, name),
             Target::Exchange(name) => (Kind::Exchange, name),
         };
-        self.may(app, Access::Write, kind, (vhost, name))?;
-        self.may(app, Access::Read, Kind::Exchange, (vhost, source))?;
-        match self.limited() {
-            Some(user) => {
-                app.broker.check_topic(user, vhost, Access::Read, (source, key)).map_err(Failure::access_refused)
-            }
-            None => Ok(()),
+        self.may(app, Access::Write, kind, (vhost, name)).await?;
+        self.may(app, Access::Read, Kind::Exchange, (vhost, source)).await?;
+        let Some(user) = self.limited() else { return Ok(()) };
+        let is_topic = app
+            .broker
+            .read_metadata()
+            .exchange(vhost.as_bytes(), source.as_bytes())
+            .is_some_and(|exchange| exchange.kind.routes_as(&exchange.arguments) == ExchangeKind::Topic);
+        let question = Question::Topic(Access::Read, source.clone(), key.clone());
+        match self.deciding() {
+            None => app.broker.check_topic(user, vhost, Access::Read, (source, key)),
+            Some(identity) if !is_topic || identity.find_out(vhost.as_bytes(), &question).await => Ok(()),
+            Some(_) => Err(text::topic_refused(Access::Read, key.as_bytes(), source, vhost, user)),
         }
+        .map_err(Failure::access_refused)
+    }
+
+    /// Checks that the caller may move messages into a queue: as a publisher to the default exchange may, and past
+    /// `require-origin` only as an administrator.
+    ///
+    /// # Errors
+    /// As [`Caller::may`].
+    pub(super) async fn may_move_to(&self, app: &App, vhost: &ShortStr, name: &ShortStr) -> Result<(), Failure> {
+        self.may(app, Access::Write, Kind::Exchange, (vhost, &ShortStr::EMPTY)).await?;
+        if app.broker.security().checks_default_exchange {
+            self.may(app, Access::Write, Kind::Queue, (vhost, name)).await?;
+        }
+        let machine = app.broker.read_metadata();
+        let policies =
+            machine.queue(vhost.as_bytes(), name.as_bytes()).and_then(|queue| machine.applied_to_queue(queue));
+        policies.and_then(|policies| policies.value(senders::REQUIRED)).map_or(Ok(()), |_| self.administrates())
     }
 
     /// Returns the user whose permissions count; `None` for administrators.

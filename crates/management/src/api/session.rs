@@ -39,7 +39,7 @@ pub(super) fn routes() -> Routes {
         )
         .delete(Everybody, "Answers 204: the node remembers no logins", log_out)
         .at("/auth")
-        .get(Everybody, "Says that OAuth 2 is not used", auth)
+        .get(Everybody, "Says that the page sends nobody to an OAuth 2 issuer to log in", auth)
         .at("/version")
         .get(Everybody, "Shows the version of RabbitMQ whose API this is", version)
         .at("/extensions")
@@ -57,9 +57,10 @@ async fn log_in(State(app): State<App>, request: Request) -> Outcome {
     let header = HeaderValue::from_str(&format!("Basic {pair}")).map_err(|_| Failure::login_refused())?;
     parts.headers.insert(header::AUTHORIZATION, header);
     let caller = Caller::from_request_parts(&mut parts, &app).await?;
+    let name = caller.user.as_ref().map_or(username, ToString::to_string);
     found(&json!({
         "token": {"type": "basic", "value": pair},
-        "user": {"name": username, "tags": caller.tags(), "is_internal_user": true},
+        "user": {"name": name, "tags": caller.tags(), "is_internal_user": caller.is_internal()},
     }))
 }
 

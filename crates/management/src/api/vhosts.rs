@@ -149,7 +149,7 @@ async fn start(State(app): State<App>, caller: Caller, Path((vhost, node)): Path
 
 /// Gives the caller all permissions in new vhosts, as RabbitMQ does, unless the caller has some there already.
 pub(super) async fn grant(app: &App, caller: &Caller, vhosts: &[ShortStr]) -> Result<(), Failure> {
-    let Some(user) = &caller.user else { return Ok(()) };
+    let Some(user) = caller.user.as_ref().filter(|_| caller.deciding().is_none()) else { return Ok(()) };
     for vhost in vhosts {
         if app.broker.read_metadata().permissions(user.as_bytes(), vhost.as_bytes()).is_some() {
             continue;

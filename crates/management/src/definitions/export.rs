@@ -39,7 +39,9 @@ pub(crate) fn export(
             "user": topic.user.to_string(), "vhost": topic.vhost.to_string(), "exchange": topic.exchange.to_string(),
             "write": topic.permissions.write, "read": topic.permissions.read,
         })).collect());
-        let global = machine.global_parameters().filter(|(name, _)| **name != HASH && **name != SCRAM_SECRET);
+        let global = machine
+            .global_parameters()
+            .filter(|(name, _)| **name != HASH && **name != SCRAM_SECRET && !metadata::senders::is_hidden(name));
         put(
             "global_parameters",
             global.map(|(name, value)| json!({"name": name.to_string(), "value": parsed(value)})).collect(),

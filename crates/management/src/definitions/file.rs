@@ -127,7 +127,7 @@ impl Definitions {
         if self.file.strict {
             imported.whole()?;
         }
-        if !imported.refused.is_empty() && replication.without_argon2id().is_some() {
+        if !imported.refused.is_empty() && replication.without_senders().is_some() {
             // It may be taken when all nodes are upgraded, so the next one that starts tries again.
             return Ok(());
         }

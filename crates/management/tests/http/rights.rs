@@ -36,6 +36,7 @@ const TABLE: &[(Access, &[&str])] = &[
         &[
             "GET /health/live",
             "GET /health/ready",
+            "GET /.well-known/jwks.json",
             "GET /healthz/startup",
             "GET /healthz/ready",
             "GET /healthz/live",
@@ -208,6 +209,10 @@ const TABLE: &[(Access, &[&str])] = &[
     (
         Administrator,
         &[
+            "GET /api/quorate/keys",
+            "POST /api/quorate/keys",
+            "DELETE /api/quorate/keys/{name}",
+            "GET /api/quorate/audit",
             "DELETE /api/connections/username/{user}",
             "PUT /api/resource-limits",
             "GET /api/quorate/replicas",

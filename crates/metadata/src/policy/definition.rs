@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 
 use types::{FieldTable, FieldValue};
 
+use crate::senders;
+
 type Check = fn(&FieldValue) -> bool;
 
 /// A setting: its key; which value is in force when a policy and an operator policy both have one (`None`: operator
@@ -28,7 +30,9 @@ const GREATEST: Option<Merge> = Some(Merge::Greatest);
 const DELIVERY_LIMIT: Option<Merge> = Some(Merge::DeliveryLimit);
 const OPERATORS: Option<Merge> = Some(Merge::Operators);
 
-const KEYS: [Key; 37] = [
+const KEYS: [Key; 39] = [
+    Key(senders::VIEW, OPERATORS, is_view, "is not a valid sender identity: off, user-id, headers or signed"),
+    Key(senders::REQUIRED, OPERATORS, is_origin, "is neither a list of users nor such lists by routing key pattern"),
     Key("alternate-exchange", None, is_text, "is not a valid alternate exchange name"),
     Key("dead-letter-exchange", None, is_text, "is not a valid dead letter exchange name"),
     Key("dead-letter-routing-key", None, is_text, "is not a valid dead letter routing key"),
@@ -169,6 +173,14 @@ fn is_retry_type(value: &FieldValue) -> bool {
 
 fn is_locator(value: &FieldValue) -> bool {
     is_one_of(value, &["client-local", "balanced", "min-masters", "random", "least-leaders"])
+}
+
+fn is_view(value: &FieldValue) -> bool {
+    is_one_of(value, &["off", "user-id", "headers", "signed"])
+}
+
+fn is_origin(value: &FieldValue) -> bool {
+    senders::rules(value).is_some()
 }
 
 fn is_mode(value: &FieldValue) -> bool {

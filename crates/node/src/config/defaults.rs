@@ -107,6 +107,8 @@ impl Default for AuthSection {
             anonymous_user: String::new(),
             certificate_login_from: "distinguished_name".to_owned(),
             password_hashing: "argon2id".to_owned(),
+            backends_file: PathBuf::new(),
+            default_exchange_checks_queue: false,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Recognises a configuration of RabbitMQ, whose settings have other names here.
 
 /// Settings of RabbitMQ that begin with these words, and what they are called here. No setting here begins with them.
-const NAMES: [(&str, &str); 25] = [
+const NAMES: [(&str, &str); 28] = [
     ("listeners", "listen.amqp"),
     ("management.tcp", "listen.http"),
     ("management.ssl", "listen.https"),
@@ -26,6 +26,9 @@ const NAMES: [(&str, &str); 25] = [
     ("consumer_max_per_channel", "limits.consumers_per_channel_max"),
     ("consumer_timeout", "limits.consumer_timeout_ms"),
     ("auth_mechanisms", "auth.mechanisms"),
+    ("auth_backends", "auth.backends_file"),
+    ("auth_oauth2", "auth.backends_file"),
+    ("auth_http", "auth.backends_file"),
     ("anonymous_login_user", "auth.anonymous_user"),
 ];
 

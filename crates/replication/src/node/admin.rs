@@ -325,6 +325,17 @@ impl Inner {
         Some(format!("node {} ({})", old.node, old.name))
     }
 
+    /// Describes a member that has not said that it can read stamps. One that is silent counts, too: when it came back
+    /// with an older version, it would take stamped dead letters for damaged ones.
+    pub(super) fn without_senders(&self) -> Option<String> {
+        if self.meta.read().uses_senders() {
+            return None;
+        }
+        let mut others = self.members.nodes().into_iter().filter(|node| *node != self.identity.node);
+        let old = others.find(|node| !self.liveness.understands(*node, Features::SENDERS))?;
+        Some(format!("node {old} ({})", self.members.name(old)))
+    }
+
     /// Answers a node without a cluster that asks to join this one.
     pub(super) async fn let_in(&self, request: JoinRequest) -> JoinReply {
         let refused = |refused: String| JoinReply { refused, ..JoinReply::default() };
@@ -358,6 +369,9 @@ impl Inner {
     /// Returns the lowest level at which a node understands what the metadata has.
     fn used_features(&self) -> Features {
         let machine = self.meta.read();
+        if machine.uses_senders() {
+            return Features::SENDERS;
+        }
         if !machine.zones().is_empty() {
             return Features::ZONES;
         }

@@ -160,6 +160,7 @@ impl Inner {
         let majorities = Majorities::new(node, &joined.config.timers, Arc::clone(&members), Arc::clone(&liveness));
         let alarms = Alarms::new(node, Arc::clone(&peers), Arc::clone(&liveness), Arc::clone(&sessions));
         Inner {
+            store: Arc::clone(&joined.store),
             alarms,
             majorities: Arc::new(majorities),
             counts: Arc::new(Counts::new(node, Arc::clone(&peers), Arc::clone(&liveness))),

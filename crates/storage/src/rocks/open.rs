@@ -58,21 +58,25 @@ fn refuse_other_families(path: &Path, rocks: &rocksdb::Options) -> Result<(), Er
 
 fn check_format(path: &Path, db: &DB) -> Result<(), Error> {
     match db.get(keys::FORMAT_KEY).map_err(|e| Error::disk(OPEN, e))? {
-        Some(found) if found == keys::FORMAT.to_string().as_bytes() => Ok(()),
+        Some(found)
+            if [keys::FORMAT, keys::FORMAT_STAMPED].iter().any(|known| found == known.to_string().as_bytes()) =>
+        {
+            Ok(())
+        }
         Some(found) => Err(other_format(path, String::from_utf8_lossy(&found).into_owned())),
-        None => write_format(db),
+        None => write_format(db, keys::FORMAT),
     }
 }
 
-/// A new database gets its version before anything else, durably.
-fn write_format(db: &DB) -> Result<(), Error> {
+/// Writes the version, durably. A new database gets it before anything else.
+pub(super) fn write_format(db: &DB, format: u32) -> Result<(), Error> {
     let mut synced = rocksdb::WriteOptions::default();
     synced.set_sync(true);
-    db.put_opt(keys::FORMAT_KEY, keys::FORMAT.to_string(), &synced).map_err(|e| Error::disk(OPEN, e))
+    db.put_opt(keys::FORMAT_KEY, format.to_string(), &synced).map_err(|e| Error::disk(OPEN, e))
 }
 
 fn other_format(path: &Path, found: String) -> Error {
-    Error::Format { path: path.to_path_buf(), found, known: keys::FORMAT }
+    Error::Format { path: path.to_path_buf(), found, known: keys::FORMAT_STAMPED }
 }
 
 fn open_error(path: &Path, error: &rocksdb::Error) -> Error {

@@ -39,13 +39,15 @@ fn count(store: &RocksStore, family: &str) -> usize {
 #[test]
 fn a_folder_of_another_format_is_refused_with_both_versions() {
     let folder = tempfile::tempdir().unwrap();
+    open(folder.path()).unwrap().mark_stamped().unwrap();
     {
         let store = open(folder.path()).unwrap();
-        store.disk.db.put(keys::FORMAT_KEY, b"2").unwrap();
+        assert_eq!(store.disk.db.get(keys::FORMAT_KEY).unwrap().unwrap(), b"2");
+        store.disk.db.put(keys::FORMAT_KEY, b"3").unwrap();
     }
     let error = open(folder.path()).unwrap_err();
-    assert!(matches!(&error, Error::Format { found, known: 1, .. } if found == "2"));
-    assert!(error.to_string().contains("format 2") && error.to_string().contains("format 1"), "{error}");
+    assert!(matches!(&error, Error::Format { found, known: 2, .. } if found == "3"));
+    assert!(error.to_string().contains("format 2") && error.to_string().contains("format 3"), "{error}");
 }
 
 #[test]

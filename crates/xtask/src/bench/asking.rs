@@ -1,17 +1,15 @@
 //! Somebody who looks at the cluster while it works, as monitoring and the management page do.
 
 use std::{
+    num::NonZeroU32,
     sync::mpsc::{RecvTimeoutError, Sender, channel},
     thread::{self, JoinHandle},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use anyhow::{Result, anyhow, ensure};
 
 use crate::http;
-
-/// How often something is asked.
-const PERIOD: Duration = Duration::from_secs(1);
 
 /// What is asked, in turn, each time of another node.
 const PATHS: [&str; 5] =
@@ -28,12 +26,15 @@ pub(super) struct Asking {
 }
 
 impl Asking {
-    /// Begins to ask the nodes with these addresses.
-    pub(super) fn begin(nodes: Vec<String>) -> Self {
+    /// Begins to ask the nodes with these addresses, so often a second.
+    pub(super) fn begin(nodes: Vec<String>, rate: NonZeroU32) -> Self {
         let (end, ended) = channel();
         let thread = thread::spawn(move || {
+            let mut due = Instant::now();
             for (path, node) in PATHS.iter().cycle().zip(nodes.iter().cycle()) {
-                if ended.recv_timeout(PERIOD) != Err(RecvTimeoutError::Timeout) {
+                due += Duration::from_secs(1) / rate.get();
+                ensure!(due.elapsed() < Duration::from_secs(1), "the nodes do not answer {rate} requests a second");
+                if ended.recv_timeout(due.saturating_duration_since(Instant::now())) != Err(RecvTimeoutError::Timeout) {
                     break;
                 }
                 let (status, text) = http::get_with(node, path, &[LOGIN])?;

@@ -42,7 +42,7 @@ impl Drop for Holding {
 impl Generator<'_> {
     /// Runs the load and returns its figures.
     pub(super) fn measure(&self, load: Load) -> Result<Outcome> {
-        let asking = self.broker.is_asked.then(|| Asking::begin(self.broker.http.clone()));
+        let asking = self.broker.asked.map(|rate| Asking::begin(self.broker.http.clone(), rate));
         let uris = &self.broker.uris;
         let outcome = match load {
             Load::Run(arguments) => self.run(arguments, self.seconds),

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 28] = [
+const LAYERS: [(&str, u8); 30] = [
     ("types", 0),
     ("patterns", 0),
     ("page", 0),
@@ -21,6 +21,8 @@ const LAYERS: [(&str, u8); 28] = [
     ("amqp-connection", 2),
     ("proto", 2),
     ("auth", 2),
+    ("origin", 2),
+    ("identity", 3),
     ("storage", 3),
     ("replication", 4),
     ("broker", 5),

@@ -18,6 +18,7 @@ use super::{
     consumer::Consumer,
     credit::{CreditWindow, ahead},
     supply::Supply,
+    view::SenderView,
 };
 use crate::{
     failure::{self, Failure},
@@ -54,6 +55,7 @@ impl Consuming {
             (Place { queue: queue.id, group: queue.group }, machine.effective_queue(queue))
         };
         let arguments = Arguments::read(&consume.arguments, &name, &cx.shared.vhost)?;
+        let view = SenderView::asked(cx.shared, &consume.arguments, &name)?;
         if settings.single_active_consumer && consume.exclusive {
             return Err(Failure::exclusive_use(&name, &cx.shared.vhost));
         }
@@ -75,7 +77,7 @@ impl Consuming {
             priority: arguments.priority,
             timeout_ms,
         };
-        let number = self.add_consumer(cx.shared, endpoint, &consume, place, credit);
+        let number = self.add_consumer(cx.shared, endpoint, (&consume, view), place, credit);
         if let Some(consumer) = self.consumers.change(number) {
             consumer.timeout_ms = timeout_ms;
         }
@@ -87,7 +89,7 @@ impl Consuming {
         &mut self,
         shared: &Shared,
         endpoint: &mut Endpoint,
-        consume: &basic::Consume,
+        (consume, view): (&basic::Consume, SenderView),
         place: Place,
         credit: Option<CreditWindow>,
     ) -> u32 {
@@ -101,6 +103,7 @@ impl Consuming {
             exclusive: consume.exclusive,
             timeout_ms: None,
             arguments: encoded(&consume.arguments),
+            view,
             is_active: false,
             last_seq: 0,
             waiting: VecDeque::new(),

@@ -35,6 +35,8 @@ pub(crate) struct Consumer {
     pub(crate) timeout_ms: Option<u64>,
     /// As it was declared, encoded.
     pub(crate) arguments: Bytes,
+    /// The form in which it gets senders.
+    pub(crate) view: super::view::SenderView,
     /// Whether the client knows that it has begun.
     pub(crate) is_active: bool,
     /// The last delivery that came from the group.

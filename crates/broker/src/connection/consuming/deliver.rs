@@ -1,9 +1,9 @@
 //! Deliveries: repeats are dropped, the rest goes to the client as fast as it may and does read.
 
-use amqp_connection::{Delivery, Origin, Verb};
-use replication::{DeliveredRecord, Pace, SessionDelivery};
-use tracing::{debug, error};
-use types::{MessageRecord, SeqRange};
+use amqp_connection::Verb;
+use replication::{Pace, SessionDelivery};
+use tracing::debug;
+use types::SeqRange;
 
 use super::{
     super::{
@@ -12,9 +12,10 @@ use super::{
     },
     Consuming,
     consumer::{Consumer, Waiting},
+    send::Sending,
     supply::{give_back_unsent, late},
 };
-use crate::{failure::Failure, statistics::Count};
+use crate::failure::Failure;
 
 impl Consuming {
     /// Takes messages for a consumer.
@@ -105,7 +106,8 @@ impl Consuming {
         if !consumer.is_active || !endpoint.takes_deliveries() {
             return Ok(());
         }
-        while cx.conn.pending_output_bytes() < OUTPUT_HIGH {
+        let mut sending = Sending::new(cx, endpoint.number, number, consumer);
+        while cx.conn.pending_output_bytes() + sending.bytes < OUTPUT_HIGH {
             if consumer.must_wait(self.unacked, self.shared_prefetch) {
                 break;
             }
@@ -119,9 +121,7 @@ impl Consuming {
             if consumer.is_settled_here {
                 consumer.sent.add(seq);
             }
-            if !send_one(cx, endpoint.number, number, consumer, waiting) {
-                return Err(Failure::internal("a stored message cannot be read"));
-            }
+            sending.push(cx, consumer, waiting)?;
             if let Some(credit) = &mut consumer.credit
                 && credit.sent(seq, bytes)
                 && self.credit_due.last() != Some(&number)
@@ -129,7 +129,7 @@ impl Consuming {
                 self.credit_due.push(number);
             }
         }
-        Ok(())
+        sending.finish(cx, consumer)
     }
 
     /// Grants credit to the consumers that have used half of theirs.
@@ -156,10 +156,13 @@ impl Consuming {
             return;
         }
         self.waiting -= consumer.waiting.len();
+        // The consumer ends anyway: a message that cannot be read is left out.
+        let mut sending = Sending::new(cx, endpoint.number, number, consumer);
         for waiting in std::mem::take(&mut consumer.waiting) {
             consumer.sent.add(waiting.seq);
-            send_one(cx, endpoint.number, number, consumer, waiting);
+            sending.push(cx, consumer, waiting).ok();
         }
+        sending.finish(cx, consumer).ok();
     }
 
     /// Gives back to its queue what a consumer that ends was not sent.
@@ -200,31 +203,4 @@ impl Consuming {
             endpoint.chunk(cx.shared, group).settle(verb, delivery.queue, number, SeqRange { first, last });
         }
     }
-}
-
-/// Sends a message to the client. Returns whether the record could be read.
-fn send_one(cx: &mut Context<'_>, channel: u16, number: u32, consumer: &Consumer, waiting: Waiting) -> bool {
-    let Waiting { seq, message: DeliveredRecord { record, redelivered, delivery_count } } = waiting;
-    let Ok(message) = MessageRecord::decode(record) else {
-        error!(queue_id = %consumer.queue, seq, "a stored message cannot be read");
-        return false;
-    };
-    if cx.shared.services.traced_vhosts().are_any() {
-        cx.shared.tap_out(channel, consumer.queue, redelivered, &message);
-    }
-    let delivery = Delivery {
-        consumer_tag: consumer.tag.clone(),
-        origin: Origin { consumer: number, queue: consumer.queue, seq },
-        no_ack: consumer.no_ack,
-        redelivered,
-        delivery_count,
-        message,
-    };
-    let what = if consumer.no_ack { Count::DeliverNoAck } else { Count::Deliver };
-    cx.shared.tally.delivered += 1;
-    let counts = cx.shared.tally.with_queue(channel, consumer.queue);
-    counts.add(what, 1);
-    counts.add(Count::Redeliver, u64::from(redelivered));
-    cx.conn.deliver(channel, &delivery);
-    true
 }

@@ -13,6 +13,7 @@ use super::{
     },
     Consuming,
     credit::CreditWindow,
+    view::SenderView,
 };
 use crate::{failure::Failure, reply_to};
 
@@ -30,6 +31,7 @@ impl Consuming {
         if endpoint.reply_name.is_some() {
             return Err(Failure::precondition("reply consumer already set"));
         }
+        let view = SenderView::asked(cx.shared, &consume.arguments, &consume.queue)?;
         let node = cx.shared.services.config().node;
         let place = Place { queue: reply_to::new_queue(), group: GroupId::local(node) };
         let config = QueueConfig { auto_delete: true, ..QueueConfig::default() };
@@ -37,7 +39,7 @@ impl Consuming {
         endpoint.reply_name = Some(reply_to::name(node, place.queue));
         let credit = CreditWindow::new(0, false);
         let options = ConsumerOptions { no_ack: true, initial_credit: credit.granted(), ..ConsumerOptions::default() };
-        let number = self.add_consumer(cx.shared, endpoint, &consume, place, Some(credit));
+        let number = self.add_consumer(cx.shared, endpoint, (&consume, view), place, Some(credit));
         let name = consume.queue.compact();
         Ok(Step::Attach { number, place, name, options, consume: Box::new(consume) })
     }

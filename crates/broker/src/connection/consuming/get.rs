@@ -10,9 +10,10 @@ use amqp_codec::methods::{basic, queue as methods};
 use amqp_connection::{Delivery, Origin, Verb};
 use auth::{Access, Kind};
 use bytes::Bytes;
+use origin::Stamped;
 use queue::Got;
 use replication::{DeliveredRecord, Pace, SessionDelivery};
-use types::{ConsumerKey, MessageRecord, MessageRef, QueueId, SeqRange, ShortStr};
+use types::{ConsumerKey, MessageRef, QueueId, SeqRange, ShortStr};
 
 use super::{
     super::{
@@ -21,6 +22,7 @@ use super::{
         shared::Context,
     },
     Consuming,
+    view::SenderView,
 };
 use crate::{failure::Failure, statistics::Count};
 
@@ -67,8 +69,14 @@ impl Consuming {
             let lost = SeqRange { first: last + 1, last: got.seq - 1 };
             give_back(cx, endpoint, place, lost);
         }
-        let message =
-            MessageRecord::decode(record).map_err(|_| Failure::internal("a stored message cannot be read"))?;
+        let mut fetched = [Stamped::decode(record).map_err(|_| Failure::unreadable())?];
+        let mut view = SenderView::default();
+        view.refresh(cx.shared, place.queue);
+        view.show(cx.shared, &mut fetched)?;
+        let [Stamped { message, stamp }] = fetched;
+        if cx.shared.is_of_api {
+            cx.shared.fetched_stamp = stamp;
+        }
         let delivery = Delivery {
             consumer_tag: ShortStr::EMPTY,
             origin: Origin { consumer: ConsumerKey::GET, queue: place.queue, seq: got.seq },

@@ -16,7 +16,7 @@ use crate::{changes::choose_group, failure::Failure, names};
 pub(crate) fn declare(cx: &mut Context<'_>, declare: methods::Declare) -> Result<Prepared, Failure> {
     let name = names::stripped(&declare.queue);
     let server_named = name.is_empty();
-    let name = if server_named { names::generate("amq.gen") } else { name };
+    let name = if server_named { cx.shared.draw_name() } else { name };
     cx.shared.check(Access::Configure, Kind::Queue, &name)?;
     let mut command = DeclareQueue {
         vhost: cx.shared.vhost.clone(),
@@ -34,6 +34,9 @@ pub(crate) fn declare(cx: &mut Context<'_>, declare: methods::Declare) -> Result
     let there = look_up(cx, &mut command)?;
     if !matches!(there, There::Same(_)) {
         check_dead_letter_rights(cx, &command.name, &command.arguments)?;
+    }
+    if server_named {
+        cx.shared.name_is_used();
     }
     let declaring = DeclaringQueue { name, no_wait: declare.no_wait, command: Some(Box::new(command)), is_new: false };
     Ok(Prepared::Declare { declaring, there })
@@ -84,5 +87,8 @@ fn check_dead_letter_rights(cx: &mut Context<'_>, name: &ShortStr, arguments: &F
     let Some(FieldValue::LongStr(exchange)) = arguments.get("x-dead-letter-exchange") else { return Ok(()) };
     let Ok(exchange) = ShortStr::from_bytes(exchange.clone()) else { return Ok(()) };
     cx.shared.check(Access::Read, Kind::Queue, name)?;
+    if let Some(target) = cx.shared.services.security().dead_letter_target(arguments) {
+        cx.shared.check(Access::Write, Kind::Queue, &target)?;
+    }
     cx.shared.check(Access::Write, Kind::Exchange, &exchange)
 }

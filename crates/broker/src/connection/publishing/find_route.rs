@@ -106,6 +106,7 @@ impl Publishing {
                 shared.check_topic(Access::Write, &publish.exchange, &key)?;
             }
         }
+        check_destinations(shared, publish, more_keys)?;
         let mut route = Route::of(&shared.routes);
         let has_replies = publish.exchange.is_empty() && add_replies(shared, &mut route, publish, more_keys);
         if !cacheable || has_replies {
@@ -128,6 +129,26 @@ impl Publishing {
             }
         }
     }
+}
+
+/// Checks that the exchanges and queues that routing has found take a message from this client.
+fn check_destinations(shared: &mut Shared, publish: &Publish, more_keys: &[Bytes]) -> Result<(), Failure> {
+    // The default exchange may be another's alternate.
+    if shared.services.security().checks_default_exchange
+        && (publish.exchange.is_empty() || shared.routes.further_exchanges().any(ShortStr::is_empty))
+    {
+        let more = more_keys.iter().filter_map(|key| ShortStr::from_bytes(key.clone()).ok());
+        for name in more.chain([publish.routing_key.clone()]).filter(|name| !reply_to::is_reserved(name.as_bytes())) {
+            shared.check(Access::Write, Kind::Queue, &name)?;
+        }
+    }
+    let senders = shared.services.senders();
+    if !senders.has_guards() {
+        return Ok(());
+    }
+    let keys: Vec<_> = more_keys.iter().map(|key| &key[..]).chain([publish.routing_key.as_bytes()]).collect();
+    let machine = shared.services.metadata().read();
+    senders.guard(&machine, shared.variables(), &keys).check(&publish.exchange, &shared.routes)
 }
 
 /// Adds the direct reply-to queues that routing keys name; returns whether any key is such a name. A reply whose asker

@@ -45,6 +45,9 @@ impl Publishing {
         if cx.shared.services.traced_vhosts().are_any() {
             cx.shared.tap_in(endpoint.number, publish, &routed.route);
         }
+        if cx.shared.services.security().backends.listens_at(cx.shared.vhost.as_bytes(), publish.exchange.as_bytes()) {
+            cx.shared.services.notified(publish.body.pieces());
+        }
         self.give(cx, endpoint, publish, routed);
     }
 
@@ -56,8 +59,10 @@ impl Publishing {
         publish: &Publish,
         gone: Option<QueueId>,
     ) {
+        cx.shared.set_rechecking(true);
         // Without an exchange that the client may publish to, no queue takes it.
         let mut routed = self.routed(cx.shared, publish, endpoint.reply_name.as_ref()).unwrap_or_default();
+        cx.shared.set_rechecking(false);
         if let Some(gone) = gone
             && routed.route.has(gone)
         {
@@ -89,9 +94,10 @@ impl Publishing {
             Some(number) if route.parts.len() > 1 => Some(self.confirms.add(number, route)),
             Some(_) | None => None,
         };
+        cx.shared.stamp_next();
         for part in &route.parts {
             let chunk = endpoint.chunk(cx.shared, part.group);
-            let (slot, bytes) = chunk.publish(route, part, &record, *asks);
+            let (slot, bytes) = chunk.publish(route, part, &record, &cx.shared.stamps.bytes, *asks);
             match (publish.confirm_seq, shared) {
                 (Some(number), Some(id)) => chunk.pending.number_shared(id, slot, number),
                 (Some(number), None) => chunk.pending.number(slot, number),

@@ -1,14 +1,16 @@
 //! Whether a client may publish a message at all: the checks of a channel, in its order.
 
 use amqp_codec::ReplyCode;
-use auth::{Access, Grants, Kind, PatternCache, TopicContext, TopicGrants, text};
+use auth::{Access, Grants, Kind, PatternCache, TopicContext, TopicGrants, Variables, text};
+use bytes::Bytes;
 use metadata::{ExchangeKind, Machine};
+use routing::{Message, RouteOutcome, Routes, Table};
 use types::ShortStr;
 
 use super::{Inquiry, Note, Weight};
 use crate::{
     failure::{self, Failure},
-    message::options::MessageOptions,
+    message::{guard::Guard, options::MessageOptions, properties::RawProperties},
 };
 
 /// The reason, and what the client is told.
@@ -26,7 +28,8 @@ pub(super) fn of(
         let Some(patterns) = machine.permissions(user.as_bytes(), vhost.as_bytes()) else {
             return refused("no-permission", Failure::not_allowed(text::vhost_refused(vhost, user)));
         };
-        let grants = Grants::new(&PatternCache::new(), &patterns.configure, &patterns.write, &patterns.read);
+        let who = Variables { username: user.as_bytes(), vhost: vhost.as_bytes(), hosts: &[] };
+        let grants = Grants::of(&PatternCache::new(), &who, [&patterns.configure, &patterns.write, &patterns.read]);
         if !grants.allows(Access::Write, Kind::Exchange, exchange.as_bytes()) {
             let text = text::access_refused(Access::Write, Kind::Exchange, exchange.as_bytes(), vhost, user);
             return refused("no-permission", Failure::access_refused(text));
@@ -48,6 +51,26 @@ pub(super) fn of(
             check_topic(machine, inquiry, user, &key).map_err(|failure| refusal("no-topic-permission", failure))?;
         }
         check_user_id(machine, inquiry, user).map_err(|failure| refusal("invalid", failure))?;
+    }
+    Ok(options)
+}
+
+/// Returns the message's options, unless `require-origin` refuses it somewhere on its way.
+pub(super) fn of_origin(
+    machine: &Machine,
+    table: &Table,
+    inquiry: &Inquiry,
+    properties: &Bytes,
+    options: MessageOptions,
+) -> Result<MessageOptions, Refusal> {
+    let Some(user) = &inquiry.user else { return Ok(options) };
+    let (key, more_keys, mut routes) = (inquiry.routing_key.as_bytes(), &options.more_keys[..], Routes::new());
+    let who = Variables { username: user.as_bytes(), vhost: inquiry.vhost.as_bytes(), hosts: &[] };
+    let message = Message { more_keys, properties: &RawProperties(properties), ..Message::with_key(key) };
+    if table.route(who.vhost, inquiry.exchange.as_bytes(), &message, &mut routes) != RouteOutcome::NoSuchExchange {
+        let keys: Vec<_> = more_keys.iter().map(|key| &key[..]).chain([key]).collect();
+        let guard = Guard { machine, patterns: &PatternCache::new(), who, via: None, keys: &keys };
+        guard.check(&inquiry.exchange, &routes).map_err(|failure| refusal("no-permission", failure))?;
     }
     Ok(options)
 }

@@ -117,7 +117,7 @@ pub(super) fn topic_permissions(item: &Item<'_>, plan: &mut Plan) -> Result<()> 
 /// Returns a pattern after checking it, since the machine does not.
 fn checked_pattern(item: &Item<'_>, key: &str) -> Result<String> {
     let text = item.needed(key)?;
-    auth::Pattern::new(text).map_err(|why| item.error(format!("'{key}': {why}")))?;
+    auth::Variables::check(text).map_err(|why| item.error(format!("'{key}': {why}")))?;
     Ok(text.to_owned())
 }
 

@@ -8,6 +8,8 @@ export interface Message {
   routing_key: string;
   /** Only known of a message that was fetched. */
   redelivered?: boolean;
+  /** The publisher, as the broker has recorded them. Nodes of older versions do not tell. */
+  sender?: Record<string, unknown>;
   properties: Record<string, unknown> | [];
 }
 

@@ -117,6 +117,7 @@ function Shown({ message, number, vhost, queue }: { message: Message; number: nu
         of={[
           ["Exchange", <ExchangeLink vhost={vhost} name={message.exchange} />],
           ["Routing key", <Name name={message.routing_key} empty="(empty)" />],
+          ["Sender", <Pairs of={message.sender} />],
           ["Headers", <Pairs of={headers as Record<string, unknown> | undefined} />],
           ["Properties", <Pairs of={properties} />],
         ]}

@@ -1,0 +1,128 @@
+"""Logins through a real Keystone."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from pika import exceptions
+from support.checks import await_expiry, await_revocation, refused, round_trip, try_login
+from support.cluster import Cluster, until
+from support.keystone import Keystone, User
+
+BACKENDS = """
+cache_s = {cache_s}
+[[keystone]]
+name = "cloud"
+url = "{url}"
+notifications_vhost = "/"
+[[keystone.rule]]
+role = "service"
+project = "admin"
+vhost = "nova"
+configure = ".*"
+write = ".*"
+read = ".*"
+[[keystone.rule]]
+role = "member"
+project = "*"
+vhost = "{{project_name}}"
+configure = "^{{user_name}}$"
+tags = ["management"]
+"""
+
+
+@pytest.fixture(scope="module")
+def keystone(tmp_path_factory):
+    keystone = Keystone(tmp_path_factory.mktemp("keystone"))
+    yield keystone
+    keystone.stop()
+
+
+@pytest.fixture(scope="class")
+def cluster(request, keystone, tmp_path_factory):
+    backends = BACKENDS.format(url=keystone.url, cache_s=request.cls.cache_s)
+    with Cluster(tmp_path_factory.mktemp("cluster"), backends=backends) as cluster:
+        cluster.vhost("nova")
+        keystone.start(notify=cluster.url("rabbit", "", "guest"))
+        yield cluster
+
+
+class TestWithAnswersThatLastAnHour:
+    cache_s = 3600
+
+    def test_roles_give_vhosts_permissions_and_tags(self, cluster, keystone):
+        service, member, reader = (User(keystone, role) for role in ("service", "member", "reader"))
+        for login in (service.login, ("", keystone.token(service.name))):
+            assert round_trip(cluster.channel("nova", *login)) == (f"{service.name}@Default", "keystone/PLAIN")
+        for login in (reader.login, (service.login[0], "wrong"), ("appcred/none", "x"), ("", "gAAAAAwrong")):
+            assert not try_login(cluster, "nova", *login)
+        assert "is unavailable" not in cluster.log()
+        with pytest.raises(exceptions.ProbableAccessDeniedError):
+            cluster.channel("nova", *member.login)
+        channel = cluster.channel(cluster.vhost("admin"), *member.login)
+        channel.queue_declare(member.name)
+        with refused("configure access"):
+            channel.queue_declare("other")
+        assert cluster.api("GET", "whoami", auth=member.login)["backend"] == "cloud"
+
+    @pytest.mark.parametrize("what", ["credential", "role", "user", "disabled"])
+    def test_a_notification_ends_the_connections_on_every_node(self, cluster, keystone, what):
+        user, bystander = User(keystone), cluster.channel("nova", *User(keystone).login)
+        logins = [user.login] + [("", keystone.token(user.name))] * (what != "credential")
+        channels = [cluster.channel("nova", *login, node=node) for node in range(3) for login in logins]
+        if what == "disabled":
+            keystone.api("PATCH", user.paths["user"], {"user": {"enabled": False}})
+        else:
+            keystone.api("DELETE", user.paths[what])
+        for channel in channels:
+            await_revocation(channel)
+        assert not try_login(cluster, "nova", *user.login)
+        assert round_trip(bystander)
+
+    @pytest.mark.parametrize(
+        ("scheme", "options"),
+        [("rabbit", []), ("quorate", ["rabbit_quorum_queue", "rabbit_transient_quorum_queue"])],
+        ids=["defaults", "verified on quorum queues"],
+    )
+    def test_the_suite_of_oslo_messaging_with_an_application_credential(self, cluster, keystone, scheme, options):
+        cluster.api("DELETE", "vhosts/nova")
+        url = cluster.url(scheme, cluster.vhost("nova"), *User(keystone).login)
+        env = {**os.environ, "RPC_TRANSPORT_URL": url, "NOTIFY_TRANSPORT_URL": url}
+        command = [sys.executable, Path(__file__).parent / "support/oslo_suite.py", *options]
+        done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=600)
+        print(done.stderr[-6000:])
+        assert done.returncode == 0
+
+
+class TestWithAnswersThatLastASecond:
+    cache_s = 1
+
+    def test_a_revoked_token_ends_its_connection(self, cluster, keystone):
+        token = keystone.token(User(keystone).name)
+        channel = cluster.channel("nova", "", token)
+        keystone.api("DELETE", "auth/tokens", headers={"X-Subject-Token": token})
+        await_revocation(channel)
+
+    def test_an_outage_costs_only_new_logins(self, cluster, keystone):
+        known, new = User(keystone), User(keystone)
+        channel = cluster.channel("nova", *known.login)
+        keystone.stop()
+        until(lambda: round_trip(channel) and "login back end is unavailable" in cluster.log())
+        assert round_trip(cluster.channel("nova", *known.login)) and round_trip(cluster.channel("nova"))
+        assert not try_login(cluster, "nova", *new.login)
+        until(lambda: f"back end 'cloud' is unavailable: {keystone.url}" in cluster.log())
+        keystone.start()
+        until(lambda: try_login(cluster, "nova", *new.login))
+        assert round_trip(channel)
+
+    def test_a_jws_token_expires_and_a_credential_outlives_its_tokens(self, cluster, keystone):
+        keystone.start(provider="jws", expiration=6)
+        user = User(keystone)
+        lasting, token = cluster.channel("nova", *user.login), keystone.token(user.name)
+        assert token.count(".") == 2
+        channel = cluster.channel("nova", "", token)
+        await_expiry(channel)
+        channel.connection.update_secret(keystone.token(user.name), "expired")
+        assert round_trip(channel.connection.channel()) == round_trip(lasting)

@@ -1,0 +1,89 @@
+//! Hands a consumer's messages to the connection: each at once, or gathered when they share the work of a view.
+
+use amqp_connection::{Delivery, Origin};
+use origin::Stamped;
+use replication::DeliveredRecord;
+use tracing::error;
+use types::MessageRecord;
+
+use super::{
+    super::shared::Context,
+    consumer::{Consumer, Waiting},
+};
+use crate::{failure::Failure, statistics::Count};
+
+/// The most that a view adds to a message, as a rule. Unit: bytes.
+const VIEW_BYTES: usize = 800;
+
+/// Messages on their way to one consumer.
+pub(super) struct Sending {
+    channel: u16,
+    number: u32,
+    has_view: bool,
+    envelopes: Vec<Envelope>,
+    messages: Vec<Stamped>,
+    /// The size of what is gathered. Unit: bytes.
+    pub(super) bytes: usize,
+}
+
+struct Envelope {
+    seq: u64,
+    redelivered: bool,
+    delivery_count: u32,
+}
+
+impl Sending {
+    pub(super) fn new(cx: &Context<'_>, channel: u16, number: u32, consumer: &mut Consumer) -> Self {
+        let has_view = consumer.view.refresh(cx.shared, consumer.queue);
+        Sending { channel, number, has_view, envelopes: Vec::new(), messages: Vec::new(), bytes: 0 }
+    }
+
+    /// Sends a message, now or with [`Sending::finish`].
+    pub(super) fn push(&mut self, cx: &mut Context<'_>, consumer: &Consumer, waiting: Waiting) -> Result<(), Failure> {
+        let Waiting { seq, message: DeliveredRecord { record, redelivered, delivery_count } } = waiting;
+        let envelope = Envelope { seq, redelivered, delivery_count };
+        let unreadable = |_| {
+            error!(queue_id = %consumer.queue, seq, "a stored message cannot be read");
+            Failure::unreadable()
+        };
+        if self.has_view {
+            self.bytes += record.len() + VIEW_BYTES;
+            self.messages.push(Stamped::decode(record).map_err(unreadable)?);
+            self.envelopes.push(envelope);
+        } else {
+            self.send(cx, consumer, &envelope, MessageRecord::decode(record).map_err(unreadable)?);
+        }
+        Ok(())
+    }
+
+    /// Sends what was gathered.
+    pub(super) fn finish(mut self, cx: &mut Context<'_>, consumer: &Consumer) -> Result<(), Failure> {
+        let mut messages = std::mem::take(&mut self.messages);
+        consumer.view.show(cx.shared, &mut messages)?;
+        for (envelope, stamped) in self.envelopes.iter().zip(messages) {
+            self.send(cx, consumer, envelope, stamped.message);
+        }
+        Ok(())
+    }
+
+    fn send(&self, cx: &mut Context<'_>, consumer: &Consumer, envelope: &Envelope, message: MessageRecord) {
+        let Envelope { seq, redelivered, delivery_count } = *envelope;
+        if cx.shared.services.traced_vhosts().are_any() {
+            cx.shared.tap_out(self.channel, consumer.queue, redelivered, &message);
+        }
+        let delivery = Delivery {
+            consumer_tag: consumer.tag.clone(),
+            origin: Origin { consumer: self.number, queue: consumer.queue, seq },
+            no_ack: consumer.no_ack,
+            redelivered,
+            delivery_count,
+            message,
+        };
+        let what = if consumer.no_ack { Count::DeliverNoAck } else { Count::Deliver };
+        cx.shared.tally.delivered += 1;
+        let counts = cx.shared.tally.with_queue(self.channel, consumer.queue);
+        counts.add(what, 1);
+        counts.add(Count::Redeliver, u64::from(redelivered));
+        cx.conn.deliver(self.channel, &delivery);
+    }
+}

@@ -1,0 +1,199 @@
+//! A connection whose login or rights come from a back end. Tasks ask, and the answers come by mail.
+
+use std::sync::Arc;
+
+use amqp_codec::ReplyCode;
+use amqp_connection::Connection;
+use auth::Credentials;
+use bytes::Bytes;
+use identity::{Change, Identity, Login, Question};
+use origin::Authority;
+use telemetry::{TaskKind, audit};
+use tokio::task::JoinHandle;
+use tracing::{info, warn};
+use types::ShortStr;
+
+use super::{ConnectionHandler, login::User, shared::Shared};
+use crate::{
+    metrics,
+    services::{
+        external::{Admitted, News},
+        mailbox::Mail,
+    },
+};
+
+/// The part of a connection's state that a back end decides.
+#[derive(Debug)]
+pub(crate) struct External {
+    pub(super) identity: Arc<Identity>,
+    pub(super) has_expired: bool,
+    /// The question for whose answer the last check has failed.
+    pub(super) unanswered: Option<Question>,
+    /// Set while things are checked again that were allowed before: they stay so until the back end says no.
+    pub(super) is_rechecking: bool,
+    /// The name for a queue that the server names, kept until the back end has answered about it.
+    pub(super) drawn_name: Option<ShortStr>,
+    /// The user name that came with the secret.
+    claimed: ShortStr,
+    /// Tells the news of this login from those of the one before `connection.update-secret`.
+    number: u64,
+    watcher: Option<JoinHandle<()>>,
+}
+
+impl Drop for External {
+    fn drop(&mut self) {
+        self.watcher.iter().for_each(JoinHandle::abort);
+    }
+}
+
+impl Shared {
+    /// Has the chain of back ends check a login.
+    pub(super) fn ask_chain(&self, credentials: Credentials) {
+        let (services, from, certificate) = (Arc::clone(&self.services), self.peer.ip(), self.certificate_digest());
+        self.mail_later(
+            async move { News::Login(services.log_in_by_chain(credentials, from, certificate).await).into() },
+        );
+    }
+
+    /// Has a new secret checked, if a back end has checked the first. Returns whether it has.
+    pub(super) fn ask_about_secret(&self, password: Bytes) -> bool {
+        let checked = self.external.as_ref().filter(|external| external.identity.authority != Authority::Internal);
+        let Some(external) = checked else { return false };
+        let credentials = Credentials { user: external.claimed.clone(), password };
+        let (services, from, certificate) = (Arc::clone(&self.services), self.peer.ip(), self.certificate_digest());
+        self.mail_later(async move {
+            News::Secret(services.log_in_externally(&credentials, from, certificate).await).into()
+        });
+        true
+    }
+
+    /// Asks the question for whose answer a check has failed, if there is one; `then` comes when the answer is known.
+    pub(super) fn ask_unanswered(&mut self, vhost: ShortStr, then: Mail) -> bool {
+        let Some(external) = &mut self.external else { return false };
+        let Some(question) = external.unanswered.take() else { return false };
+        let identity = Arc::clone(&external.identity);
+        self.mail_later(async move {
+            identity.find_out(vhost.as_bytes(), &question).await;
+            then
+        });
+        true
+    }
+
+    /// Takes the rights of an identity from now on, and returns its user.
+    pub(super) fn assume(&mut self, identity: Arc<Identity>, claimed: ShortStr) -> User {
+        let user = self.user_of(&identity);
+        self.forget_grants();
+        self.external = Some(Box::new(External {
+            identity,
+            has_expired: false,
+            unanswered: None,
+            is_rechecking: false,
+            drawn_name: None,
+            claimed,
+            number: self.rights_version,
+            watcher: None,
+        }));
+        user
+    }
+
+    /// Does as [`Shared::assume`], and hears of changes of the login until the connection ends.
+    pub(super) fn follow(&mut self, mut login: Login, claimed: ShortStr) -> User {
+        let user = self.assume(Arc::clone(login.identity()), claimed);
+        let (mailbox, number) = (Arc::clone(&self.mailbox), self.rights_version);
+        let watch = async move {
+            let mut goes_on = true;
+            while goes_on {
+                let change = login.changed().await;
+                goes_on = matches!(change, Change::Renewed(_));
+                mailbox.push(News::Changed(number, change).into());
+            }
+        };
+        if let Some(external) = &mut self.external {
+            external.watcher = Some(telemetry::spawn(TaskKind::Connection, "login-watch", watch));
+        }
+        user
+    }
+
+    fn user_of(&self, identity: &Identity) -> User {
+        let is_impersonator = self.services.tags_of(identity).iter().any(|tag| tag == "impersonator");
+        User { name: identity.name.clone(), is_impersonator }
+    }
+
+    fn certificate_digest(&self) -> Option<[u8; 32]> {
+        self.certified.as_ref().map(|certified| certified.digest)
+    }
+
+    fn mail_later(&self, mail: impl Future<Output = Mail> + Send + 'static) {
+        let mailbox = Arc::clone(&self.mailbox);
+        telemetry::spawn(TaskKind::Connection, "login-question", async move { mailbox.push(mail.await) });
+    }
+}
+
+impl ConnectionHandler {
+    /// Acts on an answer of a back end.
+    pub(super) fn on_news(&mut self, conn: &mut Connection, news: News) {
+        let shared = &mut self.shared;
+        match news {
+            _ if self.is_closed => {}
+            News::Login(admitted) => {
+                let Some(claimed) = shared.login.as_ref().map(|login| login.claimed.clone()) else { return };
+                let user = admitted.map(|admitted| match admitted {
+                    Admitted::Internal(user) => User::of(&user),
+                    Admitted::External(login) => shared.follow(login, claimed),
+                });
+                shared.end_login(conn, user);
+            }
+            News::Secret(login) => self.secret_checked(conn, login),
+            News::Vhost(vhost) => shared.open(conn, &vhost),
+            News::Changed(number, change) => self.login_changed(conn, number, change),
+        }
+    }
+
+    fn secret_checked(&mut self, conn: &mut Connection, login: Result<Login, String>) {
+        let shared = &mut self.shared;
+        let Some(old) = &shared.external else { return };
+        let login = login.and_then(|login| match login.identity() {
+            new if (&new.name, &new.backend) == (&old.identity.name, &old.identity.backend) => Ok(login),
+            new => Err(format!("the new secret is that of user '{}' of back end '{}'", new.name, new.backend)),
+        });
+        let (user, connection) = (shared.user_name().to_string_lossy(), shared.id.serial);
+        match login {
+            Ok(login) => {
+                shared.user = Some(shared.follow(login, old.claimed.clone()));
+                info!(user, connection, "secret updated");
+                self.recheck(conn);
+                conn.update_secret_ok();
+            }
+            Err(reason) => {
+                warn!(user, connection, reason, "new secret refused");
+                audit::login_refused(&shared.who(), "update-secret", &reason);
+                metrics::client_error();
+                conn.update_secret_refused();
+            }
+        }
+    }
+
+    fn login_changed(&mut self, conn: &mut Connection, number: u64, change: Change) {
+        let shared = &mut self.shared;
+        let (user, connection) = (shared.user_name().to_string_lossy(), shared.id.serial);
+        let Some(external) = shared.external.as_mut().filter(|external| external.number == number) else { return };
+        match change {
+            Change::Renewed(identity) => {
+                external.identity = Arc::clone(&identity);
+                shared.user = Some(shared.user_of(&identity));
+            }
+            Change::Expired => {
+                external.has_expired = true;
+                info!(user, connection, "token expired, the client is refused until it updates its secret");
+            }
+            Change::Revoked(reason) => {
+                external.has_expired = true;
+                warn!(user, connection, reason, "login revoked, the connection closes");
+                audit::access_refused(&shared.who(), &reason);
+                conn.close(ReplyCode::ConnectionForced, &format!("the login of user '{user}' is revoked"));
+            }
+        }
+        shared.forget_grants();
+        self.recheck(conn);
+    }
+}

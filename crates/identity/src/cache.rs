@@ -1,0 +1,170 @@
+//! Remembers the answers of one back end. Those who ask the same at the same time share one request, and an earlier
+//! yes stands in while the back end is slow or down.
+
+use std::{collections::HashMap, num::NonZeroUsize, sync::Arc, time::Duration};
+
+use auth::{Fingerprint, FingerprintKey};
+use lru::LruCache;
+use parking_lot::Mutex;
+use telemetry::TaskKind;
+use tokio::{
+    sync::watch,
+    time::{Instant, timeout},
+};
+
+use crate::{Error, service::Service, settings::Times};
+
+/// Most answers of yes: as many as a node has connections by default. Refusals are kept apart, so that guessing pushes
+/// none of them out.
+const ALLOWED_MAX: usize = 65_536;
+const REFUSED_MAX: NonZeroUsize = NonZeroUsize::new(4096).expect("not zero");
+/// Most questions that wait for the back end, each with a secret of up to 64 KiB.
+const UNDER_WAY_MAX: usize = 2048;
+/// The time for which a refusal counts, and after which a back end that has failed is asked the same again.
+const RETRY: Duration = Duration::from_secs(2);
+/// The longest wait of somebody for whom there is an earlier yes.
+const PATIENCE: Duration = Duration::from_secs(1);
+
+type Outcome<V> = Option<Result<V, Error>>;
+
+pub(crate) struct Cache<V> {
+    pub service: Arc<Service>,
+    pub times: Times,
+    key: FingerprintKey,
+    state: Mutex<State<V>>,
+}
+
+struct State<V> {
+    allowed: LruCache<Fingerprint, Allowed<V>>,
+    refused: LruCache<Fingerprint, (Instant, Error)>,
+    under_way: HashMap<Fingerprint, watch::Receiver<Outcome<V>>>,
+    /// Grows when answers are forgotten: those to earlier questions may be outdated, and are not kept.
+    epoch: u64,
+}
+
+struct Allowed<V> {
+    value: V,
+    confirmed_at: Instant,
+    counts_until: Instant,
+}
+
+impl<V: Clone + Send + Sync + 'static> Cache<V> {
+    pub(crate) fn new(service: Arc<Service>, times: Times) -> Arc<Self> {
+        let (allowed, refused) = (LruCache::unbounded(), LruCache::new(REFUSED_MAX));
+        let state = Mutex::new(State { allowed, refused, under_way: HashMap::new(), epoch: 0 });
+        Arc::new(Cache { service, times, key: FingerprintKey::random(), state })
+    }
+
+    /// Returns the key of a question, which tells nothing of a secret in it.
+    pub(crate) fn key(&self, name: &[u8], secret: &[u8]) -> Fingerprint {
+        self.key.of(name, secret, None)
+    }
+
+    /// Returns the answer, if there is one that counts without a new request.
+    pub(crate) fn known(&self, key: Fingerprint) -> Outcome<V> {
+        let (mut state, now) = (self.state.lock(), Instant::now());
+        if let Some(allowed) = state.allowed.get(&key) {
+            return (now < allowed.counts_until).then(|| Ok(allowed.value.clone()));
+        }
+        state.refused.get(&key).filter(|(until, _)| now < *until).map(|(_, error)| Err(error.clone()))
+    }
+
+    /// Returns the time at which the back end is to be asked again.
+    pub(crate) fn due(&self, key: Fingerprint) -> Instant {
+        self.state.lock().allowed.peek(&key).map_or_else(|| Instant::now() + RETRY, |allowed| allowed.counts_until)
+    }
+
+    /// Returns the answer, for which `work` asks the back end unless it is known.
+    pub(crate) async fn get(
+        self: &Arc<Self>,
+        key: Fingerprint,
+        work: impl FnOnce() -> Result<V, Error> + Send + 'static,
+    ) -> Result<V, Error> {
+        if let Some(known) = self.known(key) {
+            return known;
+        }
+        let request = self.request(key, work);
+        let mut answer = std::pin::pin!(async move {
+            let outcome = request?.wait_for(Option::is_some).await.ok().and_then(|outcome| outcome.clone());
+            outcome.unwrap_or_else(|| Err(Error::Unavailable("the node stops".to_owned())))
+        });
+        let patience = if self.service.is_down() { Duration::ZERO } else { PATIENCE };
+        match timeout(patience, &mut answer).await {
+            Ok(Err(failed @ Error::Unavailable(_))) => self.earlier(key).ok_or(failed),
+            Ok(answer) => answer,
+            Err(_) => match self.earlier(key) {
+                Some(value) => Ok(value),
+                None => answer.await,
+            },
+        }
+    }
+
+    /// Forgets these answers, so that they count in an outage neither.
+    pub(crate) fn forget(&self, is_meant: impl Fn(&V) -> bool) {
+        let mut state = self.state.lock();
+        let meant = state.allowed.iter().filter(|(_, allowed)| is_meant(&allowed.value));
+        for key in meant.map(|(key, _)| *key).collect::<Vec<_>>() {
+            state.allowed.pop(&key);
+        }
+        state.epoch += 1;
+    }
+
+    /// Returns the last yes, and lets it count a little longer, unless it is too old.
+    fn earlier(&self, key: Fingerprint) -> Option<V> {
+        let (mut state, now) = (self.state.lock(), Instant::now());
+        let allowed = state.allowed.get_mut(&key)?;
+        if allowed.confirmed_at.elapsed().saturating_sub(self.times.fresh) >= self.times.stale {
+            state.allowed.pop(&key);
+            return None;
+        }
+        allowed.counts_until = allowed.counts_until.max(now + RETRY);
+        Some(allowed.value.clone())
+    }
+
+    /// Joins the request that is under way, or begins one. It goes on when nobody waits for it any more.
+    fn request(
+        self: &Arc<Self>,
+        key: Fingerprint,
+        work: impl FnOnce() -> Result<V, Error> + Send + 'static,
+    ) -> Result<watch::Receiver<Outcome<V>>, Error> {
+        let mut state = self.state.lock();
+        if let Some(under_way) = state.under_way.get(&key) {
+            return Ok(under_way.clone());
+        }
+        if state.under_way.len() >= UNDER_WAY_MAX {
+            return Err(Error::Unavailable(format!("{UNDER_WAY_MAX} requests wait for it")));
+        }
+        let ((sender, receiver), cache, epoch) = (watch::channel(None), Arc::clone(self), state.epoch);
+        state.under_way.insert(key, receiver.clone());
+        telemetry::spawn(TaskKind::Background, "login-backend", async move {
+            let answer = cache.service.run(work).await;
+            cache.keep(key, epoch, answer.clone());
+            sender.send_replace(Some(answer));
+        });
+        Ok(receiver)
+    }
+
+    fn keep(&self, key: Fingerprint, epoch: u64, answer: Result<V, Error>) {
+        let (mut state, now) = (self.state.lock(), Instant::now());
+        state.under_way.remove(&key);
+        match answer {
+            Ok(_) if epoch != state.epoch => {}
+            Ok(value) => {
+                state.refused.pop(&key);
+                state.allowed.put(key, Allowed { value, confirmed_at: now, counts_until: now + self.times.fresh });
+                if state.allowed.len() > ALLOWED_MAX {
+                    state.allowed.pop_lru();
+                }
+            }
+            Err(error) => {
+                if matches!(error, Error::Refused(_)) {
+                    state.allowed.pop(&key);
+                }
+                state.refused.put(key, (now + RETRY, error));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,130 @@
+//! The HTTP client of the back ends. It blocks, follows no redirect and uses no proxy: secrets go only where the
+//! settings say.
+
+use std::{fs, net::IpAddr, path::Path, sync::Arc};
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
+use rustls::pki_types::{CertificateDer, pem::PemObject};
+use serde_json::Value;
+use ureq::{
+    Agent,
+    http::Uri,
+    tls::{Certificate, RootCerts, TlsConfig},
+};
+
+use crate::{Error, settings::Settings};
+
+/// Largest answer that is read. A set of keys or a token without its catalog has a few KiB. Unit: bytes.
+const ANSWER_BYTES_MAX: u64 = 1024 * 1024;
+
+/// The header of a request whose body is made by [`form`].
+pub(crate) const FORM: (&str, &str) = ("Content-Type", "application/x-www-form-urlencoded");
+
+#[derive(Clone)]
+pub(crate) struct Client {
+    agent: Agent,
+    allows_plain: bool,
+}
+
+/// An answer of any status.
+pub(crate) struct Answer {
+    /// The address that was asked, without the query, which may hold a password.
+    place: String,
+    pub status: u16,
+    body: Vec<u8>,
+}
+
+impl Client {
+    pub(crate) fn new(settings: &Settings) -> Result<Self, String> {
+        let roots = match &settings.ca {
+            Some(path) => authorities(path)?,
+            None => rustls_native_certs::load_native_certs().certs,
+        };
+        let roots: Vec<_> = roots.iter().map(|root| Certificate::from_der(root).to_owned()).collect();
+        let tls = TlsConfig::builder()
+            .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
+            .root_certs(RootCerts::new_with_certs(&roots));
+        let config = Agent::config_builder()
+            .tls_config(tls.build())
+            .timeout_global(Some(settings.times().timeout))
+            .http_status_as_error(false)
+            .max_redirects(0)
+            // A server may close an idle connection just as it is used, which would fail a login.
+            .max_idle_connections(0)
+            .proxy(None)
+            .user_agent("quorate");
+        Ok(Client { agent: config.build().into(), allows_plain: settings.allow_plain_http })
+    }
+
+    /// Checks that an address may be asked.
+    pub(crate) fn check(&self, url: &str) -> Result<(), String> {
+        let uri: Uri = url.parse().map_err(|_| format!("'{url}' is not a URL"))?;
+        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+        let is_local = host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback());
+        match uri.scheme_str() {
+            Some("https") => Ok(()),
+            Some("http") if is_local || self.allows_plain => Ok(()),
+            Some("http") => Err(format!("{url} has no TLS: use https://, or set allow_plain_http = true")),
+            _ => Err(format!("'{url}' is not a URL that begins with https://")),
+        }
+    }
+
+    /// Sends a POST if there is a body, else a GET.
+    pub(crate) fn ask(&self, url: &str, headers: &[(&str, &str)], body: Option<&str>) -> Result<Answer, Error> {
+        let place = url.split('?').next().unwrap_or_default().to_owned();
+        let failed = |error: ureq::Error| Error::Unavailable(format!("{place}: {error}"));
+        let headers = headers.iter().copied();
+        let sent = match body {
+            Some(body) => headers.fold(self.agent.post(url), |post, (name, value)| post.header(name, value)).send(body),
+            None => headers.fold(self.agent.get(url), |get, (name, value)| get.header(name, value)).call(),
+        };
+        let mut response = sent.map_err(failed)?;
+        let body = response.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec().map_err(failed)?;
+        Ok(Answer { place, status: response.status().as_u16(), body })
+    }
+}
+
+impl Answer {
+    /// Returns the body of an answer that tells of success.
+    pub(crate) fn text(&self) -> Result<&str, Error> {
+        if !matches!(self.status, 200 | 201) {
+            return Err(self.unusable(&format!("status {}", self.status)));
+        }
+        std::str::from_utf8(&self.body).map_err(|_| self.unusable("bytes that are not UTF-8"))
+    }
+
+    pub(crate) fn json(&self) -> Result<Value, Error> {
+        serde_json::from_str(self.text()?).map_err(|_| self.unusable("a text that is not JSON"))
+    }
+
+    /// Returns whether the body is the error document of an OpenStack service, not that of a proxy before it.
+    pub(crate) fn is_json_error(&self) -> bool {
+        serde_json::from_slice(&self.body).is_ok_and(|body: Value| body["error"]["code"] == self.status)
+    }
+
+    pub(crate) fn unusable(&self, what: &str) -> Error {
+        Error::Unavailable(format!("{} answered with {what}", self.place))
+    }
+}
+
+/// Encodes fields as a form, or as the query of an address.
+pub(crate) fn form(fields: &[(&str, &[u8])]) -> String {
+    fields.iter().map(|(name, value)| format!("{name}={}", encoded(value))).collect::<Vec<_>>().join("&")
+}
+
+/// Encodes one value of a form.
+pub(crate) fn encoded(value: &[u8]) -> String {
+    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+    percent_encode(value, ENCODED).to_string()
+}
+
+/// Reads a file that a setting names, without the mark that some editors put first.
+pub(crate) fn read(path: &Path) -> Result<String, String> {
+    let text = fs::read_to_string(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
+}
+
+fn authorities(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(read(path)?.as_bytes()).collect();
+    all.ok().filter(|all| !all.is_empty()).ok_or_else(|| format!("ca: {} holds no certificate in PEM", path.display()))
+}

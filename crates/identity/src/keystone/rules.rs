@@ -1,0 +1,187 @@
+//! Rules that turn Keystone's roles into virtual hosts, permissions and tags. A user has what any rule gives, and no more.
+
+use std::sync::Arc;
+
+use auth::{Access, PatternCache, Variables, wildcard, with_literal};
+use serde::Deserialize;
+use serde_json::Value;
+use types::ShortStr;
+
+use super::text;
+use crate::Question;
+
+/// The variables of a rule, and where a token has their values.
+const VARIABLES: [(&str, &str); 4] = [
+    ("{user_name}", "/user/name"),
+    ("{user_id}", "/user/id"),
+    ("{project_name}", "/project/name"),
+    ("{project_id}", "/project/id"),
+];
+
+/// `[[keystone.rule]]`
+#[derive(Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Rule {
+    role: String,
+    project: Option<String>,
+    #[serde(default)]
+    system: bool,
+    project_domain: Option<String>,
+    user: Option<String>,
+    user_domain: Option<String>,
+    vhost: Option<String>,
+    configure: Option<String>,
+    write: Option<String>,
+    read: Option<String>,
+    topic_write: Option<String>,
+    topic_read: Option<String>,
+    #[serde(default)]
+    tags: Vec<String>,
+}
+
+/// The rules that apply to one token, with its values filled in.
+#[derive(Clone)]
+pub(crate) struct Granted {
+    rules: Vec<Rule>,
+    patterns: Arc<PatternCache>,
+}
+
+impl Rule {
+    pub(super) fn check(&self) -> Result<(), String> {
+        if self.project.is_some() == self.system {
+            return Err("a role counts in either a project (\"*\": any) or with system = true: set one".to_owned());
+        }
+        let part = serde_json::json!({"name": "n", "id": "i"});
+        let example = self.filled_in(&serde_json::json!({"user": part, "project": part}));
+        example.iter().cloned().try_for_each(|mut rule| {
+            rule.patterns().try_for_each(|pattern| Variables::check(pattern).map_err(|why| why.to_string()))
+        })
+    }
+
+    /// Whoever administers another domain chooses the names in it, so only `Default` counts unless the rule says otherwise.
+    fn applies_to(&self, token: &Value) -> bool {
+        let is = |pattern: &Option<String>, default, pointer| {
+            let name = token.pointer(pointer).and_then(Value::as_str);
+            name.is_some_and(|name| wildcard::matches(pattern.as_deref().unwrap_or(default), name.as_bytes()))
+        };
+        let is_in_scope = if self.system {
+            token["system"]["all"] == true
+        } else {
+            is(&self.project, "", "/project/name") && is(&self.project_domain, "Default", "/project/domain/name")
+        };
+        is_in_scope
+            && roles(token).any(|role| role.eq_ignore_ascii_case(&self.role))
+            && is(&self.user, "*", "/user/name")
+            && is(&self.user_domain, "Default", "/user/domain/name")
+    }
+
+    /// Returns `None` when the rule has a variable for which the token has no value.
+    fn filled_in(&self, token: &Value) -> Option<Rule> {
+        let mut rule = self.clone();
+        for (variable, pointer) in VARIABLES {
+            let value = text(token, pointer);
+            let is_in_vhost = self.vhost.as_ref().is_some_and(|vhost| vhost.contains(variable));
+            if value.is_empty() && (is_in_vhost || rule.patterns().any(|pattern| pattern.contains(variable))) {
+                return None;
+            }
+            rule.patterns().for_each(|pattern| *pattern = with_literal(pattern, variable, value.as_bytes()));
+            if is_in_vhost {
+                rule.vhost = rule.vhost.map(|vhost| vhost.replace(variable, value));
+            }
+        }
+        Some(rule)
+    }
+
+    fn patterns(&mut self) -> impl Iterator<Item = &mut String> {
+        let Rule { configure, write, read, topic_write, topic_read, .. } = self;
+        [configure, write, read, topic_write, topic_read].into_iter().flatten()
+    }
+
+    /// Returns the pattern of names and that of routing keys.
+    fn of(&self, access: Access) -> (Option<&str>, Option<&str>) {
+        match access {
+            Access::Configure => (self.configure.as_deref(), None),
+            Access::Write => (self.write.as_deref(), self.topic_write.as_deref()),
+            Access::Read => (self.read.as_deref(), self.topic_read.as_deref()),
+        }
+    }
+}
+
+impl Granted {
+    pub(super) fn of(rules: &[Rule], token: &Value, patterns: &Arc<PatternCache>) -> Self {
+        let rules = rules.iter().filter(|rule| rule.applies_to(token)).filter_map(|rule| rule.filled_in(token));
+        Granted { rules: rules.collect(), patterns: Arc::clone(patterns) }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.rules.is_empty()
+    }
+
+    pub(super) fn tags(&self) -> Vec<ShortStr> {
+        self.rules.iter().flat_map(|rule| &rule.tags).map(|tag| ShortStr::truncated(tag)).collect()
+    }
+
+    pub(crate) fn allow(&self, who: &Variables<'_>, question: &Question) -> bool {
+        let matches = |pattern: &str, name: &ShortStr| self.patterns.get(&who.expand(pattern)).matches(name.as_bytes());
+        let mut here = self.rules.iter().filter(|rule| rule.vhost.as_ref().map(String::as_bytes) == Some(who.vhost));
+        here.any(|rule| match question {
+            Question::Vhost(_) => true,
+            Question::Resource(access, _, name) => rule.of(*access).0.is_some_and(|names| matches(names, name)),
+            Question::Topic(access, exchange, key) => {
+                let (names, keys) = rule.of(*access);
+                names.is_some_and(|names| matches(names, exchange)) && keys.is_none_or(|keys| matches(keys, key))
+            }
+        })
+    }
+}
+
+/// Returns the names of a token's roles.
+pub(super) fn roles(token: &Value) -> impl Iterator<Item = &str> {
+    token["roles"].as_array().into_iter().flatten().filter_map(|role| role["name"].as_str())
+}
+
+#[cfg(test)]
+mod tests {
+    use auth::Kind;
+    use serde_json::json;
+
+    use super::*;
+
+    fn granted(rule: &str, [user_domain, project_domain]: [&str; 2]) -> Granted {
+        let token = json!({
+            "user": {"name": "c.1", "domain": {"name": user_domain}}, "roles": [{"name": "Service"}],
+            "project": {"name": "nova", "domain": {"name": project_domain}},
+        });
+        Granted::of(&[toml::from_str(&rule.replace("; ", "\n")).unwrap()], &token, &Arc::default())
+    }
+
+    #[test]
+    fn a_rule_applies_only_with_its_role_scope_and_domains() {
+        for (rule, domains, applies) in [
+            ("role = 'service'; project = 'nova'", ["Default"; 2], true),
+            ("role = 'admin'; project = 'nova'", ["Default"; 2], false),
+            ("role = 'service'; project = 'nov'", ["Default"; 2], false),
+            ("role = 'service'; system = true", ["Default"; 2], false),
+            ("role = 'service'; project = '*'", ["Default", "tenant"], false),
+            ("role = 'service'; project = '*'", ["tenant", "Default"], false),
+            ("role = 'service'; project = '*'; user_domain = 'ten*'", ["tenant", "Default"], true),
+            ("role = 'service'; project = '*'; user = 'd*'", ["Default"; 2], false),
+            ("role = 'service'; project = '*'; read = '^{project_id}'", ["Default"; 2], false),
+        ] {
+            assert_eq!(!granted(rule, domains).is_empty(), applies, "{rule} in {domains:?}");
+        }
+    }
+
+    #[test]
+    fn a_rule_gives_its_patterns_in_its_vhost() {
+        let rule =
+            "role = 'service'; project = '*'; vhost = '{project_name}'; read = '^{user_name}$'; topic_read = '^k$'";
+        let granted = granted(rule, ["Default"; 2]);
+        let allows = |vhost, question| granted.allow(&Variables { username: b"", vhost, hosts: &[] }, &question);
+        let queue = |access, name| Question::Resource(access, Kind::Queue, ShortStr::from_static(name));
+        let topic = |key| Question::Topic(Access::Read, ShortStr::from_static("c.1"), ShortStr::from_static(key));
+        assert!(allows(b"nova", queue(Access::Read, "c.1")) && allows(b"nova", topic("k")));
+        assert!(!allows(b"/", queue(Access::Read, "c.1")) && !allows(b"nova", topic("l")));
+        assert!(!allows(b"nova", queue(Access::Read, "c-1")) && !allows(b"nova", queue(Access::Write, "c.1")));
+    }
+}

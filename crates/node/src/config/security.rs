@@ -1,0 +1,39 @@
+//! The settings of senders, and the file of login back ends.
+
+use std::fs;
+
+use anyhow::Context;
+use broker::Security;
+use identity::Chain;
+use serde::{Deserialize, Serialize};
+
+use super::{Config, text};
+
+/// `[senders]`
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct SendersSection {
+    pub record: bool,
+    /// Zero: only an operator replaces the key.
+    pub key_days: u32,
+}
+
+impl Default for SendersSection {
+    fn default() -> Self {
+        SendersSection { record: true, key_days: 90 }
+    }
+}
+
+impl Config {
+    /// Reads the file of back ends, if one is named, and returns the broker's settings for logins and senders.
+    pub(crate) fn security(&self) -> anyhow::Result<Security> {
+        let (mut security, path) = (Security::default(), &self.auth.backends_file);
+        security.records_senders = self.senders.record;
+        security.checks_default_exchange = self.auth.default_exchange_checks_queue;
+        if !path.as_os_str().is_empty() {
+            let read = || Chain::parse(&text::decode(&fs::read(path)?)?).map_err(anyhow::Error::msg);
+            security.backends = read().with_context(|| format!("auth.backends_file: cannot use {}", path.display()))?;
+        }
+        Ok(security)
+    }
+}

@@ -1,0 +1,80 @@
+//! Turns on the recording of senders once all nodes can read them, and replaces the signing key when it is old (ADR 0048).
+
+use std::{sync::Arc, time::Duration};
+
+use broker::Broker;
+use replication::{Metadata, Replication};
+use storage::RocksStore;
+use telemetry::{Shutdown, task::TaskKind};
+use tokio::time::{Instant, sleep};
+use types::GroupId;
+
+use crate::config::{Config, SendersSection};
+
+/// The time between two looks: while clients wait, while the cluster has no key, and afterwards.
+const AT_START: Duration = Duration::from_millis(10);
+const UNTIL_FIRST: Duration = Duration::from_secs(1);
+const LATER: Duration = Duration::from_secs(600);
+/// The longest that the first clients wait: for the other nodes to tell their versions, and for the key.
+const FOR_VERSIONS: Duration = Duration::from_millis(500);
+const FOR_KEY: Duration = Duration::from_secs(3);
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Looks after the signing key and the store's format.
+pub(crate) struct Keeper {
+    settings: SendersSection,
+    broker: Arc<Broker>,
+    replication: Replication,
+    store: Arc<RocksStore>,
+}
+
+impl Keeper {
+    pub(crate) fn new(
+        config: &Config,
+        broker: &Arc<Broker>,
+        replication: &Replication,
+        store: &Arc<RocksStore>,
+    ) -> Self {
+        let (broker, store) = (Arc::clone(broker), Arc::clone(store));
+        Keeper { settings: config.senders.clone(), broker, replication: replication.clone(), store }
+    }
+
+    /// Starts the work. Returns when the cluster has a key or cannot have one now, so that the first message of a new
+    /// cluster has its sender.
+    pub(crate) async fn start(self, root: &Shutdown) {
+        let (broker, replication, begin) = (Arc::clone(&self.broker), self.replication.clone(), Instant::now());
+        let (is_wanted, root) = (self.settings.record, root.clone());
+        telemetry::spawn(TaskKind::Background, "signing-keys", async move {
+            tokio::select! {
+                () = self.run(begin) => {}
+                () = root.triggered() => {}
+            }
+        });
+        let patience = || if replication.without_senders().is_some() { FOR_VERSIONS } else { FOR_KEY };
+        while is_wanted && broker.signing_keys().is_empty() && begin.elapsed() < patience() {
+            sleep(AT_START).await;
+        }
+    }
+
+    async fn run(self, begin: Instant) {
+        let age_max = if self.settings.key_days == 0 { Duration::MAX } else { DAY * self.settings.key_days };
+        let mut is_marked = false;
+        loop {
+            let leads = self.replication.leader(GroupId::META) == Some(self.broker.config().node);
+            if self.settings.record
+                && leads
+                && self.broker.needs_signing_key(age_max)
+                && let Err(error) = self.broker.rotate_signing_key().await
+            {
+                tracing::debug!(%error, "no new signing key yet");
+            }
+            if !is_marked && self.broker.read_metadata().uses_senders() {
+                let store = Arc::clone(&self.store);
+                is_marked = matches!(tokio::task::spawn_blocking(move || store.mark_stamped()).await, Ok(Ok(())));
+            }
+            let pause = if begin.elapsed() < FOR_KEY { AT_START } else { UNTIL_FIRST };
+            sleep(if is_marked && !self.broker.signing_keys().is_empty() { LATER } else { pause }).await;
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! `cargo xtask bench --senders`: measures each view of senders beside a cluster that records none.
+
+use std::{path::Path, process::Command};
+
+use anyhow::Result;
+
+use super::{BenchArgs, Broker, PORT_OFFSET, Series, table, work::Work};
+use crate::{
+    cluster::{Cluster, ClusterSpec},
+    shell,
+};
+
+/// The views. `None` is the other cluster.
+const TURNS: [Option<&str>; 4] = [Some("off"), Some("headers"), Some("signed"), None];
+
+/// Runs the loads, and prints the tables of each.
+pub(super) fn run(root: &Path, binary: &Path, args: &BenchArgs, works: &[&'static Work]) -> Result<()> {
+    let settings = "\n[senders]\nrecord = false\n".to_owned();
+    let without =
+        Cluster::new(ClusterSpec { settings, ..ClusterSpec::beside(root, "bench-without", PORT_OFFSET + 100) });
+    let with = Cluster::new(ClusterSpec::beside(root, "bench", PORT_OFFSET));
+    let result = works.iter().try_for_each(|work| compare([&with, &without], binary, args, work));
+    [with.clean(), without.clean(), result].into_iter().collect()
+}
+
+fn compare([with, without]: [&Cluster; 2], binary: &Path, args: &BenchArgs, work: &'static Work) -> Result<()> {
+    let mut outcomes = TURNS.map(|_| Vec::new());
+    for round in (0..TURNS.len()).cycle().take(args.rounds.try_into()?) {
+        for turn in (0..TURNS.len()).map(|turn| (turn + round) % TURNS.len()) {
+            // Each run has new nodes, so that none finds the files of another.
+            let cluster = if TURNS[turn].is_some() { with } else { without };
+            let name = TURNS[turn].unwrap_or("not recorded").to_owned();
+            let broker = Broker { name, ..Broker::found(cluster, binary, false)? };
+            if let Some(view) = TURNS[turn] {
+                let mut ctl = Command::new(binary);
+                ctl.args(["ctl", "--user", "guest", "--password", "guest", "--node", &broker.http[0]]);
+                shell::quiet(ctl.args([
+                    "policies",
+                    "set",
+                    "view",
+                    ".*",
+                    &format!(r#"{{"sender-identity":"{view}"}}"#),
+                ]))?;
+            }
+            outcomes[turn].push(broker.measure(cluster, work, args.seconds)?);
+            cluster.kill(&[1, 2, 3])?;
+            cluster.clean()?;
+        }
+    }
+    let [off, headers, signed, none] = outcomes;
+    for (view, ours) in [("off", off), ("headers", headers), ("signed", signed)] {
+        println!(
+            "\n{}",
+            table::render(&[Series { work, ours, theirs: none.clone() }], &format!("{view} : not recorded"))
+        );
+    }
+    Ok(())
+}
