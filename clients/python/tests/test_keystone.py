@@ -11,6 +11,7 @@ from support.checks import await_expiry, await_revocation, refused, round_trip, 
 from support.cluster import Cluster, until
 from support.keystone import Keystone, User
 
+QUORUM = ["rabbit_quorum_queue", "rabbit_transient_quorum_queue", "use_queue_manager"]
 BACKENDS = """
 cache_s = {cache_s}
 [[keystone]]
@@ -83,13 +84,17 @@ class TestWithAnswersThatLastAnHour:
 
     @pytest.mark.parametrize(
         ("scheme", "options"),
-        [("rabbit", []), ("quorate", ["rabbit_quorum_queue", "rabbit_transient_quorum_queue"])],
-        ids=["defaults", "verified on quorum queues"],
+        [("rabbit", []), ("quorate", QUORUM), ("rabbit", [*QUORUM, "rabbit_stream_fanout"])],
+        ids=["defaults", "verified on quorum queues", "streams"],
     )
-    def test_the_suite_of_oslo_messaging_with_an_application_credential(self, cluster, keystone, scheme, options):
+    def test_the_suite_of_oslo_messaging_with_an_application_credential(
+        self, cluster, keystone, tmp_path, scheme, options
+    ):
         cluster.api("DELETE", "vhosts/nova")
         url = cluster.url(scheme, cluster.vhost("nova"), *User(keystone).login)
-        env = {**os.environ, "RPC_TRANSPORT_URL": url, "NOTIFY_TRANSPORT_URL": url}
+        env = {**os.environ, "RPC_TRANSPORT_URL": url, "NOTIFY_TRANSPORT_URL": url, "OSLO_LOCK_PATH": str(tmp_path)}
+        # One of its tests starts `python3`.
+        env["PATH"] = f"{Path(sys.executable).parent}:{env['PATH']}"
         command = [sys.executable, Path(__file__).parent / "support/oslo_suite.py", *options]
         done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=600)
         print(done.stderr[-6000:])

@@ -163,6 +163,7 @@ impl ConnectionHandler {
         for channel in &mut self.lingering {
             channel.flush(cx.shared);
         }
+        self.shared.stamps.end_batch();
         self.shared.tally.publish();
         self.report();
         self.note(conn);

@@ -43,7 +43,7 @@ const LOCATORS: [&str; 5] = ["client-local", "balanced", "min-masters", "random"
 /// Returns the declared type of a queue: `x-queue-type`, or classic when there is none.
 ///
 /// # Errors
-/// `InvalidArg` when the argument is not a long string or names no known type (streams are not supported).
+/// `InvalidArg` when the argument is not a long string or names no known type of queue, as for a stream.
 pub fn declared_queue_type(vhost: &ShortStr, queue: &ShortStr, arguments: &FieldTable) -> Result<QueueType, Refusal> {
     let name = "x-queue-type";
     let Some(value) = arguments.get(name) else { return Ok(QueueType::Classic) };

@@ -9,6 +9,7 @@ use crate::{
     exchange::ALTERNATE,
     refusal::Inequivalence,
     reply_text::show,
+    stream,
 };
 
 const QUEUE_TYPE: &str = "x-queue-type";
@@ -48,7 +49,7 @@ pub(crate) fn queue(current: &Queue, declare: &DeclareQueue, durable: bool, defa
     }
     property(resource, "durable", durable, current.durable)?;
     property(resource, "auto_delete", declare.auto_delete, current.auto_delete)?;
-    for name in QUEUE_ARGUMENTS {
+    for name in QUEUE_ARGUMENTS.into_iter().chain(stream::ARGUMENTS.into_iter().filter(|_| current.is_stream())) {
         argument(resource, name, &declare.arguments, &current.arguments)?;
     }
     if is_of_type(current, &declare.arguments, default) {
@@ -65,6 +66,7 @@ fn is_of_type(current: &Queue, arguments: &FieldTable, default: QueueType) -> bo
         _ => None,
     };
     match (arguments.get(QUEUE_TYPE), current.arguments.get(QUEUE_TYPE)) {
+        _ if current.is_stream() => stream::is_asked(arguments),
         (None, None) => true,
         (None, Some(_)) => current.declared_type == default,
         (Some(received), _) => named(received) == Some(current.declared_type),

@@ -34,6 +34,7 @@ mod refusal;
 mod reply;
 mod reply_text;
 pub mod senders;
+mod stream;
 mod user;
 mod vhost;
 
@@ -63,5 +64,6 @@ pub use policy::{AppliedPolicies, ApplyTo, Policy};
 pub use queue::{ConnectionId, Home, Queue, QueueType};
 pub use refusal::{BindingInvalid, ExchangeInvalid, Inequivalence, InvalidArg, LimitReached, Refusal, Resource, Shown};
 pub use reply::{Change, Reply};
+pub use stream::{StreamSettings, interval_ms};
 pub use user::{HashAlgorithm, PasswordHash, Permissions, TopicPermissions, User};
 pub use vhost::Vhost;

@@ -47,7 +47,7 @@ pub enum ApplyTo {
     ClassicQueues,
     /// Queues that were declared `quorum`.
     QuorumQueues,
-    /// Streams. There are none, so the policy applies to nothing.
+    /// Streams.
     Streams,
 }
 
@@ -56,6 +56,7 @@ pub enum ApplyTo {
 pub(crate) enum Subject {
     Exchange,
     Queue(QueueType),
+    Stream,
 }
 
 /// The policy and the operator policy that apply to an exchange or queue.
@@ -112,17 +113,13 @@ impl ApplyTo {
     }
 
     fn covers(self, subject: Subject) -> bool {
-        match (self, subject) {
-            (ApplyTo::All, _)
-            | (ApplyTo::Exchanges, Subject::Exchange)
-            | (ApplyTo::Queues, Subject::Queue(_))
-            | (ApplyTo::ClassicQueues, Subject::Queue(QueueType::Classic))
-            | (ApplyTo::QuorumQueues, Subject::Queue(QueueType::Quorum)) => true,
-            (ApplyTo::Exchanges, Subject::Queue(_))
-            | (ApplyTo::Queues, Subject::Exchange)
-            | (ApplyTo::ClassicQueues, Subject::Exchange | Subject::Queue(QueueType::Quorum))
-            | (ApplyTo::QuorumQueues, Subject::Exchange | Subject::Queue(QueueType::Classic))
-            | (ApplyTo::Streams, _) => false,
+        match self {
+            ApplyTo::All => true,
+            ApplyTo::Exchanges => subject == Subject::Exchange,
+            ApplyTo::Queues => subject != Subject::Exchange,
+            ApplyTo::ClassicQueues => subject == Subject::Queue(QueueType::Classic),
+            ApplyTo::QuorumQueues => subject == Subject::Queue(QueueType::Quorum),
+            ApplyTo::Streams => subject == Subject::Stream,
         }
     }
 }

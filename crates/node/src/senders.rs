@@ -17,7 +17,7 @@ const UNTIL_FIRST: Duration = Duration::from_secs(1);
 const LATER: Duration = Duration::from_secs(600);
 /// The longest that the first clients wait: for the other nodes to tell their versions, and for the key.
 const FOR_VERSIONS: Duration = Duration::from_millis(500);
-const FOR_KEY: Duration = Duration::from_secs(3);
+const FOR_KEY: Duration = Duration::from_secs(5);
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -51,7 +51,9 @@ impl Keeper {
                 () = root.triggered() => {}
             }
         });
-        let patience = || if replication.without_senders().is_some() { FOR_VERSIONS } else { FOR_KEY };
+        // The nodes of a new cluster are about to be there, and its definitions may need the key.
+        let is_new = broker.read_metadata().queues().next().is_none();
+        let patience = || if !is_new && replication.without_senders().is_some() { FOR_VERSIONS } else { FOR_KEY };
         while is_wanted && broker.signing_keys().is_empty() && begin.elapsed() < patience() {
             sleep(AT_START).await;
         }

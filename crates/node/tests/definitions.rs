@@ -181,7 +181,7 @@ fn of_three_nodes_with_the_same_file_one_imports_it() {
 
 /// A queue that nobody has a name for, one of a type that is not here, and a good one.
 const PARTLY_GOOD: &str = r#"{"queues": [
-    {"vhost": "/"}, {"name": "events", "vhost": "/", "arguments": {"x-queue-type": "stream"}}, {"name": "jobs", "vhost": "/"}
+    {"vhost": "/"}, {"name": "events", "vhost": "/", "arguments": {"x-queue-type": "mqtt"}}, {"name": "jobs", "vhost": "/"}
 ]}"#;
 
 #[test]

@@ -69,6 +69,14 @@ fn check_queue(queue: &Queue) -> Result<(), String> {
     queue.consumers.check_active(queue.config.single_active_consumer)?;
     check_conservation(queue)?;
     check_positions(queue)?;
+    if let Some(last) = queue.stream.as_ref().and_then(|stream| stream.runs().next_back())
+        && (last.end() != queue.next_position || queue.config.retention().is_none())
+    {
+        return Err("its stream does not end at the next offset".to_owned());
+    }
+    if queue.config.retention().is_some() && queue.ready() + queue.stats().unacked + queue.stats().delayed > 0 {
+        return Err("a stream has messages as a queue has".to_owned());
+    }
     if queue.end.is_some() {
         return Err("it has come to its end, but is here".to_owned());
     }

@@ -64,7 +64,7 @@ pub enum Command {
     /// Adds published messages to queues. Reply: `Done`, or `NotTaken` when a queue rejected some or does not exist.
     Enqueue(Enqueue),
     /// Adds a consumer to a queue; changes nothing when the consumer is there already. Reply: `Done`, or a refusal
-    /// `NoSuchQueue`, `ExclusiveUse`.
+    /// `NoSuchQueue`, `ExclusiveUse`. A stream replies with `Depth`, whose `messages` is its next offset.
     Attach {
         /// The queue.
         queue: QueueId,

@@ -27,6 +27,7 @@ mod sessions;
 mod snapshot;
 mod sources;
 mod stats;
+mod stream;
 
 pub use command::{
     Chunk, Command, ConsumerOptions, DeadLetterSource, Delay, Enqueue, EnqueueOptions, EnqueueRun, Producer,
@@ -40,3 +41,4 @@ pub use outcome::{
 };
 pub use snapshot::RestoreError;
 pub use stats::{ConsumerInfo, DeadLetterStats, NodePresence, QueueStats};
+pub use stream::{Retention, StreamPart, StreamStart};

@@ -251,7 +251,7 @@ impl Machine {
         }
         self.deadlines.change(id, queue.registered, NEVER);
         self.ended.insert(id);
-        queue.ready()
+        queue.depth()
     }
 
     /// Does what is due because time has passed, up to [`TICK_WORK_MAX`].

@@ -7,6 +7,7 @@ mod delayed;
 mod due;
 mod enqueue;
 mod limits;
+mod retain;
 mod serve;
 
 pub(crate) use enqueue::PRIORITY_DEFAULT;
@@ -25,6 +26,7 @@ use crate::{
     live::Releaser,
     machine::NEVER,
     sessions::Sessions,
+    stream::Stream,
 };
 use death::bury;
 pub(crate) use delayed::Delayed;
@@ -37,6 +39,8 @@ pub(crate) struct Queue {
     pub(crate) config: Arc<QueueConfig>,
     /// Ready messages.
     pub(crate) lanes: Lanes,
+    /// The messages of a stream, which has no ready ones; `None` before the first.
+    pub(crate) stream: Option<Box<Stream>>,
     /// The position that the next message gets.
     pub(crate) next_position: u64,
     /// Messages that may not be delivered yet; `None` when there are none.
@@ -63,7 +67,7 @@ pub(crate) struct Queue {
 }
 
 // A hundred thousand idle queues are some fifty megabytes.
-const _: () = assert!(size_of::<Queue>() <= 400);
+const _: () = assert!(size_of::<Queue>() <= 408);
 
 /// How often each thing has happened to a queue's messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -129,6 +133,7 @@ impl Queue {
         let mut queue = Queue {
             config: Arc::new(config),
             lanes: Lanes::default(),
+            stream: None,
             next_position: 0,
             delayed: None,
             letters: None,
@@ -148,8 +153,13 @@ impl Queue {
 
     /// Replaces the settings. If the time to expire differs, it starts anew now.
     pub(crate) fn configure(&mut self, config: &QueueConfig, work: &mut Work<'_>) {
+        if config.retention().is_some() != self.config.retention().is_some() {
+            // The settings of a stream that metadata has just deleted are those of a plain queue.
+            return;
+        }
         let before = std::mem::replace(&mut self.config, Arc::new(config.clone()));
         self.elect();
+        self.retain(&mut 0, work);
         if before.expires_ms != config.expires_ms {
             self.touch(work.now);
         }
@@ -294,6 +304,7 @@ impl Queue {
     /// Calls `on_reference` with each log index that messages refer to, and how many do.
     pub(crate) fn for_each_reference(&self, mut on_reference: impl FnMut(u64, u32)) {
         self.lanes.for_each_reference(&mut on_reference);
+        self.stream.iter().flat_map(|stream| stream.runs()).for_each(|run| on_reference(run.index, run.count));
         self.letters.iter().for_each(|letters| letters.for_each_reference(&mut on_reference));
         let delayed = self.delayed.iter().flat_map(|delayed| delayed.iter());
         delayed.for_each(|(_, message, _)| on_reference(message.index, 1));
@@ -319,8 +330,8 @@ impl Queue {
     /// The queue's depth and counters.
     pub(crate) fn stats(&self) -> QueueStats {
         QueueStats {
-            ready: self.ready(),
-            ready_bytes: self.lanes.bytes(),
+            ready: self.depth(),
+            ready_bytes: self.lanes.bytes() + self.stream.as_ref().map_or(0, |stream| stream.bytes),
             unacked: self.unacked,
             unacked_bytes: self.unacked_bytes,
             delayed: self.delayed.as_ref().map_or(0, |delayed| delayed.count()),

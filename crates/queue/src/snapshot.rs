@@ -12,6 +12,8 @@
 //!          | used at (2) | next position (2) | expired (2) | dropped (2) | given up (2) | rejected (2)
 //!          | next consumer's order (2), then in this order its
 //! config   = tag 7 | settings (2), unless they are the usual ones
+//! run      = tag 15 | offset, index and time, each - that of the run before | first slot | count | bytes | 1 or 0: it
+//!                  begins a segment; only in streams
 //! place    = tag 8 | priority | position | expiry of the pieces that follow, unless they continue those before (2)
 //! piece    = tag 2 | index - index of the piece before | first slot | count | size of each
 //! loose    = tag 3 | message; in version 1: position | index | slot | size | delivery count
@@ -37,6 +39,7 @@ mod config;
 mod decode;
 mod encode;
 mod letters;
+mod runs;
 mod values;
 mod varint;
 
@@ -63,6 +66,7 @@ const TAG_LETTER: u8 = 11;
 const TAG_RETRY: u8 = 12;
 const TAG_MARK: u8 = 13;
 const TAG_PARKED: u8 = 14;
+const TAG_RUN: u8 = 15;
 
 const FLAG_ATTACHED: u64 = 1;
 const FLAG_NO_ACK: u64 = 2;

@@ -48,6 +48,11 @@ pub trait Groups: Send + Sync + 'static {
         None
     }
 
+    /// Waits until a stream has messages at that place, however long that takes, and returns some. Cancel safe.
+    fn read_stream(&self, _group: GroupId, _queue: QueueId, _start: queue::StreamStart) -> BoxFuture<StreamPage> {
+        Box::pin(std::future::pending())
+    }
+
     /// Reads a page of the entries of this node's replica that still hold a message, from an index on.
     ///
     /// # Errors
@@ -289,6 +294,15 @@ pub trait Metadata: Send + Sync + 'static {
     fn without_senders(&self) -> Option<String> {
         None
     }
+}
+
+/// Messages of a stream with consecutive offsets: at least one.
+#[derive(Clone, Debug)]
+pub struct StreamPage {
+    /// The offset of the first.
+    pub offset: u64,
+    /// Their records, which all readers of that place share.
+    pub records: std::sync::Arc<[Bytes]>,
 }
 
 /// Log entries that still hold a message.

@@ -21,7 +21,7 @@ impl Features {
     pub(crate) const ZONES: Features = Features::STATISTICS;
     /// Leaders tell of the depths of queues without an entry in the log.
     pub(crate) const LOOKS: Features = Features(5);
-    /// Message records have stamps, and policies have settings of senders.
+    /// Message records have stamps, policies have settings of senders, and queues may be streams.
     pub(crate) const SENDERS: Features = Features(6);
     /// The level of this version. Whatever is new in a log gets the next level, and is proposed only when all nodes
     /// have reached it.

@@ -19,6 +19,7 @@ mod routes;
 mod stall;
 mod start;
 mod stored;
+mod streams;
 mod zones;
 
 use std::{
@@ -52,7 +53,7 @@ use self::{
 use crate::{
     api::{
         self, AlarmKind, AppliedChange, AskError, BoxFuture, Groups, Metadata, MetadataUnavailable, Pace, PeerAnswer,
-        PeerAsk, Sessions, StoredEntries,
+        PeerAsk, Sessions, StoredEntries, StreamPage,
     },
     clock::Clock,
     cluster::{
@@ -120,6 +121,7 @@ struct Inner {
     memories: Memories,
     forwarded: AtomicU64,
     looks: Looks,
+    streams: streams::Streams,
     rounds: Rounds,
     /// Peers that lead groups and were told of the pace of this node's sessions since the link to them came up.
     paced: Mutex<BTreeSet<NodeId>>,
@@ -257,6 +259,10 @@ impl Groups for Replication {
 
     fn shards(&self) -> Vec<GroupId> {
         (1..=self.0.identity.shards).map(GroupId).collect()
+    }
+
+    fn read_stream(&self, group: GroupId, queue: QueueId, start: queue::StreamStart) -> BoxFuture<StreamPage> {
+        Box::pin(Arc::clone(&self.0).read_stream(group, (queue, start)))
     }
 
     fn stored_entries(&self, group: GroupId, from: u64) -> BoxFuture<Result<StoredEntries, String>> {

@@ -55,7 +55,7 @@ pub struct BenchArgs {
     /// Measure each view of senders beside a cluster that records none
     #[arg(long, conflicts_with_all = ["against", "tls", "asked"], requires = "only")]
     senders: bool,
-    /// How long each work runs, with two seconds of warm-up
+    /// How long each work runs, with two seconds of warm-up if it is longer than that
     #[arg(long, default_value_t = 10)]
     seconds: u32,
     /// How often each work runs on each broker

@@ -149,6 +149,7 @@ impl Broker {
     /// When no majority answers.
     pub async fn purge_queue(&self, queue: QueueId) -> Result<u64, AdminError> {
         let Some((group, _)) = self.place_of(queue) else { return Ok(0) };
+        self.check_no_stream(queue, "purged")?;
         // Not asked again: that would drop what came since.
         let replies = self.ask_once(group, vec![Command::Purge { queue }]).await?.unwrap_or_default();
         match replies.first() {
@@ -168,6 +169,14 @@ impl Broker {
             _ => None,
         };
         Ok(self.ask(group, commands).await?.iter().map(depth).collect())
+    }
+
+    /// Refuses what would take messages out of a stream.
+    pub(super) fn check_no_stream(&self, queue: QueueId, done: &str) -> Result<(), AdminError> {
+        self.read_metadata().queue_by_id(queue).filter(|queue| queue.is_stream()).map_or(Ok(()), |stream| {
+            let text = format!("messages of stream '{}' cannot be {done}: only its retention drops them", stream.name);
+            Err(AdminError::Refused { code: PRECONDITION_FAILED, text })
+        })
     }
 
     /// Returns a queue's group, and the queue's name for texts.

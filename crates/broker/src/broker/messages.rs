@@ -137,6 +137,7 @@ impl Broker {
     /// # Errors
     /// When no majority answers, and none was moved.
     pub async fn move_messages(&self, from: QueueId, to: QueueId, most: Option<u64>) -> Result<Moved, AdminError> {
+        self.check_no_stream(from, "moved")?;
         let places = {
             let machine = self.read_metadata();
             [from, to].map(|queue| machine.queue_by_id(queue).map(|there| QueueRef { queue, group: there.group }))

@@ -13,6 +13,7 @@ mod deliver;
 mod direct_reply;
 mod get;
 pub(crate) mod prefetch;
+mod reader;
 mod send;
 mod settle;
 mod supply;

@@ -32,6 +32,9 @@ impl ConnectionHandler {
             Mail::Delivery { to, delivery } => {
                 self.with_channel(conn, to, |channel, cx| channel.deliver(cx, delivery));
             }
+            Mail::Page { to, number, page } => self.with_channel(conn, to, |channel, cx| {
+                channel.consuming.page_came(cx.shared, &mut channel.endpoint, number, &page);
+            }),
             Mail::Cancelled { to, number, reason } => {
                 self.with_channel(conn, to, |channel, cx| channel.cancelled(cx, number, reason));
             }

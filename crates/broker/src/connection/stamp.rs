@@ -14,6 +14,13 @@ pub(crate) struct Stamps {
     pub(super) bytes: Vec<u8>,
 }
 
+impl Stamps {
+    /// Has the next message read the clock: those of one batch share their time.
+    pub(super) fn end_batch(&mut self) {
+        self.last.time_s = 0;
+    }
+}
+
 impl Shared {
     /// Makes [`Stamps::bytes`] the stamp of the client's next message: empty while senders are not recorded.
     pub(super) fn stamp_next(&mut self) {
@@ -26,7 +33,9 @@ impl Shared {
             last.connection = rand::random();
         }
         last.sequence += 1;
-        last.time_s = u32::try_from(clock::now().0 / 1000).unwrap_or(u32::MAX);
+        if last.time_s == 0 {
+            last.time_s = u32::try_from(clock::now().0 / 1000).unwrap_or(u32::MAX);
+        }
         let mut sender: Sender<'_> = *last;
         sender.user = user.name.as_bytes();
         sender.certificate = self.certified.as_ref().map(|certified| &certified.digest);

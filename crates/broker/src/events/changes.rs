@@ -76,7 +76,7 @@ fn tell_change(services: &Services, machine: &Machine, event: &Event) {
                 facts.flag("auto_delete", queue.auto_delete);
                 facts.flag("exclusive", queue.owner.is_some());
                 facts.table("arguments", queue.arguments.clone());
-                facts.string("type", &format!("rabbit_{}_queue", queue.declared_type.as_str()));
+                facts.string("type", &format!("rabbit_{}_queue", queue.type_name()));
             }
         }),
         Event::QueueDeleted { vhost, name, .. } => services.tell("queue.deleted", in_vhost("name", name, vhost)),

@@ -13,7 +13,7 @@ use std::{
 use metadata::Reply;
 use parking_lot::Mutex;
 use queue::CancelReason;
-use replication::{ChunkReplies, MetadataUnavailable, SessionDelivery};
+use replication::{ChunkReplies, MetadataUnavailable, SessionDelivery, StreamPage};
 use tokio::sync::Notify;
 use types::{GroupId, SessionId};
 
@@ -49,6 +49,15 @@ pub(crate) enum Mail {
         to: Address,
         /// The messages.
         delivery: SessionDelivery,
+    },
+    /// Messages for a consumer of a stream.
+    Page {
+        /// The channel.
+        to: Address,
+        /// The consumer's number.
+        number: u32,
+        /// The messages.
+        page: StreamPage,
     },
     /// A consumer is over without its session's asking.
     Cancelled {

@@ -149,7 +149,7 @@ pub(crate) fn queue(queue: &Queue) -> Value {
 
 fn queue_definition(queue: &Queue) -> Value {
     json!({
-        "name": queue.name.to_string(), "vhost": queue.vhost.to_string(), "type": queue.declared_type.as_str(),
+        "name": queue.name.to_string(), "vhost": queue.vhost.to_string(), "type": queue.type_name(),
         "durable": queue.durable, "auto_delete": queue.auto_delete, "arguments": fields::to_json(&queue.arguments),
     })
 }

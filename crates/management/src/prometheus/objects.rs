@@ -139,7 +139,7 @@ fn queue_labels(queue: &Queue) -> String {
 }
 
 fn info_labels(queue: &Queue, is_led: bool) -> String {
-    let queue_type = format!("rabbit_{}_queue", queue.declared_type.as_str());
+    let queue_type = format!("rabbit_{}_queue", queue.type_name());
     let membership = if is_led { "leader" } else { "follower" };
     format!("{},{}", queue_labels(queue), labels(&[("queue_type", &queue_type), ("membership", membership)]))
 }

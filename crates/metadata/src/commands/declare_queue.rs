@@ -7,7 +7,7 @@ use types::{FieldTable, FieldValue, GroupId, ShortStr, Timestamp};
 
 use crate::{
     Event, Machine, Queue, QueueType, Refusal, Reply, Resource, Vhost, arguments, command::DeclareQueue, compact,
-    equivalence,
+    equivalence, stream,
 };
 
 const DEAD_LETTER_EXCHANGE: &str = "x-dead-letter-exchange";
@@ -97,7 +97,11 @@ fn may_be_created(machine: &Machine, c: &DeclareQueue, arguments: &FieldTable) -
     if c.name.is_empty() {
         return Err(Refusal::NotFound(resource()));
     }
-    let declared_type = arguments::declared_queue_type(&c.vhost, &c.name, arguments)?;
+    let declared_type = if stream::is_asked(arguments) && machine.takes_streams() {
+        stream::check(c).map(|()| QueueType::Quorum)?
+    } else {
+        arguments::declared_queue_type(&c.vhost, &c.name, arguments)?
+    };
     if c.server_named && declared_type == QueueType::Quorum {
         return Err(Refusal::ServerNamed(declared_type));
     }

@@ -25,6 +25,11 @@ impl PutPolicy {
         if let Err(reason) = Pattern::checked(&self.pattern) {
             wrong.push(format!("pattern should be regular expression but is invalid: {reason}"));
         }
+        if let Some(age) = self.definition.get("max-age").and_then(|age| age.as_str())
+            && crate::interval_ms(age).is_none()
+        {
+            wrong.push(format!("<<\"{age}\">> is not a valid max age"));
+        }
         wrong
     }
 }

@@ -1,6 +1,6 @@
 //! Computes the settings of a queue from its arguments and policies.
 
-use types::{FieldValue, ShortStr};
+use types::{FieldTable, FieldValue, ShortStr};
 
 use super::{
     DeadLetterStrategy, DelayedRetry, DelayedRetryKind, LeaderLocator, Overflow, QueueSettings,
@@ -29,7 +29,9 @@ const TARGET_GROUP_SIZE: Names = Names("x-quorum-target-group-size", "target-gro
 const DELIVERY_LIMIT_QUORUM: i64 = 20;
 
 pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> QueueSettings {
-    let sources = Sources::new(&queue.arguments, applied);
+    // A stream has settings of its own.
+    let none = FieldTable::default();
+    let sources = if queue.is_stream() { Sources::new(&none, None) } else { Sources::new(&queue.arguments, applied) };
     let overflow = overflow(&sources, queue.declared_type);
     let dead_letter_exchange = name(&sources, DEAD_LETTER_EXCHANGE);
     let dead_letter_strategy = strategy(&sources, overflow, dead_letter_exchange.is_some());
@@ -44,7 +46,7 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
         dead_letter_strategy,
         max_priority: max_priority(&sources),
         single_active_consumer: matches!(sources.argument("x-single-active-consumer"), Some(FieldValue::Bool(true))),
-        delivery_limit: delivery_limit(&sources, queue.declared_type),
+        delivery_limit: delivery_limit(&sources, queue.declared_type).filter(|_| !queue.is_stream()),
         delayed_retry: delayed_retry(&sources),
         consumer_timeout_ms: milliseconds(&sources, CONSUMER_TIMEOUT, the_arguments).filter(|ms| *ms > 0),
         consumer_disconnected_timeout_ms: milliseconds(&sources, DISCONNECTED_TIMEOUT, the_arguments),

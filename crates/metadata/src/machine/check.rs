@@ -124,7 +124,7 @@ impl Machine {
         hold(applied == state.exchange_policies.len(), "a policy applies to an exchange that is gone")?;
         let mut applied = 0;
         for queue in state.queues.values().filter_map(|id| self.queues.get(id)) {
-            let found = state.policies.applied(Subject::Queue(queue.declared_type), queue.name.as_bytes());
+            let found = state.policies.applied(queue.subject(), queue.name.as_bytes());
             hold(state.queue_policies.get(&queue.id) == found.as_ref(), "a queue has another policy")?;
             applied += usize::from(found.is_some());
         }

@@ -81,7 +81,7 @@ impl Machine {
 impl VhostState {
     /// Finds the policies that apply to a new queue.
     pub(super) fn apply_policies_to_queue(&mut self, queue: &Queue) {
-        if let Some(applied) = self.policies.applied(Subject::Queue(queue.declared_type), queue.name.as_bytes()) {
+        if let Some(applied) = self.policies.applied(queue.subject(), queue.name.as_bytes()) {
             self.queue_policies.insert(queue.id, applied);
         }
     }
@@ -128,7 +128,7 @@ impl VhostState {
     fn change_queues(&mut self, change: &PolicyChange, queues: &BTreeMap<QueueId, Queue>, events: &mut Vec<Event>) {
         for (name, id) in &self.queues {
             let queue = queues.get(id).expect("a name of a queue has a queue");
-            let subject = Subject::Queue(queue.declared_type);
+            let subject = queue.subject();
             let before = self.queue_policies.get(id);
             if !change.concerns(before, subject, name) {
                 continue;
@@ -137,7 +137,7 @@ impl VhostState {
             let old = effective::queue_settings(queue, before);
             let new = effective::queue_settings(queue, after.as_ref());
             set(&mut self.queue_policies, id, after);
-            if !old.has_same_effect(&new) {
+            if !old.has_same_effect(&new) || queue.is_stream() {
                 events.push(Event::QueueSettingsChanged { queue: *id, group: queue.group });
             }
         }

@@ -69,7 +69,7 @@ impl Machine {
         for (name, id) in &change.state.queues {
             let Some(queue) = self.queue_by_id(*id) else { continue };
             let now = change.state.queue_policies.get(id);
-            change.look_at(Subject::Queue(queue.declared_type), name, now, &mut preview.queues);
+            change.look_at(queue.subject(), name, now, &mut preview.queues);
         }
         for name in change.state.exchanges.keys() {
             let now = change.state.exchange_policies.get(name);

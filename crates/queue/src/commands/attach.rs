@@ -31,7 +31,10 @@ pub(super) fn apply(
         Ok(())
     });
     match attached {
-        Some(Ok(())) => Reply::Done,
+        Some(Ok(())) => match machine.queues.get(&queue).filter(|state| state.config.retention().is_some()) {
+            Some(stream) => Reply::Depth { messages: stream.next_position, consumers: stream.consumers.attached() },
+            None => Reply::Done,
+        },
         Some(Err(refusal)) => Reply::Refused(refusal),
         None => Reply::Refused(Refusal::NoSuchQueue),
     }

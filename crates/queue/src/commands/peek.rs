@@ -8,7 +8,10 @@ pub(super) fn apply(machine: &mut Machine, queue: QueueId, from: u64, bytes_max:
     // What is dropped or given away by what came before in this entry is not seen any more.
     machine.serve_first(queue, out);
     match machine.queues.get(&queue) {
-        Some(state) => Reply::Peeked(state.lanes.peek(from, bytes_max)),
+        Some(state) => Reply::Peeked(match &state.stream {
+            Some(stream) => stream.peek(from, bytes_max),
+            None => state.lanes.peek(from, bytes_max),
+        }),
         None => Reply::Refused(Refusal::NoSuchQueue),
     }
 }

@@ -11,6 +11,7 @@ impl Queue {
         self.time_out(work);
         self.unpark(budget, work);
         self.expire(budget, work);
+        self.retain(budget, work);
         if let Some(letters) = &mut self.letters {
             letters.due(work.now, budget);
         }
@@ -24,7 +25,8 @@ impl Queue {
     pub(crate) fn next_due(&self) -> Timestamp {
         let delayed = self.delayed.as_ref().map_or(NEVER, |delayed| delayed.next_due());
         let retries = self.letters.as_ref().map_or(NEVER, |letters| letters.next_due());
-        self.lease_end().min(self.lanes.next_expiry()).min(delayed).min(retries).min(self.consumers.next_timeout())
+        let expiry = self.lanes.next_expiry().min(self.retention_due());
+        self.lease_end().min(expiry).min(delayed).min(retries).min(self.consumers.next_timeout())
     }
 
     /// Notes that something is due at that time.
@@ -35,7 +37,9 @@ impl Queue {
     /// When the queue ends unless somebody uses it.
     pub(super) fn lease_end(&self) -> Timestamp {
         match self.config.expires_ms {
-            Some(expires_ms) if self.consumers.attached() == 0 => self.used_at.plus_ms(expires_ms),
+            Some(expires_ms) if self.consumers.attached() == 0 && self.config.retention().is_none() => {
+                self.used_at.plus_ms(expires_ms)
+            }
             Some(_) | None => NEVER,
         }
     }

@@ -28,6 +28,9 @@ impl Queue {
         work: &mut Work<'_>,
         rejected: &mut Vec<SlotRange>,
     ) {
+        if let Some(retention) = self.config.retention() {
+            return pieces.for_each(|piece| self.append_to_stream(&piece, &retention, work));
+        }
         let ttl_ms = self.config.message_ttl_ms.into_iter().chain(options.ttl_ms).min();
         let expires_at = ttl_ms.map_or(NEVER, |ttl_ms| work.now.plus_ms(ttl_ms));
         let priority = self.config.effective_priority(options.priority);

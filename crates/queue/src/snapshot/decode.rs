@@ -9,7 +9,7 @@ use types::{ConsumerKey, NodeId, QueueId, SessionId, Timestamp};
 use super::{
     FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, RestoreError, TAG_CONFIG, TAG_CONSUMER, TAG_ENDED,
     TAG_HELD, TAG_LETTER, TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RETRY,
-    TAG_SOURCE, VERSION, VERSION_MIN, config, letters,
+    TAG_RUN, TAG_SOURCE, VERSION, VERSION_MIN, config, letters, runs,
     values::{COUNTER_MAX, Parsed, Values},
     varint,
 };
@@ -128,6 +128,7 @@ impl Reader {
             match tag {
                 TAG_QUEUE => self.queue(&mut values)?,
                 TAG_PIECE => self.piece(&mut values)?,
+                TAG_RUN => self.run(&mut values)?,
                 TAG_LOOSE => self.loose(&mut values)?,
                 TAG_PLACE => self.place(&mut values)?,
                 TAG_PARKED => self.parked(&mut values)?,
@@ -231,6 +232,13 @@ impl Reader {
             return Err("more messages wait than came in");
         }
         refer(&mut self.machine, index, count)
+    }
+
+    fn run(&mut self, values: &mut Values<'_>) -> Parsed<()> {
+        let stream = self.queue.as_mut().ok_or("messages without a queue")?.queue.stream.get_or_insert_default();
+        let run = runs::from_values(values, stream, self.machine.time)?;
+        stream.push(run);
+        refer(&mut self.machine, run.index, run.count)
     }
 
     fn place(&mut self, values: &mut Values<'_>) -> Parsed<()> {

@@ -7,8 +7,8 @@ use types::{ConsumerKey, QueueId, Timestamp};
 
 use super::{
     FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, TAG_CONFIG, TAG_CONSUMER, TAG_ENDED, TAG_HELD, TAG_LETTER,
-    TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RETRY, TAG_SOURCE, VERSION,
-    config, letters, varint,
+    TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RETRY, TAG_RUN, TAG_SOURCE,
+    VERSION, config, letters, runs, varint,
 };
 use crate::{Machine, QueueConfig, consumers::Consumer, held::Taken, number, queue::Queue};
 
@@ -102,6 +102,10 @@ fn write_queue(segments: &mut Segments, id: QueueId, queue: &Queue) {
     );
     if *queue.config != QueueConfig::default() {
         segments.item(TAG_CONFIG, &config::to_values(&queue.config));
+    }
+    let mut before = None;
+    for run in queue.stream.iter().flat_map(|stream| stream.runs()) {
+        segments.item(TAG_RUN, &runs::to_values(run, before.replace(run)));
     }
     write_lanes(segments, queue);
     for (due, message, is_new) in queue.delayed.iter().flat_map(|delayed| delayed.iter()) {

@@ -35,6 +35,8 @@ impl Inner {
             }
             Kind::Look(look) => self.answer_look(from, &look),
             Kind::Looked(looked) => self.looked(&looked),
+            Kind::StreamRead(read) => self.answer_stream_read(from, read),
+            Kind::StreamPage(page) => self.stream_page_came(page),
             Kind::Anew(_) => self.reissue_to(from),
             Kind::Leader(leader) => self.learn_leader(GroupId(leader.group), from, leader.term),
             Kind::Applied(applied) => self.meta.spread(from, applied.index),
@@ -115,6 +117,7 @@ impl LinkEvents for Inner {
         }
         self.client(GroupId::local(peer)).link_down();
         self.look_no_more(Some(peer));
+        self.read_no_more_from(peer);
         if self.liveness.down(peer, why) {
             tracing::warn!(peer = self.members.name(peer), %why, "peer is down");
             self.alarms.peers_changed();

@@ -133,7 +133,10 @@ impl Inner {
                 return None;
             }
             let depth = |queue: &QueueId| {
-                machine.queues().config(*queue).filter(|config| config.expires_ms.is_none())?;
+                machine
+                    .queues()
+                    .config(*queue)
+                    .filter(|config| config.expires_ms.is_none() || config.retention().is_some())?;
                 machine.queues().stats(*queue).map(|stats| (stats.ready, stats.consumers))
             };
             queues.iter().map(depth).collect::<Option<Vec<_>>>()?

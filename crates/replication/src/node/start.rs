@@ -189,6 +189,7 @@ impl Inner {
             memories: Memories::default(),
             forwarded: AtomicU64::new(0),
             looks: Looks::default(),
+            streams: super::streams::Streams::default(),
             rounds: Rounds::begin(),
             paced: Mutex::default(),
         }

@@ -1,13 +1,17 @@
 //! Translates the settings of a queue from the terms of the metadata to those of the queue machine. Nothing else does
 //! that.
 
-use queue::{DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, RetryKind};
+use queue::{DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, Retention, RetryKind};
 use types::QueueId;
 
 /// Returns the settings of a queue for its machine: declared arguments and policies, merged. For a queue that the
 /// metadata does not have, returns the defaults.
 pub fn queue_config(machine: &metadata::Machine, queue: QueueId) -> QueueConfig {
     let Some(queue) = machine.queue_by_id(queue) else { return QueueConfig::default() };
+    if let Some(stream) = machine.effective_stream(queue) {
+        let metadata::StreamSettings { max_age_ms: age_ms, max_length_bytes: bytes, segment_bytes, .. } = stream;
+        return QueueConfig::of_stream(Retention { age_ms, bytes, segment_bytes });
+    }
     let settings = machine.effective_queue(queue);
     let strategy = match settings.dead_letter_strategy {
         metadata::DeadLetterStrategy::AtMostOnce => DeadLetterStrategy::AtMostOnce,

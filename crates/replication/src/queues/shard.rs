@@ -1,12 +1,12 @@
 //! The machine of a shard group: a queue machine, together with the code that passes on its outcomes while this node
 //! leads.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use queue::{At, Chunk, Outcome};
+use queue::{At, Chunk, Command, Outcome, StreamStart};
 use storage::LogStore;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use types::{ConsumerKey, GroupId, NodeId, QueueId, Timestamp};
 
 use crate::{
@@ -28,6 +28,8 @@ pub(crate) struct ShardMachine {
     effects: Arc<EffectQueue>,
     deadlines: Arc<Deadlines>,
     store: Arc<dyn LogStore>,
+    /// The streams at whose ends readers wait. These wake when the sender is dropped.
+    awaited: BTreeMap<QueueId, watch::Sender<()>>,
 }
 
 impl std::fmt::Debug for ShardMachine {
@@ -44,7 +46,31 @@ impl ShardMachine {
         deadlines: Arc<Deadlines>,
         store: Arc<dyn LogStore>,
     ) -> Self {
-        ShardMachine { group, queues: queue::Machine::new(), batcher, effects, deadlines, store }
+        ShardMachine {
+            group,
+            queues: queue::Machine::new(),
+            batcher,
+            effects,
+            deadlines,
+            store,
+            awaited: BTreeMap::new(),
+        }
+    }
+
+    /// Returns a channel that closes when a stream may have grown; `None` when it has a message at that place.
+    pub(crate) fn await_stream(&mut self, queue: QueueId, start: StreamStart) -> Option<watch::Receiver<()>> {
+        let is_empty = self.queues.read_stream(queue, start).next().is_none();
+        is_empty.then(|| self.awaited.entry(queue).or_default().subscribe())
+    }
+
+    fn wake_readers(&mut self, chunks: &[Chunk]) {
+        for command in chunks.iter().flat_map(|chunk| &chunk.commands) {
+            match command {
+                Command::Enqueue(enqueue) => enqueue.runs.iter().for_each(|run| drop(self.awaited.remove(&run.queue))),
+                Command::Forget { .. } => self.awaited.retain(|_, readers| !readers.is_closed()),
+                _ => {}
+            }
+        }
     }
 
     /// Returns the queue machine, for reading.
@@ -102,6 +128,9 @@ impl Machine for ShardMachine {
             decode(batch).expect("a committed entry has the layout of a version this node knows");
         let mut outcome = Outcome::default();
         self.queues.apply_entry(At { index: at.index, proposed_at }, &chunks, &mut outcome);
+        if !self.awaited.is_empty() {
+            self.wake_readers(&chunks);
+        }
         metrics::applied(batch.blob.slot_count());
         if at.leading {
             self.effects.push(Effect::Outcome(outcome));
@@ -141,6 +170,7 @@ impl Machine for ShardMachine {
             tracing::error!(group_id = %self.group, %error, "cannot read the group's checkpoint");
             proto::DecodeError::new("queue machine checkpoint")
         })?;
+        self.awaited.clear();
         Ok(())
     }
 

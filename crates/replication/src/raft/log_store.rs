@@ -54,6 +54,11 @@ struct State {
 }
 
 impl GroupLog {
+    /// Returns the blob of an entry, if it is in memory.
+    pub(crate) fn cached_blob(&self, index: u64) -> Option<types::Blob> {
+        self.cache.blob(index)
+    }
+
     /// Reads the group's log state from the store.
     pub(crate) fn open(group: GroupId, store: Arc<dyn LogStore>, cache: Arc<EntryCache>) -> Result<Self, io::Error> {
         let recovered = store.recover(group).map_err(io::Error::other)?;

@@ -2,6 +2,7 @@
 
 use std::{
     num::NonZeroU32,
+    sync::atomic::{AtomicUsize, Ordering},
     sync::mpsc::{RecvTimeoutError, Sender, channel},
     thread::{self, JoinHandle},
     time::{Duration, Instant},
@@ -18,6 +19,9 @@ const PATHS: [&str; 5] =
 /// `guest:guest`, who may ask on this machine.
 const LOGIN: &str = "Authorization: Basic Z3Vlc3Q6Z3Vlc3Q=";
 
+/// Counts the loads, so that short ones do not all get the same request.
+static LOADS: AtomicUsize = AtomicUsize::new(0);
+
 /// A thread that asks.
 pub(super) struct Asking {
     /// Ends the thread when it is dropped.
@@ -30,13 +34,16 @@ impl Asking {
     pub(super) fn begin(nodes: Vec<String>, rate: NonZeroU32) -> Self {
         let (end, ended) = channel();
         let thread = thread::spawn(move || {
-            let mut due = Instant::now();
-            for (path, node) in PATHS.iter().cycle().zip(nodes.iter().cycle()) {
-                due += Duration::from_secs(1) / rate.get();
+            let period = Duration::from_secs(1) / rate.get();
+            let mut due = Instant::now() + period / 2;
+            for (path, node) in
+                PATHS.iter().cycle().zip(nodes.iter().cycle()).skip(LOADS.fetch_add(1, Ordering::Relaxed))
+            {
                 ensure!(due.elapsed() < Duration::from_secs(1), "the nodes do not answer {rate} requests a second");
                 if ended.recv_timeout(due.saturating_duration_since(Instant::now())) != Err(RecvTimeoutError::Timeout) {
                     break;
                 }
+                due += period;
                 let (status, text) = http::get_with(node, path, &[LOGIN])?;
                 ensure!(status == 200, "{node}{path} answered {status}: {text}");
             }

@@ -65,8 +65,9 @@ impl Generator<'_> {
 
     fn run(&self, arguments: &str, seconds: u32) -> Result<Outcome> {
         let pids: String = self.broker.pids.iter().map(|pid| format!(" --broker-pids {pid}")).collect();
+        let warmup = if seconds <= 2 { " --warmup 0" } else { "" };
         let before = Usage::of(self.broker)?;
-        let report = self.report(&format!("run --seconds {seconds} {arguments}{pids}"), &self.broker.uris)?;
+        let report = self.report(&format!("run --seconds {seconds} {arguments}{warmup}{pids}"), &self.broker.uris)?;
         Outcome::read(&report, &Usage::of(self.broker)?.since(&before))
     }
 

@@ -25,12 +25,12 @@ pub(super) fn run(root: &Path, binary: &Path, args: &BenchArgs, works: &[&'stati
 
 fn compare([with, without]: [&Cluster; 2], binary: &Path, args: &BenchArgs, work: &'static Work) -> Result<()> {
     let mut outcomes = TURNS.map(|_| Vec::new());
+    let brokers = [Broker::found(with, binary, false)?, Broker::found(without, binary, false)?];
     for round in (0..TURNS.len()).cycle().take(args.rounds.try_into()?) {
-        for turn in (0..TURNS.len()).map(|turn| (turn + round) % TURNS.len()) {
-            // Each run has new nodes, so that none finds the files of another.
-            let cluster = if TURNS[turn].is_some() { with } else { without };
-            let name = TURNS[turn].unwrap_or("not recorded").to_owned();
-            let broker = Broker { name, ..Broker::found(cluster, binary, false)? };
+        // A Williams square: each turn follows each other equally often, and so finds its work on the disk.
+        for turn in [0, 1, 3, 2].map(|turn| (turn + round) % TURNS.len()) {
+            let (cluster, broker) = if TURNS[turn].is_some() { (with, &brokers[0]) } else { (without, &brokers[1]) };
+            let broker = Broker { name: TURNS[turn].unwrap_or("not recorded").to_owned(), ..broker.clone() };
             if let Some(view) = TURNS[turn] {
                 let mut ctl = Command::new(binary);
                 ctl.args(["ctl", "--user", "guest", "--password", "guest", "--node", &broker.http[0]]);
@@ -43,8 +43,6 @@ fn compare([with, without]: [&Cluster; 2], binary: &Path, args: &BenchArgs, work
                 ]))?;
             }
             outcomes[turn].push(broker.measure(cluster, work, args.seconds)?);
-            cluster.kill(&[1, 2, 3])?;
-            cluster.clean()?;
         }
     }
     let [off, headers, signed, none] = outcomes;

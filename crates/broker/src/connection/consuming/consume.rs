@@ -17,6 +17,7 @@ use super::{
     auto_ack::{Sent, is_settled_here},
     consumer::Consumer,
     credit::{CreditWindow, ahead},
+    reader::Reader,
     supply::Supply,
     view::SenderView,
 };
@@ -48,14 +49,23 @@ impl Consuming {
         }
         let name = last_queue.unless_named(&consume.queue)?;
         cx.shared.check(Access::Read, Kind::Queue, &name)?;
-        let (place, settings) = {
+        let (place, settings, is_stream) = {
             let machine = cx.shared.services.metadata().read();
             let queue =
                 machine.queue_for(&cx.shared.vhost, &name, cx.shared.id).map_err(|why| Failure::from_metadata(&why))?;
-            (Place { queue: queue.id, group: queue.group }, machine.effective_queue(queue))
+            (Place { queue: queue.id, group: queue.group }, machine.effective_queue(queue), queue.is_stream())
         };
         let arguments = Arguments::read(&consume.arguments, &name, &cx.shared.vhost)?;
         let view = SenderView::asked(cx.shared, &consume.arguments, &name)?;
+        if is_stream {
+            let reader = Reader::new(&consume, self.prefetch, &failure::queue(&name, &cx.shared.vhost))?;
+            let number = self.add_consumer(cx.shared, endpoint, (&consume, view), place, None);
+            if let Some(consumer) = self.consumers.get_mut(number) {
+                consumer.reader = Some(reader);
+            }
+            let options = ConsumerOptions { exclusive: consume.exclusive, ..ConsumerOptions::default() };
+            return Ok(Step::Attach { number, place, name, options, consume: Box::new(consume) });
+        }
         if settings.single_active_consumer && consume.exclusive {
             return Err(Failure::exclusive_use(&name, &cx.shared.vhost));
         }
@@ -104,6 +114,7 @@ impl Consuming {
             timeout_ms: None,
             arguments: encoded(&consume.arguments),
             view,
+            reader: None,
             is_active: false,
             last_seq: 0,
             waiting: VecDeque::new(),
@@ -129,7 +140,7 @@ impl Consuming {
         name: &ShortStr,
         reply: &Reply,
     ) -> Result<basic::ConsumeOk, Failure> {
-        if *reply != Reply::Done {
+        if !matches!(reply, Reply::Done | Reply::Depth { .. }) {
             self.forget_consumer(cx.shared, endpoint, number);
             return Err(match reply {
                 Reply::Refused(Refusal::ExclusiveUse) => Failure::exclusive_use(name, &cx.shared.vhost),
@@ -141,6 +152,10 @@ impl Consuming {
             return Err(Failure::not_found(failure::queue(name, &cx.shared.vhost)));
         };
         consumer.is_active = true;
+        if let (Some(reader), Reply::Depth { messages: next_offset, .. }) = (&mut consumer.reader, reply) {
+            reader.attached_at(*next_offset);
+            consumer.read_on(cx.shared, endpoint, number);
+        }
         let consumer_tag = consumer.tag.clone();
         cx.shared.tell_consumer_created(endpoint.number, consumer);
         Ok(basic::ConsumeOk { consumer_tag })

@@ -35,6 +35,8 @@ pub(crate) struct Consumer {
     pub(crate) timeout_ms: Option<u64>,
     /// As it was declared, encoded.
     pub(crate) arguments: Bytes,
+    /// Its place, if its queue is a stream.
+    pub(crate) reader: Option<Box<super::reader::Reader>>,
     /// The form in which it gets senders.
     pub(crate) view: super::view::SenderView,
     /// Whether the client knows that it has begun.
@@ -68,7 +70,7 @@ pub(crate) struct Waiting {
 impl Consumer {
     /// Returns whether its queue holds what was delivered until it is settled.
     pub(crate) fn is_held(&self) -> bool {
-        !self.no_ack || self.is_settled_here
+        self.reader.is_none() && (!self.no_ack || self.is_settled_here)
     }
 
     /// Returns whether its next message waits for the client to settle others, given how many the client holds on the

@@ -24,7 +24,10 @@ use super::{
     Consuming,
     view::SenderView,
 };
-use crate::{failure::Failure, statistics::Count};
+use crate::{
+    failure::{self, Failure},
+    statistics::Count,
+};
 
 /// What a channel knows of the messages that it has fetched.
 #[derive(Debug, Default)]
@@ -42,14 +45,14 @@ pub(crate) fn get(
     last_queue: &LastQueue,
     get: &basic::Get,
 ) -> Result<Step, Failure> {
-    let (name, place) = readable(cx, last_queue, &get.queue)?;
+    let (name, place) = readable(cx, last_queue, &get.queue, "basic.get")?;
     endpoint.holds_in(place.group);
     Ok(Step::Get { place, name, no_ack: get.no_ack })
 }
 
 /// Returns the step that empties a queue.
 pub(crate) fn purge(cx: &mut Context<'_>, last_queue: &LastQueue, purge: &methods::Purge) -> Result<Step, Failure> {
-    let (name, place) = readable(cx, last_queue, &purge.queue)?;
+    let (name, place) = readable(cx, last_queue, &purge.queue, "queue.purge")?;
     Ok(Step::Purge { place, name, no_wait: purge.no_wait, is_again: false })
 }
 
@@ -162,12 +165,21 @@ fn give_back(cx: &mut Context<'_>, endpoint: &mut Endpoint, place: Place, range:
     endpoint.chunk(cx.shared, place.group).settle(verb, place.queue, ConsumerKey::GET, range);
 }
 
-/// A queue that the client may read from.
-fn readable(cx: &mut Context<'_>, last_queue: &LastQueue, name: &ShortStr) -> Result<(ShortStr, Place), Failure> {
+/// A queue that the client may take messages from by that method.
+fn readable(
+    cx: &mut Context<'_>,
+    last_queue: &LastQueue,
+    name: &ShortStr,
+    method: &str,
+) -> Result<(ShortStr, Place), Failure> {
     let name = last_queue.unless_named(name)?;
     cx.shared.check(Access::Read, Kind::Queue, &name)?;
     let machine = cx.shared.services.metadata().read();
     let queue = machine.queue_for(&cx.shared.vhost, &name, cx.shared.id).map_err(|why| Failure::from_metadata(&why))?;
+    if queue.is_stream() {
+        let named = failure::queue(&name, &cx.shared.vhost);
+        return Err(Failure::not_implemented(format!("{method} not supported by stream queues {named}")));
+    }
     let place = Place { queue: queue.id, group: queue.group };
     drop(machine);
     Ok((name, place))

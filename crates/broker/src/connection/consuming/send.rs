@@ -1,6 +1,8 @@
 //! Hands a consumer's messages to the connection: each at once, or gathered when they share the work of a view.
 
+use amqp_codec::properties::PropertiesView;
 use amqp_connection::{Delivery, Origin};
+use bytes::BytesMut;
 use origin::Stamped;
 use replication::DeliveredRecord;
 use tracing::error;
@@ -20,6 +22,8 @@ pub(super) struct Sending {
     channel: u16,
     number: u32,
     has_view: bool,
+    /// Room for properties with offsets.
+    room: BytesMut,
     envelopes: Vec<Envelope>,
     messages: Vec<Stamped>,
     /// The size of what is gathered. Unit: bytes.
@@ -35,7 +39,15 @@ struct Envelope {
 impl Sending {
     pub(super) fn new(cx: &Context<'_>, channel: u16, number: u32, consumer: &mut Consumer) -> Self {
         let has_view = consumer.view.refresh(cx.shared, consumer.queue);
-        Sending { channel, number, has_view, envelopes: Vec::new(), messages: Vec::new(), bytes: 0 }
+        Sending {
+            channel,
+            number,
+            has_view,
+            room: BytesMut::new(),
+            envelopes: Vec::new(),
+            messages: Vec::new(),
+            bytes: 0,
+        }
     }
 
     /// Sends a message, now or with [`Sending::finish`].
@@ -48,10 +60,14 @@ impl Sending {
         };
         if self.has_view {
             self.bytes += record.len() + VIEW_BYTES;
-            self.messages.push(Stamped::decode(record).map_err(unreadable)?);
+            let mut stamped = Stamped::decode(record).map_err(unreadable)?;
+            self.add_offset(consumer, seq, &mut stamped.message)?;
+            self.messages.push(stamped);
             self.envelopes.push(envelope);
         } else {
-            self.send(cx, consumer, &envelope, MessageRecord::decode(record).map_err(unreadable)?);
+            let mut message = MessageRecord::decode(record).map_err(unreadable)?;
+            self.add_offset(consumer, seq, &mut message)?;
+            self.send(cx, consumer, &envelope, message);
         }
         Ok(())
     }
@@ -63,6 +79,22 @@ impl Sending {
         for (envelope, stamped) in self.envelopes.iter().zip(messages) {
             self.send(cx, consumer, envelope, stamped.message);
         }
+        Ok(())
+    }
+
+    /// Tells a consumer of a stream the offset. A signature covers it, too.
+    fn add_offset(&mut self, consumer: &Consumer, seq: u64, message: &mut MessageRecord) -> Result<(), Failure> {
+        if consumer.reader.is_none() {
+            return Ok(());
+        }
+        // An entry of a field table: the name's length, the name, the type, eight bytes.
+        let mut entry = *b"\x0fx-stream-offsetl........";
+        entry[17..].copy_from_slice(&(seq - 1).to_be_bytes());
+        self.room.reserve(message.properties.len() + 2 * entry.len());
+        PropertiesView::new(&message.properties)
+            .and_then(|view| view.replace_headers(|name| name == b"x-stream-offset", &entry, &mut self.room))
+            .map_err(|_| Failure::unreadable())?;
+        message.properties = self.room.split().freeze();
         Ok(())
     }
 

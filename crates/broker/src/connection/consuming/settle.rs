@@ -33,6 +33,10 @@ impl Consuming {
                 self.unacked = self.unacked.saturating_sub(count);
                 if let Some(consumer) = self.consumers.get_mut(settled.consumer) {
                     consumer.unacked.remove(count);
+                    if consumer.reader.is_some() {
+                        // A stream holds nothing for its readers.
+                        continue;
+                    }
                     if consumer.is_granted_by_settling(self.shared_prefetch)
                         && self.credit_due.last() != Some(&settled.consumer)
                     {

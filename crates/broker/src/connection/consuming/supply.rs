@@ -67,6 +67,7 @@ impl Consuming {
     pub(crate) fn ask_for_more(&mut self, shared: &Shared, endpoint: &Endpoint, number: u32) {
         let key = endpoint.key(number);
         let Some(consumer) = self.consumers.get_mut(number) else { return };
+        consumer.read_on(shared, endpoint, number);
         if consumer.supply.asks() {
             let (group, next) = (consumer.group, consumer.last_seq + 1);
             shared.services.groups().pace(group, key, consumer.queue, Pace::From(next));

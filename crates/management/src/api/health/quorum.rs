@@ -117,7 +117,7 @@ fn view(queue: &Queue) -> Value {
     let (name, vhost) = (queue.name.to_string(), queue.vhost.to_string());
     json!({
         "name": name, "virtual_host": vhost, "readable_name": format!("queue '{name}' in vhost '{vhost}'"),
-        "type": queue.declared_type.as_str(),
+        "type": queue.type_name(),
     })
 }
 

@@ -122,7 +122,7 @@ fn key(machine: &Machine, places: &Places, queue: &Queue, path: &[String]) -> So
     match field.as_str() {
         "name" => text(&queue.name),
         "vhost" => text(&queue.vhost),
-        "type" => SortKey::Text(queue.declared_type.as_str().to_owned()),
+        "type" => SortKey::Text(queue.type_name().to_owned()),
         "durable" => truth(queue.durable),
         "auto_delete" => truth(queue.auto_delete),
         "exclusive" => truth(queue.owner.is_some()),

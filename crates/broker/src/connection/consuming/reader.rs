@@ -1,0 +1,124 @@
+//! A consumer of a stream. It keeps its own place and reads page by page, as its client makes room by acknowledging.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use amqp_codec::{methods::basic, properties::PropertiesView};
+use bytes::Bytes;
+use queue::StreamStart;
+use replication::{DeliveredRecord, StreamPage, clock};
+use telemetry::TaskKind;
+use tokio::task::JoinHandle;
+use types::{FieldValue, MessageRecord, Timestamp};
+
+use super::{
+    super::{endpoint::Endpoint, shared::Shared},
+    Consuming,
+    consumer::{Consumer, Waiting},
+};
+use crate::{failure::Failure, services::mailbox::Mail};
+
+/// The place of a consumer in its stream, and the messages that it wants.
+#[derive(Debug)]
+pub(crate) struct Reader {
+    next: StreamStart,
+    /// The values of `x-stream-filter-value` that it wants; `None`: all messages.
+    filter: Option<BTreeSet<Bytes>>,
+    matches_unfiltered: bool,
+    /// The number of messages that the last page has brought. The next is read when no earlier ones wait.
+    last_page: usize,
+    reading: Option<JoinHandle<()>>,
+}
+
+impl Drop for Reader {
+    fn drop(&mut self) {
+        self.reading.iter().for_each(JoinHandle::abort);
+    }
+}
+
+impl Reader {
+    /// Checks a new consumer of the stream that `named` describes.
+    pub(super) fn new(consume: &basic::Consume, prefetch: u16, named: &str) -> Result<Box<Self>, Failure> {
+        if prefetch == 0 {
+            return Err(Failure::precondition(format!("consumer prefetch count is not set for stream {named}")));
+        }
+        if consume.no_ack {
+            return Err(Failure::not_implemented(format!("automatic acknowledgement not supported by stream {named}")));
+        }
+        let (arguments, invalid) = (&consume.arguments, |name, why| Failure::invalid_argument(name, named, why));
+        let next = start(arguments.get("x-stream-offset"));
+        let next = next.ok_or_else(|| invalid("x-stream-offset", "invalid_stream_offset_arg"))?;
+        let filter = arguments.get("x-stream-filter").map(|filter| {
+            let values = if let FieldValue::Array(values) = filter { values } else { std::slice::from_ref(filter) };
+            let values = values.iter().map(|value| Some(Bytes::copy_from_slice(value.as_str()?.as_bytes())));
+            values.collect::<Option<_>>().ok_or_else(|| invalid("x-stream-filter", "\"expected strings\""))
+        });
+        let matches_unfiltered = arguments.get("x-stream-match-unfiltered") == Some(&FieldValue::Bool(true));
+        Ok(Box::new(Reader { next, filter: filter.transpose()?, matches_unfiltered, last_page: 0, reading: None }))
+    }
+
+    /// Notes the offset at which the stream ended when the consumer was attached.
+    pub(super) fn attached_at(&mut self, next_offset: u64) {
+        if let StreamStart::Offset(end) | StreamStart::Last { end } | StreamStart::Time { end, .. } = &mut self.next {
+            *end = next_offset.min(*end);
+        }
+    }
+
+    /// A record that cannot be read is wanted: its delivery fails, and so the client hears of it.
+    fn wants(&self, record: &Bytes) -> bool {
+        let Some(filter) = &self.filter else { return true };
+        let Ok(message) = MessageRecord::decode(record.clone()) else { return true };
+        match PropertiesView::new(&message.properties).and_then(|view| view.header(b"x-stream-filter-value")) {
+            Ok(Some(FieldValue::LongStr(value))) => filter.contains(&value),
+            Ok(_) => self.matches_unfiltered,
+            Err(_) => true,
+        }
+    }
+}
+
+impl Consumer {
+    /// Asks for the next page of a stream, if there is room for it.
+    pub(super) fn read_on(&mut self, shared: &Shared, endpoint: &Endpoint, number: u32) {
+        let Some(reader) = &mut self.reader else { return };
+        if reader.reading.is_none() && self.waiting.len() <= reader.last_page {
+            let page = shared.services.groups().read_stream(self.group, self.queue, reader.next);
+            let (mailbox, to) = (Arc::clone(&shared.mailbox), endpoint.address());
+            let read = async move { mailbox.push(Mail::Page { to, number, page: page.await }) };
+            reader.reading = Some(telemetry::spawn(TaskKind::Connection, "stream-reader", read));
+        }
+    }
+}
+
+impl Consuming {
+    /// Takes a page for a consumer of a stream. The delivery number of a message is its offset and one.
+    pub(crate) fn page_came(&mut self, shared: &mut Shared, endpoint: &mut Endpoint, number: u32, page: &StreamPage) {
+        let Some(consumer) = self.consumers.get_mut(number) else { return };
+        let Some(reader) = &mut consumer.reader else { return };
+        (reader.reading, reader.last_page) = (None, 0);
+        for (seq, record) in (page.offset + 1..).zip(page.records.iter()) {
+            reader.next = StreamStart::Offset(seq);
+            if reader.wants(record) {
+                let message = DeliveredRecord { record: record.clone(), redelivered: false, delivery_count: 0 };
+                consumer.supply.add(record.len());
+                consumer.waiting.push_back(Waiting { seq, message });
+                reader.last_page += 1;
+            }
+        }
+        self.waiting += reader.last_page;
+        consumer.read_on(shared, endpoint, number);
+        endpoint.has_work(shared);
+    }
+}
+
+/// Reads `x-stream-offset`. The end of the stream is not known yet.
+fn start(argument: Option<&FieldValue>) -> Option<StreamStart> {
+    let end = u64::MAX;
+    let since = |ms| StreamStart::Time { since: Timestamp(ms), end };
+    Some(match (argument, argument.and_then(FieldValue::as_str)) {
+        (None, _) | (_, Some("next")) => StreamStart::Offset(end),
+        (_, Some("first")) => StreamStart::Offset(0),
+        (_, Some("last")) => StreamStart::Last { end },
+        (_, Some(interval)) => since(clock::now().0.saturating_sub(metadata::interval_ms(interval)?)),
+        (Some(FieldValue::Timestamp(seconds)), _) => since(seconds.saturating_mul(1000)),
+        (Some(number), _) => StreamStart::Offset(number.as_i64()?.try_into().ok()?),
+    })
+}

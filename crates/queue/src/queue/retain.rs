@@ -1,0 +1,48 @@
+//! The part of a queue that is a stream: it appends, and drops by retention. Its consumers are counted, and get nothing here.
+
+use types::Timestamp;
+
+use super::{Queue, Work};
+use crate::{Retention, backlog::Piece, machine::NEVER, stream::Run};
+
+impl Queue {
+    /// Gives messages the next offsets. Their own times to live, priorities and delays do not count.
+    pub(super) fn append_to_stream(&mut self, piece: &Piece<'_>, retention: &Retention, work: &mut Work<'_>) {
+        let stream = self.stream.get_or_insert_default();
+        let Piece { index, first_slot, count, .. } = *piece;
+        let (offset, begins_segment) = (self.next_position, stream.is_segment_full(retention));
+        stream.push(Run { offset, index, first_slot, count, bytes: piece.bytes(), time: work.now, begins_segment });
+        self.next_position += u64::from(count);
+        self.counters.enqueued += u64::from(count);
+        self.retain(&mut 0, work);
+    }
+
+    /// Drops what is beyond the stream's size, and as far as the budget goes what is too old.
+    pub(super) fn retain(&mut self, budget: &mut u64, work: &mut Work<'_>) {
+        let (Some(stream), Some(retention)) = (&mut self.stream, self.config.retention()) else { return };
+        stream.trim(&retention, |run| {
+            self.counters.dropped += u64::from(run.count);
+            work.releaser.release(run.index, run.count);
+        });
+        while *budget > 0
+            && stream.next_expiry(&retention) <= work.now
+            && let Some(run) = stream.pop()
+        {
+            *budget -= 1;
+            self.counters.expired += u64::from(run.count);
+            work.releaser.release(run.index, run.count);
+        }
+        self.lower_due(self.retention_due());
+    }
+
+    /// Returns the time at which the stream's oldest messages are too old.
+    pub(super) fn retention_due(&self) -> Timestamp {
+        let stream = self.stream.as_ref().zip(self.config.retention());
+        stream.map_or(NEVER, |(stream, retention)| stream.next_expiry(&retention))
+    }
+
+    /// Returns the number of messages that clients are told: the ready ones, or all that a stream keeps.
+    pub(crate) fn depth(&self) -> u64 {
+        self.ready() + self.stream.as_ref().map_or(0, |stream| stream.messages)
+    }
+}

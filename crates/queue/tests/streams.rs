@@ -1,0 +1,92 @@
+//! Offsets and retention of streams. The group checks the machine's invariants after each entry.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use queue::{Command, Machine, QueueConfig, Reply, Retention, StreamStart};
+use types::Timestamp;
+
+#[path = "support/group.rs"]
+#[allow(dead_code, unreachable_pub, clippy::as_conversions, reason = "shared by tests only")]
+mod group;
+
+use group::*;
+
+const ALL: Retention = Retention { age_ms: None, bytes: None, segment_bytes: 1000 };
+
+/// Returns offset, entry and slot of each message from a place on.
+fn read(machine: &Machine, start: StreamStart) -> Vec<(u64, u64, u32)> {
+    let parts = machine.read_stream(QUEUE, start);
+    parts.flat_map(|part| (part.offset..).zip(part.slots).map(move |(at, slot)| (at, part.index, slot))).collect()
+}
+
+fn first(machine: &Machine, start: StreamStart) -> Option<u64> {
+    machine.read_stream(QUEUE, start).next().map(|part| part.offset)
+}
+
+fn configure(group: &mut Group, retention: Retention) {
+    group.run(Command::ConfigureQueue { queue: QUEUE, config: QueueConfig::of_stream(retention) });
+}
+
+#[test]
+fn offsets_keep_their_meaning_through_retention_and_snapshots() {
+    let retention = Retention { age_ms: Some(3000), bytes: Some(100_000), ..ALL };
+    let [mut group, mut restored] = [(); 2].map(|()| Group::with(QueueConfig::of_stream(retention)));
+    let mut model = Vec::new();
+    for step in 0..900 {
+        let count = if step < 600 { 1 } else { 1 + step % 40 };
+        for group in [&mut group, &mut restored] {
+            group.now += 10;
+            group.publish(count);
+        }
+        model.extend((u64::try_from(model.len()).unwrap()..).zip(0..count).map(|(at, slot)| (at, group.index, slot)));
+        restored.machine = Machine::restore(restored.machine.snapshot()).unwrap();
+        assert_eq!(restored.machine.digest(), group.machine.digest());
+        let kept = read(&group.machine, StreamStart::Offset(0));
+        assert!(model.ends_with(&kept) && !kept.is_empty());
+        let half = &kept[kept.len() / 2..];
+        assert_eq!(read(&restored.machine, StreamStart::Offset(half[0].0)), half);
+    }
+    let stats = group.machine.stats(QUEUE).unwrap();
+    assert!(stats.expired > 0 && stats.dropped > 0 && stats.ready_bytes <= 100_000, "{stats:?}");
+}
+
+#[test]
+fn a_reader_begins_at_the_same_place_however_far_its_replica_is() {
+    let mut group = Group::with(QueueConfig::of_stream(ALL));
+    group.publish(3);
+    let behind = group.machine.clone();
+    group.now += 10;
+    group.publish(2);
+    let (since, end) = (Timestamp(group.now), 5);
+    assert_eq!(group.run(attach(1, credit(0))), Reply::Depth { messages: end, consumers: 1 });
+    group.publish(4);
+    for (start, offset) in [
+        (StreamStart::Last { end }, 3),
+        (StreamStart::Time { since, end }, 3),
+        (StreamStart::Time { since: since.plus_ms(1), end }, 5),
+        (StreamStart::Offset(4), 4),
+    ] {
+        assert_eq!((first(&behind, start), first(&group.machine, start)), (None, Some(offset)), "{start:?}");
+    }
+}
+
+#[test]
+fn new_limits_hold_for_old_messages_and_only_age_drops_the_last_segment() {
+    let mut group = Group::with(QueueConfig::of_stream(ALL));
+    let [_, last] = [100, 100].map(|count| group.publish(count));
+    group.run(Command::Purge { queue: QUEUE });
+    group.wait(1_000_000);
+    assert_eq!(group.ready(QUEUE), 200);
+    configure(&mut group, Retention { bytes: Some(0), ..ALL });
+    assert_eq!(group.machine.live_indexes(), [last]);
+    configure(&mut group, Retention { age_ms: Some(1_000_001), ..ALL });
+    assert_eq!((group.wait(0).dead, group.wait(1000).dead), (vec![], vec![last]));
+    group.publish(1);
+    assert_eq!(first(&group.machine, StreamStart::Offset(0)), Some(200));
+}
+
+#[test]
+fn a_stream_of_format_2_is_read() {
+    let mut group = Group::with(QueueConfig::of_stream(ALL));
+    group.publish(2);
+    assert_eq!(format!("{:?}", group.machine.snapshot()), "GOLDEN");
+}

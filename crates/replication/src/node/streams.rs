@@ -1,0 +1,98 @@
+//! Reads streams for this node's readers: from its own replica, or else from the leader's. Readers at the same place
+//! share one read, and no read is an entry in a log (ADR 0050).
+
+mod remote;
+mod replica;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use queue::StreamStart;
+use tokio::{
+    sync::{OnceCell, Semaphore},
+    time::{sleep, timeout},
+};
+use types::{GroupId, QueueId};
+
+use self::{remote::Questions, replica::Replica};
+use super::Inner;
+use crate::api::StreamPage;
+
+/// A reader that has waited so long looks anew where the replicas are.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// The pause after a read that has failed.
+const PAUSE: Duration = Duration::from_millis(100);
+/// Most reads of a node from its disk, and from other nodes, at once. More would delay publishers, who share both.
+const READS_MAX: usize = 4;
+
+type Place = (QueueId, StreamStart);
+type Read = Arc<OnceCell<StreamPage>>;
+
+/// The reads that are under way.
+#[derive(Debug)]
+pub(super) struct Streams {
+    /// Each with the number of its readers.
+    shared: Mutex<BTreeMap<Place, (usize, Read)>>,
+    disk: Arc<Semaphore>,
+    network: Semaphore,
+    questions: Questions,
+}
+
+impl Default for Streams {
+    fn default() -> Self {
+        let (disk, network) = (Arc::new(Semaphore::new(READS_MAX)), Semaphore::new(READS_MAX));
+        Streams { shared: Mutex::default(), disk, network, questions: Questions::default() }
+    }
+}
+
+/// One reader's part in a read. The last to leave ends the read.
+struct Share<'a>(&'a Streams, Place);
+
+impl Drop for Share<'_> {
+    fn drop(&mut self) {
+        let mut shared = self.0.shared.lock();
+        match shared.get_mut(&self.1) {
+            Some((readers, _)) if *readers > 1 => *readers -= 1,
+            _ => drop(shared.remove(&self.1)),
+        }
+    }
+}
+
+impl Inner {
+    /// Waits until there are messages at that place. Cancel safe: another reader takes the read over.
+    pub(super) async fn read_stream(self: Arc<Self>, group: GroupId, place: Place) -> StreamPage {
+        let (_share, page) = {
+            let mut shared = self.streams.shared.lock();
+            let (readers, page) = shared.entry(place).or_default();
+            *readers += 1;
+            (Share(&self.streams, place), Arc::clone(page))
+        };
+        let read = async {
+            loop {
+                match self.try_read(group, place).await {
+                    Some(page) => return page,
+                    None => sleep(PAUSE).await,
+                }
+            }
+        };
+        page.get_or_init(|| read).await.clone()
+    }
+
+    async fn try_read(&self, group: GroupId, place: Place) -> Option<StreamPage> {
+        while let Some(replica) = self.replica(group) {
+            if timeout(PATIENCE, replica.wait(place)).await.is_ok() {
+                match replica.read(place).await {
+                    Some(page) => return Some(page),
+                    // A replica that catches up lacks the bodies that retention drops further on in the log.
+                    None => break,
+                }
+            }
+        }
+        self.read_from_leader(group, place).await
+    }
+
+    fn replica(&self, group: GroupId) -> Option<Replica> {
+        let group = self.shards.read().get(&group).cloned()?;
+        Some(Replica { group, store: Arc::clone(&self.store), disk: Arc::clone(&self.streams.disk) })
+    }
+}

@@ -1,0 +1,96 @@
+//! Reads a stream from its leader, for a node without a replica. Waiting and fetching are two questions, so that any
+//! number of readers wait while only a few pages are on the link.
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use parking_lot::Mutex;
+use proto::generated::peer::{self as p, message::Kind};
+use queue::StreamStart;
+use telemetry::TaskKind;
+use tokio::{sync::oneshot, time::timeout};
+use types::{GroupId, NodeId, QueueId, Timestamp};
+
+use super::{Inner, PATIENCE, Place};
+use crate::{api::StreamPage, peers::wire};
+
+/// The open questions to other nodes, by their numbers.
+#[derive(Debug, Default)]
+pub(super) struct Questions {
+    next: AtomicU64,
+    open: Mutex<BTreeMap<u64, (NodeId, oneshot::Sender<p::StreamPage>)>>,
+}
+
+/// Forgets a question whose asker has gone.
+struct Open<'a>(&'a Questions, u64);
+
+impl Drop for Open<'_> {
+    fn drop(&mut self) {
+        self.0.open.lock().remove(&self.1);
+    }
+}
+
+impl Inner {
+    pub(super) async fn read_from_leader(&self, group: GroupId, (queue, start): Place) -> Option<StreamPage> {
+        let leader = self.client(group).known_leader().filter(|leader| self.liveness.is_up(*leader))?;
+        let read = p::StreamRead { group: group.0, queue: queue.0, boot: self.boot, ..p::StreamRead::default() };
+        let read = match start {
+            StreamStart::Offset(offset) => p::StreamRead { offset, ..read },
+            StreamStart::Last { end } => p::StreamRead { offset: end, last: true, ..read },
+            StreamStart::Time { since, end } => p::StreamRead { offset: end, since_ms: Some(since.0), ..read },
+            _ => return None,
+        };
+        self.ask_for_page(leader, p::StreamRead { only_wait: true, ..read }).await?;
+        let _turn = self.streams.network.acquire().await;
+        let p::StreamPage { offset, records, .. } = self.ask_for_page(leader, read).await?;
+        (!records.is_empty()).then(|| StreamPage { offset, records: records.into() })
+    }
+
+    /// Answers another node.
+    pub(in crate::node) fn answer_stream_read(&self, from: NodeId, read: p::StreamRead) {
+        let start = match (read.last, read.since_ms) {
+            (true, _) => StreamStart::Last { end: read.offset },
+            (false, Some(since)) => StreamStart::Time { since: Timestamp(since), end: read.offset },
+            (false, None) => StreamStart::Offset(read.offset),
+        };
+        let (replica, peers) = (self.replica(GroupId(read.group)), Arc::clone(&self.peers));
+        let place = (QueueId(read.queue), start);
+        telemetry::spawn(TaskKind::Background, "stream-read", async move {
+            let page = match replica {
+                Some(replica) if read.only_wait => timeout(PATIENCE, replica.wait(place)).await.ok().and(None),
+                Some(replica) => replica.read(place).await,
+                None => None,
+            };
+            let (offset, records) = page.map(|page| (page.offset, page.records.to_vec())).unwrap_or_default();
+            let page = p::StreamPage { number: read.number, boot: read.boot, offset, records };
+            peers.forward(from, wire::message(Kind::StreamPage(page)));
+        });
+    }
+
+    /// Passes an answer on, unless it is for an earlier life of this node, which has used the same numbers.
+    pub(in crate::node) fn stream_page_came(&self, page: p::StreamPage) {
+        if page.boot == self.boot
+            && let Some((_, asker)) = self.streams.questions.open.lock().remove(&page.number)
+        {
+            asker.send(page).ok();
+        }
+    }
+
+    /// Ends the questions to a peer whose link is down, so that they go to the next leader.
+    pub(in crate::node) fn read_no_more_from(&self, gone: NodeId) {
+        self.streams.questions.open.lock().retain(|_, (node, _)| *node != gone);
+    }
+
+    async fn ask_for_page(&self, node: NodeId, read: p::StreamRead) -> Option<p::StreamPage> {
+        let (questions, (asker, answer)) = (&self.streams.questions, oneshot::channel());
+        let open = Open(questions, questions.next.fetch_add(1, Ordering::Relaxed));
+        questions.open.lock().insert(open.1, (node, asker));
+        self.peers.forward(node, wire::message(Kind::StreamRead(p::StreamRead { number: open.1, ..read })));
+        timeout(PATIENCE, answer).await.ok()?.ok()
+    }
+}
