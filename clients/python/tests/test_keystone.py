@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -12,6 +13,7 @@ from support.cluster import Cluster, until
 from support.keystone import Keystone, User
 
 QUORUM = ["rabbit_quorum_queue", "rabbit_transient_quorum_queue", "use_queue_manager"]
+OSLO_OPTIONS = {"defaults": [], "quorum": QUORUM, "streams": [*QUORUM, "rabbit_stream_fanout"]}
 BACKENDS = """
 cache_s = {cache_s}
 [[keystone]]
@@ -19,18 +21,20 @@ name = "cloud"
 url = "{url}"
 notifications_vhost = "/"
 [[keystone.rule]]
-role = "service"
-project = "admin"
-vhost = "nova"
-configure = ".*"
-write = ".*"
-read = ".*"
-[[keystone.rule]]
 role = "member"
 project = "*"
 vhost = "{{project_name}}"
 configure = "^{{user_name}}$"
 tags = ["management"]
+"""
+SERVICES = """
+[[keystone.rule]]
+role = "service"
+project = "admin"
+vhost = "{}"
+configure = ".*"
+write = ".*"
+read = ".*"
 """
 
 
@@ -44,6 +48,7 @@ def keystone(tmp_path_factory):
 @pytest.fixture(scope="class")
 def cluster(request, keystone, tmp_path_factory):
     backends = BACKENDS.format(url=keystone.url, cache_s=request.cls.cache_s)
+    backends += "".join(SERVICES.format(vhost) for vhost in ("nova", *OSLO_OPTIONS))
     with Cluster(tmp_path_factory.mktemp("cluster"), backends=backends) as cluster:
         cluster.vhost("nova")
         keystone.start(notify=cluster.url("rabbit", "", "guest"))
@@ -82,23 +87,24 @@ class TestWithAnswersThatLastAnHour:
         assert not try_login(cluster, "nova", *user.login)
         assert round_trip(bystander)
 
-    @pytest.mark.parametrize(
-        ("scheme", "options"),
-        [("rabbit", []), ("quorate", QUORUM), ("rabbit", [*QUORUM, "rabbit_stream_fanout"])],
-        ids=["defaults", "verified on quorum queues", "streams"],
-    )
-    def test_the_suite_of_oslo_messaging_with_an_application_credential(
-        self, cluster, keystone, tmp_path, scheme, options
-    ):
-        cluster.api("DELETE", "vhosts/nova")
-        url = cluster.url(scheme, cluster.vhost("nova"), *User(keystone).login)
-        env = {**os.environ, "RPC_TRANSPORT_URL": url, "NOTIFY_TRANSPORT_URL": url, "OSLO_LOCK_PATH": str(tmp_path)}
-        # One of its tests starts `python3`.
-        env["PATH"] = f"{Path(sys.executable).parent}:{env['PATH']}"
-        command = [sys.executable, Path(__file__).parent / "support/oslo_suite.py", *options]
-        done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=600)
-        print(done.stderr[-6000:])
-        assert done.returncode == 0
+    def test_the_suite_of_oslo_messaging_with_an_application_credential(self, cluster, keystone, tmp_path):
+        login = User(keystone).login
+
+        def run(vhost, options):
+            env = {**os.environ, "OSLO_LOCK_PATH": str(tmp_path)}
+            url = cluster.url("rabbit", cluster.vhost(vhost), *login)
+            env["RPC_TRANSPORT_URL"] = env["NOTIFY_TRANSPORT_URL"] = url
+            # One of its tests starts `python3`.
+            env["PATH"] = f"{Path(sys.executable).parent}:{env['PATH']}"
+            command = [sys.executable, Path(__file__).parent / "support/oslo_suite.py", *options]
+            done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=700)
+            print(vhost, done.stderr[-6000:])
+            return done.returncode
+
+        # A run sleeps for most of its five minutes, so they run side by side.
+        with ThreadPoolExecutor() as pool:
+            assert list(pool.map(run, OSLO_OPTIONS, OSLO_OPTIONS.values())) == [0, 0, 0]
+        assert run("nova", ["metrics"]) == 0
 
 
 class TestWithAnswersThatLastASecond:

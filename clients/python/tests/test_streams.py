@@ -1,12 +1,13 @@
 """Streams on five nodes, two of which have no replica of a given stream."""
 
 import itertools
+import subprocess
 from datetime import datetime
 
 import pytest
 from pika import BasicProperties
 from pika.exceptions import ChannelClosedByBroker, ConnectionClosedByBroker
-from support.cluster import DEADLINE_S, Cluster, until
+from support.cluster import BINARY, DEADLINE_S, Cluster, until
 
 from quorate_sender.pika import ARGUMENTS, sender_of
 
@@ -143,3 +144,9 @@ def test_what_a_stream_cannot_do_is_refused(cluster, vhost, channel):
         with pytest.raises((ChannelClosedByBroker, ConnectionClosedByBroker), match=said):
             act(cluster.channel(vhost))
     assert cluster.request("DELETE", f"queues/{vhost}/s/contents").status_code == 400
+
+
+@pytest.mark.parametrize("flags", [["--readers=200"], ["--readers=5", "--replay"]], ids=str)
+def test_the_load_generator_finds_every_offset_with_readers_on_all_nodes(cluster, vhost, flags):
+    uris = ",".join(f"amqp://guest:guest@127.0.0.1:{ports['amqp']}/{vhost}" for ports in cluster.ports)
+    subprocess.run([BINARY, "perf", "stream", "--messages=5000", "--uri", uris, *flags], check=True, timeout=DEADLINE_S)

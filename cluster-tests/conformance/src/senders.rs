@@ -16,7 +16,7 @@ use crate::{
     report::Report,
 };
 
-/// The longest time for all tests of the package, which take about five minutes.
+/// The longest time for all tests of the package, which take about eight minutes.
 const LIMIT: Duration = Duration::from_secs(1200);
 
 /// Runs all of these.

@@ -20,6 +20,7 @@ mod single;
 mod slow;
 mod snapshots;
 mod space;
+mod streams;
 
 use std::time::Duration;
 
@@ -154,6 +155,10 @@ pub const ALL: &[Scenario] = &[
     races::KILLS,
     races::PARTITIONS,
     mixed::MIXED,
+    streams::MIXED,
+    streams::PARTITIONS,
+    streams::POWER,
+    streams::SNAPSHOTS,
     restarts::COLD,
     certificates::TLS,
     space::SPACE,

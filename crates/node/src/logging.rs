@@ -31,7 +31,7 @@ const LEVELS: [(&str, &str); 8] = [
     ("none", "off"),
 ];
 /// What logs: our parts, and the libraries that may have something to say.
-const TARGETS: [&str; 35] = [
+const TARGETS: [&str; 37] = [
     "amqp_codec",
     "amqp_connection",
     "amqp_server",
@@ -44,11 +44,13 @@ const TARGETS: [&str; 35] = [
     "h2",
     "hyper",
     "hyper_util",
+    "identity",
     "kubernetes",
     "management",
     "metadata",
     "mio",
     "openraft",
+    "origin",
     "packaging",
     "page",
     "patterns",

@@ -10,7 +10,7 @@ use crate::{
     uri::UriList,
 };
 
-const URI_DEFAULT: &str = "amqp://guest:guest@127.0.0.1:5672";
+pub(crate) const URI_DEFAULT: &str = "amqp://guest:guest@127.0.0.1:5672";
 
 /// The most threads that can generate load: as many as tokio's pool for blocking work runs at once, since one more
 /// would wait for ever.

@@ -49,6 +49,7 @@ mod secure;
 mod seq_set;
 mod stage;
 mod stats;
+mod stream;
 mod subscribe;
 mod topology;
 mod trusting;
@@ -76,6 +77,8 @@ enum Measurement {
     Basic(Command),
     /// Open connections that each declare a queue, bind it and consume from it, as services do when they start.
     Subscribe(subscribe::SubscribeArgs),
+    /// Publish to a new stream, which every reader reads whole; report rates, and check the offsets.
+    Stream(stream::StreamArgs),
 }
 
 impl CommandLine {
@@ -86,6 +89,7 @@ impl CommandLine {
     pub async fn run(self) -> anyhow::Result<ExitCode> {
         match self.measurement {
             Measurement::Basic(command) => run(Args { command }).await,
+            Measurement::Stream(args) => stream::run(args).await,
             Measurement::Subscribe(args) => connect::run(args.connect, Some(args.queues)).await,
         }
     }

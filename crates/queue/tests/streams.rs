@@ -12,6 +12,12 @@ use group::*;
 
 const ALL: Retention = Retention { age_ms: None, bytes: None, segment_bytes: 1000 };
 
+fn stream(retention: Retention) -> Group {
+    let mut group = Group { machine: Machine::new(), index: 0, now: 1000 };
+    group.run(Command::CreateQueue { queue: QUEUE, config: QueueConfig::of_stream(retention) });
+    group
+}
+
 /// Returns offset, entry and slot of each message from a place on.
 fn read(machine: &Machine, start: StreamStart) -> Vec<(u64, u64, u32)> {
     let parts = machine.read_stream(QUEUE, start);
@@ -29,7 +35,7 @@ fn configure(group: &mut Group, retention: Retention) {
 #[test]
 fn offsets_keep_their_meaning_through_retention_and_snapshots() {
     let retention = Retention { age_ms: Some(3000), bytes: Some(100_000), ..ALL };
-    let [mut group, mut restored] = [(); 2].map(|()| Group::with(QueueConfig::of_stream(retention)));
+    let [mut group, mut restored] = [(); 2].map(|()| stream(retention));
     let mut model = Vec::new();
     for step in 0..900 {
         let count = if step < 600 { 1 } else { 1 + step % 40 };
@@ -51,7 +57,7 @@ fn offsets_keep_their_meaning_through_retention_and_snapshots() {
 
 #[test]
 fn a_reader_begins_at_the_same_place_however_far_its_replica_is() {
-    let mut group = Group::with(QueueConfig::of_stream(ALL));
+    let mut group = stream(ALL);
     group.publish(3);
     let behind = group.machine.clone();
     group.now += 10;
@@ -71,7 +77,7 @@ fn a_reader_begins_at_the_same_place_however_far_its_replica_is() {
 
 #[test]
 fn new_limits_hold_for_old_messages_and_only_age_drops_the_last_segment() {
-    let mut group = Group::with(QueueConfig::of_stream(ALL));
+    let mut group = stream(ALL);
     let [_, last] = [100, 100].map(|count| group.publish(count));
     group.run(Command::Purge { queue: QUEUE });
     group.wait(1_000_000);
@@ -86,7 +92,7 @@ fn new_limits_hold_for_old_messages_and_only_age_drops_the_last_segment() {
 
 #[test]
 fn a_stream_of_format_2_is_read() {
-    let mut group = Group::with(QueueConfig::of_stream(ALL));
+    let mut group = stream(ALL);
     group.publish(2);
     assert_eq!(format!("{:?}", group.machine.snapshot()), "GOLDEN");
 }

@@ -42,7 +42,7 @@ async fn a_published_message_is_taken_as_it_was() {
     assert_eq!(call(&server, TO_DEFAULT, &message("none", "m")).await, (200, json!({"routed": false})));
     let mut expected = json!({
         "payload_bytes": 2, "redelivered": false, "exchange": "", "routing_key": "q", "message_count": 0,
-        "properties": properties, "payload": "/wA=", "payload_encoding": "base64",
+        "properties": properties, "payload": "/wA=", "payload_encoding": "base64", "sender": {"backend": "unknown"},
     });
     assert_eq!(take(&server, "q", 5, "ack_requeue_true").await, [expected.clone()]);
     expected["redelivered"] = json!(true);

@@ -50,6 +50,9 @@ impl Generator<'_> {
                 let most = self.run("--warmup 1", 3)?.rate.unwrap_or_default();
                 self.run(&format!("--rate {:.0}", (most * part).max(1.0)), self.seconds)
             }
+            Load::Stream(arguments) => {
+                Outcome::of_pass(&self.report(&format!("stream {arguments}{}", self.pids()), uris)?, "")
+            }
             Load::Declare => Outcome::of_pass(&self.report(FEW_QUEUES, uris)?, "/declare"),
             Load::Delete => Outcome::of_pass(&self.report(FEW_QUEUES, uris)?, "/delete"),
             Load::DeclareAgain => {
@@ -64,11 +67,15 @@ impl Generator<'_> {
     }
 
     fn run(&self, arguments: &str, seconds: u32) -> Result<Outcome> {
-        let pids: String = self.broker.pids.iter().map(|pid| format!(" --broker-pids {pid}")).collect();
+        let pids = self.pids();
         let warmup = if seconds <= 2 { " --warmup 0" } else { "" };
         let before = Usage::of(self.broker)?;
         let report = self.report(&format!("run --seconds {seconds} {arguments}{warmup}{pids}"), &self.broker.uris)?;
         Outcome::read(&report, &Usage::of(self.broker)?.since(&before))
+    }
+
+    fn pids(&self) -> String {
+        self.broker.pids.iter().map(|pid| format!(" --broker-pids {pid}")).collect()
     }
 
     fn idle(&self) -> Result<Outcome> {

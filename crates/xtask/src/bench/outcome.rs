@@ -71,6 +71,7 @@ struct Latency {
 
 #[derive(Deserialize)]
 struct Pass {
+    cpu_us: Option<f64>,
     per_second: f64,
     latency: Option<Latency>,
 }
@@ -105,7 +106,7 @@ impl Outcome {
         let report: serde_json::Value = serde_json::from_slice(report)?;
         let pass = report.pointer(pointer).and_then(|pass| Pass::deserialize(pass).ok());
         let pass = pass.context("the load generator's report has another form")?;
-        Ok(Outcome::timed(pass.per_second, pass.latency.as_ref()))
+        Ok(Outcome { cpu_us: pass.cpu_us, ..Outcome::timed(pass.per_second, pass.latency.as_ref()) })
     }
 
     fn timed(rate: f64, latency: Option<&Latency>) -> Self {

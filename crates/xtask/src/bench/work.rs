@@ -16,6 +16,8 @@ pub(super) enum Load {
     Run(&'static str),
     /// One publisher and one consumer at this part of the rate that the same broker has reached just before.
     Part(f64),
+    /// `quorate perf stream` with these arguments.
+    Stream(&'static str),
     /// One client declares new queues, one after the other.
     Declare,
     /// One client declares queues that are there.
@@ -45,7 +47,7 @@ const fn run(name: &'static str, arguments: &'static str) -> Work {
 }
 
 /// All standard loads. The first takes a new cluster past its first log files; those that leave a disk with much to tidy come late.
-pub(super) static WORKS: [Work; 18] = [
+pub(super) static WORKS: [Work; 21] = [
     run("1 + 1, 1 KiB", "--size 1024"),
     run("1 + 1, 1 KiB, 1,000/s", "--size 1024 --rate 1000"),
     run("1 + 1, 1 KiB, one at a time", "--size 1024 --confirm-window 1"),
@@ -61,6 +63,9 @@ pub(super) static WORKS: [Work; 18] = [
     run("4 + 4 on 4 queues, 1 KiB", "--publishers 4 --consumers 4 --queues 4 --size 1024"),
     run("1 + 1, 16 B", "--size 16"),
     run("1 + 1, 16 KiB", "--size 16k"),
+    Work { name: "stream, 1 reader", load: Load::Stream("--readers 1 --messages 400000") },
+    Work { name: "stream, 10 readers", load: Load::Stream("--readers 10 --messages 200000") },
+    Work { name: "stream, 1,000 readers", load: Load::Stream("--readers 1000 --messages 3000") },
     run("20 + 4, 8 MiB", "--publishers 20 --consumers 4 --size 8M --confirm-window 1 --prefetch 4 --ack-every 1"),
     Work { name: "idle: 10,000 queues, 1,000 connections", load: Load::Idle },
     Work { name: "10,000 clients return after a kill", load: Load::Return },

@@ -1,0 +1,171 @@
+//! `quorate perf stream`: one publisher fills a new stream, and every reader reads all of it.
+
+use std::{cell::Cell, future::poll_fn, process::ExitCode, time::Instant};
+
+use amqp_codec::{
+    Method,
+    frame::FrameKind,
+    methods::{basic, confirm, queue},
+    properties::PropertiesView,
+};
+use anyhow::{Result, ensure};
+use bytes::Bytes;
+use tokio::task::JoinSet;
+use types::{FieldTable, FieldValue, ShortStr};
+
+use crate::{
+    args::{QueueType, URI_DEFAULT},
+    burst::{Burst, Template},
+    client::{CHANNEL, Client, notice, unexpected},
+    cpu,
+    report_file::ReportFile,
+    scan, topology,
+    uri::UriList,
+};
+
+/// Most unconfirmed messages, the prefetch, and the deliveries for one ack: the defaults of `perf run`.
+const WINDOW: u64 = 1000;
+const PREFETCH: u16 = 500;
+const ACK_EVERY: u64 = 50;
+/// The place of the properties in a content header.
+const PROPERTIES_AT: usize = 12;
+
+/// `quorate perf stream`.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct StreamArgs {
+    /// Addresses of brokers, separated by commas; readers use them in turn.
+    #[arg(long, default_value = URI_DEFAULT, value_name = "URI[,URI...]")]
+    uri: UriList,
+    /// Readers, each with a connection of its own.
+    #[arg(long, default_value_t = 1, value_name = "N")]
+    readers: usize,
+    /// Messages that each reader reads.
+    #[arg(long, default_value_t = 100_000, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    messages: u32,
+    /// Body size in bytes.
+    #[arg(long, default_value_t = 1024, value_name = "BYTES")]
+    size: u16,
+    /// The readers begin when these messages are there, and the publisher goes on beside them.
+    #[arg(long)]
+    replay: bool,
+    /// Ids of processes on this host; the report includes their CPU time per message.
+    #[arg(long, value_delimiter = ',', value_name = "PID[,PID...]")]
+    broker_pids: Vec<u32>,
+    /// Also write the report to this file, as JSON.
+    #[arg(long, value_name = "FILE")]
+    json: Option<std::path::PathBuf>,
+}
+
+/// Measures on a stream of its own, which it deletes at the end.
+pub(crate) async fn run(args: StreamArgs) -> Result<ExitCode> {
+    let (file, name) = (ReportFile::open(args.json.as_deref())?, format!("perf-stream-{}", std::process::id()));
+    let mut control = topology::connect(&args.uri).await?;
+    let declare =
+        queue::Declare { arguments: table("x-queue-type", "stream"), ..topology::durable(&name, QueueType::None)? };
+    control.call(CHANNEL, &declare).await?;
+    let report = measure(&args, &name).await;
+    let deleted = topology::delete(&mut control, &name).await;
+    let report = report?;
+    file.map(|file| file.write(&report)).transpose()?;
+    deleted.map(|()| ExitCode::SUCCESS)
+}
+
+async fn measure(args: &StreamArgs, name: &str) -> Result<serde_json::Value> {
+    let (messages, confirmed) = (f64::from(args.messages), Cell::new(0));
+    if args.replay {
+        let begin = Instant::now();
+        publish(args, name, args.messages, &confirmed).await?;
+        println!("publisher alone: {:.0} messages a second", messages / begin.elapsed().as_secs_f64());
+    }
+    let mut clients = Vec::new();
+    for number in 0..args.readers {
+        clients.push(topology::connect(&args.uri.only(number)).await?);
+    }
+    let (begin, cpu_before) = (Instant::now(), cpu::cpu_seconds_of(&args.broker_pids));
+    let reading = clients.into_iter().map(|client| read(client, ShortStr::truncated(name), args.messages.into()));
+    let mut readers: JoinSet<_> = reading.collect();
+    let all_read = async {
+        while let Some(reader) = readers.join_next().await {
+            reader??;
+        }
+        anyhow::Ok(())
+    };
+    if args.replay {
+        confirmed.set(0);
+        tokio::select! { done = all_read => done?, failed = publish(args, name, u32::MAX, &confirmed) => failed? }
+    } else {
+        tokio::try_join!(all_read, publish(args, name, args.messages, &confirmed))?;
+    }
+    let (seconds, cpu) = (begin.elapsed().as_secs_f64(), cpu::cpu_seconds_of(&args.broker_pids) - cpu_before);
+    let (published, per_second) = (f64::from(confirmed.get()) / seconds, messages / seconds);
+    println!("publisher: {published:.0} messages a second; each of {} readers: {per_second:.0}", args.readers);
+    let cpu_us = (!args.broker_pids.is_empty()).then_some(cpu * 1e6 / messages);
+    cpu_us.inspect(|cpu_us| println!("brokers: {cpu_us:.1} us per message"));
+    Ok(serde_json::json!({"per_second": per_second, "published_per_second": published, "cpu_us": cpu_us}))
+}
+
+async fn publish(args: &StreamArgs, queue: &str, count: u32, confirmed: &Cell<u32>) -> Result<()> {
+    let mut client = topology::connect(&args.uri).await?;
+    client.call(CHANNEL, &confirm::Select { no_wait: false }).await?;
+    let (size, frame_max) = (args.size.into(), client.frame_max);
+    let mut burst = Burst::new(&Template { queue, size, persistent: true, frame_max, copies_max: 250 }, CHANNEL);
+    let (mut sent, copies) = (0, u64::try_from(burst.copies())?);
+    while confirmed.get() < count {
+        let allowed = (u64::from(confirmed.get()) + WINDOW).min(count.into());
+        while sent < allowed {
+            let now = copies.min(allowed - sent);
+            burst.launch(now.try_into()?);
+            client.link.push_bytes(burst.pending());
+            burst.reset();
+            sent += now;
+        }
+        // One queue confirms in order.
+        match client.answer().await? {
+            Method::BasicAck(ack) => confirmed.set(ack.delivery_tag.try_into()?),
+            other => return Err(unexpected(&other)),
+        }
+    }
+    Ok(())
+}
+
+/// Reads so many messages from the first on, and checks their offsets.
+async fn read(mut client: Client, queue: ShortStr, count: u64) -> Result<()> {
+    client.call(CHANNEL, &basic::Qos { prefetch_size: 0, prefetch_count: PREFETCH, global: false }).await?;
+    let (consumer_tag, arguments) = (ShortStr::EMPTY, table("x-stream-offset", "first"));
+    let consume = basic::Consume {
+        queue,
+        consumer_tag,
+        no_local: false,
+        no_ack: false,
+        exclusive: false,
+        no_wait: false,
+        arguments,
+    };
+    client.call(CHANNEL, &consume).await?;
+    let (link, mut seen, mut acked) = (&mut client.link, 0, 0);
+    loop {
+        while let Some(frame) = link.input.next_frame()? {
+            if frame.kind == FrameKind::Header {
+                let properties = Bytes::copy_from_slice(frame.payload.get(PROPERTIES_AT..).unwrap_or_default());
+                let offset = PropertiesView::new(&properties)?.header(b"x-stream-offset")?.and_then(|at| at.as_i64());
+                ensure!(offset == i64::try_from(seen).ok(), "offset {offset:?} came in place of {seen}");
+                seen += 1;
+            } else if frame.kind == FrameKind::Method && scan::frequent(frame.payload).is_none() {
+                return Err(unexpected(&notice(&frame)?));
+            }
+        }
+        if seen >= count {
+            return Ok(());
+        }
+        if seen - acked >= ACK_EVERY {
+            acked = seen;
+            link.push_method(CHANNEL, &basic::Ack { delivery_tag: acked, multiple: true });
+            poll_fn(|cx| link.poll_flush(cx)).await?;
+        }
+        poll_fn(|cx| link.poll_fill(cx)).await?;
+    }
+}
+
+fn table(name: &'static str, value: &'static str) -> FieldTable {
+    FieldTable(vec![(ShortStr::from_static(name), FieldValue::LongStr(value.into()))])
+}
