@@ -1,6 +1,7 @@
 //! Offsets and retention of streams. The group checks the machine's invariants after each entry.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+use bytes::Bytes;
 use queue::{Command, Machine, QueueConfig, Reply, Retention, StreamStart};
 use types::Timestamp;
 
@@ -94,5 +95,12 @@ fn new_limits_hold_for_old_messages_and_only_age_drops_the_last_segment() {
 fn a_stream_of_format_2_is_read() {
     let mut group = stream(ALL);
     group.publish(2);
-    assert_eq!(format!("{:?}", group.machine.snapshot()), "GOLDEN");
+    let header = Bytes::from_static(b"\x02\xe8\x07\x03\x01\x02\0");
+    let items = Bytes::from_static(
+        b"\x01\x01\x02\0\0\0\0\0\xe8\x07\x02\0\0\0\0\0\x07\0\0\0\0\0\0\0\0\0\x01\0\x01\xe8\x07\0\0\0\0\0\0\
+          \x0f\0\x02\xe8\x07\0\x02\x14\0",
+    );
+    let stored = Machine::restore([(0, header), (1, items)]).unwrap();
+    assert_eq!(read(&stored, StreamStart::Offset(0)), [(0, 2, 0), (1, 2, 1)]);
+    assert_eq!(stored.digest(), group.machine.digest());
 }
