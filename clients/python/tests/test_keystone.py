@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+import requests
 from pika import exceptions
 from support.checks import await_expiry, await_revocation, refused, round_trip, try_login
 from support.cluster import Cluster, until
@@ -97,7 +98,8 @@ class TestWithAnswersThatLastAnHour:
             # One of its tests starts `python3`.
             env["PATH"] = f"{Path(sys.executable).parent}:{env['PATH']}"
             command = [sys.executable, Path(__file__).parent / "support/oslo_suite.py", *options]
-            done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=700)
+            # The queue manager reads the start time of its process group's leader, which must still run.
+            done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=700, start_new_session=True)
             print(vhost, done.stderr[-6000:])
             return done.returncode
 
@@ -124,6 +126,8 @@ class TestWithAnswersThatLastASecond:
         assert round_trip(cluster.channel("nova", *known.login)) and round_trip(cluster.channel("nova"))
         assert not try_login(cluster, "nova", *new.login)
         until(lambda: f"back end 'cloud' is unavailable: {keystone.url}" in cluster.log())
+        metrics = requests.get(f"http://127.0.0.1:{cluster.ports[0]['http']}/metrics", timeout=30).text
+        assert 'quorate_login_backend_checks_total{backend="cloud",outcome="unavailable"}' in metrics
         keystone.start()
         until(lambda: try_login(cluster, "nova", *new.login))
         assert round_trip(channel)

@@ -69,7 +69,7 @@ fn audit(cluster: &Cluster, broker: &Path) -> Result<()> {
     cluster.start(2)?;
     let (is_good, said) = verify()?;
     let findings: Vec<_> = said.lines().filter(|line| line.contains("guest")).collect();
-    let is_found = matches!(findings[..], [one] if one.starts_with("node2 ") && one.contains(" 2500 "));
+    let is_found = matches!(findings[..], [one] if one.starts_with("│ node2 ┆") && one.contains(" 2500 "));
     ensure!(!is_good && is_found, "after one message was altered: {said}");
     Ok(())
 }

@@ -159,9 +159,10 @@ pub(crate) fn go_settings(go: &mut Command) -> Result<&mut Command> {
 
 /// Returns the folder with the sources of a module that the Go client uses.
 pub(crate) fn go_module(root: &Path, module: &str) -> Result<PathBuf> {
-    let mut go = Command::new("go");
-    go.args(["list", "-m", "-f", "{{.Dir}}", module]).current_dir(Folders::new(root)?.clients.join("go"));
-    Ok(PathBuf::from(shell::capture(go_settings(&mut go)?)?.trim()))
+    let folder = Folders::new(root)?.clients.join("go");
+    let go = |words: &[&str]| shell::capture(go_settings(Command::new("go").args(words).current_dir(&folder))?);
+    go(&["mod", "download", module])?;
+    Ok(PathBuf::from(go(&["list", "-m", "-f", "{{.Dir}}", module])?.trim()))
 }
 
 fn prepare_java(folders: &Folders, work: Work) -> Result<Command> {

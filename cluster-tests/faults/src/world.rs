@@ -6,6 +6,7 @@
 pub mod disk;
 pub mod net;
 mod node;
+mod ports;
 pub(crate) mod peer_tls;
 pub mod proxy;
 pub mod shim;
@@ -110,6 +111,8 @@ impl World {
             (1..=shape.nodes).map(|number| Node::new(folder, first, number, has_network)).collect::<Vec<_>>();
         if has_network {
             net::create(shape.nodes)?;
+        } else {
+            nodes.iter().try_for_each(|node| ports::wait_free(&node.peer))?;
         }
         let peers = nodes.iter().map(|node| (node.name(), node.peer.clone())).collect::<Vec<_>>();
         for node in &mut nodes {

@@ -104,3 +104,19 @@ fn a_stream_of_format_2_is_read() {
     assert_eq!(read(&stored, StreamStart::Offset(0)), [(0, 2, 0), (1, 2, 1)]);
     assert_eq!(stored.digest(), group.machine.digest());
 }
+
+#[test]
+fn a_snapshot_with_any_byte_changed_is_refused_or_sound() {
+    let mut group = stream(Retention { age_ms: Some(100), bytes: Some(300), segment_bytes: 50 });
+    let _ = [2, 1, 3].map(|count| group.publish(count));
+    let whole = group.machine.snapshot();
+    for (at, byte) in (0..whole[1].1.len()).flat_map(|at| (0..=255).map(move |byte| (at, byte))) {
+        let mut items = whole[1].1.to_vec();
+        items[at] = byte;
+        let Ok(machine) = Machine::restore([whole[0].clone(), (1, items.into())]) else { continue };
+        assert_eq!(Machine::restore(machine.snapshot()).unwrap().snapshot(), machine.snapshot());
+        let mut group = Group { machine, index: 1 << 40, now: group.now };
+        group.wait(5000);
+        group.run(Command::DeleteQueue { queue: QUEUE, if_unused: false, if_empty: false });
+    }
+}

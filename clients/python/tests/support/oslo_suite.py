@@ -1,6 +1,5 @@
 """Runs the functional tests that oslo.messaging ships, with the options in the arguments turned on by default."""
 
-import os
 import sys
 import unittest
 
@@ -10,7 +9,7 @@ from oslo_messaging.tests.functional import test_functional
 
 cfg.set_defaults(impl_rabbit.rabbit_opts, **dict.fromkeys(sys.argv[1:], True))
 # The queue manager keeps a counter in a file of that name, and several runs share the machine.
-cfg.set_defaults(impl_rabbit.rabbit_opts, processname=f"suite{os.getpid()}")
+cfg.set_defaults(impl_rabbit.rabbit_opts, processname=f"suite{len(sys.argv)}")
 if sys.argv[1:] == ["metrics"]:
     unittest.main(test_functional, "MetricsTestCase", argv=["oslo", "--verbose"])
 unittest.skip("runs alone: its server has a fixed port and one second to start")(test_functional.MetricsTestCase)

@@ -7,8 +7,12 @@ import urllib.parse
 from .support import *
 
 REFERENCE = pathlib.Path(__file__).parents[4] / "docs/reference/metrics.md"
-# Not there without TLS, and without a panic.
-SELDOM = {"quorate_certificate_expires_timestamp_seconds", "quorate_task_panics_total"}
+# Not there without TLS, without a panic, and without a login back end.
+SELDOM = {
+    "quorate_certificate_expires_timestamp_seconds",
+    "quorate_task_panics_total",
+    "quorate_login_backend_checks_total",
+}
 PANELS = pathlib.Path(__file__).parent.parent / "dashboards.txt"
 SAMPLE = re.compile(r'([a-zA-Z_:][\w:]*)(?:\{((?:\w+="(?:[^"\\\n]|\\[\\"n])*",?)*)\})? (\S+)')
 LABEL = re.compile(r'(\w+)="((?:[^"\\\n]|\\[\\"n])*)"')
