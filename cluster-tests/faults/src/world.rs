@@ -6,8 +6,8 @@
 pub mod disk;
 pub mod net;
 mod node;
-mod ports;
 pub(crate) mod peer_tls;
+mod ports;
 pub mod proxy;
 pub mod shim;
 
@@ -244,6 +244,11 @@ impl World {
         };
         self.nodes[number - 1].binary.clone_from(binary);
         Ok(())
+    }
+
+    /// Sets whether nodes, from their next start on, keep their data in the format that earlier versions read.
+    pub fn keep_format(&mut self, keeps_format: bool) {
+        self.nodes.iter_mut().for_each(|node| node.keeps_format = keeps_format);
     }
 
     /// Kills nodes, all at once.

@@ -37,14 +37,17 @@ fn rolling(stage: &mut Stage) -> Result<()> {
     Ok(())
 }
 
-/// Gives one node after the other the new version, as an operator does it; then one goes back, and is upgraded again.
+/// Gives one node after the other the new version, as an operator does it; then one goes back. A second round
+/// upgrades the format of the data, too.
 fn upgrade(stage: &mut Stage) -> Result<()> {
+    stage.world.keep_format(true);
     let all = stage.world.all();
     for node in &all {
         change(stage, *node, Version::New)?;
     }
     change(stage, all[0], Version::Old)?;
-    change(stage, all[0], Version::New)
+    stage.world.keep_format(false);
+    all.iter().try_for_each(|node| change(stage, *node, Version::New))
 }
 
 fn change(stage: &mut Stage, node: usize, version: Version) -> Result<()> {

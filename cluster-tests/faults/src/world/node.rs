@@ -37,6 +37,8 @@ pub(super) struct Node {
     pub peer: String,
     pub disk: Option<Disk>,
     pub shim: Option<Shim>,
+    /// Keeps the node's data in the format that earlier versions read.
+    pub keeps_format: bool,
     /// The node's process. It is behind a lock since even asking whether it runs may change it: that reaps a process
     /// that has ended.
     process: Mutex<Option<Child>>,
@@ -60,6 +62,7 @@ impl Node {
             peer,
             disk: None,
             shim: None,
+            keeps_format: false,
             process: Mutex::new(None),
         }
     }
@@ -106,6 +109,8 @@ impl Node {
         if let Some(shim) = &self.shim {
             command.env("LD_PRELOAD", &shim.library).env(shim::VARIABLE, &shim.orders);
         }
+        // A variable, since earlier versions refuse the key in a file.
+        command.envs(self.keeps_format.then_some(("QUORATE_SENDERS_RECORD", "false")));
         // A group of its own: Ctrl-C is for this program, which ends the nodes.
         command.stdin(Stdio::null()).stderr(log.try_clone()?).stdout(log).process_group(0);
         let child = command.spawn().with_context(|| format!("cannot start node{}", self.number))?;
