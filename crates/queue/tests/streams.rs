@@ -108,7 +108,9 @@ fn a_stream_of_format_2_is_read() {
 #[test]
 fn a_snapshot_with_any_byte_changed_is_refused_or_sound() {
     let mut group = stream(Retention { age_ms: Some(100), bytes: Some(300), segment_bytes: 50 });
-    let _ = [2, 1, 3].map(|count| group.publish(count));
+    for count in [2, 1, 3] {
+        group.publish(count);
+    }
     let whole = group.machine.snapshot();
     for (at, byte) in (0..whole[1].1.len()).flat_map(|at| (0..=255).map(move |byte| (at, byte))) {
         let mut items = whole[1].1.to_vec();
