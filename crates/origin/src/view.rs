@@ -12,8 +12,8 @@ use types::{MessageRecord, RecordError, ShortStr};
 
 use crate::{Sender, Signer, digest, headers, tree::Tree};
 
-/// Most messages under one signature. Twice as many would save 0.1 us of each, and make each proof 44 bytes longer.
-const BATCH_MAX: usize = 64;
+/// Most messages under one signature. Twice as many would save 0.05 us of each, and make each proof 44 bytes longer.
+const BATCH_MAX: usize = 128;
 
 /// The room that the headers of a sender take as a rule, and that of a signature with a proof. Unit: bytes.
 const SENDER_BYTES: usize = 192;
@@ -133,18 +133,21 @@ fn add_headers(batch: &mut [Stamped]) -> Result<(), DecodeError> {
 
 fn sign(batch: &mut [Stamped], seal: &Seal<'_>) -> Result<(), DecodeError> {
     let (mut entries, mut scratch) = (Vec::with_capacity(SENDER_BYTES + SEAL_BYTES), Vec::with_capacity(SEAL_BYTES));
-    let leaves = batch.iter().map(|stamped| {
-        entries.clear();
-        headers::write(&stamped.sender(), &mut entries);
-        digest::of(&stamped.message, &entries, &mut scratch)
-    });
-    let tree = Tree::new(leaves.collect::<Result<_, _>>()?);
+    let mut senders = Vec::with_capacity(batch.len() * SENDER_BYTES);
+    let (mut places, mut leaves) = (Vec::with_capacity(batch.len()), Vec::with_capacity(batch.len()));
+    for stamped in &*batch {
+        let begin = senders.len();
+        headers::write(&stamped.sender(), &mut senders);
+        leaves.push(digest::of(&stamped.message, &senders[begin..], &mut scratch)?);
+        places.push(begin..senders.len());
+    }
+    let tree = Tree::new(leaves);
     let [vhost, queue] = [seal.vhost, seal.queue].map(String::from_utf8_lossy);
     let signature = seal.signer.sign(&Claims { vhost, queue, iat: seal.now_s, root: tree.root() });
     let mut room = room_for(batch, SENDER_BYTES + SEAL_BYTES);
-    batch.iter_mut().enumerate().try_for_each(|(leaf, stamped)| {
+    batch.iter_mut().zip(places).enumerate().try_for_each(|(leaf, (stamped, place))| {
         entries.clear();
-        headers::write(&stamped.sender(), &mut entries);
+        entries.extend_from_slice(&senders[place]);
         tree.proof(leaf, &mut scratch);
         headers::text(&mut entries, "x-sender-proof", &[&scratch]);
         headers::text(&mut entries, "x-sender-signature", &[signature.as_bytes()]);
