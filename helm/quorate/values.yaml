@@ -111,6 +111,8 @@ resources:
 service:
   # ClusterIP, NodePort or LoadBalancer.
   type: ClusterIP
+  # Also lead to the stream protocol: port 5552, with TLS 5551. From outside of Kubernetes, set config.stream.advertised_host too.
+  streams: false
   # Such as what a cloud's load balancer needs to know.
   annotations: {}
   # Further fields of its spec, such as loadBalancerClass or externalTrafficPolicy.

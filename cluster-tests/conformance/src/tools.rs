@@ -1,5 +1,5 @@
 //! Runs the tools that people use with RabbitMQ's HTTP API, as they are published: rabbitmqadmin in both versions, the
-//! test suites of rabbit-hole and amqp091-go, and perf-test; and asks what collectors of metrics ask.
+//! test suites of rabbit-hole and amqp091-go, perf-test, and the stream clients; and asks what collectors of metrics ask.
 //!
 //! A suite with fixed ports in its sources gets its own node, in its own network namespace. The program downloads the tools
 //! in pinned versions into the user's cache folder. `suites/skipped.txt` lists the tests that it leaves out, with the
@@ -8,6 +8,7 @@
 mod collectors;
 mod commands;
 mod go;
+mod java;
 mod perf_test;
 mod rabbitmqadmin;
 mod site;
@@ -39,7 +40,7 @@ struct Tool {
 /// Runs a tool that is ready against the node of a site; returns a line for each behaviour.
 type Prepared = Box<dyn FnOnce(&Site) -> Result<Vec<String>> + Send>;
 
-const TOOLS: [Tool; 4] = [
+const TOOLS: [Tool; 8] = [
     Tool {
         title: "rabbitmqadmin, version 2",
         folder: "rabbitmqadmin-2",
@@ -54,6 +55,20 @@ const TOOLS: [Tool; 4] = [
     },
     Tool { title: "suite of rabbit-hole", folder: "rabbit-hole", needs: &["go"], prepare: go::rabbit_hole },
     Tool { title: "recovery in the suite of amqp091-go", folder: "recovery", needs: &["go"], prepare: go::recovery },
+    Tool {
+        title: "suite of the stream client for Go",
+        folder: "go-stream",
+        needs: &["go"],
+        prepare: |place| go::streams(place, "stream"),
+    },
+    Tool { title: "its suite of recovery", folder: "go-ha", needs: &["go"], prepare: |place| go::streams(place, "ha") },
+    Tool {
+        title: "its suite of offsets",
+        folder: "go-offsets",
+        needs: &["go"],
+        prepare: |place| go::streams(place, "integration_test"),
+    },
+    Tool { title: "stream client for Java", folder: "java-streams", needs: &["java", "mvn"], prepare: java::streams },
 ];
 
 /// The folders of this part.

@@ -13,7 +13,7 @@ use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use amqp_codec::ReplyCode;
 use amqp_connection::Connection;
-use broker::{Broker, ConnectionHandler, Mailbox};
+use broker::{Broker, ConnectionHandler, Mailbox, StreamSession};
 use bytes::Bytes;
 use telemetry::Shutdown;
 use tokio::{
@@ -23,7 +23,7 @@ use tokio::{
 };
 
 use crate::{
-    Config, clock,
+    Config, StreamClients, clock,
     input::Input,
     lingering_close, metrics,
     output::{Output, Wrote},
@@ -62,6 +62,8 @@ pub(crate) struct Driver {
 struct Wire {
     connection: Connection,
     handler: ConnectionHandler,
+    /// Stands before these two if the client speaks the stream protocol.
+    stream: Option<Box<StreamSession>>,
     mailbox: Arc<Mailbox>,
     input: Input,
     output: Output,
@@ -89,26 +91,16 @@ enum Wake {
 }
 
 impl Driver {
+    /// Serves a client of AMQP with these settings, or one of the stream protocol if there are settings for that.
     pub(crate) fn new(
         socket: Socket,
         peer: SocketAddr,
+        (amqp, stream): (&Arc<amqp_connection::Config>, Option<&StreamClients>),
         config: &Config,
         broker: &Arc<Broker>,
         shutdown: Shutdown,
     ) -> Self {
-        let protocol = Arc::clone(&config.connection);
-        Driver::with(socket, peer, protocol, config.shutdown_patience, broker, shutdown)
-    }
-
-    /// Serves a client with other settings of the protocol than the listener's.
-    pub(crate) fn with(
-        socket: Socket,
-        peer: SocketAddr,
-        protocol: Arc<amqp_connection::Config>,
-        shutdown_patience: Duration,
-        broker: &Arc<Broker>,
-        shutdown: Shutdown,
-    ) -> Self {
+        let protocol = Arc::clone(stream.map_or(amqp, |stream| &stream.connection));
         // A socket that has no address any more is found to be lost as soon as it is read.
         let local = socket.tcp().local_addr().unwrap_or(peer);
         let handler = ConnectionHandler::accepted(broker, peer, local);
@@ -118,6 +110,8 @@ impl Driver {
         }
         let wire = Wire {
             connection,
+            stream: stream
+                .map(|stream| Box::new(StreamSession::new(broker, &handler, stream.advertised(&socket, local)))),
             mailbox: handler.mailbox(),
             handler,
             input: Input::new(),
@@ -129,7 +123,7 @@ impl Driver {
             active_at: Instant::now(),
             is_trimmed: true,
         };
-        Driver { socket, shutdown, shutdown_patience, wire }
+        Driver { socket, shutdown, shutdown_patience: config.shutdown_patience, wire }
     }
 
     /// Notes what TLS knows of the client.
@@ -248,6 +242,10 @@ impl Wire {
             }
             Read::End => self.is_ended = true,
         }
+        if let Some(stream) = &mut self.stream {
+            stream.receive(&mut self.connection, now, &mut self.input.buffer, self.is_ended);
+            return Ok(());
+        }
         self.connection.handle_bytes(now, &mut self.input.buffer);
         if self.is_ended {
             self.connection.handle_eof();
@@ -258,7 +256,10 @@ impl Wire {
 
     fn take_mail(&mut self) {
         self.touch();
-        self.handler.on_mail(&mut self.connection);
+        match &mut self.stream {
+            Some(stream) => stream.on_mail(&mut self.connection, &mut self.handler),
+            None => self.handler.on_mail(&mut self.connection),
+        }
         self.act();
     }
 
@@ -303,10 +304,16 @@ impl Wire {
     fn write(&mut self, socket: &mut Socket) -> io::Result<()> {
         let mut written = 0;
         let result = loop {
+            if let Some(stream) = &mut self.stream {
+                stream.act(&mut self.connection, &mut self.handler, clock::now());
+            }
             self.handler.flush(&mut self.connection);
             if self.output.is_empty() {
                 // Only now: what the connection holds is what keeps deliveries back.
-                self.connection.poll_transmit(&mut self.pieces);
+                match &mut self.stream {
+                    Some(stream) => self.pieces.push(stream.transmit()),
+                    None => self.connection.poll_transmit(&mut self.pieces),
+                }
                 self.output.push(&mut self.pieces);
             }
             if self.output.is_empty() {
@@ -333,6 +340,7 @@ impl Wire {
         let has_room = || {
             self.connection.wants_input()
                 && self.handler.wants_input()
+                && self.stream.as_deref().is_none_or(StreamSession::wants_input)
                 && self.connection.pending_output_bytes() < UNREAD_MAX
         };
         // What comes at the end is passed over: a client that is stopped from writing may never read why.

@@ -18,8 +18,10 @@ mod proxy;
 mod secure;
 mod socket;
 mod sockets;
+mod stream;
 
 pub use config::Config;
 pub use ipnet::IpNet;
 pub use listener::Listener;
 pub use secure::SecureClients;
+pub use stream::StreamClients;

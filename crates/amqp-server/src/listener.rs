@@ -17,13 +17,13 @@ use tokio::{
 use tracing::{debug, info, warn};
 
 use crate::{
-    Config,
+    Config, StreamClients,
     driver::Driver,
     metrics,
     proxy::{self, ProxyError},
     secure::SecureClients,
     socket::Socket,
-    sockets::Sockets,
+    sockets::{Entrance, Sockets},
 };
 
 /// How many clients may wait to be accepted. Many connect at once after a failover.
@@ -64,8 +64,18 @@ impl Listener {
     /// Also listens on sockets whose clients connect with TLS. All settings but those of the protocol hold for both kinds
     /// of clients together.
     pub fn and_secure(mut self, sockets: Vec<TcpListener>, clients: SecureClients) -> Self {
-        self.sockets.add_secure(sockets);
+        self.sockets.add(sockets, &Entrance { is_secure: true, of_streams: None });
         self.secure = Some(Arc::new(clients));
+        self
+    }
+
+    /// Also listens on sockets whose clients speak the stream protocol.
+    ///
+    /// # Panics
+    /// When they are to have TLS, and [`Listener::and_secure`] was not called before.
+    pub fn and_streams(mut self, sockets: Vec<TcpListener>, clients: StreamClients, is_secure: bool) -> Self {
+        assert!(!is_secure || self.secure.is_some(), "sockets with TLS need the node's certificates");
+        self.sockets.add(sockets, &Entrance { is_secure, of_streams: Some(Arc::new(clients)) });
         self
     }
 
@@ -89,11 +99,8 @@ impl Listener {
                 accepted = self.sockets.accept() => accepted,
             };
             match accepted {
-                Ok((stream, peer, is_secure)) => match Arc::clone(&places).try_acquire_owned() {
-                    Ok(place) => {
-                        let secure = self.secure.clone().filter(|_| is_secure);
-                        self.serve(stream, peer, secure, place, &shutdown);
-                    }
+                Ok((stream, peer, entrance)) => match Arc::clone(&places).try_acquire_owned() {
+                    Ok(place) => self.serve(stream, peer, entrance, place, &shutdown),
                     Err(_) => self.turn_away(peer, &mut turned_away),
                 },
                 Err(error) => {
@@ -132,7 +139,7 @@ impl Listener {
         &self,
         stream: TcpStream,
         peer: SocketAddr,
-        secure: Option<Arc<SecureClients>>,
+        entrance: &Entrance,
         place: OwnedSemaphorePermit,
         shutdown: &Shutdown,
     ) {
@@ -142,12 +149,18 @@ impl Listener {
             return;
         }
         let (config, broker, shutdown) = (Arc::clone(&self.config), Arc::clone(&self.broker), shutdown.clone());
+        let (secure, of_streams) = (self.secure.clone().filter(|_| entrance.is_secure), entrance.of_streams.clone());
         telemetry::spawn(TaskKind::Connection, "amqp-connection", async move {
             let mut stream = stream;
             if let Some(client) = client_behind(&mut stream, peer, &config, &shutdown).await {
                 match secure {
-                    Some(secure) => secure.serve(stream, client, &config, &broker, shutdown).await,
-                    None => Driver::new(Socket::plain(stream), client, &config, &broker, shutdown).run().await,
+                    Some(secure) => {
+                        secure.serve((stream, of_streams.as_deref()), client, &config, &broker, shutdown).await
+                    }
+                    None => {
+                        let protocol = (&config.connection, of_streams.as_deref());
+                        Driver::new(Socket::plain(stream), client, protocol, &config, &broker, shutdown).run().await;
+                    }
                 }
             }
             drop(place);

@@ -8,7 +8,7 @@ use tls::{Identity, LoginFrom, Secured};
 use tokio::net::TcpStream;
 use tracing::{debug, warn};
 
-use crate::{Config, driver::Driver, metrics, socket::Socket};
+use crate::{Config, StreamClients, driver::Driver, metrics, socket::Socket};
 
 /// What clients with TLS are shown and asked.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ impl SecureClients {
     /// Waits for the handshake, then serves the client until its connection is over.
     pub(crate) async fn serve(
         &self,
-        stream: TcpStream,
+        (stream, of_streams): (TcpStream, Option<&StreamClients>),
         client: SocketAddr,
         config: &Config,
         broker: &Arc<Broker>,
@@ -41,8 +41,7 @@ impl SecureClients {
             Err(error) => return refused(client, &error),
         };
         let secured = socket.tls().map(|connection| Secured::of(connection));
-        let protocol = Arc::clone(&self.connection);
-        let mut driver = Driver::with(socket, client, protocol, config.shutdown_patience, broker, shutdown);
+        let mut driver = Driver::new(socket, client, (&self.connection, of_streams), config, broker, shutdown);
         if let Some(secured) = secured {
             if let Some(shown) = &secured.certificate {
                 driver.certified(shown);

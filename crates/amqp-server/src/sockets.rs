@@ -4,46 +4,57 @@ use std::{
     future::poll_fn,
     io,
     net::SocketAddr,
-    sync::atomic::{AtomicUsize, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
     task::Poll,
 };
 
 use tokio::net::{TcpListener, TcpStream};
 
+use crate::StreamClients;
+
+/// The kind of clients that a socket is for.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Entrance {
+    pub(crate) is_secure: bool,
+    /// Set for the stream protocol.
+    pub(crate) of_streams: Option<Arc<StreamClients>>,
+}
+
 /// The sockets that clients connect to.
 #[derive(Debug)]
 pub(crate) struct Sockets {
-    all: Vec<TcpListener>,
-    /// How many of them, from the first on, are for connections without TLS.
-    plain: usize,
+    all: Vec<(TcpListener, Entrance)>,
     /// The socket that is tried first, as an index: the one after the socket that had the last client.
     first: AtomicUsize,
 }
 
 impl Sockets {
     pub(crate) fn new(all: Vec<TcpListener>) -> Self {
-        Sockets { plain: all.len(), all, first: AtomicUsize::new(0) }
+        let mut sockets = Sockets { all: Vec::new(), first: AtomicUsize::new(0) };
+        sockets.add(all, &Entrance::default());
+        sockets
     }
 
-    /// Adds sockets for connections with TLS.
-    pub(crate) fn add_secure(&mut self, sockets: Vec<TcpListener>) {
-        self.all.extend(sockets);
+    pub(crate) fn add(&mut self, sockets: Vec<TcpListener>, entrance: &Entrance) {
+        self.all.extend(sockets.into_iter().map(|socket| (socket, entrance.clone())));
     }
 
     /// The address of the first socket.
     pub(crate) fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.all.first().ok_or(io::ErrorKind::NotConnected)?.local_addr()
+        self.all.first().ok_or(io::ErrorKind::NotConnected)?.0.local_addr()
     }
 
-    /// Waits for the next client of any socket; the last value says whether it connects with TLS. Cancel safe: a
-    /// connection that is not accepted stays in its backlog.
-    pub(crate) async fn accept(&self) -> io::Result<(TcpStream, SocketAddr, bool)> {
+    /// Waits for the next client of any socket. Cancel safe: a connection that is not accepted stays in its backlog.
+    pub(crate) async fn accept(&self) -> io::Result<(TcpStream, SocketAddr, &Entrance)> {
         poll_fn(|cx| {
             let first = self.first.load(Ordering::Relaxed);
             for at in (first..self.all.len()).chain(0..first) {
-                if let Poll::Ready(accepted) = self.all[at].poll_accept(cx) {
+                if let Poll::Ready(accepted) = self.all[at].0.poll_accept(cx) {
                     self.first.store((at + 1) % self.all.len(), Ordering::Relaxed);
-                    return Poll::Ready(accepted.map(|(stream, peer)| (stream, peer, at >= self.plain)));
+                    return Poll::Ready(accepted.map(|(stream, peer)| (stream, peer, &self.all[at].1)));
                 }
             }
             Poll::Pending
@@ -67,11 +78,11 @@ mod tests {
         }
         let [first, second] = sockets;
         let mut sockets = Sockets::new(vec![first]);
-        sockets.add_secure(vec![second]);
+        sockets.add(vec![second], &Entrance { is_secure: true, of_streams: None });
         let mut served = Vec::new();
         for _ in &clients {
-            let (stream, _, is_secure) = sockets.accept().await.unwrap();
-            served.push((stream.local_addr().unwrap(), is_secure));
+            let (stream, _, entrance) = sockets.accept().await.unwrap();
+            served.push((stream.local_addr().unwrap(), entrance.is_secure));
         }
         assert_eq!(served, [(addresses[0], false), (addresses[1], true), (addresses[0], false)]);
     }

@@ -42,10 +42,8 @@ use bytes::Bytes;
 use identity::Identity;
 use types::{FieldTable, ShortStr};
 
-use self::{
-    channel::Channel,
-    shared::{Context, Shared},
-};
+use self::channel::Channel;
+pub(crate) use self::shared::{Context, OUTPUT_HIGH, Shared};
 use crate::{
     Secured, metrics,
     security::Certified,
@@ -56,7 +54,7 @@ use crate::{
 /// Handles what the client of one connection asks for.
 #[derive(Debug)]
 pub struct ConnectionHandler {
-    shared: Shared,
+    pub(crate) shared: Shared,
     channels: BTreeMap<u16, Channel>,
     /// Channels that the client has closed while something that it sent before was still to be done.
     lingering: Vec<Channel>,

@@ -20,6 +20,7 @@
 //! | `dead_letter` | the way of dead letters to their exchange |
 //! | `connection` | what a client asks for: each connection, each channel |
 //! | `broker` | [`Broker`], which `replication` and the HTTP API call |
+//! | `stream` | [`StreamSession`]: what a client of the stream protocol asks for |
 
 mod broker;
 mod changes;
@@ -38,6 +39,7 @@ mod secured;
 mod security;
 mod services;
 pub mod statistics;
+mod stream;
 mod vhost_templates;
 
 pub use broker::{
@@ -56,4 +58,5 @@ pub use services::{
     mailbox::Mailbox,
     scram_salts::SCRAM_SECRET,
 };
+pub use stream::StreamSession;
 pub use vhost_templates::VhostTemplates;

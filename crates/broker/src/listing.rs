@@ -36,7 +36,7 @@ pub struct Connection {
     pub user: ShortStr,
     /// The virtual host.
     pub vhost: ShortStr,
-    /// `AMQP 0-9-1`
+    /// `AMQP 0-9-1` or `stream`
     pub protocol: &'static str,
     /// The SASL mechanism of the login.
     pub auth_mechanism: ShortStr,

@@ -9,4 +9,5 @@ pub(crate) mod options;
 pub(crate) mod properties;
 pub(crate) mod ranges;
 pub(crate) mod route;
+pub(crate) mod streamed;
 pub(crate) mod way;

@@ -124,8 +124,9 @@ pub fn describe() {
     telemetry::metrics::describe_all(METRICS);
 }
 
-/// Shows dead letters of each reason as 0, so that the first of them is seen as a change.
+/// Shows consumers, and dead letters of each reason, as 0, so that the first of them is seen as a change.
 pub(crate) fn start() {
+    gauge!(CONSUMERS).increment(0.0);
     for reason in DeathReason::ALL.map(DeathReason::as_str) {
         counter!(DEAD_LETTERED, "reason" => reason).increment(0);
         counter!(DEAD_LETTERS_DROPPED, "reason" => reason).increment(0);

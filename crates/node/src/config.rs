@@ -8,6 +8,7 @@ mod quantity;
 mod rabbitmq;
 mod security;
 mod spelling;
+mod stream;
 mod text;
 mod tls;
 mod values;
@@ -29,7 +30,13 @@ use replication::{Amount, ResourceLimits};
 use serde::{Deserialize, Serialize};
 
 use self::vhosts::{DefaultLimitsSection, DefaultPoliciesSection};
-pub(crate) use self::{address::NOWHERE, security::SendersSection, spelling::is_slip, variables::is_of_interest};
+pub(crate) use self::{
+    address::NOWHERE,
+    security::SendersSection,
+    spelling::is_slip,
+    stream::{StreamPort, StreamSection},
+    variables::is_of_interest,
+};
 use crate::addresses;
 
 const MIB: u64 = 1024 * 1024;
@@ -49,6 +56,7 @@ pub(crate) struct Config {
     pub proxy_protocol: ProxyProtocolSection,
     pub auth: AuthSection,
     pub senders: SendersSection,
+    pub stream: StreamSection,
     pub defaults: DefaultsSection,
     pub definitions: DefinitionsSection,
     pub default_limits: DefaultLimitsSection,
@@ -81,6 +89,9 @@ pub(crate) struct ListenSection {
     pub amqp: String,
     /// Empty: where `amqp` is, at the usual port, if there is a certificate.
     pub amqps: String,
+    /// These two may be empty: see [`Config::stream_ports`].
+    pub stream: String,
+    pub stream_tls: String,
     pub http: String,
     /// Empty: where `http` is, at the usual port, if there is a certificate.
     pub https: String,
@@ -389,6 +400,7 @@ impl Config {
 
     fn check(&self) -> anyhow::Result<()> {
         self.check_tls()?;
+        self.check_stream()?;
         self.proxy_protocol.networks()?;
         self.defaults.queue_type()?;
         self.vhost_templates()?;

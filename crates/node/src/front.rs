@@ -43,10 +43,11 @@ fn shown(config: &Config) -> anyhow::Result<String> {
 
 /// Where the node listens with TLS, whatever is spoken there.
 fn secure_listeners(config: &Config, certificates: &Certificates) -> anyhow::Result<Vec<SecureListener>> {
-    let mut all = Vec::new();
+    let (mut all, [_, stream]) = (Vec::new(), config.stream_ports());
     for (protocol, setting, addresses, identity) in [
         ("amqp/ssl", "listen.amqps", &config.listen.amqps, &certificates.clients),
         ("https", "listen.https", &config.listen.https, &certificates.clients),
+        (stream.protocol, stream.name, &stream.addresses, &certificates.clients),
         ("clustering", "listen.peer", &config.listen.peer, &certificates.peers),
     ] {
         let Some(identity) = identity else { continue };

@@ -40,6 +40,14 @@ pub(crate) const KEYS: &[Key] = &[
         "listen.amqps",
         "Where AMQP clients connect with TLS; empty: at the hosts of listen.amqp, port 5671, if there is a certificate; off: nowhere",
     ),
+    key(
+        "listen.stream",
+        "Where clients of the stream protocol connect; empty: at port 5552 of the hosts where listen.amqp has port 5672; off: nowhere",
+    ),
+    key(
+        "listen.stream_tls",
+        "The same with TLS; empty: at port 5551 of the hosts where listen.amqps has port 5671; off: nowhere",
+    ),
     key("listen.http", "Where health, metrics and administration are served, host:port; several with commas between"),
     key(
         "listen.https",
@@ -168,6 +176,13 @@ pub(crate) const KEYS: &[Key] = &[
         "Stores the sender with each message once all nodes can read it; from then on no node can go back to an older version",
     ),
     key("senders.key_days", "A new key signs deliveries after so many days; 0: only after quorate ctl keys rotate"),
+    key(
+        "stream.advertised_host",
+        "The host at which stream clients are told to find streams, such as a load balancer; empty: the one that they have reached",
+    ),
+    key("stream.advertised_port", "The port that they are told; 0: the one that they have reached"),
+    key("stream.advertised_tls_port", "The same for clients with TLS"),
+    key("stream.frame_bytes_max", "Largest frame of a stream client, and so its largest message, in bytes"),
     key("defaults.vhost", "The first virtual host of a new cluster"),
     key("defaults.user", "The first user of a new cluster"),
     key("defaults.password", "The first user's password"),

@@ -31,7 +31,7 @@ const LEVELS: [(&str, &str); 8] = [
     ("none", "off"),
 ];
 /// What logs: our parts, and the libraries that may have something to say.
-const TARGETS: [&str; 37] = [
+const TARGETS: [&str; 38] = [
     "amqp_codec",
     "amqp_connection",
     "amqp_server",
@@ -61,6 +61,7 @@ const TARGETS: [&str; 37] = [
     "replication",
     "routing",
     "storage",
+    "stream_codec",
     "telemetry",
     "test_support",
     "tls",

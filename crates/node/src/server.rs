@@ -214,6 +214,10 @@ fn process(
     let https = addresses::all("listen.https", &config.listen.https)?;
     listeners.extend(https.into_iter().map(|address| ("https", address)));
     listeners.extend(prometheus.iter().map(|address| ("http/prometheus", *address)));
+    for port in config.stream_ports() {
+        listeners
+            .extend(addresses::all(port.name, &port.addresses)?.into_iter().map(|address| (port.protocol, address)));
+    }
     listeners.push(("clustering", peer));
     let data_dir = fs::canonicalize(&config.node.data_dir).unwrap_or_else(|_| config.node.data_dir.clone());
     Ok(Process { started: Instant::now(), data_dir: data_dir.display().to_string(), listeners })

@@ -17,7 +17,12 @@ use telemetry::{Shutdown, task::TaskKind};
 use tokio::net::TcpListener;
 use types::{FieldTable, FieldValue, ShortStr};
 
-use crate::{addresses, certificates::Certificates, config::Config, supervisor};
+use crate::{
+    addresses,
+    certificates::Certificates,
+    config::{Config, StreamPort},
+    supervisor,
+};
 
 /// How long leaderships may take to go to other nodes at shutdown.
 const HAND_OVER: Duration = Duration::from_secs(3);
@@ -120,12 +125,26 @@ impl Clients<'_> {
         let plain = amqp_connection::Config { mechanisms: Mechanism::without_external(&offered), ..secure.clone() };
         let sockets = addresses::listen("listen.amqp", &config.listen.amqp)?;
         let address = sockets.first().map_or_else(|| Ok(SocketAddr::from(([0; 4], 0))), TcpListener::local_addr)?;
+        let (streams, secure_streams) = (config.stream_clients(&plain, false), config.stream_clients(&secure, true));
+        let [port, secure_port] = config.stream_ports();
         let mut settings = amqp_server::Config::new(address, Arc::new(plain));
         settings.connections_max = config.listen.connections_max;
         settings.proxy_protocol_from = config.proxy_protocol.networks()?;
         let listener = amqp_server::Listener::over(sockets, settings, Arc::clone(broker));
+        let listener = listener.and_streams(listen_for_streams(&port)?, streams, false);
         let Some(identity) = certificates.clients.clone() else { return Ok(listener) };
         let clients = SecureClients { identity, connection: Arc::new(secure), login_from: config.login_from()? };
-        Ok(listener.and_secure(addresses::listen("listen.amqps", &config.listen.amqps)?, clients))
+        let listener = listener.and_secure(addresses::listen("listen.amqps", &config.listen.amqps)?, clients);
+        Ok(listener.and_streams(listen_for_streams(&secure_port)?, secure_streams, true))
+    }
+}
+
+fn listen_for_streams(port: &StreamPort) -> anyhow::Result<Vec<TcpListener>> {
+    match addresses::listen(port.name, &port.addresses) {
+        Err(error) if !port.is_named => {
+            tracing::warn!(why = format!("{error:#}"), "clients of the stream protocol cannot connect to this node");
+            Ok(Vec::new())
+        }
+        sockets => sockets,
     }
 }

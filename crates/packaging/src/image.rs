@@ -20,8 +20,8 @@ use crate::{
 const USER: u32 = 65532;
 /// The folder of the broker's data.
 const DATA: &str = "/var/lib/quorate";
-/// AMQP, AMQP over TLS, HTTP, HTTPS, metrics, other nodes.
-const PORTS: [u16; 6] = [5672, 5671, 15672, 15671, 15692, 25672];
+/// AMQP, AMQP over TLS, HTTP, HTTPS, metrics, other nodes, the stream protocol without and with TLS.
+const PORTS: [u16; 8] = [5672, 5671, 15672, 15671, 15692, 25672, 5552, 5551];
 /// What the broker is told by variables, unless whoever starts the container says otherwise.
 const ENVIRONMENT: [&str; 6] = [
     "PATH=/usr/bin",

@@ -41,4 +41,4 @@ pub use outcome::{
 };
 pub use snapshot::RestoreError;
 pub use stats::{ConsumerInfo, DeadLetterStats, NodePresence, QueueStats};
-pub use stream::{Retention, StreamPart, StreamStart};
+pub use stream::{GroupMember, Mark, Retention, StreamFacts, StreamPart, StreamQuestion, StreamStart};

@@ -1,4 +1,5 @@
-//! The dead letters of other queues that this group has taken in, so that none is taken in twice.
+//! The dead letters of other queues that this group has taken in, so that none is taken in twice. The marks of streams
+//! are rows of the same table.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,6 +27,11 @@ impl Sources {
     /// Whether the group has not taken in this dead letter before.
     pub(crate) fn is_new(&self, queue: QueueId, number: u64) -> bool {
         self.queues.get(&queue).is_none_or(|source| number > source.up_to || source.refused.contains(&number))
+    }
+
+    /// Returns the greatest number that came.
+    pub(crate) fn up_to(&self, queue: QueueId) -> Option<u64> {
+        self.queues.get(&queue).map(|source| source.up_to)
     }
 
     /// Notes that a dead letter came; `refused` says that a full queue rejected it.

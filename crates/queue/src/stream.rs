@@ -2,13 +2,19 @@
 //!
 //! Readers change nothing here. They ask any replica where messages lie, and keep their own place.
 
+mod facts;
+mod marks;
 mod read;
 
 use std::{collections::VecDeque, sync::Arc};
 
 use types::Timestamp;
 
-pub use self::read::{StreamPart, StreamStart};
+pub use self::{
+    facts::{GroupMember, StreamFacts, StreamQuestion},
+    marks::Mark,
+    read::{StreamPart, StreamStart},
+};
 use crate::{QueueConfig, machine::NEVER};
 
 /// Runs in a block. A checkpoint shares the blocks, so a change beside it copies 12 KiB.

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use bytes::Bytes;
-use queue::{Command, Machine, QueueConfig, Reply, Retention, StreamStart};
+use queue::{Command, Machine, Mark, QueueConfig, Reply, Retention, StreamQuestion, StreamStart};
 use types::Timestamp;
 
 #[path = "support/group.rs"]
@@ -121,4 +121,25 @@ fn a_snapshot_with_any_byte_changed_is_refused_or_sound() {
         group.wait(5000);
         group.run(Command::DeleteQueue { queue: QUEUE, if_unused: false, if_empty: false });
     }
+}
+
+fn mark_of(machine: &Machine, mark: Mark) -> Option<u64> {
+    machine.stream_facts(QUEUE, &StreamQuestion::Mark(mark)).value
+}
+
+#[test]
+fn a_mark_holds_any_value_through_snapshots_and_ends_with_its_stream() {
+    let (mut group, mark, other) = (stream(ALL), Mark::new(2), Mark::new(u64::MAX));
+    group.run(mark.keep_with(QUEUE));
+    assert_eq!(mark_of(&group.machine, mark), None);
+    for value in [0, u64::MAX, 5] {
+        mark.set(value).into_iter().for_each(|command| drop(group.run(command)));
+        assert_eq!(mark_of(&Machine::restore(group.machine.snapshot()).unwrap(), mark), Some(value));
+    }
+    let beside = [mark, other].map(|mark| group.machine.stream_facts(QUEUE, &StreamQuestion::Mark(mark)).other_marks);
+    assert_eq!((beside, group.machine.orphaned_marks().count()), ([0, 1], 0));
+    group.run(Command::DeleteQueue { queue: QUEUE, if_unused: false, if_empty: false });
+    other.set(1).into_iter().for_each(|command| drop(group.run(command)));
+    group.run(Command::Forget { queues: group.machine.orphaned_marks().collect() });
+    assert_eq!(group.machine.sources().count(), 0);
 }

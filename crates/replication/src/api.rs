@@ -53,6 +53,26 @@ pub trait Groups: Send + Sync + 'static {
         Box::pin(std::future::pending())
     }
 
+    /// Does as [`Groups::read_stream`], and tells in which batches the messages came.
+    fn read_stream_batches(
+        &self,
+        _group: GroupId,
+        _queue: QueueId,
+        _start: queue::StreamStart,
+    ) -> BoxFuture<StreamBatches> {
+        Box::pin(std::future::pending())
+    }
+
+    /// Asks a stream's leader, however long that takes. The answer has all that this node was told to be applied. Cancel safe.
+    fn ask_stream(
+        &self,
+        _group: GroupId,
+        _queue: QueueId,
+        _question: queue::StreamQuestion,
+    ) -> BoxFuture<queue::StreamFacts> {
+        Box::pin(std::future::pending())
+    }
+
     /// Reads a page of the entries of this node's replica that still hold a message, from an index on.
     ///
     /// # Errors
@@ -303,6 +323,17 @@ pub struct StreamPage {
     pub offset: u64,
     /// Their records, which all readers of that place share.
     pub records: std::sync::Arc<[Bytes]>,
+}
+
+/// A page of a stream, with the batches in which its messages came.
+#[derive(Clone, Debug)]
+pub struct StreamBatches {
+    /// The messages.
+    pub page: StreamPage,
+    /// The offset behind each batch, and its time.
+    pub ends: std::sync::Arc<[(u64, types::Timestamp)]>,
+    /// The offset at which the stream's last batch begins.
+    pub last_batch: u64,
 }
 
 /// Log entries that still hold a message.

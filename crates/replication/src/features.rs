@@ -23,7 +23,9 @@ impl Features {
     pub(crate) const LOOKS: Features = Features(5);
     /// Message records have stamps, policies have settings of senders, and queues may be streams.
     pub(crate) const SENDERS: Features = Features(6);
+    /// Streams have marks. Older versions keep them, but cannot read a checkpoint with one above 2^60.
+    pub(crate) const MARKS: Features = Features(7);
     /// The level of this version. Whatever is new in a log gets the next level, and is proposed only when all nodes
     /// have reached it.
-    pub(crate) const OWN: Features = Features::SENDERS;
+    pub(crate) const OWN: Features = Features::MARKS;
 }

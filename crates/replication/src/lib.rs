@@ -49,7 +49,7 @@ mod witness;
 pub use api::{
     ASK_BYTES_MAX, AlarmKind, Answer, AppliedChange, AskError, BoxFuture, ChunkReplies, Counts, DeadLetterBatch,
     DeliveredRecord, Groups, Metadata, MetadataObserver, MetadataUnavailable, Pace, PeekedRecords, PeerAnswer, PeerAsk,
-    SessionDelivery, Sessions, StoredEntries, StreamPage,
+    SessionDelivery, Sessions, StoredEntries, StreamBatches, StreamPage,
 };
 pub use clock::Clock;
 pub use cluster::{

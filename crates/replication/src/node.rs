@@ -53,7 +53,7 @@ use self::{
 use crate::{
     api::{
         self, AlarmKind, AppliedChange, AskError, BoxFuture, Groups, Metadata, MetadataUnavailable, Pace, PeerAnswer,
-        PeerAsk, Sessions, StoredEntries, StreamPage,
+        PeerAsk, Sessions, StoredEntries, StreamBatches, StreamPage,
     },
     clock::Clock,
     cluster::{
@@ -262,7 +262,26 @@ impl Groups for Replication {
     }
 
     fn read_stream(&self, group: GroupId, queue: QueueId, start: queue::StreamStart) -> BoxFuture<StreamPage> {
+        let batches = Arc::clone(&self.0).read_stream(group, (queue, start));
+        Box::pin(async { batches.await.page })
+    }
+
+    fn read_stream_batches(
+        &self,
+        group: GroupId,
+        queue: QueueId,
+        start: queue::StreamStart,
+    ) -> BoxFuture<StreamBatches> {
         Box::pin(Arc::clone(&self.0).read_stream(group, (queue, start)))
+    }
+
+    fn ask_stream(
+        &self,
+        group: GroupId,
+        queue: QueueId,
+        question: queue::StreamQuestion,
+    ) -> BoxFuture<queue::StreamFacts> {
+        Box::pin(Arc::clone(&self.0).ask_stream(group, queue, question))
     }
 
     fn stored_entries(&self, group: GroupId, from: u64) -> BoxFuture<Result<StoredEntries, String>> {

@@ -11,3 +11,13 @@
 {{- define "quorate.httpAddress" -}}
 {{ ternary "http" "https" .Values.tls.plaintext }}://{{ include "quorate.host" . }}:{{ ternary 15672 15671 .Values.tls.plaintext }}
 {{- end }}
+
+{{/* The ports of the stream protocol that clients may reach, by their names. */}}
+{{- define "quorate.streamPorts" -}}
+{{- if and .Values.service.streams .Values.tls.plaintext }}
+stream: 5552
+{{- end }}
+{{- if and .Values.service.streams .Values.tls.enabled }}
+stream-tls: 5551
+{{- end }}
+{{- end }}

@@ -47,6 +47,9 @@ containers:
       - { name: amqps, containerPort: 5671 }
       - { name: https, containerPort: 15671 }
       {{- end }}
+      {{- range $name, $port := include "quorate.streamPorts" . | fromYaml }}
+      - { name: {{ $name }}, containerPort: {{ $port }} }
+      {{- end }}
     {{- range $probe, $path := dict "startupProbe" "startup" "readinessProbe" "ready" "livenessProbe" "live" }}
     {{ $probe }}:
       httpGet: { path: /healthz/{{ $path }}, port: http }

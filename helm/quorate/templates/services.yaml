@@ -17,6 +17,9 @@ spec:
     - { name: amqps, port: 5671, targetPort: amqps }
     - { name: https, port: 15671, targetPort: https }
     {{- end }}
+    {{- range $name, $port := include "quorate.streamPorts" . | fromYaml }}
+    - { name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }} }
+    {{- end }}
 {{- end }}
 {{- include "quorate.object" (list . "service" (include "quorate.service" .)) }}
 

@@ -53,7 +53,7 @@ def take(channel, queue, count=1, arguments=ARGUMENTS):
 class Cluster:
     def __init__(self, folder, *flags, nodes=3, backends=None):
         self.folder, self.flags, self.running = folder, list(flags), {}
-        kinds = ("amqp", "amqps", "http", "https", "peer")
+        kinds = ("amqp", "amqps", "http", "https", "peer", "stream", "stream-tls")
         self.ports = [{kind: free_port() for kind in kinds} for _ in range(nodes)]
         self.keys = [f"http://127.0.0.1:{ports['http']}/.well-known/jwks.json" for ports in self.ports]
         self.verifier = Verifier(*self.keys)

@@ -1,5 +1,5 @@
-//! The test suites of two Go modules: rabbit-hole, the client of the HTTP API that terraform and the topology operator
-//! use, and those tests of amqp091-go that close connections through that API.
+//! The test suites of three Go modules: rabbit-hole, the client of the HTTP API that terraform and the topology operator
+//! use, the stream client, and those tests of amqp091-go that close connections through that API.
 
 use std::{
     fs,
@@ -23,6 +23,7 @@ use crate::{
 /// How long a suite may take. Each takes about a minute.
 const LIMIT: Duration = Duration::from_secs(200);
 const RABBIT_HOLE: &str = "github.com/michaelklishin/rabbit-hole/v3@v3.5.0";
+const STREAM_CLIENT: &str = "github.com/rabbitmq/rabbitmq-stream-go-client@v1.8.3";
 
 /// The commands of `rabbitmqctl` that make the users and virtual hosts which the tests of rabbit-hole need.
 const PREPARATION: [&str; 6] = [
@@ -35,11 +36,7 @@ const PREPARATION: [&str; 6] = [
 ];
 
 pub(super) fn rabbit_hole(place: &Place) -> Result<Prepared> {
-    let mut download = Command::new("go");
-    download.args(["mod", "download", "-json", RABBIT_HOLE]).current_dir(&place.cache);
-    let module: Value = serde_json::from_str(&shell::capture(go_settings(&mut download)?)?)?;
-    let sources = module["Dir"].as_str().context("go does not say where the module is")?;
-    let folder = build(place, Path::new(sources), &[])?;
+    let folder = build(place, &download(place, RABBIT_HOLE)?, ".", &[])?;
     let skipped = parse_skipped(&fs::read_to_string(place.suites.join("skipped.txt"))?, "rabbit-hole");
     Ok(Box::new(move |site| {
         let rabbitmqctl = site.folder().join("rabbitmqctl");
@@ -52,7 +49,22 @@ pub(super) fn rabbit_hole(place: &Place) -> Result<Prepared> {
     }))
 }
 
-/// Runs rabbit-hole's specifications; returns a line for each.
+/// Prepares the tests of one package of the stream client.
+pub(super) fn streams(place: &Place, package: &str) -> Result<Prepared> {
+    let folder = build(place, &download(place, STREAM_CLIENT)?, &format!("pkg/{package}"), &[])?;
+    let skipped = parse_skipped(&fs::read_to_string(place.suites.join("skipped.txt"))?, &format!("go-{package}"));
+    Ok(Box::new(move |site| specs(site, &folder, &skipped)))
+}
+
+/// Returns the folder with the sources of a module.
+fn download(place: &Place, module: &str) -> Result<PathBuf> {
+    let mut download = Command::new("go");
+    download.args(["mod", "download", "-json", module]).current_dir(&place.cache);
+    let module: Value = serde_json::from_str(&shell::capture(go_settings(&mut download)?)?)?;
+    Ok(module["Dir"].as_str().context("go does not say where the module is")?.into())
+}
+
+/// Runs the specifications of a suite; returns a line for each.
 fn specs(site: &Site, folder: &Path, skipped: &[(String, String)]) -> Result<Vec<String>> {
     let results = site.folder().join("results.json");
     let mut suite = site.command(folder.join("suite"));
@@ -97,7 +109,7 @@ fn quoted(text: &str) -> String {
 }
 
 pub(super) fn recovery(place: &Place) -> Result<Prepared> {
-    let folder = build(place, &go_module(&place.root, "github.com/rabbitmq/amqp091-go")?, &["-tags=integration"])?;
+    let folder = build(place, &go_module(&place.root, "github.com/rabbitmq/amqp091-go")?, ".", &["-tags=integration"])?;
     let tests = fs::read_to_string(folder.join("recovery_test.go"))?;
     let tests = tests.lines().filter_map(|line| line.strip_prefix("func Test")?.split('(').next());
     let names = tests.map(|name| format!("Test{name}")).collect::<Vec<_>>();
@@ -111,11 +123,12 @@ pub(super) fn recovery(place: &Place) -> Result<Prepared> {
     }))
 }
 
-/// Compiles a module's tests in a copy of its sources, whose folder it returns.
-fn build(place: &Place, sources: &Path, options: &[&str]) -> Result<PathBuf> {
+/// Compiles the tests of a package in a copy of its module, and returns the package's folder.
+fn build(place: &Place, sources: &Path, package: &str, options: &[&str]) -> Result<PathBuf> {
     // The name has the module's version.
     let folder = place.cache.join(sources.file_name().context("the module has no folder")?);
     copy(sources, &folder)?;
+    let folder = folder.join(package);
     let mut build = Command::new("go");
     build.args(["test", "-c", "-vet=off", "-o", "suite"]).args(options).arg(".").current_dir(&folder);
     shell::quiet(go_settings(&mut build)?)?;

@@ -1,8 +1,7 @@
 //! RabbitMQ's own load generator. What it did is compared with what the HTTP API counted.
 
 use std::{
-    fs,
-    path::{Path, PathBuf},
+    path::Path,
     process::Command,
     thread,
     time::{Duration, Instant},
@@ -11,7 +10,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use xtask::shell;
 
-use super::{Place, collectors::ask};
+use super::{Place, collectors::ask, java::libraries};
 use crate::{DEADLINE, program::follow, report::Report};
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -29,32 +28,10 @@ pub(super) fn run(place: &Place, uris: &[String], address: &str, report: &mut Re
     let queues: [(&str, &[&str]); 2] =
         [("a replicated queue", &["--quorum-queue"]), ("a classic queue", &["--flag", "persistent"])];
     for (number, (title, options)) in queues.into_iter().enumerate() {
-        let outcome =
-            program(place).and_then(|folder| work(&folder, uris, address, &format!("{QUEUE}-{number}"), options));
+        let outcome = libraries(&place.suites.join("perf-test.xml"), &place.cache.join("perf-test"))
+            .and_then(|folder| work(&folder, uris, address, &format!("{QUEUE}-{number}"), options));
         report.record(&format!("it publishes to and consumes from {title}, and the HTTP API counts the same"), outcome);
     }
-}
-
-/// Fetches the program; returns the folder with its classes.
-fn program(place: &Place) -> Result<PathBuf> {
-    let description = fs::read_to_string(place.suites.join("perf-test.xml"))?;
-    let folder = place.cache.join("perf-test");
-    if fs::read_to_string(folder.join("pom.xml")).is_ok_and(|there| there == description) {
-        return Ok(folder.join("target/dependency"));
-    }
-    if folder.exists() {
-        fs::remove_dir_all(&folder)?;
-    }
-    fs::create_dir_all(&folder)?;
-    fs::write(folder.join("new.xml"), &description)?;
-    shell::quiet(
-        Command::new("mvn")
-            .args(["--batch-mode", "--quiet", "--file", "new.xml", "dependency:copy-dependencies"])
-            .current_dir(&folder),
-    )?;
-    // Named so only when all is there.
-    fs::rename(folder.join("new.xml"), folder.join("pom.xml"))?;
-    Ok(folder.join("target/dependency"))
 }
 
 fn work(classes: &Path, uris: &[String], address: &str, queue: &str, options: &[&str]) -> Result<()> {

@@ -7,6 +7,7 @@ use origin::Stamped;
 use queue::{Command, Got, Refusal, Reply, SlotRange};
 use replication::{Answer, ChunkReplies, PeekedRecords, StoredEntries};
 use routing::QueueRef;
+use stream_codec::record::Form;
 use tokio::sync::mpsc;
 use types::{Blob, ConsumerKey, GroupId, MessageRecord, QueueId, RecordParts, SessionId, ShortStr};
 
@@ -21,6 +22,7 @@ use crate::{
         options::MessageOptions,
         ranges,
         route::{Asks, Route, RoutePart},
+        streamed,
     },
     services::{Backend, registry::Listener},
 };
@@ -187,7 +189,8 @@ impl Broker {
     }
 
     async fn peek(&self, queue: QueueId, from: u64, bytes_max: u64) -> Result<Page, AdminError> {
-        let Some((group, _)) = self.place_of(queue) else { return Ok(Page::default()) };
+        let place = self.read_metadata().queue_by_id(queue).map(|queue| (queue.group, queue.name.clone()));
+        let Some((group, name)) = place else { return Ok(Page::default()) };
         for _ in 0..ASKED_MAX {
             let command = Command::Peek { queue, from, bytes_max };
             let answers = self.services.backend().ask(group, vec![command], Blob::default()).await;
@@ -196,7 +199,9 @@ impl Broker {
                 return Ok(Page::default());
             };
             // A record that is damaged on this disk cannot be shown.
-            let messages = records.into_iter().filter_map(|record| Stamped::decode(record).ok()).collect();
+            let records = records.into_iter().filter(|record| Form::of(record) != Form::Placeholder);
+            let mut messages: Vec<_> = records.filter_map(|record| Stamped::decode(record).ok()).collect();
+            messages.iter_mut().for_each(|message| streamed::as_amqp(message, &name));
             return Ok(Page { messages, next });
         }
         Err(AdminError::Unavailable)

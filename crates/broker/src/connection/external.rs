@@ -68,7 +68,7 @@ impl Shared {
     }
 
     /// Asks the question for whose answer a check has failed, if there is one; `then` comes when the answer is known.
-    pub(super) fn ask_unanswered(&mut self, vhost: ShortStr, then: Mail) -> bool {
+    pub(crate) fn ask_unanswered(&mut self, vhost: ShortStr, then: Mail) -> bool {
         let Some(external) = &mut self.external else { return false };
         let Some(question) = external.unanswered.take() else { return false };
         let identity = Arc::clone(&external.identity);

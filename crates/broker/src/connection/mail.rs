@@ -24,7 +24,7 @@ impl ConnectionHandler {
         self.end_lingering();
     }
 
-    fn on_one_mail(&mut self, conn: &mut Connection, mail: Mail) {
+    pub(crate) fn on_one_mail(&mut self, conn: &mut Connection, mail: Mail) {
         match mail {
             Mail::Replied { to, token, replies } => {
                 self.with_channel(conn, to, |channel, cx| channel.replied(cx, token, replies));
@@ -58,6 +58,7 @@ impl ConnectionHandler {
             Mail::AlarmChanged => self.shared.follow_alarm(conn),
             Mail::ForceClose(reason) => conn.close(ReplyCode::ConnectionForced, &reason),
             Mail::Released => conn.release(),
+            Mail::Stream => {}
         }
     }
 

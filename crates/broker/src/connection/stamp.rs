@@ -22,6 +22,12 @@ impl Stamps {
 }
 
 impl Shared {
+    /// Returns the stamp of the client's next message.
+    pub(crate) fn next_stamp(&mut self) -> &[u8] {
+        self.stamp_next();
+        &self.stamps.bytes
+    }
+
     /// Makes [`Stamps::bytes`] the stamp of the client's next message: empty while senders are not recorded.
     pub(super) fn stamp_next(&mut self) {
         let Stamps { last, bytes } = &mut self.stamps;

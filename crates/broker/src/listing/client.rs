@@ -33,6 +33,8 @@ pub struct Client {
     local: SocketAddr,
     connected_at: Timestamp,
     login: OnceLock<Login>,
+    /// Set unless it speaks AMQP 0-9-1.
+    protocol: OnceLock<&'static str>,
     secured: OnceLock<Arc<Secured>>,
     is_over: AtomicBool,
     has_published: AtomicBool,
@@ -99,6 +101,11 @@ impl Direction {
 
 /// What anybody may read.
 impl Client {
+    /// Returns `AMQP 0-9-1` or `stream`.
+    pub fn protocol(&self) -> &'static str {
+        self.protocol.get().unwrap_or(&PROTOCOL)
+    }
+
     /// Returns the node that has the connection.
     pub fn node(&self) -> NodeId {
         self.id.node
@@ -228,7 +235,7 @@ impl Client {
             local: self.local,
             user: self.user().clone(),
             vhost: self.vhost().clone(),
-            protocol: PROTOCOL,
+            protocol: self.protocol(),
             auth_mechanism: self.mechanism().clone(),
             client_properties: self.properties(),
             connected_at: self.connected_at,
@@ -253,6 +260,7 @@ impl Client {
             local,
             connected_at,
             login: OnceLock::new(),
+            protocol: OnceLock::new(),
             secured: OnceLock::new(),
             is_over: AtomicBool::new(false),
             has_published: AtomicBool::new(false),
@@ -274,6 +282,11 @@ impl Client {
     /// Returns whether the client has a virtual host open, and its connection is not over.
     pub(crate) fn is_open(&self) -> bool {
         self.login.get().is_some() && !self.is_over.load(Relaxed)
+    }
+
+    /// Notes that the client speaks another protocol than AMQP 0-9-1.
+    pub(crate) fn note_protocol(&self, name: &'static str) {
+        self.protocol.get_or_init(|| name);
     }
 
     /// Notes what TLS knows of the client. A second call changes nothing.

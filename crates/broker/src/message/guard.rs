@@ -31,9 +31,16 @@ impl Guard<'_> {
     pub(crate) fn check(&self, exchange: &ShortStr, routes: &Routes) -> Result<(), Failure> {
         let mut queues = routes.queues().iter().chain(routes.delayed());
         let refusing = self.refusing_exchange(exchange, routes);
-        let Some(place) = refusing.or_else(|| queues.find_map(|target| self.refusing_queue(target.queue))) else {
-            return Ok(());
-        };
+        self.refuse(refusing.or_else(|| queues.find_map(|target| self.refusing_queue(target.queue))))
+    }
+
+    /// Does the same for a message that is put straight into a queue.
+    pub(crate) fn check_queue(&self, queue: QueueId) -> Result<(), Failure> {
+        self.refuse(self.refusing_queue(queue))
+    }
+
+    fn refuse(&self, place: Option<String>) -> Result<(), Failure> {
+        let Some(place) = place else { return Ok(()) };
         let user = String::from_utf8_lossy(self.who.username);
         Err(Failure::access_refused(format!("require-origin of {place} refuses this message from user '{user}'")))
     }

@@ -98,6 +98,8 @@ pub(crate) enum Mail {
         /// The channel.
         to: Address,
     },
+    /// A session of the stream protocol has results to act on.
+    Stream,
     /// The client's password was checked.
     LoginChecked(Verdict),
     /// A login back end has answered.

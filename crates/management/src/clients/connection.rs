@@ -32,7 +32,7 @@ pub(super) const FIELDS: &[Field<Of>] = &[
     ("user_who_performed_action", |c, _| Some(c.user().to_string().into())),
     ("user_provided_name", |c, _| Some(provided_name(c))),
     ("type", |_, _| Some("network".into())),
-    ("protocol", |_, _| Some("AMQP 0-9-1".into())),
+    ("protocol", |c, _| Some(c.protocol().into())),
     ("auth_mechanism", |c, _| Some(c.mechanism().to_string().into())),
     ("state", |c, site| Some(c.state(site.is_alarmed).as_str().into())),
     ("connected_at", |c, _| Some(c.connected_at().0.into())),

@@ -5,9 +5,11 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener};
 use anyhow::bail;
 
 /// The ports that are meant when none is named, by setting.
-const PORTS: [(&str, u16); 9] = [
+const PORTS: [(&str, u16); 11] = [
     ("listen.amqp", 5672),
     ("listen.amqps", 5671),
+    ("listen.stream", 5552),
+    ("listen.stream_tls", 5551),
     ("listen.http", 15672),
     ("listen.https", 15671),
     ("listen.prometheus", 15692),
@@ -18,7 +20,15 @@ const PORTS: [(&str, u16); 9] = [
 ];
 
 /// Settings that name where clients connect; a node can listen on several addresses for them.
-const SEVERAL: [&str; 5] = ["listen.amqp", "listen.amqps", "listen.http", "listen.https", "listen.prometheus"];
+const SEVERAL: [&str; 7] = [
+    "listen.amqp",
+    "listen.amqps",
+    "listen.stream",
+    "listen.stream_tls",
+    "listen.http",
+    "listen.https",
+    "listen.prometheus",
+];
 
 /// The value of those settings with which a node listens nowhere.
 pub(crate) const NOWHERE: &str = "off";

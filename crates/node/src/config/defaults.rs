@@ -21,6 +21,8 @@ impl Default for ListenSection {
         ListenSection {
             amqp: "localhost:5672".to_owned(),
             amqps: String::new(),
+            stream: String::new(),
+            stream_tls: String::new(),
             https: String::new(),
             http: "localhost:15672".to_owned(),
             prometheus: "localhost:15692".to_owned(),

@@ -4,7 +4,7 @@ use types::{QueueId, Timestamp};
 
 use super::values::{COUNTER_MAX, Parsed, Values};
 use crate::{
-    DeathReason,
+    DeathReason, Mark,
     letters::{Letter, LetterCounters, Letters, reason_index},
     number,
     sources::{Source, Sources},
@@ -77,7 +77,7 @@ pub(super) fn source_from_values(values: &mut Values<'_>, sources: &mut Sources)
             .ok_or("a number is too large")?;
         source.refused.insert(last);
     }
-    if source.up_to > COUNTER_MAX || !sources.restore(queue, source) {
+    if (source.up_to > COUNTER_MAX && !Mark::is_row(queue)) || !sources.restore(queue, source) {
         return Err("sources of dead letters are out of order");
     }
     Ok(())

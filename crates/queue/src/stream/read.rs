@@ -38,6 +38,18 @@ pub struct StreamPart {
     pub index: u64,
     /// Their slots in its blob.
     pub slots: Range<u32>,
+    /// The time at which they came.
+    pub time: Timestamp,
+}
+
+impl StreamStart {
+    /// Returns the same place in a stream whose next offset is this one.
+    #[must_use]
+    pub fn before(mut self, next_offset: u64) -> Self {
+        let (StreamStart::Offset(end) | StreamStart::Last { end } | StreamStart::Time { end, .. }) = &mut self;
+        *end = next_offset.min(*end);
+        self
+    }
 }
 
 impl Machine {
@@ -64,7 +76,7 @@ impl Stream {
         peeked
     }
 
-    fn offset_of(&self, start: StreamStart) -> u64 {
+    pub(super) fn offset_of(&self, start: StreamStart) -> u64 {
         let (run, end) = match start {
             StreamStart::Offset(offset) => return offset,
             StreamStart::Last { end } => (self.runs_from(|run| run.end() < end).next(), end),
@@ -78,7 +90,7 @@ impl Stream {
             let offset = run.offset.max(from);
             let skipped = u32::try_from(offset - run.offset).expect("the offset is within the run");
             let slots = run.first_slot + skipped..run.first_slot.saturating_add(run.count);
-            StreamPart { offset, index: run.index, slots }
+            StreamPart { offset, index: run.index, slots, time: run.time }
         })
     }
 }

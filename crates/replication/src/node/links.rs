@@ -36,6 +36,7 @@ impl Inner {
             Kind::Look(look) => self.answer_look(from, &look),
             Kind::Looked(looked) => self.looked(&looked),
             Kind::StreamRead(read) => self.answer_stream_read(from, read),
+            Kind::StreamQuestion(question) => self.answer_stream_question(from, &question),
             Kind::StreamPage(page) => self.stream_page_came(page),
             Kind::Anew(_) => self.reissue_to(from),
             Kind::Leader(leader) => self.learn_leader(GroupId(leader.group), from, leader.term),

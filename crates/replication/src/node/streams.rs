@@ -1,6 +1,7 @@
 //! Reads streams for this node's readers: from its own replica, or else from the leader's. Readers at the same place
 //! share one read, and no read is an entry in a log (ADR 0050).
 
+mod facts;
 mod remote;
 mod replica;
 
@@ -16,7 +17,7 @@ use types::{GroupId, QueueId};
 
 use self::{remote::Questions, replica::Replica};
 use super::Inner;
-use crate::api::StreamPage;
+use crate::api::StreamBatches;
 
 /// A reader that has waited so long looks anew where the replicas are.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -26,7 +27,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 const READS_MAX: usize = 4;
 
 type Place = (QueueId, StreamStart);
-type Read = Arc<OnceCell<StreamPage>>;
+type Read = Arc<OnceCell<StreamBatches>>;
 
 /// The reads that are under way.
 #[derive(Debug)]
@@ -60,7 +61,7 @@ impl Drop for Share<'_> {
 
 impl Inner {
     /// Waits until there are messages at that place. Cancel safe: another reader takes the read over.
-    pub(super) async fn read_stream(self: Arc<Self>, group: GroupId, place: Place) -> StreamPage {
+    pub(super) async fn read_stream(self: Arc<Self>, group: GroupId, place: Place) -> StreamBatches {
         let (_share, page) = {
             let mut shared = self.streams.shared.lock();
             let (readers, page) = shared.entry(place).or_default();
@@ -78,7 +79,7 @@ impl Inner {
         page.get_or_init(|| read).await.clone()
     }
 
-    async fn try_read(&self, group: GroupId, place: Place) -> Option<StreamPage> {
+    async fn try_read(&self, group: GroupId, place: Place) -> Option<StreamBatches> {
         while let Some(replica) = self.replica(group) {
             if timeout(PATIENCE, replica.wait(place)).await.is_ok() {
                 match replica.read(place).await {

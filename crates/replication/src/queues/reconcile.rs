@@ -80,7 +80,12 @@ impl Reconcile {
         // A declaration or deletion that is under way differs for a moment; one that its node did not finish, for longer.
         let unfinished = differs && self.differed;
         self.differed = differs;
-        if unfinished || self.compared_at.is_none_or(|at| at.elapsed() > EVERY) {
+        let is_due = self.compared_at.is_none_or(|at| at.elapsed() > EVERY);
+        if is_due {
+            let orphans: Vec<_> = queues.orphaned_marks().take(LOOKED_MAX).collect();
+            round.commands.extend((!orphans.is_empty()).then_some(Command::Forget { queues: orphans }));
+        }
+        if unfinished || is_due {
             self.compared_at = Some(Instant::now());
             self.comparing.get_or_insert(None);
         }

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use queue::{At, Chunk, Command, Outcome, StreamStart};
+use queue::{At, Chunk, Command, Outcome, StreamFacts, StreamQuestion, StreamStart};
 use storage::LogStore;
 use tokio::sync::{Notify, watch};
 use types::{ConsumerKey, GroupId, NodeId, QueueId, Timestamp};
@@ -30,6 +30,8 @@ pub(crate) struct ShardMachine {
     store: Arc<dyn LogStore>,
     /// The streams at whose ends readers wait. These wake when the sender is dropped.
     awaited: BTreeMap<QueueId, watch::Sender<()>>,
+    /// The streams whose consumers are watched, in the same way.
+    watched: BTreeMap<QueueId, watch::Sender<()>>,
 }
 
 impl std::fmt::Debug for ShardMachine {
@@ -54,6 +56,7 @@ impl ShardMachine {
             deadlines,
             store,
             awaited: BTreeMap::new(),
+            watched: BTreeMap::new(),
         }
     }
 
@@ -63,11 +66,27 @@ impl ShardMachine {
         is_empty.then(|| self.awaited.entry(queue).or_default().subscribe())
     }
 
+    /// Answers a question if this node leads. For a group of consumers that is as it was seen, it returns a channel that
+    /// closes when that may have changed.
+    pub(crate) fn ask_stream(
+        &mut self,
+        queue: QueueId,
+        question: &StreamQuestion,
+    ) -> Option<Result<StreamFacts, watch::Receiver<()>>> {
+        let facts = self.batcher.leading().map(|_| self.queues.stream_facts(queue, question))?;
+        let is_known = matches!(question, StreamQuestion::Group(_, seen) if *seen == facts.members);
+        Some(if is_known { Err(self.watched.entry(queue).or_default().subscribe()) } else { Ok(facts) })
+    }
+
     fn wake_readers(&mut self, chunks: &[Chunk]) {
         for command in chunks.iter().flat_map(|chunk| &chunk.commands) {
             match command {
                 Command::Enqueue(enqueue) => enqueue.runs.iter().for_each(|run| drop(self.awaited.remove(&run.queue))),
                 Command::Forget { .. } => self.awaited.retain(|_, readers| !readers.is_closed()),
+                Command::Attach { queue, .. } | Command::Detach { queue, .. } | Command::Credit { queue, .. } => {
+                    self.watched.remove(queue);
+                }
+                Command::CloseSession | Command::NodeDown { .. } => self.watched.clear(),
                 _ => {}
             }
         }
@@ -128,7 +147,7 @@ impl Machine for ShardMachine {
             decode(batch).expect("a committed entry has the layout of a version this node knows");
         let mut outcome = Outcome::default();
         self.queues.apply_entry(At { index: at.index, proposed_at }, &chunks, &mut outcome);
-        if !self.awaited.is_empty() {
+        if !self.awaited.is_empty() || !self.watched.is_empty() {
             self.wake_readers(&chunks);
         }
         metrics::applied(batch.blob.slot_count());
@@ -159,6 +178,7 @@ impl Machine for ShardMachine {
         tracing::info!(group_id = %self.group, "this node no longer leads the group");
         self.batcher.follow();
         self.deadlines.follow();
+        self.watched.clear();
     }
 
     fn snapshot(&self) -> Vec<(u64, Bytes)> {

@@ -14,6 +14,8 @@ const PEER_PORT: u16 = 25671;
 /// The same for ports with TLS, of which node N has the one plus ten times N: the first node has the usual ports, and
 /// they do not meet the others.
 const AMQPS_PORT: u16 = 5661;
+/// Node N of the standard cluster serves the stream protocol at this port plus N.
+const STREAM_PORT: usize = 5551;
 const HTTPS_PORT: u16 = 15661;
 
 /// A local cluster's folder, name and addresses.
@@ -136,6 +138,9 @@ impl ClusterSpec {
             .iter()
             .map(|n| format!("  {{ name = {:?}, peer = {:?} }},\n", n.name, n.peer))
             .collect::<String>();
+        // The clusters of tests may have nodes of versions without this setting.
+        let stream = (self.port_offset == 0).then(|| format!("stream = \"127.0.0.1:{}\"\n", STREAM_PORT + number));
+        let listen = stream.unwrap_or_default() + listen;
         format!(
             "[node]\nname = {:?}\ndata_dir = {:?}\n\n[listen]\namqp = {:?}\nhttp = {:?}\npeer = {:?}\n{listen}\n[cluster]\nname = {:?}\nnodes = [\n{peers}]\n{sections}{}",
             node.name,

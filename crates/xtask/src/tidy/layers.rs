@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 30] = [
+const LAYERS: [(&str, u8); 31] = [
     ("types", 0),
     ("patterns", 0),
     ("page", 0),
@@ -19,6 +19,7 @@ const LAYERS: [(&str, u8); 30] = [
     ("queue", 1),
     ("metadata", 1),
     ("amqp-connection", 2),
+    ("stream-codec", 2),
     ("proto", 2),
     ("auth", 2),
     ("origin", 2),

@@ -8,7 +8,10 @@ use super::source::Source;
 /// Crates whose modules have an order, which is that of the data's way.
 const MODULES: [(&str, &[&str]); 2] = [
     ("crates/replication/src/", &["peers", "raft", "meta", "queues", "cluster", "node"]),
-    ("crates/broker/src/", &["message", "services", "changes", "events", "dead_letter", "connection", "broker"]),
+    (
+        "crates/broker/src/",
+        &["message", "services", "changes", "events", "dead_letter", "connection", "broker", "stream"],
+    ),
 ];
 /// Files of the top folder that speak for the whole crate, and so may use all modules.
 const WHOLE_CRATE: [&str; 3] = ["lib.rs", "fuzzing.rs", "golden.rs"];

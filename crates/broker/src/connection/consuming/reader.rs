@@ -1,29 +1,27 @@
 //! A consumer of a stream. It keeps its own place and reads page by page, as its client makes room by acknowledging.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
-use amqp_codec::{methods::basic, properties::PropertiesView};
+use amqp_codec::methods::basic;
 use bytes::Bytes;
 use queue::StreamStart;
 use replication::{DeliveredRecord, StreamPage, clock};
 use telemetry::TaskKind;
 use tokio::task::JoinHandle;
-use types::{FieldValue, MessageRecord, Timestamp};
+use types::{FieldValue, Timestamp};
 
 use super::{
     super::{endpoint::Endpoint, shared::Shared},
     Consuming,
     consumer::{Consumer, Waiting},
 };
-use crate::{failure::Failure, services::mailbox::Mail};
+use crate::{failure::Failure, message::streamed::Filter, services::mailbox::Mail};
 
 /// The place of a consumer in its stream, and the messages that it wants.
 #[derive(Debug)]
 pub(crate) struct Reader {
     next: StreamStart,
-    /// The values of `x-stream-filter-value` that it wants; `None`: all messages.
-    filter: Option<BTreeSet<Bytes>>,
-    matches_unfiltered: bool,
+    filter: Filter,
     /// The number of messages that the last page has brought. The next is read when no earlier ones wait.
     last_page: usize,
     reading: Option<JoinHandle<()>>,
@@ -53,25 +51,13 @@ impl Reader {
             values.collect::<Option<_>>().ok_or_else(|| invalid("x-stream-filter", "\"expected strings\""))
         });
         let matches_unfiltered = arguments.get("x-stream-match-unfiltered") == Some(&FieldValue::Bool(true));
-        Ok(Box::new(Reader { next, filter: filter.transpose()?, matches_unfiltered, last_page: 0, reading: None }))
+        let filter = Filter { values: filter.transpose()?, matches_unfiltered };
+        Ok(Box::new(Reader { next, filter, last_page: 0, reading: None }))
     }
 
     /// Notes the offset at which the stream ended when the consumer was attached.
     pub(super) fn attached_at(&mut self, next_offset: u64) {
-        if let StreamStart::Offset(end) | StreamStart::Last { end } | StreamStart::Time { end, .. } = &mut self.next {
-            *end = next_offset.min(*end);
-        }
-    }
-
-    /// A record that cannot be read is wanted: its delivery fails, and so the client hears of it.
-    fn wants(&self, record: &Bytes) -> bool {
-        let Some(filter) = &self.filter else { return true };
-        let Ok(message) = MessageRecord::decode(record.clone()) else { return true };
-        match PropertiesView::new(&message.properties).and_then(|view| view.header(b"x-stream-filter-value")) {
-            Ok(Some(FieldValue::LongStr(value))) => filter.contains(&value),
-            Ok(_) => self.matches_unfiltered,
-            Err(_) => true,
-        }
+        self.next = self.next.before(next_offset);
     }
 }
 
@@ -96,7 +82,7 @@ impl Consuming {
         (reader.reading, reader.last_page) = (None, 0);
         for (seq, record) in (page.offset + 1..).zip(page.records.iter()) {
             reader.next = StreamStart::Offset(seq);
-            if reader.wants(record) {
+            if reader.filter.wants(record) {
                 let message = DeliveredRecord { record: record.clone(), redelivered: false, delivery_count: 0 };
                 consumer.supply.add(record.len());
                 consumer.waiting.push_back(Waiting { seq, message });

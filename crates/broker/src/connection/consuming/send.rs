@@ -5,14 +5,15 @@ use amqp_connection::{Delivery, Origin};
 use bytes::BytesMut;
 use origin::Stamped;
 use replication::DeliveredRecord;
+use stream_codec::record::Form;
 use tracing::error;
 use types::MessageRecord;
 
 use super::{
-    super::shared::Context,
+    super::shared::{Context, OUTPUT_HIGH},
     consumer::{Consumer, Waiting},
 };
-use crate::{failure::Failure, statistics::Count};
+use crate::{failure::Failure, message::streamed, statistics::Count};
 
 /// The most that a view adds to a message, as a rule. Unit: bytes.
 const VIEW_BYTES: usize = 800;
@@ -39,13 +40,14 @@ struct Envelope {
 impl Sending {
     pub(super) fn new(cx: &Context<'_>, channel: u16, number: u32, consumer: &mut Consumer) -> Self {
         let has_view = consumer.view.refresh(cx.shared, consumer.queue);
+        let count = if has_view { consumer.waiting.len().min(OUTPUT_HIGH / VIEW_BYTES) } else { 0 };
         Sending {
             channel,
             number,
             has_view,
             room: BytesMut::new(),
-            envelopes: Vec::new(),
-            messages: Vec::new(),
+            envelopes: Vec::with_capacity(count),
+            messages: Vec::with_capacity(count),
             bytes: 0,
         }
     }
@@ -58,9 +60,14 @@ impl Sending {
             error!(queue_id = %consumer.queue, seq, "a stored message cannot be read");
             Failure::unreadable()
         };
-        if self.has_view {
+        let is_streamed = consumer.reader.is_some() && Form::of(&record) != Form::Amqp;
+        // Behind a gathered message the others are gathered, too, and so keep their order.
+        if self.has_view || !self.messages.is_empty() || is_streamed {
             self.bytes += record.len() + VIEW_BYTES;
             let mut stamped = Stamped::decode(record).map_err(unreadable)?;
+            if is_streamed {
+                streamed::as_amqp(&mut stamped, &consumer.view.queue);
+            }
             self.add_offset(consumer, seq, &mut stamped.message)?;
             self.messages.push(stamped);
             self.envelopes.push(envelope);

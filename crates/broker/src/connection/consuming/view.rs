@@ -19,8 +19,8 @@ const ARGUMENT: &str = "x-sender-identity";
 pub(crate) struct SenderView {
     asked: Option<View>,
     of_policy: View,
-    /// The queue's name, for signatures.
-    queue: ShortStr,
+    /// The queue's name.
+    pub(super) queue: ShortStr,
     /// The version of policies at which these were looked up.
     version: Option<u64>,
 }

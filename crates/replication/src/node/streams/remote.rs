@@ -17,7 +17,10 @@ use tokio::{sync::oneshot, time::timeout};
 use types::{GroupId, NodeId, QueueId, Timestamp};
 
 use super::{Inner, PATIENCE, Place};
-use crate::{api::StreamPage, peers::wire};
+use crate::{
+    api::{StreamBatches, StreamPage},
+    peers::wire,
+};
 
 /// The open questions to other nodes, by their numbers.
 #[derive(Debug, Default)]
@@ -36,38 +39,33 @@ impl Drop for Open<'_> {
 }
 
 impl Inner {
-    pub(super) async fn read_from_leader(&self, group: GroupId, (queue, start): Place) -> Option<StreamPage> {
+    pub(super) async fn read_from_leader(&self, group: GroupId, (queue, start): Place) -> Option<StreamBatches> {
         let leader = self.client(group).known_leader().filter(|leader| self.liveness.is_up(*leader))?;
         let read = p::StreamRead { group: group.0, queue: queue.0, boot: self.boot, ..p::StreamRead::default() };
-        let read = match start {
-            StreamStart::Offset(offset) => p::StreamRead { offset, ..read },
-            StreamStart::Last { end } => p::StreamRead { offset: end, last: true, ..read },
-            StreamStart::Time { since, end } => p::StreamRead { offset: end, since_ms: Some(since.0), ..read },
-            _ => return None,
-        };
-        self.ask_for_page(leader, p::StreamRead { only_wait: true, ..read }).await?;
+        let read = from_start(read, start)?;
+        self.ask_node(leader, |number| Kind::StreamRead(p::StreamRead { number, only_wait: true, ..read })).await?;
         let _turn = self.streams.network.acquire().await;
-        let p::StreamPage { offset, records, .. } = self.ask_for_page(leader, read).await?;
-        (!records.is_empty()).then(|| StreamPage { offset, records: records.into() })
+        let page = self.ask_node(leader, |number| Kind::StreamRead(p::StreamRead { number, ..read })).await?;
+        let p::StreamPage { offset, records, batches, last_batch, .. } = page;
+        let ends = batches.as_chunks().0.iter().map(|[end, ms]| (*end, Timestamp(*ms))).collect();
+        (!records.is_empty()).then(|| StreamBatches {
+            page: StreamPage { offset, records: records.into() },
+            ends,
+            last_batch,
+        })
     }
 
     /// Answers another node.
     pub(in crate::node) fn answer_stream_read(&self, from: NodeId, read: p::StreamRead) {
-        let start = match (read.last, read.since_ms) {
-            (true, _) => StreamStart::Last { end: read.offset },
-            (false, Some(since)) => StreamStart::Time { since: Timestamp(since), end: read.offset },
-            (false, None) => StreamStart::Offset(read.offset),
-        };
         let (replica, peers) = (self.replica(GroupId(read.group)), Arc::clone(&self.peers));
-        let place = (QueueId(read.queue), start);
+        let place = (QueueId(read.queue), start_of(&read));
         telemetry::spawn(TaskKind::Background, "stream-read", async move {
             let page = match replica {
                 Some(replica) if read.only_wait => timeout(PATIENCE, replica.wait(place)).await.ok().and(None),
                 Some(replica) => replica.read(place).await,
                 None => None,
             };
-            let (offset, records) = page.map(|page| (page.offset, page.records.to_vec())).unwrap_or_default();
-            let page = p::StreamPage { number: read.number, boot: read.boot, offset, records };
+            let page = p::StreamPage { number: read.number, boot: read.boot, ..page.map(to_wire).unwrap_or_default() };
             peers.forward(from, wire::message(Kind::StreamPage(page)));
         });
     }
@@ -86,11 +84,40 @@ impl Inner {
         self.streams.questions.open.lock().retain(|_, (node, _)| *node != gone);
     }
 
-    async fn ask_for_page(&self, node: NodeId, read: p::StreamRead) -> Option<p::StreamPage> {
+    /// Sends the question that `ask` makes with its number.
+    pub(super) async fn ask_node(&self, node: NodeId, ask: impl FnOnce(u64) -> Kind) -> Option<p::StreamPage> {
         let (questions, (asker, answer)) = (&self.streams.questions, oneshot::channel());
         let open = Open(questions, questions.next.fetch_add(1, Ordering::Relaxed));
         questions.open.lock().insert(open.1, (node, asker));
-        self.peers.forward(node, wire::message(Kind::StreamRead(p::StreamRead { number: open.1, ..read })));
+        self.peers.forward(node, wire::message(ask(open.1)));
         timeout(PATIENCE, answer).await.ok()?.ok()
+    }
+}
+
+pub(super) fn from_start(read: p::StreamRead, start: StreamStart) -> Option<p::StreamRead> {
+    match start {
+        StreamStart::Offset(offset) => Some(p::StreamRead { offset, ..read }),
+        StreamStart::Last { end } => Some(p::StreamRead { offset: end, last: true, ..read }),
+        StreamStart::Time { since, end } => Some(p::StreamRead { offset: end, since_ms: Some(since.0), ..read }),
+        _ => None,
+    }
+}
+
+pub(super) fn start_of(read: &p::StreamRead) -> StreamStart {
+    match (read.last, read.since_ms) {
+        (true, _) => StreamStart::Last { end: read.offset },
+        (false, Some(since)) => StreamStart::Time { since: Timestamp(since), end: read.offset },
+        (false, None) => StreamStart::Offset(read.offset),
+    }
+}
+
+fn to_wire(StreamBatches { page, ends, last_batch }: StreamBatches) -> p::StreamPage {
+    let batches = ends.iter().flat_map(|(end, time)| [*end, time.0]).collect();
+    p::StreamPage {
+        offset: page.offset,
+        records: page.records.to_vec(),
+        batches,
+        last_batch,
+        ..p::StreamPage::default()
     }
 }

@@ -2,13 +2,18 @@
 
 use std::sync::Arc;
 
-use queue::StreamPart;
+use queue::{StreamPart, StreamQuestion};
 use storage::LogStore;
 use tokio::sync::Semaphore;
 use types::Blob;
 
 use super::Place;
-use crate::{api::StreamPage, blocking, queues::shard::ShardMachine, raft::group::Group};
+use crate::{
+    api::{StreamBatches, StreamPage},
+    blocking,
+    queues::shard::ShardMachine,
+    raft::group::Group,
+};
 
 /// Most parts and messages of a page, and the size of the entries that it may keep in memory, unless it has only one.
 const PARTS_MAX: usize = 256;
@@ -32,8 +37,18 @@ impl Replica {
     }
 
     /// Returns `None` when there is no message at that place, or its body is gone.
-    pub(super) async fn read(&self, (queue, start): Place) -> Option<StreamPage> {
-        let parts: Vec<_> = self.group.machine.lock().queues().read_stream(queue, start).take(PARTS_MAX).collect();
+    pub(super) async fn read(&self, (queue, start): Place) -> Option<StreamBatches> {
+        let (parts, facts): (Vec<_>, _) = {
+            let machine = self.group.machine.lock();
+            let parts = machine.queues().read_stream(queue, start).take(PARTS_MAX).collect();
+            (parts, machine.queues().stream_facts(queue, &StreamQuestion::Offset(start)))
+        };
+        let end = |part: &StreamPart| (part.offset + u64::from(part.slots.end - part.slots.start), part.time);
+        let ends = parts.iter().map(end).collect();
+        Some(StreamBatches { page: self.load(parts).await?, ends, last_batch: facts.last_batch })
+    }
+
+    async fn load(&self, parts: Vec<StreamPart>) -> Option<StreamPage> {
         if let Some(cached) = page(&parts, |index| self.group.log.cached_blob(index)) {
             return Some(cached);
         }

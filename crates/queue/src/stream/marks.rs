@@ -1,0 +1,82 @@
+//! The numbers that a stream keeps by name: the last publishing id of a publisher, the offset of a consumer (ADR 0051).
+//!
+//! They lie in the table that keeps dead letters from coming in twice, under ids that no queue can have. A mark has two
+//! rows: its value, and behind it the id of its stream.
+
+use types::QueueId;
+
+use crate::{Command, DeadLetterSource, Enqueue, Machine};
+
+const FIRST_ID: u64 = 1 << 63;
+
+/// The key of one such number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Mark(u64);
+
+impl Mark {
+    /// Makes a key of a hash over the stream's id and the name. It keeps 62 bits.
+    pub fn new(hash: u64) -> Self {
+        Mark((hash | FIRST_ID) & !1)
+    }
+
+    /// Returns the number of which [`Mark::new`] makes the same key.
+    pub fn bits(self) -> u64 {
+        self.0
+    }
+
+    /// Returns the command that lets the mark last as long as its stream. It goes before the first value.
+    pub fn keep_with(self, stream: QueueId) -> Command {
+        raise(self.owner(), stream.0)
+    }
+
+    /// Returns the commands that set the value, to a lower one too.
+    pub fn set(self, value: u64) -> [Command; 2] {
+        [Command::Forget { queues: vec![QueueId(self.0)] }, raise(QueueId(self.0), value)]
+    }
+
+    /// Returns the source of messages with these ids, one for each slot. The stream takes those above the mark, and
+    /// raises it.
+    pub fn source(self, numbers: Vec<u64>) -> DeadLetterSource {
+        DeadLetterSource { queue: QueueId(self.0), numbers }
+    }
+
+    /// Returns whether a row is a mark's. Clients choose its value, and nothing counts on from it.
+    pub(crate) fn is_row(row: QueueId) -> bool {
+        row.0 >= FIRST_ID
+    }
+
+    fn owner(self) -> QueueId {
+        QueueId(self.0 | 1)
+    }
+}
+
+impl Machine {
+    /// Returns the rows of the marks whose streams are gone, for [`Command::Forget`].
+    pub fn orphaned_marks(&self) -> impl Iterator<Item = QueueId> + '_ {
+        let stream = |row: QueueId| self.sources.up_to(Mark::new(row.0).owner()).map(QueueId);
+        self.mark_rows()
+            .map(|(row, _)| row)
+            .filter(move |row| stream(*row).is_none_or(|id| !self.queues.contains_key(&id)))
+    }
+
+    pub(super) fn mark(&self, mark: Mark) -> Option<u64> {
+        self.sources.up_to(QueueId(mark.0))
+    }
+
+    /// Returns the number of a stream's marks if this one is not among them, else zero.
+    pub(super) fn marks_beside(&self, stream: QueueId, mark: Mark) -> usize {
+        let is_of_stream = |(row, value): &(QueueId, u64)| row.0 & 1 == 1 && *value == stream.0;
+        if self.sources.up_to(mark.owner()).is_some() { 0 } else { self.mark_rows().filter(is_of_stream).count() }
+    }
+
+    fn mark_rows(&self) -> impl Iterator<Item = (QueueId, u64)> + '_ {
+        self.sources.iter().filter(|(row, _)| Mark::is_row(*row)).map(|(row, source)| (row, source.up_to))
+    }
+}
+
+fn raise(row: QueueId, value: u64) -> Command {
+    Command::Enqueue(Enqueue {
+        source: Some(DeadLetterSource { queue: row, numbers: vec![value] }),
+        ..Enqueue::default()
+    })
+}
