@@ -18,6 +18,7 @@
     reason = "a command line tool: it prints its report and its progress"
 )]
 
+mod agents;
 mod args;
 mod broker;
 mod burst;
@@ -79,6 +80,8 @@ enum Measurement {
     Subscribe(subscribe::SubscribeArgs),
     /// Publish to a new stream, which every reader reads whole; report rates, and check the offsets.
     Stream(stream::StreamArgs),
+    /// Connect many agents of OpenStack at once, with their queues and fanouts; report when each has been reached.
+    Agents(agents::AgentsArgs),
 }
 
 impl CommandLine {
@@ -89,6 +92,7 @@ impl CommandLine {
     pub async fn run(self) -> anyhow::Result<ExitCode> {
         match self.measurement {
             Measurement::Basic(command) => run(Args { command }).await,
+            Measurement::Agents(args) => agents::run(args).await,
             Measurement::Stream(args) => stream::run(args).await,
             Measurement::Subscribe(args) => connect::run(args.connect, Some(args.queues)).await,
         }

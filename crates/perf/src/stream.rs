@@ -11,7 +11,7 @@ use amqp_codec::{
 use anyhow::{Result, ensure};
 use bytes::Bytes;
 use tokio::task::JoinSet;
-use types::{FieldTable, FieldValue, ShortStr};
+use types::ShortStr;
 
 use crate::{
     args::{QueueType, URI_DEFAULT},
@@ -19,7 +19,8 @@ use crate::{
     client::{CHANNEL, Client, notice, unexpected},
     cpu,
     report_file::ReportFile,
-    scan, topology,
+    scan,
+    topology::{self, consume, table},
     uri::UriList,
 };
 
@@ -131,17 +132,7 @@ async fn publish(args: &StreamArgs, queue: &str, count: u32, confirmed: &Cell<u3
 /// Reads so many messages from the first on, and checks their offsets.
 async fn read(mut client: Client, queue: ShortStr, count: u64) -> Result<()> {
     client.call(CHANNEL, &basic::Qos { prefetch_size: 0, prefetch_count: PREFETCH, global: false }).await?;
-    let (consumer_tag, arguments) = (ShortStr::EMPTY, table("x-stream-offset", "first"));
-    let consume = basic::Consume {
-        queue,
-        consumer_tag,
-        no_local: false,
-        no_ack: false,
-        exclusive: false,
-        no_wait: false,
-        arguments,
-    };
-    client.call(CHANNEL, &consume).await?;
+    client.call(CHANNEL, &consume(queue, table("x-stream-offset", "first"))).await?;
     let (link, mut seen, mut acked) = (&mut client.link, 0, 0);
     loop {
         while let Some(frame) = link.input.next_frame()? {
@@ -164,8 +155,4 @@ async fn read(mut client: Client, queue: ShortStr, count: u64) -> Result<()> {
         }
         poll_fn(|cx| link.poll_fill(cx)).await?;
     }
-}
-
-fn table(name: &'static str, value: &'static str) -> FieldTable {
-    FieldTable(vec![(ShortStr::from_static(name), FieldValue::LongStr(value.into()))])
 }

@@ -1,10 +1,7 @@
 //! `quorate perf subscribe`: what services do when they start, or have lost their node. Each connects, declares its queue, binds it
 //! and consumes from it.
 
-use amqp_codec::{
-    Method,
-    methods::{basic, queue},
-};
+use amqp_codec::{Method, methods::queue};
 use anyhow::Result;
 use types::{FieldTable, ShortStr};
 
@@ -54,16 +51,7 @@ impl Queues {
             Method::QueueBindOk(_) => {}
             other => return Err(unexpected(&other)),
         }
-        let consume = basic::Consume {
-            queue,
-            consumer_tag: ShortStr::EMPTY,
-            no_local: false,
-            no_ack: false,
-            exclusive: false,
-            no_wait: false,
-            arguments: FieldTable::default(),
-        };
-        match client.call(CHANNEL, &consume).await? {
+        match client.call(CHANNEL, &topology::consume(queue, FieldTable::default())).await? {
             Method::BasicConsumeOk(_) => Ok(()),
             other => Err(unexpected(&other)),
         }

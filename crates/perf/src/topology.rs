@@ -1,6 +1,9 @@
 //! Declares queues, counts their messages, and deletes them.
 
-use amqp_codec::{Method, methods::queue};
+use amqp_codec::{
+    Method,
+    methods::{basic, queue},
+};
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
 use types::{FieldTable, FieldValue, ShortStr};
@@ -87,6 +90,17 @@ pub(crate) async fn delete(client: &mut Client, name: &str) -> Result<()> {
 /// When the name is too long.
 pub(crate) fn delete_method(name: &str) -> Result<queue::Delete> {
     Ok(queue::Delete { queue: ShortStr::copy_from(name)?, if_unused: false, if_empty: false, no_wait: false })
+}
+
+/// The method that consumes from a queue, with acknowledgements.
+pub(crate) fn consume(queue: ShortStr, arguments: FieldTable) -> basic::Consume {
+    let consumer_tag = ShortStr::EMPTY;
+    basic::Consume { queue, consumer_tag, no_local: false, no_ack: false, exclusive: false, no_wait: false, arguments }
+}
+
+/// A table with one argument.
+pub(crate) fn table(name: &'static str, value: &'static str) -> FieldTable {
+    FieldTable(vec![(ShortStr::from_static(name), FieldValue::LongStr(value.into()))])
 }
 
 fn passive(name: &str) -> Result<queue::Declare> {

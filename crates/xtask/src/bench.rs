@@ -23,7 +23,7 @@ use self::{
     load::Generator,
     outcome::{Figure, Outcome, Spread},
     rabbitmq::RabbitMq,
-    work::{WORKS, Work},
+    work::{Load, WORKS, Work},
 };
 use crate::{
     cargo,
@@ -130,8 +130,7 @@ fn compare(
     series: &mut [Series],
     comparison: &mut String,
 ) -> Result<()> {
-    let start = || RabbitMq::start(cluster.spec().folder.with_file_name("bench-rabbitmq"));
-    let rabbitmq = (args.against.as_deref() == Some(RABBITMQ)).then(start).transpose()?;
+    let rabbitmq = start_rabbitmq(cluster, args)?;
     let own = Broker::found(cluster, binary, args.tls)?;
     let named = |name: &str| Broker { name: name.to_owned(), ..own.clone() };
     let (ours, theirs) = if args.tls {
@@ -164,9 +163,23 @@ fn measure_alone(cluster: &Cluster, binary: &Path, args: &BenchArgs, series: &mu
         println!("\n{}", one.work.name);
         for _ in 0..args.rounds {
             one.ours.push(Broker::found(cluster, binary, args.tls)?.measure(cluster, one.work, args.seconds)?);
+            // RabbitMQ would take too long to declare the 10,000 queues of the other loads.
+            if let Load::Agents(_) = one.work.load {
+                cluster.down()?;
+                let measure = |rabbitmq: RabbitMq| rabbitmq.broker().measure(cluster, one.work, args.seconds);
+                match start_rabbitmq(cluster, args)?.map(measure).transpose() {
+                    Ok(outcome) => one.theirs.extend(outcome),
+                    Err(error) => println!("  RabbitMQ: {error:#}"),
+                }
+            }
         }
     }
     Ok(())
+}
+
+fn start_rabbitmq(cluster: &Cluster, args: &BenchArgs) -> Result<Option<RabbitMq>> {
+    let start = || RabbitMq::start(cluster.spec().folder.with_file_name("bench-rabbitmq"));
+    (args.against.as_deref() == Some(RABBITMQ)).then(start).transpose()
 }
 
 impl Broker {

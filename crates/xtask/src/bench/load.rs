@@ -60,7 +60,8 @@ impl Generator<'_> {
                 Outcome::of_pass(&self.report(FEW_QUEUES, uris)?, "/declare")
             }
             Load::Idle => self.idle(),
-            Load::Return => self.lose_node(),
+            Load::Return => self.lose_node(SUBSCRIBERS),
+            Load::Agents(arguments) => self.lose_node(&format!("agents {arguments}")),
         };
         asking.map(Asking::end).transpose()?;
         outcome
@@ -87,11 +88,12 @@ impl Generator<'_> {
         Ok(Activity::of(&self.broker.pids)?.since(&before))
     }
 
-    fn lose_node(&self) -> Result<Outcome> {
+    fn lose_node(&self, clients: &str) -> Result<Outcome> {
         let (first, others) = self.broker.uris.split_once(',').context("the cluster has only one node")?;
-        let _clients = self.hold(SUBSCRIBERS, first)?;
-        self.cluster.kill(&[1])?;
-        Outcome::of_pass(&self.report(&format!("{SUBSCRIBERS} --hold 0"), others)?, "")
+        let _clients = self.hold(clients, first)?;
+        thread::sleep(SETTLING);
+        shell::quiet(Command::new("kill").args(["-KILL", &self.broker.pids[0].to_string()]))?;
+        Outcome::of_pass(&self.report(&format!("{clients} --hold 0"), others)?, "")
     }
 
     /// Returns when all connections are open.

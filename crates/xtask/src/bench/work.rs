@@ -28,6 +28,8 @@ pub(super) enum Load {
     Idle,
     /// The clients of a killed node declare, bind and consume on the other nodes.
     Return,
+    /// The same for `quorate perf agents` with these arguments.
+    Agents(&'static str),
 }
 
 impl Work {
@@ -36,9 +38,9 @@ impl Work {
         matches!(self.load, Load::Part(_)) || matches!(self.load, Load::Run(arguments) if arguments.contains("--rate"))
     }
 
-    /// Returns whether the load needs a new cluster of its own, and so cannot run on another broker.
+    /// Returns whether the load needs a new cluster of its own.
     pub(super) fn needs_cluster(&self) -> bool {
-        matches!(self.load, Load::Idle | Load::Return)
+        matches!(self.load, Load::Idle | Load::Return | Load::Agents(_))
     }
 }
 
@@ -47,7 +49,7 @@ const fn run(name: &'static str, arguments: &'static str) -> Work {
 }
 
 /// All standard loads. The first takes a new cluster past its first log files; those that leave a disk with much to tidy come late.
-pub(super) static WORKS: [Work; 21] = [
+pub(super) static WORKS: [Work; 23] = [
     run("1 + 1, 1 KiB", "--size 1024"),
     run("1 + 1, 1 KiB, 1,000/s", "--size 1024 --rate 1000"),
     run("1 + 1, 1 KiB, one at a time", "--size 1024 --confirm-window 1"),
@@ -69,4 +71,6 @@ pub(super) static WORKS: [Work; 21] = [
     run("20 + 4, 8 MiB", "--publishers 20 --consumers 4 --size 8M --confirm-window 1 --prefetch 4 --ack-every 1"),
     Work { name: "idle: 10,000 queues, 1,000 connections", load: Load::Idle },
     Work { name: "10,000 clients return after a kill", load: Load::Return },
+    Work { name: "2,000 agents return: transient", load: Load::Agents("") },
+    Work { name: "2,000 agents return: replicated", load: Load::Agents("--replicated") },
 ];
