@@ -32,7 +32,7 @@ def connect(cluster, vhost):
 def filled(client, ids, name="", **more):
     assert client.declare(name) == s.OK
     client.publish(ids, **more)
-    assert client.confirms(len(ids)) == list(ids)
+    assert client.confirms(len(set(ids))) == sorted(set(ids))
     assert client.call(0x06, b"\0") == s.OK
     return client
 
@@ -101,6 +101,21 @@ def test_compressed_sub_entries_pass_through_and_amqp_sees_the_sender(cluster, v
     got = take(channel, "s", 2, {"x-stream-offset": "first", **ARGUMENTS})
     assert [(p.headers["x-stream-offset"], body) for _, p, body in got] == [(4999, data), (5000, b"2")]
     assert {sender_of(cluster.verifier, *one, vhost=vhost, queue="s").user for one in got} == {"conductor"}
+
+
+def test_each_node_names_itself_as_leader_and_replica(cluster, connect):
+    for client, ports in zip(map(connect, NODES), cluster.ports, strict=True):
+        client.send(0x0F, b"call", s.array([s.text("s"), s.text("none")]))
+        node = b"\0\0" + s.text("localhost") + pack(">I", ports["stream"])
+        streams = [s.text("s") + pack(">HHIH", s.OK, 0, 1, 0), s.text("none") + pack(">HhI", s.NO_STREAM, -1, 0)]
+        assert client.next(0x800F) == b"call" + s.array([node]) + s.array(streams)
+
+
+def test_no_exchange_has_a_name_that_marks_records(cluster):
+    for name in ("amq.", "amq.1", "amq.z"):
+        cluster.request("PUT", f"exchanges/%2F/{name}", {"type": "fanout"})
+        cluster.request("POST", "definitions", {"exchanges": [{"vhost": "/", "name": name, "type": "fanout"}]})
+        assert cluster.request("GET", f"exchanges/%2F/{name}").status_code == 404
 
 
 def test_a_filter_leaves_out_other_messages(connect):

@@ -12,6 +12,7 @@ mod metadata_snapshots;
 mod methods;
 mod peer_messages;
 mod raft_records;
+mod stream_frames;
 mod tables;
 mod topics;
 
@@ -28,6 +29,7 @@ pub use metadata_snapshots::metadata_snapshots;
 pub use methods::methods;
 pub use peer_messages::peer_messages;
 pub use raft_records::raft_records;
+pub use stream_frames::stream_frames;
 pub use tables::tables;
 pub use topics::topics;
 
@@ -35,7 +37,7 @@ pub use topics::topics;
 pub type Target = fn(&[u8]);
 
 /// All targets, by their names. Their binaries and their folders in `corpus` have the same names.
-pub const ALL: [(&str, Target); 14] = [
+pub const ALL: [(&str, Target); 15] = [
     ("frames", frames),
     ("methods", methods),
     ("tables", tables),
@@ -50,4 +52,5 @@ pub const ALL: [(&str, Target); 14] = [
     ("peer_messages", peer_messages),
     ("raft_records", raft_records),
     ("logins", logins),
+    ("stream_frames", stream_frames),
 ];

@@ -104,7 +104,7 @@ macro_rules! targets {
 
 targets! {
     frames methods tables headers connection topics definitions metadata_commands metadata_snapshots chunks checkpoints
-    peer_messages raft_records logins
+    peer_messages raft_records logins stream_frames
 }
 
 #[test]

@@ -36,6 +36,11 @@ pub trait Groups: Send + Sync + 'static {
     /// in another node's memory, so as not to wait in vain.
     fn is_node_up(&self, node: NodeId) -> bool;
 
+    /// Returns whether the cluster has other members than this node.
+    fn has_peers(&self) -> bool {
+        false
+    }
+
     /// Tells the group's leader whether a session has room for more messages of a consumer. Returns at once. If this is
     /// lost on the way, the leader sends again everything that the sessions of this node hold.
     ///

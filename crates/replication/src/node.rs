@@ -288,6 +288,10 @@ impl Groups for Replication {
         self.read_stored(group, from)
     }
 
+    fn has_peers(&self) -> bool {
+        self.0.members.nodes().len() > 1
+    }
+
     fn is_node_up(&self, node: NodeId) -> bool {
         node == self.0.identity.node || self.0.liveness.is_up(node)
     }

@@ -19,7 +19,7 @@ const SEQUENCE: u8 = 0x76;
 const VALUE: u8 = 0x77;
 
 /// The most that is converted beside the body: a content header has to fit a frame, of 128 KiB as a rule. Unit: bytes.
-const HEAD_BYTES_MAX: usize = 64 * 1024;
+pub(crate) const HEAD_BYTES_MAX: usize = 64 * 1024;
 
 /// Writes a message of AMQP 0-9-1 in AMQP 1.0, behind its size.
 pub(crate) fn encode(out: &mut BytesMut, message: &MessageRecord) -> Result<(), DecodeError> {

@@ -8,7 +8,12 @@ use amqp_codec::BasicProperties;
 use bytes::Bytes;
 use types::{BlobBuilder, FieldTable, FieldValue, MessageRecord, RecordParts, ShortStr};
 
-use crate::{Entry, Published, entry::BATCH_HEAD_BYTES, message, wire::size};
+use crate::{
+    Entry, Published,
+    entry::BATCH_HEAD_BYTES,
+    message::{self, HEAD_BYTES_MAX},
+    wire::size,
+};
 
 const ENCODED: &[u8] = b"amq.1";
 const COMPRESSED: &[u8] = b"amq.z";
@@ -77,7 +82,13 @@ pub fn store(
 /// The message keeps its user id only if that is `sender`: consumers rely on the broker to have checked it.
 pub fn to_amqp(stored: &mut MessageRecord, stream: &ShortStr, sender: &[u8]) {
     let (mut properties, body) = match (stored.exchange.as_bytes(), stored.body.clone()) {
-        (ENCODED, body) => message::decode(body.clone()).unwrap_or_else(|_| (BasicProperties::default(), body)),
+        (ENCODED, body) => {
+            // A value of one byte can become one of nine.
+            let fits = |(properties, data): &(BasicProperties, Bytes)| {
+                9 * (body.len() - data.len()) < HEAD_BYTES_MAX || properties.to_bytes().len() <= HEAD_BYTES_MAX
+            };
+            message::decode(body.clone()).ok().filter(fits).unwrap_or_else(|| (BasicProperties::default(), body))
+        }
         (COMPRESSED, body) if body.len() >= BATCH_HEAD_BYTES => {
             let codec = ["none", "gzip", "snappy", "lz4", "zstd"].get(usize::from(body[0] >> 4 & 7));
             let properties = BasicProperties {

@@ -63,7 +63,10 @@ fn a_user_id_is_only_passed_on_for_that_user() {
 #[test]
 fn bytes_that_are_no_message_become_a_body() {
     let deep = [&b"\0\x53\x74\xd0\0\0\xff\x04\0\0\0\x01"[..], &[0; 0xff00]].concat();
-    for bytes in [&b"plain"[..], &MESSAGE[..MESSAGE.len() - 1], &deep].map(Bytes::copy_from_slice) {
+    let zeros = b"\0\x53\x74\xd1\0\0\x40\x10\0\0\0\x02\xa1\x01k\xd0\0\0\x40\x04\0\0\x40\0";
+    let growing = [&zeros[..], &[0x43; 0x4000]].concat();
+    assert!(message::decode(growing.clone().into()).is_ok());
+    for bytes in [&growing[..], b"plain", &MESSAGE[..MESSAGE.len() - 1], &deep].map(Bytes::copy_from_slice) {
         assert_eq!(as_amqp(bytes.clone(), b""), (BasicProperties::default(), bytes));
     }
 }

@@ -52,7 +52,9 @@ public class Streams {
         });
         run("a named producer doubles nothing", stream -> {
             send(producer(stream).name("p"), 0, 100);
-            same(99L, producer(stream).name("p").build().getLastPublishingId());
+            try (Producer again = producer(stream).name("p").build()) {
+                same(99L, again.getLastPublishingId());
+            }
             send(producer(stream).name("p"), 50, 200);
             new Reader(consumer(stream).offset(OffsetSpecification.timestamp(1))).expect(0, 200);
         });

@@ -20,8 +20,8 @@ use crate::{
     suites::{over_tls::GO_LINES, parse_skipped},
 };
 
-/// How long a suite may take. Each takes about a minute.
-const LIMIT: Duration = Duration::from_secs(200);
+/// How long a suite may take. Each takes one to two minutes.
+const LIMIT: Duration = Duration::from_secs(400);
 const RABBIT_HOLE: &str = "github.com/michaelklishin/rabbit-hole/v3@v3.5.0";
 const STREAM_CLIENT: &str = "github.com/rabbitmq/rabbitmq-stream-go-client@v1.8.3";
 
@@ -69,7 +69,9 @@ fn specs(site: &Site, folder: &Path, skipped: &[(String, String)]) -> Result<Vec
     let results = site.folder().join("results.json");
     let mut suite = site.command(folder.join("suite"));
     suite.current_dir(folder).arg(format!("-ginkgo.json-report={}", results.display()));
-    suite.args(["-ginkgo.no-color", "-ginkgo.succinct"]);
+    suite
+        .args(["-ginkgo.no-color", "-ginkgo.succinct", "-ginkgo.seed=1"])
+        .stderr(fs::File::create(site.folder().join("suite.log"))?);
     suite.args(skipped.iter().map(|(name, _)| format!("-ginkgo.skip={}$", quoted(name))));
     let mut output = Vec::new();
     // The status is that of the worst test, and each of them is in the results.

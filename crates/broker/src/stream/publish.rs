@@ -23,6 +23,8 @@ use crate::{
 /// The size at which a publisher's chunk takes no further frame, and the number of entries at which it does not.
 const DRAFT_BYTES: usize = 1024 * 1024;
 const DRAFT_ENTRIES: usize = 65_536;
+/// Most messages of a batch in the stream. Consumers give credit by the batch, and have no other way to bound their backlog.
+const BATCH_MAX: u32 = 128;
 /// The most that the records of one frame may take beside their bodies, and the share of each offset in that. A few
 /// bytes of sub-entries can stand for very many messages; this allows 262,144 at most. Unit: bytes.
 const OVERHEAD_MAX: usize = 16 * 1024 * 1024;
@@ -75,9 +77,20 @@ impl Publisher {
         if self.draft.ids.is_empty() || (self.mark.is_some() && self.in_flight > 0) {
             return;
         }
-        let Draft { mut blob, sizes, numbers, ids } = std::mem::take(&mut self.draft);
+        let Draft { mut blob, sizes, numbers, mut ids } = std::mem::take(&mut self.draft);
+        if self.mark.is_some() {
+            // Clients keep their messages by id, and the one for Rust panics at a second confirm.
+            ids.sort_unstable();
+            ids.dedup();
+        }
         let (count, bytes, number, back) = (blob.slot_count(), blob.record_bytes(), self.number, Arc::clone(line));
-        let runs = vec![EnqueueRun { queue: self.stream.id, count, ..EnqueueRun::default() }];
+        let run = |first_slot| EnqueueRun {
+            queue: self.stream.id,
+            first_slot,
+            count: BATCH_MAX.min(count - first_slot),
+            ..EnqueueRun::default()
+        };
+        let runs = (0..count.div_ceil(BATCH_MAX)).map(|batch| run(batch * BATCH_MAX)).collect();
         let enqueue = Enqueue { first_slot: 0, sizes, runs, source: self.mark.map(|mark| mark.source(numbers)) };
         self.in_flight += 1;
         shared.in_flight_bytes += bytes;

@@ -76,7 +76,7 @@ impl StreamSession {
             _ => knows.map(missing),
         };
         let streams: Option<Vec<_>> = names.iter().map(|name| Some((name.clone(), code(name)?))).collect();
-        let has_replicas = shared.services.metadata().read().cluster().members.len() > 1;
+        let has_replicas = shared.services.groups().has_peers();
         self.output.metadata(call, &self.advertised, has_replicas, &streams.ok_or(Stop::Missing)?);
         Ok(())
     }
