@@ -19,6 +19,7 @@ pub mod image;
 pub mod install;
 pub mod lints;
 pub mod onto_path;
+pub mod openstack;
 pub mod package;
 pub mod page;
 pub mod paths;

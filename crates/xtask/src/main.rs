@@ -4,7 +4,9 @@
 use std::process::ExitCode;
 
 use clap::Parser;
-use xtask::{bench, chart, cluster, demo, docs, faults, fix, fuzz, image, onto_path, package, sim, test, tidy, verify};
+use xtask::{
+    bench, chart, cluster, demo, docs, faults, fix, fuzz, image, onto_path, openstack, package, sim, test, tidy, verify,
+};
 
 /// Quorate's tasks
 #[derive(Debug, Parser)]
@@ -33,6 +35,8 @@ enum Task {
     Demo(demo::DemoArgs),
     /// Standard works on a cluster of its own, and on another broker in turn
     Bench(bench::BenchArgs),
+    /// oslo.messaging's simulator and a small cloud from PyPI, while nodes are killed
+    Openstack(openstack::OpenStackArgs),
     /// Faults of networks, disks and processes under load, on clusters of their own
     Faults(faults::FaultsArgs),
     /// Nodes, clients, a network and disks that fail, all from one seed
@@ -56,6 +60,7 @@ fn main() -> ExitCode {
         Task::Tidy => tidy::run(),
         Task::Demo(args) => demo::run(args),
         Task::Bench(args) => bench::run(&args),
+        Task::Openstack(args) => openstack::run(args),
         Task::Faults(args) => faults::run(&args),
         Task::Sim(args) => sim::run(&args),
         Task::Chart(args) => chart::run(&args),

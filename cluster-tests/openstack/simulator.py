@@ -1,0 +1,32 @@
+"""The simulator that the source distribution of oslo.messaging has: ten clients call one server."""
+
+import json
+import shutil
+import sys
+from collections.abc import Callable
+from importlib.metadata import version
+from pathlib import Path
+
+from processes import Outcome, Processes
+
+
+def prepare(processes: Processes) -> Callable[[int], Outcome]:
+    """Starts the server, and returns the work of the clients."""
+    sources = Path(sys.prefix) / f"oslo_messaging-{version('oslo.messaging')}"
+    if not sources.exists():
+        download = ["pip", "download", "--no-deps", "--no-binary=oslo.messaging"]
+        processes.run("pip", *download, f"oslo.messaging=={version('oslo.messaging')}")
+        processes.run("pip", "tar", "-xf", f"{sources.name}.tar.gz", "-C", sys.prefix)
+    shutil.copy(sources / "tools/messages_length.yaml", ".")
+    simulator = ["python3", str(sources / "tools/simulator.py"), "--config-file=messaging.conf"]
+    processes.start("rpc-server", *simulator, "rpc-server")
+    processes.until("the server", lambda: "seq: 1 " in Path("rpc-server.log").read_text())
+
+    def call(seconds: int) -> Outcome:
+        processes.run("rpc-client", *simulator, f"-l{seconds}", "-jcalls.json", "rpc-client", "-p10", "--timeout=30")
+        calls = json.loads(Path("calls.json").read_text())["summary"]["round_trip"]
+        # The simulator's own count leaves out the calls that fail after its last second.
+        failures = Path("rpc-client.log").read_text().count(" on CALL for message ")
+        return Outcome(calls["count"], failures, calls.get("max_latency", 0))
+
+    return call
