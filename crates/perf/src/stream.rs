@@ -1,6 +1,11 @@
 //! `quorate perf stream`: one publisher fills a new stream, and every reader reads all of it.
 
-use std::{cell::Cell, future::poll_fn, process::ExitCode, time::Instant};
+use std::{
+    cell::Cell,
+    future::poll_fn,
+    process::ExitCode,
+    time::{Duration, Instant},
+};
 
 use amqp_codec::{
     Method,
@@ -49,6 +54,9 @@ pub(crate) struct StreamArgs {
     /// The readers begin when these messages are there, and the publisher goes on beside them.
     #[arg(long)]
     replay: bool,
+    /// Replay again for each of these, beside a publisher that sends so many messages a second.
+    #[arg(long, value_delimiter = ',', value_name = "N[,N...]", requires = "replay")]
+    beside: Vec<u32>,
     /// Ids of processes on this host; the report includes their CPU time per message.
     #[arg(long, value_delimiter = ',', value_name = "PID[,PID...]")]
     broker_pids: Vec<u32>,
@@ -72,12 +80,21 @@ pub(crate) async fn run(args: StreamArgs) -> Result<ExitCode> {
 }
 
 async fn measure(args: &StreamArgs, name: &str) -> Result<serde_json::Value> {
-    let (messages, confirmed) = (f64::from(args.messages), Cell::new(0));
     if args.replay {
         let begin = Instant::now();
-        publish(args, name, args.messages, &confirmed).await?;
-        println!("publisher alone: {:.0} messages a second", messages / begin.elapsed().as_secs_f64());
+        publish(args, name, args.messages, None, &Cell::new(0)).await?;
+        println!("publisher alone: {:.0} messages a second", f64::from(args.messages) / begin.elapsed().as_secs_f64());
     }
+    let report = read_all(args, name, None).await?;
+    for rate in &args.beside {
+        read_all(args, name, Some(*rate)).await?;
+    }
+    Ok(report)
+}
+
+/// Lets all readers read, beside a publisher of that rate or one that sends as fast as it can.
+async fn read_all(args: &StreamArgs, name: &str, rate: Option<u32>) -> Result<serde_json::Value> {
+    let (messages, confirmed) = (f64::from(args.messages), Cell::new(0));
     let mut clients = Vec::new();
     for number in 0..args.readers {
         clients.push(topology::connect(&args.uri.only(number)).await?);
@@ -92,10 +109,9 @@ async fn measure(args: &StreamArgs, name: &str) -> Result<serde_json::Value> {
         anyhow::Ok(())
     };
     if args.replay {
-        confirmed.set(0);
-        tokio::select! { done = all_read => done?, failed = publish(args, name, u32::MAX, &confirmed) => failed? }
+        tokio::select! { done = all_read => done?, failed = publish(args, name, u32::MAX, rate, &confirmed) => failed? }
     } else {
-        tokio::try_join!(all_read, publish(args, name, args.messages, &confirmed))?;
+        tokio::try_join!(all_read, publish(args, name, args.messages, rate, &confirmed))?;
     }
     let (seconds, cpu) = (begin.elapsed().as_secs_f64(), cpu::cpu_seconds_of(&args.broker_pids) - cpu_before);
     let (published, per_second) = (f64::from(confirmed.get()) / seconds, messages / seconds);
@@ -105,14 +121,21 @@ async fn measure(args: &StreamArgs, name: &str) -> Result<serde_json::Value> {
     Ok(serde_json::json!({"per_second": per_second, "published_per_second": published, "cpu_us": cpu_us}))
 }
 
-async fn publish(args: &StreamArgs, queue: &str, count: u32, confirmed: &Cell<u32>) -> Result<()> {
+async fn publish(args: &StreamArgs, queue: &str, count: u32, rate: Option<u32>, confirmed: &Cell<u32>) -> Result<()> {
     let mut client = topology::connect(&args.uri).await?;
     client.call(CHANNEL, &confirm::Select { no_wait: false }).await?;
     let (size, frame_max) = (args.size.into(), client.frame_max);
     let mut burst = Burst::new(&Template { queue, size, persistent: true, frame_max, copies_max: 250 }, CHANNEL);
     let (mut sent, copies) = (0, u64::try_from(burst.copies())?);
+    let begin = Instant::now();
     while confirmed.get() < count {
-        let allowed = (u64::from(confirmed.get()) + WINDOW).min(count.into());
+        let elapsed_ms = u64::try_from(begin.elapsed().as_millis())?;
+        let due = rate.map_or(u64::MAX, |rate| u64::from(rate) * elapsed_ms / 1000);
+        if due <= confirmed.get().into() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            continue;
+        }
+        let allowed = (u64::from(confirmed.get()) + WINDOW).min(count.into()).min(due);
         while sent < allowed {
             let now = copies.min(allowed - sent);
             burst.launch(now.try_into()?);
