@@ -13,6 +13,7 @@ from support.checks import await_expiry, await_revocation, refused, round_trip, 
 from support.cluster import Cluster, until
 from support.keystone import Keystone, User
 
+PIFPAF = Path(__file__).resolve().parents[3] / "cluster-tests/pifpaf"
 QUORUM = ["rabbit_quorum_queue", "rabbit_transient_quorum_queue", "use_queue_manager"]
 OSLO_OPTIONS = {"defaults": [], "quorum": QUORUM, "streams": [*QUORUM, "rabbit_stream_fanout"]}
 BACKENDS = """
@@ -91,22 +92,24 @@ class TestWithAnswersThatLastAnHour:
     def test_the_suite_of_oslo_messaging_with_an_application_credential(self, cluster, keystone, tmp_path):
         login = User(keystone).login
 
-        def run(vhost, options):
+        def run(part, vhost):
             env = {**os.environ, "OSLO_LOCK_PATH": str(tmp_path)}
             url = cluster.url("rabbit", cluster.vhost(vhost), *login)
             env["RPC_TRANSPORT_URL"] = env["NOTIFY_TRANSPORT_URL"] = url
-            # One of its tests starts `python3`.
-            env["PATH"] = f"{Path(sys.executable).parent}:{env['PATH']}"
-            command = [sys.executable, Path(__file__).parent / "support/oslo_suite.py", *options]
+            # Its tests start `python3` and `rabbitmq-server`.
+            env["PATH"] = f"{Path(sys.executable).parent}:{PIFPAF}:{env['PATH']}"
+            command = [sys.executable, Path(__file__).parent / "support/oslo_suite.py", part, *OSLO_OPTIONS[vhost]]
             # The queue manager reads the start time of its process group's leader, which must still run.
             done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=700, start_new_session=True)
-            print(vhost, done.stderr[-6000:])
+            print(part, vhost, done.stderr[-6000:])
             return done.returncode
 
-        # A run sleeps for most of its five minutes, so they run side by side.
+        # A run sleeps for most of its time, so they run side by side, but for those with fixed ports.
         with ThreadPoolExecutor() as pool:
-            assert list(pool.map(run, OSLO_OPTIONS, OSLO_OPTIONS.values())) == [0, 0, 0]
-        assert run("nova", ["metrics"]) == 0
+            codes = list(pool.map(run, ["test_functional"] * 3, OSLO_OPTIONS))
+            loggers = pool.map(run, ["notify.test_logger"] * 3, OSLO_OPTIONS)
+            codes += [run("test_rabbitmq", vhost) for vhost in OSLO_OPTIONS] + list(loggers)
+        assert codes + [run("test_functional.MetricsTestCase", vhost) for vhost in OSLO_OPTIONS] == [0] * 12
 
 
 class TestWithAnswersThatLastASecond:

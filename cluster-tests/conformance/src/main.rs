@@ -38,6 +38,9 @@ struct Args {
     /// Only these parts
     #[arg(long, value_delimiter = ',')]
     only: Vec<Part>,
+    /// All but these parts
+    #[arg(long, value_delimiter = ',')]
+    except: Vec<Part>,
 }
 
 /// The offset between the ports of the nodes with TLS and those of the other cluster.
@@ -88,7 +91,7 @@ fn main() -> ExitCode {
 fn run(args: &Args) -> Result<()> {
     let root = paths::root()?;
     let mut report = Report::default();
-    let wanted = |part| args.only.is_empty() || args.only.contains(&part);
+    let wanted = |part| (args.only.is_empty() || args.only.contains(&part)) && !args.except.contains(&part);
     // What is off by default, but is to be tested.
     let settings = "\n[auth]\nmechanisms = [\"PLAIN\", \"AMQPLAIN\", \"RABBIT-CR-DEMO\"]\n".to_owned();
     let spec = ClusterSpec { settings, ..ClusterSpec::beside(&root, "conformance", args.port_offset) };

@@ -36,7 +36,12 @@ pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) ->
     };
     report.heading("senders");
     for check in ["ruff check", "ruff format --check", "mypy"] {
-        report.record(&format!("clients/python passes {check}"), shell::quiet(&mut module(check)).map(drop));
+        for folder in ["clients/python", "cluster-tests/openstack"] {
+            report.record(
+                &format!("{folder} passes {check}"),
+                shell::quiet(module(check).current_dir(root.join(folder))),
+            );
+        }
     }
     let cluster = Cluster::new(ClusterSpec::beside(root, "audit", port_offset));
     report.record("a stored message that was altered on one node is found", audit(&cluster, broker));
