@@ -30,6 +30,8 @@ spec:
     ports:
     - port: 5672
     - port: 5671
+    - port: 5552
+    - port: 5551
   - from:
     - podSelector:
         matchLabels:
@@ -406,6 +408,12 @@ spec:
   - name: https
     port: 15671
     targetPort: https
+  - name: stream
+    port: 5552
+    targetPort: stream
+  - name: stream-tls
+    port: 5551
+    targetPort: stream-tls
   selector:
     app.kubernetes.io/component: node
     app.kubernetes.io/instance: mq
@@ -594,6 +602,10 @@ spec:
           name: amqps
         - containerPort: 15671
           name: https
+        - containerPort: 5552
+          name: stream
+        - containerPort: 5551
+          name: stream-tls
         readinessProbe:
           failureThreshold: 2
           httpGet:
