@@ -89,6 +89,57 @@ def test_all_is_stored_that_a_client_sent_before_it_closed_its_side(connect):
     assert client.confirms(300) == list(range(300)) and client.next(s.CLOSE) is None
 
 
+def stores(offsets):
+    return b"".join(s.sized(b"\0\x0a\0\1" + s.text("c", "s") + pack(">Q", offset)) for offset in offsets)
+
+
+def close_by_operator(cluster, vhost):
+    for shown in cluster.api("GET", f"vhosts/{vhost}/connections"):
+        cluster.request("DELETE", f"connections/{shown['name']}")
+
+
+@pytest.mark.parametrize("end", ["operator", "shutdown"])
+def test_offsets_count_that_cross_the_end_of_their_connection(cluster, vhost, connect, end):
+    client = connect(4)
+    assert client.declare() == s.OK
+    client.socket.sendall(stores(range(50)))
+    if end == "operator":
+        close_by_operator(cluster, vhost)
+    else:
+        cluster.running[4].terminate()
+    assert client.next(s.CLOSE) is None
+    client.publish([1])
+    client.socket.sendall(stores(range(50, 100)))
+    client.socket.shutdown(socket.SHUT_WR)
+    if end == "shutdown":
+        assert cluster.running.pop(4).wait() == 0
+        cluster.start()
+    other = connect()
+    until(lambda: other.query(0x0B, "c") == (s.OK, 99))
+    assert other.call(0x1F, s.text("s"), pack(">H", 3)) == s.OK and other.rest == s.at(0)
+
+
+def test_offsets_count_that_came_before_a_reset(connect):
+    client, other = connect(4), connect()
+    # The node meets the reset when it answers the question, while the offsets wait behind it.
+    client.socket.sendall(s.sized(b"\0\x0b\0\1call" + s.text("c", "s")) + stores(range(100)))
+    client.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, pack("ii", 1, 0))
+    client.input.close()
+    client.socket.close()
+    until(lambda: other.query(0x0B, "c") == (s.OK, 99))
+
+
+def test_no_offset_counts_after_a_bad_frame_or_the_deletion_of_its_user(cluster, vhost, connect):
+    cluster.vhost(vhost, "leaver")
+    faulty, leaver = connect(), connect(user="leaver")
+    faulty.send(0x63)
+    cluster.api("DELETE", "users/leaver")
+    assert faulty.next(s.CLOSE)[5] == 0x0D and leaver.next(s.CLOSE) is None
+    for client in (faulty, leaver):
+        client.socket.sendall(stores([1]))
+    assert filled(connect(), [1]).query(0x0B, "c")[0] == s.NO_OFFSET
+
+
 def test_compressed_sub_entries_pass_through_and_amqp_sees_the_sender(cluster, vhost, connect):
     data = gzip.compress(s.sized(b"m") * 5000)
     entry = pack(">BHI", 0x90, 5000, 25000) + s.sized(data)

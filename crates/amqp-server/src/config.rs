@@ -22,6 +22,7 @@ pub struct Config {
     /// On any other connection no such header is accepted.
     pub proxy_protocol_from: Vec<IpNet>,
     /// How long clients may take to answer `connection.close` when the node stops, before their sockets are dropped.
+    /// Stream clients have as long for their last offsets, however their connection ends.
     pub shutdown_patience: Duration,
 }
 

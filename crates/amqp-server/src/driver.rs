@@ -9,6 +9,8 @@
 //! timer is due. Reading stops while the handler has too much under way or an alarm blocks the client; deliveries stop
 //! while the client does not read.
 
+mod parting;
+
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use amqp_codec::ReplyCode;
@@ -141,6 +143,7 @@ impl Driver {
         let Driver { mut socket, shutdown, shutdown_patience, mut wire } = self;
         let outcome = wire.converse(&mut socket, &shutdown, shutdown_patience).await;
         wire.handler.log_end(&wire.connection, outcome.as_ref().err());
+        wire.take_last_offsets(&mut socket, shutdown_patience).await;
         let is_heard = outcome.is_ok() && !wire.is_ended;
         let closing = async {
             if is_heard {
@@ -340,11 +343,13 @@ impl Wire {
         let has_room = || {
             self.connection.wants_input()
                 && self.handler.wants_input()
-                && self.stream.as_deref().is_none_or(StreamSession::wants_input)
                 && self.connection.pending_output_bytes() < UNREAD_MAX
         };
         // What comes at the end is passed over: a client that is stopped from writing may never read why.
-        let reading = !self.is_ended && !self.is_behind && (self.connection.is_ending() || has_room());
+        let reading = !self.is_ended
+            && !self.is_behind
+            && self.stream.as_deref().is_none_or(StreamSession::wants_input)
+            && (self.connection.is_ending() || has_room());
         if reading != self.is_reading {
             self.is_reading = reading;
             self.connection.set_reading(clock::now(), reading);

@@ -4,6 +4,7 @@ mod secure;
 
 use std::{
     io::{self, IoSlice},
+    net,
     pin::pin,
     sync::Arc,
     task::{Context, Poll, Waker},
@@ -11,6 +12,7 @@ use std::{
 
 use bytes::BytesMut;
 use rustls::{ServerConfig, ServerConnection};
+use socket2::SockRef;
 use tokio::{
     io::{AsyncReadExt, Interest, Ready},
     net::TcpStream,
@@ -111,12 +113,22 @@ impl Socket {
         self.secure.as_ref().is_some_and(|secure| secure.connection().wants_write())
     }
 
+    /// Closes the sending side. The socket can still be read.
+    pub(crate) fn close_output(&mut self) {
+        self.finish_tls();
+        SockRef::from(&self.stream).shutdown(net::Shutdown::Write).ok();
+    }
+
     /// Tells the client that nothing more comes, and returns the socket itself.
     pub(crate) fn finish(mut self) -> TcpStream {
+        self.finish_tls();
+        self.stream
+    }
+
+    fn finish_tls(&mut self) {
         if let Some(secure) = &mut self.secure {
-            // Who is not there any more cannot be told.
+            // A client that has left cannot be told.
             secure.finish(&self.stream).ok();
         }
-        self.stream
     }
 }

@@ -21,7 +21,7 @@ use std::{
 };
 
 use amqp_codec::ReplyCode;
-use amqp_connection::Connection;
+use amqp_connection::{CloseReason, Connection};
 use bytes::{Bytes, BytesMut};
 use queue::Mark;
 use stream_codec::{Advertised, Code, Output};
@@ -46,6 +46,8 @@ pub struct StreamSession {
     address: Address,
     input: BytesMut,
     is_input_over: bool,
+    /// The client has made a fault, after which nothing that it sends counts.
+    has_failed: bool,
     output: Output,
     handshake: Handshake,
     /// The reason why the next request is not read.
@@ -74,6 +76,7 @@ impl StreamSession {
             address: Address { channel: 0, session: shared.services.registry().open(handler.mailbox(), 0) },
             input: BytesMut::new(),
             is_input_over: false,
+            has_failed: false,
             output: Output::default(),
             handshake: Handshake::new(),
             wait: None,
@@ -145,8 +148,26 @@ impl StreamSession {
         self.input.is_empty()
     }
 
+    /// Returns whether offsets of the client may still come or wait to be stored, though its connection is over. Until
+    /// then the caller goes on passing bytes and mail, for as long as its patience lasts.
+    pub fn awaits_last_offsets(&self, conn: &Connection, handler: &ConnectionHandler) -> bool {
+        let is_busy = !self.input.is_empty() || self.wait.is_some() || handler.shared.in_flight_bytes > 0;
+        self.takes_last_offsets(conn) && (!self.is_input_over || is_busy)
+    }
+
+    /// The protocol does not answer an offset, so a client cannot know that it has to send one again. Offsets therefore
+    /// count even when the socket has broken, or an operator or a shutdown has ended the connection.
+    fn takes_last_offsets(&self, conn: &Connection) -> bool {
+        let is_cut_off = matches!(
+            conn.close_reason(),
+            Some(CloseReason::Lost | CloseReason::Server { code: ReplyCode::ConnectionForced, .. })
+        );
+        is_cut_off && self.handshake.has_opened && !self.has_failed
+    }
+
     /// Closes the connection for a fault of the client.
     fn fail(&mut self, cx: &mut Context<'_>, code: Code, text: &str) {
+        self.has_failed = true;
         crate::metrics::client_error();
         self.handshake.farewell.get_or_insert_with(|| (code, text.to_owned()));
         cx.conn.close(ReplyCode::CommandInvalid, text);

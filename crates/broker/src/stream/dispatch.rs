@@ -56,7 +56,7 @@ impl From<Failure> for Stop {
 impl StreamSession {
     /// Serves the next request. Returns whether another may follow now.
     pub(super) fn serve_next(&mut self, cx: &mut Context<'_>, begin: Instant) -> bool {
-        if cx.conn.is_ending() {
+        if cx.conn.is_ending() && !self.takes_last_offsets(cx.conn) {
             self.input.clear();
             return false;
         }
@@ -135,6 +135,8 @@ impl StreamSession {
     fn serve(&mut self, cx: &mut Context<'_>, request: &Request, knows: Knows) -> Served {
         match request {
             _ if !cx.shared.is_open => self.shake_hands(cx, request),
+            Request::StoreOffset { reference, stream, offset } => self.store_offset(cx, reference, stream, *offset),
+            _ if cx.conn.is_ending() => Ok(()),
             Request::DeclarePublisher { call, id, reference, stream } => {
                 self.declare_publisher(cx, *call, *id, reference, stream)
             }
@@ -150,7 +152,6 @@ impl StreamSession {
                 self.turn_answered(*correlation, *offset);
                 Ok(())
             }
-            Request::StoreOffset { reference, stream, offset } => self.store_offset(cx, reference, stream, *offset),
             Request::QueryOffset { call, reference, stream } => self.query(cx, *call, Named::Offset, reference, stream),
             Request::QueryPublisherSequence { call, reference, stream } => {
                 self.query(cx, *call, Named::Publisher, reference, stream)

@@ -25,6 +25,7 @@ pub(super) struct Handshake {
     mechanisms: Vec<Bytes>,
     client_properties: FieldTable,
     is_challenged: bool,
+    pub(super) has_opened: bool,
     is_over: bool,
     /// The request that the connection has to answer, and its code if the connection ends instead.
     asking: Option<(Call, Code)>,
@@ -169,6 +170,7 @@ impl StreamSession {
                 output.tune(tune.frame_max, tune.heartbeat);
             }
             (Method::ConnectionOpenOk(_), Some((call, _))) => {
+                handshake.has_opened = true;
                 let pairs =
                     [("advertised_host", advertised.host.clone()), ("advertised_port", advertised.port.to_string())];
                 output
