@@ -42,6 +42,8 @@ pub(super) fn database(options: &Options, sizes: &Sizes) -> RocksOptions {
         db.set_auto_tuned_ratelimiter(i64::from(options.background_bytes_per_second), 100_000, 10);
     }
     db.set_use_direct_io_for_flush_and_compaction(options.direct_io);
+    // Backlogs and streams are read in the order of their files, so the kernel should read ahead.
+    db.set_advise_random_on_open(false);
     db.set_skip_stats_update_on_db_open(true);
     db.set_stats_dump_period_sec(600);
     // RocksDB's own log, in the data folder.
