@@ -14,7 +14,7 @@ use amqp_codec::{
     frame::FrameKind,
     methods::{basic, exchange, queue},
 };
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use bytes::{Bytes, BytesMut};
 use tokio::{
     sync::Semaphore,
@@ -33,6 +33,8 @@ use crate::{
 
 /// The pause of oslo.messaging before it connects again.
 const RETRY: Duration = Duration::from_secs(1);
+/// The time that an agent has for its messages: half of that after which a call of oslo.messaging fails.
+const REACH: Duration = Duration::from_secs(30);
 const EXCHANGE: &str = "perf-agents";
 /// The time after which oslo.messaging lets unused reply and fanout queues expire.
 const EXPIRES_MS: i64 = 1_800_000;
@@ -77,6 +79,20 @@ impl Listener {
     fn queue(self) -> String {
         self.topic.map_or_else(|| format!("perf-reply_{}", self.agent), |topic| format!("perf-{topic}.{}", self.agent))
     }
+
+    /// Waits for its message with this body, and for that of its fanout.
+    async fn hear(self, mut client: Client, body: Bytes) -> Result<Client> {
+        let mut missing = 1 + u8::from(self.topic.is_some());
+        while missing > 0 {
+            match client.link.input.next_frame()? {
+                Some(frame) => missing -= u8::from(frame.kind == FrameKind::Body && frame.payload == body),
+                None => poll_fn(|cx| client.link.poll_fill(cx)).await?,
+            }
+        }
+        client.link.push_method(CHANNEL, &basic::Ack { delivery_tag: 0, multiple: true });
+        poll_fn(|cx| client.link.poll_flush(cx)).await?;
+        Ok(client)
+    }
 }
 
 pub(crate) async fn run(args: AgentsArgs) -> Result<ExitCode> {
@@ -86,9 +102,15 @@ pub(crate) async fn run(args: AgentsArgs) -> Result<ExitCode> {
     let topics = (0..args.topics).map(Some).chain([None]);
     let listeners = (0..args.count).flat_map(|agent| topics.clone().map(move |topic| Listener { agent, topic }));
     let tasks: JoinSet<_> = listeners.map(|one| Arc::clone(&args).insist(one, Arc::clone(&turns))).collect();
-    let mut all = timeout(patience, tasks.join_all()).await.context("the agents are not all there: raise --timeout")?;
-    timeout(patience, args.reach(&mut control, &mut all)).await.context("an agent does not get its messages")??;
-    let (seconds, retries) = (begin.elapsed().as_secs_f64(), all.iter().map(|(.., retries)| retries).sum::<u32>());
+    let all = timeout(patience, tasks.join_all()).await.context("the agents are not all there: raise --timeout")?;
+    let (declared, connections) = (begin.elapsed(), all.len());
+    let retries = all.iter().map(|(.., retries)| retries).sum::<u32>();
+    let all = timeout(patience, args.reach(&mut control, all)).await.context("the broker takes no messages")??;
+    let (seconds, deaf) = (begin.elapsed().as_secs_f64(), connections - all.len());
+    ensure!(
+        deaf == 0,
+        "all agents declared in {declared:.1?}, but {deaf} of {connections} connections lack a message after {REACH:?}"
+    );
     println!(
         "opened {} connections of {} agents and reached each in {seconds:.2} s, after {retries} retries",
         all.len(),
@@ -174,8 +196,8 @@ impl AgentsArgs {
         client.call(CHANNEL, &consume(queue, none())).await.map(drop)
     }
 
-    /// Sends each listener a message and each topic a fanout, and waits until all have come.
-    async fn reach(&self, control: &mut Client, all: &mut [(Listener, Client, u32)]) -> Result<()> {
+    /// Sends each listener a message and each topic a fanout, and returns the connections that have got theirs in time.
+    async fn reach(&self, control: &mut Client, all: Vec<(Listener, Client, u32)>) -> Result<Vec<Client>> {
         let direct = all.iter().map(|(one, ..)| (one.topic.map_or("", |_| EXCHANGE).to_owned(), one.queue()));
         let (mut frames, body) = (BytesMut::new(), [Bytes::from(std::process::id().to_string())]);
         for (exchange, key) in direct.chain((0..self.topics).map(|topic| (fanout(topic), String::new()))) {
@@ -185,18 +207,9 @@ impl AgentsArgs {
         }
         control.link.push_bytes(&frames);
         poll_fn(|cx| control.link.poll_flush(cx)).await?;
-        for (listener, client, _) in all.iter_mut() {
-            let mut missing = 1 + u8::from(listener.topic.is_some());
-            while missing > 0 {
-                match client.link.input.next_frame()? {
-                    Some(frame) => missing -= u8::from(frame.kind == FrameKind::Body && frame.payload == body[0]),
-                    None => poll_fn(|cx| client.link.poll_fill(cx)).await?,
-                }
-            }
-            client.link.push_method(CHANNEL, &basic::Ack { delivery_tag: 0, multiple: true });
-            poll_fn(|cx| client.link.poll_flush(cx)).await?;
-        }
-        Ok(())
+        let hear = |(listener, client, _): (Listener, _, _)| timeout(REACH, listener.hear(client, body[0].clone()));
+        let heard = all.into_iter().map(hear).collect::<JoinSet<_>>().join_all().await;
+        heard.into_iter().flatten().collect()
     }
 }
 

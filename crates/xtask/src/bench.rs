@@ -161,10 +161,10 @@ fn compare(
 fn measure_alone(cluster: &Cluster, binary: &Path, args: &BenchArgs, series: &mut [Series]) -> Result<()> {
     for one in series.iter_mut().filter(|one| one.work.needs_cluster()) {
         println!("\n{}", one.work.name);
-        for _ in 0..args.rounds {
+        for round in 0..args.rounds {
             one.ours.push(Broker::found(cluster, binary, args.tls)?.measure(cluster, one.work, args.seconds)?);
-            // RabbitMQ would take too long to declare the 10,000 queues of the other loads.
-            if let Load::Agents(_) = one.work.load {
+            // RabbitMQ takes minutes for one round of these, and longer for the 10,000 queues of the other loads.
+            if round == 0 && matches!(one.work.load, Load::Agents(_)) {
                 cluster.down()?;
                 let measure = |rabbitmq: RabbitMq| rabbitmq.broker().measure(cluster, one.work, args.seconds);
                 match start_rabbitmq(cluster, args)?.map(measure).transpose() {
