@@ -93,9 +93,10 @@ def stores(offsets):
     return b"".join(s.sized(b"\0\x0a\0\1" + s.text("c", "s") + pack(">Q", offset)) for offset in offsets)
 
 
-def close_by_operator(cluster, vhost):
-    for shown in cluster.api("GET", f"vhosts/{vhost}/connections"):
-        cluster.request("DELETE", f"connections/{shown['name']}")
+def close_by_operator(cluster, vhost, client):
+    path, port = f"vhosts/{vhost}/connections", client.socket.getsockname()[1]
+    [name] = until(lambda: [shown["name"] for shown in cluster.api("GET", path) if shown["peer_port"] == port])
+    cluster.api("DELETE", f"connections/{name}")
 
 
 @pytest.mark.parametrize("end", ["operator", "shutdown"])
@@ -104,7 +105,7 @@ def test_offsets_count_that_cross_the_end_of_their_connection(cluster, vhost, co
     assert client.declare() == s.OK
     client.socket.sendall(stores(range(50)))
     if end == "operator":
-        close_by_operator(cluster, vhost)
+        close_by_operator(cluster, vhost, client)
     else:
         cluster.running[4].terminate()
     assert client.next(s.CLOSE) is None
