@@ -115,11 +115,20 @@ pub fn run(args: &BenchArgs) -> Result<()> {
     let mut comparison = String::new();
     let result = compare(&cluster, &binary, args, &mut series, &mut comparison)
         .and_then(|()| measure_alone(&cluster, &binary, args, &mut series));
-    cluster.clean()?;
+    end(&cluster, &result)?;
     // What was measured before a failure is still worth seeing.
     println!("\n{}", table::render(&series, &comparison));
     result?;
     if args.write { page::write(&root, &series, &comparison) } else { Ok(()) }
+}
+
+/// Stops a cluster, and deletes it unless its logs have a failure to explain.
+fn end(cluster: &Cluster, result: &Result<()>) -> Result<()> {
+    if result.is_ok() {
+        return cluster.clean();
+    }
+    println!("the nodes' logs and data stay in {} until the next run", cluster.spec().folder.display());
+    cluster.down()
 }
 
 /// Runs the loads that any broker can take, and names the brokers in `comparison`.
@@ -145,12 +154,33 @@ fn compare(
         theirs.as_ref().map_or_else(|| ours.name.clone(), |theirs| format!("{} : {}", ours.name, theirs.name));
     for one in series.iter_mut().filter(|one| !one.work.needs_cluster()) {
         println!("\n{}", one.work.name);
-        for round in 0..args.rounds {
-            let mut turns = [(Some(&ours), &mut one.ours), (theirs.as_ref(), &mut one.theirs)];
-            // The second may find a disk that is still busy with the work of the first.
-            turns.rotate_left(usize::from(round % 2 == 1));
-            for (broker, outcomes) in turns {
-                outcomes.extend(broker.map(|broker| broker.measure(cluster, one.work, args.seconds)).transpose()?);
+        take_turns(cluster, args, &ours, theirs.as_ref(), one)?;
+    }
+    Ok(())
+}
+
+/// Runs the rounds of one load. A broker of `--against` that fails at it sits out the rest, and its earlier rounds count.
+fn take_turns(
+    cluster: &Cluster,
+    args: &BenchArgs,
+    ours: &Broker,
+    mut theirs: Option<&Broker>,
+    one: &mut Series,
+) -> Result<()> {
+    for round in 0..args.rounds {
+        // The second may find a disk that is still busy with the work of the first.
+        for is_ours in [round % 2 == 0, round % 2 == 1] {
+            if is_ours {
+                one.ours.push(ours.measure(cluster, one.work, args.seconds)?);
+            } else if let Some(broker) = theirs {
+                match broker.measure(cluster, one.work, args.seconds) {
+                    Ok(outcome) => one.theirs.push(outcome),
+                    Err(error) if args.against.is_some() => {
+                        println!("  {}: {error:#}", broker.name);
+                        theirs = None;
+                    }
+                    Err(error) => return Err(error),
+                }
             }
         }
     }

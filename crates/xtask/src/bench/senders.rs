@@ -4,7 +4,7 @@ use std::{path::Path, process::Command};
 
 use anyhow::Result;
 
-use super::{BenchArgs, Broker, PORT_OFFSET, Series, table, work::Work};
+use super::{BenchArgs, Broker, PORT_OFFSET, Series, end, table, work::Work};
 use crate::{
     cluster::{Cluster, ClusterSpec},
     shell,
@@ -20,7 +20,7 @@ pub(super) fn run(root: &Path, binary: &Path, args: &BenchArgs, works: &[&'stati
         Cluster::new(ClusterSpec { settings, ..ClusterSpec::beside(root, "bench-without", PORT_OFFSET + 100) });
     let with = Cluster::new(ClusterSpec::beside(root, "bench", PORT_OFFSET));
     let result = works.iter().try_for_each(|work| compare([&with, &without], binary, args, work));
-    [with.clean(), without.clean(), result].into_iter().collect()
+    [end(&with, &result), end(&without, &result), result].into_iter().collect()
 }
 
 fn compare([with, without]: [&Cluster; 2], binary: &Path, args: &BenchArgs, work: &'static Work) -> Result<()> {
