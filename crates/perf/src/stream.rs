@@ -1,8 +1,10 @@
 //! `quorate perf stream`: one publisher fills a new stream, and every reader reads all of it.
 
+mod turns;
+
 use std::{
     cell::Cell,
-    future::poll_fn,
+    future::{pending, poll_fn},
     process::ExitCode,
     time::{Duration, Instant},
 };
@@ -16,8 +18,9 @@ use amqp_codec::{
 use anyhow::{Result, ensure};
 use bytes::Bytes;
 use tokio::task::JoinSet;
-use types::ShortStr;
+use types::{FieldValue, ShortStr};
 
+use self::turns::{Tally, Turns};
 use crate::{
     args::{QueueType, URI_DEFAULT},
     burst::{Burst, Template},
@@ -29,10 +32,10 @@ use crate::{
     uri::UriList,
 };
 
-/// Most unconfirmed messages, the prefetch, and the deliveries for one ack: the defaults of `perf run`.
+/// Most unconfirmed messages, the prefetch, and the acks for one prefetch: the defaults of `perf run`.
 const WINDOW: u64 = 1000;
 const PREFETCH: u16 = 500;
-const ACK_EVERY: u64 = 50;
+const ACKS_PER_PREFETCH: u16 = 10;
 /// The place of the properties in a content header.
 const PROPERTIES_AT: usize = 12;
 
@@ -51,12 +54,27 @@ pub(crate) struct StreamArgs {
     /// Body size in bytes.
     #[arg(long, default_value_t = 1024, value_name = "BYTES")]
     size: u16,
+    /// Most unacknowledged messages of a reader.
+    #[arg(long, default_value_t = PREFETCH, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    prefetch: u16,
     /// The readers begin when these messages are there, and the publisher goes on beside them.
     #[arg(long)]
     replay: bool,
     /// Replay again for each of these, beside a publisher that sends so many messages a second.
     #[arg(long, value_delimiter = ',', value_name = "N[,N...]", requires = "replay")]
     beside: Vec<u32>,
+    /// Beside a publisher, readers read and pause for this long in turns; the report compares the publisher's rates.
+    #[arg(long, value_name = "SECONDS", requires = "replay", value_parser = clap::value_parser!(u16).range(1..))]
+    turns: Option<u16>,
+    /// Use this stream and keep it. Only the messages that it lacks are published before the replay.
+    #[arg(long, value_name = "NAME", requires = "replay")]
+    stream: Option<String>,
+    /// The most messages a second that the publisher sends beside the first replay. [default: no limit]
+    #[arg(long, value_name = "N", requires = "replay")]
+    rate: Option<u32>,
+    /// Beside a replay, publish to a second stream that keeps this many bytes, so that a long run does not fill the disk.
+    #[arg(long, value_name = "BYTES", requires = "replay", value_parser = clap::value_parser!(i64).range(1..))]
+    second_stream: Option<i64>,
     /// Ids of processes on this host; the report includes their CPU time per message.
     #[arg(long, value_delimiter = ',', value_name = "PID[,PID...]")]
     broker_pids: Vec<u32>,
@@ -65,27 +83,48 @@ pub(crate) struct StreamArgs {
     json: Option<std::path::PathBuf>,
 }
 
-/// Measures on a stream of its own, which it deletes at the end.
+/// Measures on a stream of its own, which it deletes at the end, unless the user has named one.
 pub(crate) async fn run(args: StreamArgs) -> Result<ExitCode> {
-    let (file, name) = (ReportFile::open(args.json.as_deref())?, format!("perf-stream-{}", std::process::id()));
+    let file = ReportFile::open(args.json.as_deref())?;
+    let name = args.stream.clone().unwrap_or_else(|| format!("perf-stream-{}", std::process::id()));
     let mut control = topology::connect(&args.uri).await?;
-    let declare =
-        queue::Declare { arguments: table("x-queue-type", "stream"), ..topology::durable(&name, QueueType::None)? };
-    control.call(CHANNEL, &declare).await?;
-    let report = measure(&args, &name).await;
-    let deleted = topology::delete(&mut control, &name).await;
+    let there = declare(&mut control, &name, None).await?;
+    if let Some(bytes) = args.second_stream {
+        declare(&mut control, &second(), Some(bytes)).await?;
+    }
+    let report = measure(&args, &name, there).await;
+    let mut deleted = Ok(());
+    for own in [args.stream.is_none().then_some(name), args.second_stream.map(|_| second())].into_iter().flatten() {
+        deleted = deleted.and(topology::delete(&mut control, &own).await);
+    }
     let report = report?;
     file.map(|file| file.write(&report)).transpose()?;
     deleted.map(|()| ExitCode::SUCCESS)
 }
 
-async fn measure(args: &StreamArgs, name: &str) -> Result<serde_json::Value> {
-    if args.replay {
-        let begin = Instant::now();
-        publish(args, name, args.messages, None, &Cell::new(0)).await?;
-        println!("publisher alone: {:.0} messages a second", f64::from(args.messages) / begin.elapsed().as_secs_f64());
+fn second() -> String {
+    format!("perf-stream-{}-second", std::process::id())
+}
+
+/// Returns the number of messages in the stream.
+async fn declare(control: &mut Client, name: &str, bytes_max: Option<i64>) -> Result<u32> {
+    let mut arguments = table("x-queue-type", "stream");
+    if let Some(bytes) = bytes_max {
+        arguments.push(ShortStr::from_static("x-max-length-bytes"), FieldValue::I64(bytes));
     }
-    let report = read_all(args, name, None).await?;
+    match control.call(CHANNEL, &queue::Declare { arguments, ..topology::durable(name, QueueType::None)? }).await? {
+        Method::QueueDeclareOk(declared) => Ok(declared.message_count),
+        other => Err(unexpected(&other)),
+    }
+}
+
+async fn measure(args: &StreamArgs, name: &str, there: u32) -> Result<serde_json::Value> {
+    if args.replay && there < args.messages {
+        let (begin, lacking) = (Instant::now(), args.messages - there);
+        publish(args, name, lacking, None, &Cell::new(0)).await?;
+        println!("publisher alone: {:.0} messages a second", f64::from(lacking) / begin.elapsed().as_secs_f64());
+    }
+    let report = read_all(args, name, args.rate).await?;
     for rate in &args.beside {
         read_all(args, name, Some(*rate)).await?;
     }
@@ -94,14 +133,15 @@ async fn measure(args: &StreamArgs, name: &str) -> Result<serde_json::Value> {
 
 /// Lets all readers read, beside a publisher of that rate or one that sends as fast as it can.
 async fn read_all(args: &StreamArgs, name: &str, rate: Option<u32>) -> Result<serde_json::Value> {
-    let (messages, confirmed) = (f64::from(args.messages), Cell::new(0));
+    let (messages, confirmed, mut tally) = (f64::from(args.messages), Cell::new(0), Tally::default());
     let mut clients = Vec::new();
     for number in 0..args.readers {
         clients.push(topology::connect(&args.uri.only(number)).await?);
     }
     let (begin, cpu_before) = (Instant::now(), cpu::cpu_seconds_of(&args.broker_pids));
-    let reading = clients.into_iter().map(|client| read(client, ShortStr::truncated(name), args.messages.into()));
-    let mut readers: JoinSet<_> = reading.collect();
+    let turns = args.turns.filter(|_| rate != Some(0)).map(|s| Turns::from_now(Duration::from_secs(s.into())));
+    let reading = |client| read(client, ShortStr::truncated(name), args.messages.into(), args.prefetch, turns);
+    let mut readers: JoinSet<_> = clients.into_iter().map(reading).collect();
     let all_read = async {
         while let Some(reader) = readers.join_next().await {
             reader??;
@@ -109,16 +149,37 @@ async fn read_all(args: &StreamArgs, name: &str, rate: Option<u32>) -> Result<se
         anyhow::Ok(())
     };
     if args.replay {
-        tokio::select! { done = all_read => done?, failed = publish(args, name, u32::MAX, rate, &confirmed) => failed? }
+        let target = if args.second_stream.is_some() { second() } else { name.to_owned() };
+        let tallying = async {
+            match turns {
+                Some(turns) => turns.tally(&confirmed, &mut tally).await,
+                None => pending().await,
+            }
+        };
+        tokio::select! {
+            done = all_read => done?,
+            failed = publish(args, &target, u32::MAX, rate, &confirmed) => failed?,
+            () = tallying => {}
+        }
     } else {
         tokio::try_join!(all_read, publish(args, name, args.messages, rate, &confirmed))?;
     }
-    let (seconds, cpu) = (begin.elapsed().as_secs_f64(), cpu::cpu_seconds_of(&args.broker_pids) - cpu_before);
-    let (published, per_second) = (f64::from(confirmed.get()) / seconds, messages / seconds);
+    let (elapsed, cpu) = (begin.elapsed(), cpu::cpu_seconds_of(&args.broker_pids) - cpu_before);
+    let published = f64::from(confirmed.get()) / elapsed.as_secs_f64();
+    let per_second = messages / turns.map_or(elapsed, |turns| turns.time_read(elapsed)).as_secs_f64();
     println!("publisher: {published:.0} messages a second; each of {} readers: {per_second:.0}", args.readers);
     let cpu_us = (!args.broker_pids.is_empty()).then_some(cpu * 1e6 / messages);
     cpu_us.inspect(|cpu_us| println!("brokers: {cpu_us:.1} us per message"));
-    Ok(serde_json::json!({"per_second": per_second, "published_per_second": published, "cpu_us": cpu_us}))
+    let mut report = serde_json::json!({"per_second": per_second, "published_per_second": published, "cpu_us": cpu_us});
+    if let Some(turns) = turns {
+        let compared = turns.compare(&tally);
+        match &compared {
+            Some(compared) => println!("{compared}"),
+            None => println!("too few turns to compare the publisher's rates; use more messages or shorter turns"),
+        }
+        report["turns"] = serde_json::to_value(compared)?;
+    }
+    Ok(report)
 }
 
 async fn publish(args: &StreamArgs, queue: &str, count: u32, rate: Option<u32>, confirmed: &Cell<u32>) -> Result<()> {
@@ -153,8 +214,8 @@ async fn publish(args: &StreamArgs, queue: &str, count: u32, rate: Option<u32>, 
 }
 
 /// Reads so many messages from the first on, and checks their offsets.
-async fn read(mut client: Client, queue: ShortStr, count: u64) -> Result<()> {
-    client.call(CHANNEL, &basic::Qos { prefetch_size: 0, prefetch_count: PREFETCH, global: false }).await?;
+async fn read(mut client: Client, queue: ShortStr, count: u64, prefetch: u16, turns: Option<Turns>) -> Result<()> {
+    client.call(CHANNEL, &basic::Qos { prefetch_size: 0, prefetch_count: prefetch, global: false }).await?;
     client.call(CHANNEL, &consume(queue, table("x-stream-offset", "first"))).await?;
     let (link, mut seen, mut acked) = (&mut client.link, 0, 0);
     loop {
@@ -171,7 +232,10 @@ async fn read(mut client: Client, queue: ShortStr, count: u64) -> Result<()> {
         if seen >= count {
             return Ok(());
         }
-        if seen - acked >= ACK_EVERY {
+        if seen - acked >= prefetch.div_ceil(ACKS_PER_PREFETCH).into() {
+            if let Some(turns) = turns {
+                turns.reading().await;
+            }
             acked = seen;
             link.push_method(CHANNEL, &basic::Ack { delivery_tag: acked, multiple: true });
             poll_fn(|cx| link.poll_flush(cx)).await?;
