@@ -146,7 +146,17 @@ def test_what_a_stream_cannot_do_is_refused(cluster, vhost, channel):
     assert cluster.request("DELETE", f"queues/{vhost}/s/contents").status_code == 400
 
 
-@pytest.mark.parametrize("flags", [["--readers=200"], ["--readers=5", "--replay"]], ids=str)
+@pytest.mark.parametrize("flags", [["--readers=200"], ["--readers=5", "--replay"], ["--readers=5", "--prefetch=1"]], ids=str)
 def test_the_load_generator_finds_every_offset_with_readers_on_all_nodes(cluster, vhost, flags):
     uris = ",".join(f"amqp://guest:guest@127.0.0.1:{ports['amqp']}/{vhost}" for ports in cluster.ports)
     subprocess.run([BINARY, "perf", "stream", "--messages=5000", "--uri", uris, *flags], check=True, timeout=DEADLINE_S)
+
+
+def test_the_load_generator_fills_a_named_stream_once_and_keeps_only_that(cluster, vhost, channel):
+    uri = f"amqp://guest:guest@127.0.0.1:{cluster.ports[0]['amqp']}/{vhost}"
+    flags = ["--messages=5000", "--replay", "--stream=s", "--turns=1", "--second-stream=1000000", "--uri", uri]
+    publish(channel, "abc")
+    for _ in range(2):
+        subprocess.run([BINARY, "perf", "stream", *flags], check=True, timeout=DEADLINE_S)
+    assert depth(channel) == 5000
+    until(lambda: [queue["name"] for queue in cluster.api("GET", f"queues/{vhost}")] == ["s"])

@@ -1,5 +1,7 @@
 //! The metrics of replication: names, units and help texts.
 
+use std::time::Duration;
+
 use metrics::{Unit, counter, gauge};
 use telemetry::metrics::Metric;
 
@@ -8,6 +10,8 @@ const APPLIED_MESSAGES: &str = "quorate_replication_applied_messages_total";
 const DELIVERED: &str = "quorate_replication_delivered_messages_total";
 const ELECTIONS: &str = "quorate_replication_leaderships_total";
 const SNAPSHOTS: &str = "quorate_replication_snapshots_installed_total";
+const REPLAYED: &str = "quorate_replication_replayed_messages_total";
+const REPLAY_PAUSED: &str = "quorate_replication_replay_paused_ms_total";
 const LED: &str = "quorate_replication_groups_led";
 const FAILED: &str = "quorate_replication_groups_failed";
 const WITHOUT_MAJORITY: &str = "quorate_replication_groups_without_majority";
@@ -28,6 +32,16 @@ pub const METRICS: &[Metric] = &[
         SNAPSHOTS,
         Unit::Count,
         "Times that a replica on this node took over the state of another one, since the log it needed was gone",
+    ),
+    Metric::counter(
+        REPLAYED,
+        Unit::Count,
+        "Messages that this node read from its disk for readers far from the end of a stream",
+    ),
+    Metric::counter(
+        REPLAY_PAUSED,
+        Unit::Milliseconds,
+        "Milliseconds for which such reads paused to leave room for publishers",
     ),
     Metric::gauge(LED, Unit::Count, "Groups of queues that this node leads"),
     Metric::gauge(
@@ -65,6 +79,14 @@ pub(crate) fn applied(messages: u32) {
 
 pub(crate) fn delivered(messages: usize) {
     counter!(DELIVERED).increment(u64::try_from(messages).unwrap_or(u64::MAX));
+}
+
+pub(crate) fn replayed(messages: usize) {
+    counter!(REPLAYED).increment(u64::try_from(messages).unwrap_or(u64::MAX));
+}
+
+pub(crate) fn replay_paused(time: Duration) {
+    counter!(REPLAY_PAUSED).increment(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
 }
 
 pub(crate) fn leadership() {

@@ -29,7 +29,7 @@ pub enum StreamStart {
 }
 
 /// Messages with consecutive offsets in one log entry.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StreamPart {
     /// The offset of the first.
@@ -40,6 +40,8 @@ pub struct StreamPart {
     pub slots: Range<u32>,
     /// The time at which they came.
     pub time: Timestamp,
+    /// The sum of their bodies; an estimate if the part begins within a batch. Unit: bytes.
+    pub bytes: u64,
 }
 
 impl StreamStart {
@@ -90,7 +92,8 @@ impl Stream {
             let offset = run.offset.max(from);
             let skipped = u32::try_from(offset - run.offset).expect("the offset is within the run");
             let slots = run.first_slot + skipped..run.first_slot.saturating_add(run.count);
-            StreamPart { offset, index: run.index, slots, time: run.time }
+            let bytes = run.bytes - run.bytes / u64::from(run.count) * u64::from(skipped);
+            StreamPart { offset, index: run.index, slots, time: run.time, bytes }
         })
     }
 }

@@ -1,7 +1,11 @@
 //! Reads streams for this node's readers: from its own replica, or else from the leader's. Readers at the same place
 //! share one read, and no read is an entry in a log (ADR 0050).
 
+mod ahead;
+mod background;
 mod facts;
+mod pace;
+mod plan;
 mod remote;
 mod replica;
 
@@ -15,7 +19,10 @@ use tokio::{
 };
 use types::{GroupId, QueueId};
 
-use self::{remote::Questions, replica::Replica};
+use self::{
+    remote::Questions,
+    replica::{Disk, Replica},
+};
 use super::Inner;
 use crate::api::StreamBatches;
 
@@ -34,14 +41,14 @@ type Read = Arc<OnceCell<StreamBatches>>;
 pub(super) struct Streams {
     /// Each with the number of its readers.
     shared: Mutex<BTreeMap<Place, (usize, Read)>>,
-    disk: Arc<Semaphore>,
+    disk: Arc<Disk>,
     network: Semaphore,
     questions: Questions,
 }
 
 impl Default for Streams {
     fn default() -> Self {
-        let (disk, network) = (Arc::new(Semaphore::new(READS_MAX)), Semaphore::new(READS_MAX));
+        let (disk, network) = (Arc::default(), Semaphore::new(READS_MAX));
         Streams { shared: Mutex::default(), disk, network, questions: Questions::default() }
     }
 }

@@ -1,30 +1,58 @@
-//! Reads a page of a stream from this node's replica: from the entry cache, or else from the store.
+//! Reads a page of a stream from this node's replica: from the entry cache, or else from the store. A reader that is far
+//! from the end replays: its pages are read ahead, and give way to publishers.
 
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
-use queue::{StreamPart, StreamQuestion};
+use queue::{StreamQuestion, StreamStart};
 use storage::LogStore;
-use tokio::sync::Semaphore;
-use types::Blob;
+use telemetry::TaskKind;
+use tokio::{
+    sync::{Semaphore, oneshot},
+    time::Instant,
+};
+use types::{Blob, GroupId, QueueId};
 
-use super::Place;
+use super::{
+    Place, READS_MAX,
+    ahead::{Ahead, Coming},
+    background::Background,
+    pace::Pace,
+    plan::Plan,
+};
 use crate::{
     api::{StreamBatches, StreamPage},
-    blocking,
+    blocking, metrics,
     queues::shard::ShardMachine,
     raft::group::Group,
 };
 
-/// Most parts and messages of a page, and the size of the entries that it may keep in memory, unless it has only one.
-const PARTS_MAX: usize = 256;
-const MESSAGES_MAX: usize = 4096;
-const BYTES_MAX: usize = 1024 * 1024;
+/// A reader replays when it is more MiB than this from the end. Nearer ones find their messages in memory as a rule,
+/// and must be able to catch up with any publisher.
+const MIB_NEAR: u64 = 128;
+
+/// What all reads of a node from its store share.
+#[derive(Debug)]
+pub(super) struct Disk {
+    /// Readers near the end have turns of their own, and so never wait for a replay.
+    near: Semaphore,
+    replays: Semaphore,
+    pace: Pace,
+    ahead: Ahead,
+    background: Background,
+}
+
+impl Default for Disk {
+    fn default() -> Self {
+        let (near, replays) = (Semaphore::new(READS_MAX), Semaphore::new(READS_MAX));
+        Disk { near, replays, pace: Pace::default(), ahead: Ahead::default(), background: Background::default() }
+    }
+}
 
 #[derive(Clone)]
 pub(super) struct Replica {
     pub group: Arc<Group<ShardMachine>>,
     pub store: Arc<dyn LogStore>,
-    pub disk: Arc<Semaphore>,
+    pub disk: Arc<Disk>,
 }
 
 impl Replica {
@@ -38,38 +66,66 @@ impl Replica {
 
     /// Returns `None` when there is no message at that place, or its body is gone.
     pub(super) async fn read(&self, (queue, start): Place) -> Option<StreamBatches> {
-        let (parts, facts): (Vec<_>, _) = {
+        let until = if let StreamStart::Offset(at) = start { self.disk.ahead.next_after(queue, at) } else { u64::MAX };
+        let (plan, facts) = {
             let machine = self.group.machine.lock();
-            let parts = machine.queues().read_stream(queue, start).take(PARTS_MAX).collect();
-            (parts, machine.queues().stream_facts(queue, &StreamQuestion::Offset(start)))
+            let plan = |until| Plan::new(machine.queues().read_stream(queue, start), until);
+            // Retention may have dropped everything before `until`.
+            let plan = plan(until).or_else(|| plan(u64::MAX))?;
+            (plan, machine.queues().stream_facts(queue, &StreamQuestion::Offset(start)))
         };
-        let end = |part: &StreamPart| (part.offset + u64::from(part.slots.end - part.slots.start), part.time);
-        let ends = parts.iter().map(end).collect();
-        Some(StreamBatches { page: self.load(parts).await?, ends, last_batch: facts.last_batch })
+        let page = match plan.gather(|index| self.group.log.cached_blob(index)) {
+            Some(cached) => cached,
+            None => self.load(queue, &plan, facts.end).await?,
+        };
+        Some(StreamBatches { page, ends: plan.ends().collect(), last_batch: facts.last_batch })
     }
 
-    async fn load(&self, parts: Vec<StreamPart>) -> Option<StreamPage> {
-        if let Some(cached) = page(&parts, |index| self.group.log.cached_blob(index)) {
-            return Some(cached);
+    /// Reads from the store. `end` is the stream's next offset.
+    async fn load(&self, queue: QueueId, plan: &Plan, end: u64) -> Option<StreamPage> {
+        let (ahead, is_far) = (&self.disk.ahead, plan.mib_until(end) > MIB_NEAR);
+        let now = || is_far.then(|| (plan.offsets.end, self.replay(plan.clone())));
+        if let Some((next, coming)) = ahead.take(queue, &plan.offsets).or_else(now) {
+            if is_far {
+                ahead.fill(queue, next, |within| self.plan(queue, within), |plan| self.replay(plan));
+            }
+            if let Ok(page) = coming.await {
+                return page;
+            }
         }
-        let (_turn, Replica { group, store, .. }) = (self.disk.acquire().await, self.clone());
-        let read = move || page(&parts, |index| Blob::from_bytes(store.read_blob(group.id, index).ok()??).ok());
-        blocking::read(self.store.is_in_memory(), read).await.ok()?
+        let _turn = self.disk.near.acquire().await;
+        let (store, group, plan) = (Arc::clone(&self.store), self.group.id, plan.clone());
+        blocking::read(store.is_in_memory(), move || from_store(&*store, group, &plan)).await.ok()?
+    }
+
+    fn plan(&self, queue: QueueId, within: Range<u64>) -> Option<Plan> {
+        Plan::new(self.group.machine.lock().queues().read_stream(queue, StreamStart::Offset(within.start)), within.end)
+    }
+
+    /// Begins to read a page of a replay. No answer comes if the threads for replays cannot be started.
+    fn replay(&self, plan: Plan) -> Coming {
+        let (disk, store, group) = (Arc::clone(&self.disk), Arc::clone(&self.store), self.group.id);
+        let (mut done, coming) = oneshot::channel();
+        telemetry::spawn(TaskKind::Background, "stream-replay", async move {
+            let turn = async { (disk.replays.acquire().await, disk.pace.wait().await) };
+            let _turn = tokio::select! { biased; () = done.closed() => return, turn = turn => turn };
+            let (mib, is_in_memory) = (plan.mib(), store.is_in_memory());
+            let read = move || {
+                let (begin, page) = (Instant::now(), from_store(&*store, group, &plan));
+                (page, begin.elapsed(), store.stalled_ms() > 0)
+            };
+            let read = if is_in_memory { Some(read()) } else { disk.background.run(read).await };
+            let Some((page, took, writers_wait)) = read else { return };
+            if writers_wait {
+                metrics::replay_paused(disk.pace.read_beside_writers(took, mib));
+            }
+            metrics::replayed(page.as_ref().map_or(0, |page| page.records.len()));
+            done.send(page).ok();
+        });
+        coming
     }
 }
 
-/// Gathers records until a limit is reached or one is missing.
-fn page(parts: &[StreamPart], load: impl Fn(u64) -> Option<Blob>) -> Option<StreamPage> {
-    let (mut records, mut bytes) = (Vec::new(), 0);
-    'entries: for parts in parts.chunk_by(|a, b| a.index == b.index) {
-        let Some(blob) = (bytes < BYTES_MAX).then(|| load(parts[0].index)).flatten() else { break };
-        bytes += blob.as_bytes().len();
-        for slot in parts.iter().flat_map(|part| part.slots.clone()) {
-            match blob.record(slot) {
-                Ok(record) if records.len() < MESSAGES_MAX => records.push(record),
-                _ => break 'entries,
-            }
-        }
-    }
-    (!records.is_empty()).then(|| StreamPage { offset: parts[0].offset, records: records.into() })
+fn from_store(store: &dyn LogStore, group: GroupId, plan: &Plan) -> Option<StreamPage> {
+    plan.gather(|index| Blob::from_bytes(store.read_blob(group, index).ok()??).ok())
 }
