@@ -146,10 +146,32 @@ def test_what_a_stream_cannot_do_is_refused(cluster, vhost, channel):
     assert cluster.request("DELETE", f"queues/{vhost}/s/contents").status_code == 400
 
 
-@pytest.mark.parametrize("flags", [["--readers=200"], ["--readers=5", "--replay"], ["--readers=5", "--prefetch=1"]], ids=str)
-def test_the_load_generator_finds_every_offset_with_readers_on_all_nodes(cluster, vhost, flags):
+def generate(cluster, vhost, *flags):
     uris = ",".join(f"amqp://guest:guest@127.0.0.1:{ports['amqp']}/{vhost}" for ports in cluster.ports)
-    subprocess.run([BINARY, "perf", "stream", "--messages=5000", "--uri", uris, *flags], check=True, timeout=DEADLINE_S)
+    command = [BINARY, "perf", "stream", "--uri", uris, *flags]
+    return subprocess.run(command, check=False, timeout=DEADLINE_S, capture_output=True, text=True)
+
+
+@pytest.mark.parametrize("flags", ["--readers=200", "--readers=5 --replay", "--readers=5 --prefetch=1"])
+def test_the_load_generator_finds_every_offset_with_readers_on_all_nodes(cluster, vhost, flags):
+    done = generate(cluster, vhost, "--messages=5000", *flags.split())
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("flags", ["--size=0", "--size=65535 --messages=500", "--replay --rate=1000 --messages=5000"])
+def test_the_load_generator_finds_every_offset_by_the_stream_protocol(cluster, vhost, flags):
+    ports = ",".join(str(ports["stream"]) for ports in cluster.ports)
+    done = generate(cluster, vhost, "--readers=10", "--stream-ports", ports, *flags.split())
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("kind", ["amqp", "stream-tls"])
+def test_the_load_generator_names_a_port_that_is_not_of_the_stream_protocol(cluster, vhost, kind):
+    port = cluster.ports[0][kind]
+    done = generate(cluster, vhost, f"--stream-ports={port}")
+    assert done.returncode != 0
+    assert f"cannot use the stream protocol at port {port} of 127.0.0.1" in done.stderr
+    until(lambda: cluster.api("GET", f"queues/{vhost}") == [])
 
 
 def test_the_load_generator_fills_a_named_stream_once_and_keeps_only_that(cluster, vhost, channel):

@@ -56,7 +56,7 @@ impl Burst {
         let publish_len = one.len();
         let copies = (BURST_BYTES_MAX / publish_len).clamp(1, template.copies_max.max(1));
         let head_len = encode_publish(template, channel, &[]).len();
-        let mut noise = Noise(0x9e37_79b9_7f4a_7c15);
+        let mut noise = Noise::new();
         let mut bytes = BytesMut::with_capacity(copies * publish_len);
         for _ in 0..copies {
             let body = noise.bytes(template.size);
@@ -131,10 +131,14 @@ fn encode_publish(template: &Template<'_>, channel: u16, body: &[u8]) -> BytesMu
 }
 
 /// Marsaglia's xorshift: noise that no compressor finds.
-struct Noise(u64);
+pub(crate) struct Noise(u64);
 
 impl Noise {
-    fn bytes(&mut self, len: usize) -> Vec<u8> {
+    pub(crate) fn new() -> Self {
+        Noise(0x9e37_79b9_7f4a_7c15)
+    }
+
+    pub(crate) fn bytes(&mut self, len: usize) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(len + 8);
         while bytes.len() < len {
             self.0 ^= self.0 << 13;

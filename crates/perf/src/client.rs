@@ -10,7 +10,7 @@ use amqp_codec::{
 };
 use anyhow::{Context, Result, anyhow, bail};
 use bytes::Bytes;
-use tokio::{net::TcpStream, time::timeout};
+use tokio::time::timeout;
 use types::{FieldTable, FieldValue, ShortStr};
 
 use crate::{broker::Broker, link::Link, scan::Frame};
@@ -22,7 +22,7 @@ pub(crate) const CHANNEL: u16 = 1;
 pub(crate) const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// How long the broker may take to answer a method: a declare waits for Raft groups to be made.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
+pub(crate) const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// How long the broker may take to answer `connection.close`.
 const CLOSE_TIME_MAX: Duration = Duration::from_secs(2);
@@ -62,13 +62,7 @@ impl Client {
     }
 
     async fn open(broker: &Broker, name: &str, heartbeat_s: u16) -> Result<Self> {
-        let Broker { uri, secure } = broker;
-        let stream = TcpStream::connect((uri.host.as_str(), uri.port)).await?;
-        stream.set_nodelay(true)?;
-        let link = match secure {
-            Some(secure) => Link::secure(stream, secure).await?,
-            None => Link::new(stream),
-        };
+        let (uri, link) = (&broker.uri, Link::connect(broker, broker.uri.port).await?);
         let mut client = Client { link, frame_max: FRAME_MAX, heartbeat_s };
         client.link.push_bytes(&AMQP_0_9_1);
         match client.receive().await? {

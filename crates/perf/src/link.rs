@@ -15,6 +15,7 @@ use tokio::{
 };
 
 use crate::{
+    broker::Broker,
     cipher::Cipher,
     scan::{self, Frame},
     secure::Secure,
@@ -55,6 +56,19 @@ impl Link {
             input: Input { bytes: vec![0; INPUT_BYTES_MIN], start: 0, end: 0 },
             output: BytesMut::new(),
             reads: 0,
+        }
+    }
+
+    /// Connects to that port of the broker, with TLS if its URI says so.
+    ///
+    /// # Errors
+    /// When the broker cannot be reached, or the handshake fails.
+    pub(crate) async fn connect(broker: &Broker, port: u16) -> io::Result<Self> {
+        let stream = TcpStream::connect((broker.uri.host.as_str(), port)).await?;
+        stream.set_nodelay(true)?;
+        match &broker.secure {
+            Some(secure) => Link::secure(stream, secure).await,
+            None => Ok(Link::new(stream)),
         }
     }
 
@@ -189,6 +203,14 @@ impl Input {
             }
             None => Ok(None),
         }
+    }
+
+    /// Takes the next whole frame of the stream protocol, without its size; `None` if more has to be read first.
+    pub(crate) fn next_sized(&mut self) -> Option<&[u8]> {
+        let (size, rest) = self.bytes[self.start..self.end].split_first_chunk()?;
+        let frame = rest.get(..u32::from_be_bytes(*size).try_into().ok()?)?;
+        self.start += size.len() + frame.len();
+        Some(frame)
     }
 
     /// The free part of the buffer for the next read; it is never empty.

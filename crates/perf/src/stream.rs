@@ -1,43 +1,39 @@
 //! `quorate perf stream`: one publisher fills a new stream, and every reader reads all of it.
 
+mod amqp;
+mod connection;
+mod native;
+mod quota;
 mod turns;
 
 use std::{
     cell::Cell,
-    future::{pending, poll_fn},
+    future::pending,
     process::ExitCode,
     time::{Duration, Instant},
 };
 
-use amqp_codec::{
-    Method,
-    frame::FrameKind,
-    methods::{basic, confirm, queue},
-    properties::PropertiesView,
-};
-use anyhow::{Result, ensure};
-use bytes::Bytes;
+use amqp_codec::{Method, methods::queue};
+use anyhow::Result;
 use tokio::task::JoinSet;
 use types::{FieldValue, ShortStr};
 
-use self::turns::{Tally, Turns};
+use self::{
+    connection::Connection,
+    quota::Quota,
+    turns::{Tally, Turns},
+};
 use crate::{
     args::{QueueType, URI_DEFAULT},
-    burst::{Burst, Template},
-    client::{CHANNEL, Client, notice, unexpected},
+    client::{CHANNEL, Client, unexpected},
     cpu,
     report_file::ReportFile,
-    scan,
-    topology::{self, consume, table},
+    topology::{self, table},
     uri::UriList,
 };
 
-/// Most unconfirmed messages, the prefetch, and the acks for one prefetch: the defaults of `perf run`.
-const WINDOW: u64 = 1000;
+/// The prefetch of `perf run`.
 const PREFETCH: u16 = 500;
-const ACKS_PER_PREFETCH: u16 = 10;
-/// The place of the properties in a content header.
-const PROPERTIES_AT: usize = 12;
 
 /// `quorate perf stream`.
 #[derive(Clone, Debug, clap::Args)]
@@ -45,6 +41,9 @@ pub(crate) struct StreamArgs {
     /// Addresses of brokers, separated by commas; readers use them in turn.
     #[arg(long, default_value = URI_DEFAULT, value_name = "URI[,URI...]")]
     uri: UriList,
+    /// Publish and read by the stream protocol at these ports, one for each URI or one for all. AMQP only declares then.
+    #[arg(long, value_delimiter = ',', value_name = "PORT[,PORT...]", conflicts_with = "prefetch")]
+    stream_ports: Vec<u16>,
     /// Readers, each with a connection of its own.
     #[arg(long, default_value_t = 1, value_name = "N")]
     readers: usize,
@@ -136,12 +135,19 @@ async fn read_all(args: &StreamArgs, name: &str, rate: Option<u32>) -> Result<se
     let (messages, confirmed, mut tally) = (f64::from(args.messages), Cell::new(0), Tally::default());
     let mut clients = Vec::new();
     for number in 0..args.readers {
-        clients.push(topology::connect(&args.uri.only(number)).await?);
+        clients.push(connect(args, &args.uri.only(number), number).await?);
     }
     let (begin, cpu_before) = (Instant::now(), cpu::cpu_seconds_of(&args.broker_pids));
     let turns = args.turns.filter(|_| rate != Some(0)).map(|s| Turns::from_now(Duration::from_secs(s.into())));
-    let reading = |client| read(client, ShortStr::truncated(name), args.messages.into(), args.prefetch, turns);
-    let mut readers: JoinSet<_> = clients.into_iter().map(reading).collect();
+    let (mut readers, count) = (JoinSet::new(), args.messages.into());
+    for client in clients {
+        match client {
+            Either::Amqp(client) => {
+                readers.spawn(amqp::read(client, ShortStr::truncated(name), count, args.prefetch, turns))
+            }
+            Either::Native(connection) => readers.spawn(native::read(connection, name.to_owned(), count, turns)),
+        };
+    }
     let all_read = async {
         while let Some(reader) = readers.join_next().await {
             reader??;
@@ -182,64 +188,24 @@ async fn read_all(args: &StreamArgs, name: &str, rate: Option<u32>) -> Result<se
     Ok(report)
 }
 
-async fn publish(args: &StreamArgs, queue: &str, count: u32, rate: Option<u32>, confirmed: &Cell<u32>) -> Result<()> {
-    let mut client = topology::connect(&args.uri).await?;
-    client.call(CHANNEL, &confirm::Select { no_wait: false }).await?;
-    let (size, frame_max) = (args.size.into(), client.frame_max);
-    let mut burst = Burst::new(&Template { queue, size, persistent: true, frame_max, copies_max: 250 }, CHANNEL);
-    let (mut sent, copies) = (0, u64::try_from(burst.copies())?);
-    let begin = Instant::now();
-    while confirmed.get() < count {
-        let elapsed_ms = u64::try_from(begin.elapsed().as_millis())?;
-        let due = rate.map_or(u64::MAX, |rate| u64::from(rate) * elapsed_ms / 1000);
-        if due <= confirmed.get().into() {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-            continue;
-        }
-        let allowed = (u64::from(confirmed.get()) + WINDOW).min(count.into()).min(due);
-        while sent < allowed {
-            let now = copies.min(allowed - sent);
-            burst.launch(now.try_into()?);
-            client.link.push_bytes(burst.pending());
-            burst.reset();
-            sent += now;
-        }
-        // One queue confirms in order.
-        match client.answer().await? {
-            Method::BasicAck(ack) => confirmed.set(ack.delivery_tag.try_into()?),
-            other => return Err(unexpected(&other)),
-        }
+async fn publish(args: &StreamArgs, name: &str, count: u32, rate: Option<u32>, confirmed: &Cell<u32>) -> Result<()> {
+    let quota = || Quota::from_now(count, rate, confirmed);
+    match connect(args, &args.uri, 0).await? {
+        Either::Amqp(client) => amqp::publish(client, name, args.size, quota()).await,
+        Either::Native(connection) => native::publish(connection, name, args.size, quota()).await,
     }
-    Ok(())
 }
 
-/// Reads so many messages from the first on, and checks their offsets.
-async fn read(mut client: Client, queue: ShortStr, count: u64, prefetch: u16, turns: Option<Turns>) -> Result<()> {
-    client.call(CHANNEL, &basic::Qos { prefetch_size: 0, prefetch_count: prefetch, global: false }).await?;
-    client.call(CHANNEL, &consume(queue, table("x-stream-offset", "first"))).await?;
-    let (link, mut seen, mut acked) = (&mut client.link, 0, 0);
-    loop {
-        while let Some(frame) = link.input.next_frame()? {
-            if frame.kind == FrameKind::Header {
-                let properties = Bytes::copy_from_slice(frame.payload.get(PROPERTIES_AT..).unwrap_or_default());
-                let offset = PropertiesView::new(&properties)?.header(b"x-stream-offset")?.and_then(|at| at.as_i64());
-                ensure!(offset == i64::try_from(seen).ok(), "offset {offset:?} came in place of {seen}");
-                seen += 1;
-            } else if frame.kind == FrameKind::Method && scan::frequent(frame.payload).is_none() {
-                return Err(unexpected(&notice(&frame)?));
-            }
-        }
-        if seen >= count {
-            return Ok(());
-        }
-        if seen - acked >= prefetch.div_ceil(ACKS_PER_PREFETCH).into() {
-            if let Some(turns) = turns {
-                turns.reading().await;
-            }
-            acked = seen;
-            link.push_method(CHANNEL, &basic::Ack { delivery_tag: acked, multiple: true });
-            poll_fn(|cx| link.poll_flush(cx)).await?;
-        }
-        poll_fn(|cx| link.poll_fill(cx)).await?;
-    }
+/// A connection of one of the two protocols.
+enum Either {
+    Amqp(Client),
+    Native(Connection),
+}
+
+/// Connects to one of these brokers. `number` chooses the port of the stream protocol.
+async fn connect(args: &StreamArgs, uris: &UriList, number: usize) -> Result<Either> {
+    Ok(match args.stream_ports.iter().cycle().nth(number) {
+        Some(port) => Either::Native(Connection::connect(uris.broker(0), *port).await?),
+        None => Either::Amqp(topology::connect(uris).await?),
+    })
 }
