@@ -10,6 +10,7 @@ mod load;
 mod outcome;
 mod page;
 mod rabbitmq;
+mod replay;
 mod senders;
 mod table;
 mod usage;
@@ -27,14 +28,12 @@ use self::{
 };
 use crate::{
     cargo,
-    cluster::{Cluster, ClusterSpec, NODES},
+    cluster::{BENCH_PORT_OFFSET as PORT_OFFSET, Cluster, ClusterSpec, NODES},
     paths,
 };
 
 /// The value of `--against` that has the task start the other broker.
 const RABBITMQ: &str = "rabbitmq";
-/// The offset of the cluster's ports from the standard ones.
-const PORT_OFFSET: u16 = 3000;
 
 /// What to measure, and against what.
 #[derive(Clone, Debug, clap::Args)]
@@ -55,6 +54,10 @@ pub struct BenchArgs {
     /// Measure each view of senders beside a cluster that records none
     #[arg(long, conflicts_with_all = ["against", "tls", "asked"], requires = "only")]
     senders: bool,
+    /// Measure the replay of so many messages of 1 KiB, alone and beside a publisher, by `AMQP` and the `stream protocol`.
+    /// Needs 3.2 KB of disk for each message, and 8 GB more
+    #[arg(long, conflicts_with_all = ["against", "tls", "asked", "senders"], value_name = "MESSAGES", num_args = 0..=1, default_missing_value = "10000000")]
+    replay: Option<NonZeroU32>,
     /// How long each work runs, with two seconds of warm-up if it is longer than that
     #[arg(long, default_value_t = 10)]
     seconds: u32,
@@ -67,6 +70,12 @@ pub struct BenchArgs {
     /// Write the figures into docs/reference/performance.md, with a plot
     #[arg(long, requires = "against", conflicts_with = "only")]
     write: bool,
+}
+
+impl BenchArgs {
+    fn wants(&self, work: &str) -> bool {
+        self.only.is_empty() || self.only.iter().any(|only| work.contains(only))
+    }
 }
 
 /// A broker on which loads run.
@@ -104,8 +113,10 @@ impl Series {
 pub fn run(args: &BenchArgs) -> Result<()> {
     let root = paths::root()?;
     let binary = cargo::build_broker(&root)?;
-    let works =
-        WORKS.iter().filter(|work| args.only.is_empty() || args.only.iter().any(|only| work.name.contains(only)));
+    if let Some(messages) = args.replay {
+        return replay::run(&root, &binary, args, messages.get());
+    }
+    let works = WORKS.iter().filter(|work| args.wants(work.name));
     let mut series = works.map(|work| Series { work, ours: Vec::new(), theirs: Vec::new() }).collect::<Vec<_>>();
     ensure!(!series.is_empty(), "no work has such a name");
     if args.senders {

@@ -19,6 +19,7 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 
+pub(crate) use self::spec::BENCH_PORT_OFFSET;
 pub use self::{
     command::{ClusterCommand, run},
     file::{ClusterFile, NodeEntry},

@@ -107,13 +107,14 @@ impl Generator<'_> {
     }
 
     /// Runs the load generator to its end, and returns its report.
-    fn report(&self, arguments: &str, uris: &str) -> Result<Vec<u8>> {
+    pub(super) fn report(&self, arguments: &str, uris: &str) -> Result<Vec<u8>> {
         let file = self.cluster.spec().folder.join("perf.json");
         shell::quiet(self.command(arguments, uris).arg("--json").arg(&file))?;
         fs::read(&file).with_context(|| format!("cannot read {}", file.display()))
     }
 
-    fn command(&self, arguments: &str, uris: &str) -> Command {
+    /// Returns the command of the load generator.
+    pub(super) fn command(&self, arguments: &str, uris: &str) -> Command {
         let mut perf = Command::new(self.cluster.spec().binary());
         perf.arg("perf").args(arguments.split_whitespace()).args(["--uri", uris]);
         perf

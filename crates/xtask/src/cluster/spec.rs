@@ -14,9 +14,11 @@ const PEER_PORT: u16 = 25671;
 /// The same for ports with TLS, of which node N has the one plus ten times N: the first node has the usual ports, and
 /// they do not meet the others.
 const AMQPS_PORT: u16 = 5661;
-/// Node N of the standard cluster serves the stream protocol at this port plus N.
-const STREAM_PORT: usize = 5551;
 const HTTPS_PORT: u16 = 15661;
+/// Node N serves the stream protocol at this port plus N plus the cluster's offset.
+const STREAM_PORT: usize = 5551;
+/// The offset of the cluster of `cargo xtask bench`.
+pub(crate) const BENCH_PORT_OFFSET: u16 = 3000;
 
 /// A local cluster's folder, name and addresses.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,6 +93,11 @@ impl ClusterSpec {
         (1..=NODES).map(|number| certificates::uri(self, number)).collect()
     }
 
+    /// A node's port of the stream protocol. The clusters of tests have none: they may have nodes of older versions.
+    pub(crate) fn stream_port(&self, number: usize) -> Option<usize> {
+        matches!(self.port_offset, 0 | BENCH_PORT_OFFSET).then(|| STREAM_PORT + number + usize::from(self.port_offset))
+    }
+
     /// The path of `cluster.json`, which holds the cluster's state.
     pub fn cluster_file(&self) -> PathBuf {
         self.folder.join("cluster.json")
@@ -138,8 +145,7 @@ impl ClusterSpec {
             .iter()
             .map(|n| format!("  {{ name = {:?}, peer = {:?} }},\n", n.name, n.peer))
             .collect::<String>();
-        // The clusters of tests may have nodes of versions without this setting.
-        let stream = (self.port_offset == 0).then(|| format!("stream = \"127.0.0.1:{}\"\n", STREAM_PORT + number));
+        let stream = self.stream_port(number).map(|port| format!("stream = \"127.0.0.1:{port}\"\n"));
         let listen = stream.unwrap_or_default() + listen;
         format!(
             "[node]\nname = {:?}\ndata_dir = {:?}\n\n[listen]\namqp = {:?}\nhttp = {:?}\npeer = {:?}\n{listen}\n[cluster]\nname = {:?}\nnodes = [\n{peers}]\n{sections}{}",
