@@ -118,6 +118,6 @@ mod tests {
             Comparison { pairs: 2, per_second_beside_readers: 96.0, per_second_alone: 128.0, ratio: 0.75, margin: 0.5 };
         assert_eq!(turns.compare(&Tally(vec![256, 256, 256, 128, 9])), Some(expected));
         assert_eq!(turns.compare(&Tally(vec![128, 256, 9])), None);
-        assert_eq!(turns.compare(&Tally(vec![1, 0, 1, 0])), None);
+        assert_eq!(turns.compare(&Tally(vec![1, 0, 0, 1])), None);
     }
 }
