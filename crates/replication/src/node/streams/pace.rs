@@ -6,7 +6,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep_until};
 
-/// A read that takes no longer for each MiB tells of no shortage. It takes 1 to 10 ms on a machine with time to spare.
+/// A read causes no pause up to this time for each MiB. A machine with time to spare needs 1 to 10 ms.
 const HARMLESS: Duration = Duration::from_millis(15);
 /// The pause is this many times the rest, so that replays take a sixteenth of what is short.
 const PAUSE_FACTOR: u32 = 16;

@@ -30,7 +30,7 @@ use crate::{
 /// and must be able to catch up with any publisher.
 const MIB_NEAR: u64 = 128;
 
-/// What all reads of a node from its store share.
+/// Orders and bounds the reads of a node from its store.
 #[derive(Debug)]
 pub(super) struct Disk {
     /// Readers near the end have turns of their own, and so never wait for a replay.
