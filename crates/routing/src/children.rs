@@ -62,6 +62,14 @@ impl Children {
         one.into_iter().chain(many.into_iter().flatten().map(|(word, node)| (word, *node)))
     }
 
+    pub(crate) fn len(&self) -> usize {
+        match self {
+            Children::None => 0,
+            Children::One(..) => 1,
+            Children::Many(map) => map.len(),
+        }
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         match self {
             Children::None => true,

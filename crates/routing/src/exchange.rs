@@ -12,7 +12,7 @@ use crate::{
     routes::Routes,
     targets::{QueueRef, Target, Targets},
     topic::Topic,
-    walk::Walk,
+    walk::{Visit, Walk},
 };
 
 /// The type of an exchange, which says how it chooses destinations.
@@ -152,17 +152,17 @@ impl Exchange {
         }
     }
 
-    /// Adds the destinations of all bindings that match.
-    pub(crate) fn find(&self, walk: &Walk<'_>, routes: &mut Routes) {
+    /// Adds the destinations of all bindings that match. Returns whether that is done: between two keys it may pause.
+    pub(crate) fn find(&self, walk: &Walk<'_>, visit: &mut Visit, routes: &mut Routes) -> bool {
         match &self.bindings {
             Bindings::Direct(direct) => {
-                for key in walk.message.keys() {
+                return walk.look_up_keys(visit, routes, |key, routes| {
                     if let Some(targets) = direct.find(key) {
                         routes.extend(targets);
                     }
-                }
+                });
             }
-            Bindings::Topic(topic) => walk.message.keys().for_each(|key| topic.find(key, routes)),
+            Bindings::Topic(topic) => return walk.look_up_keys(visit, routes, |key, routes| topic.find(key, routes)),
             Bindings::Headers(headers) => headers.find(walk, routes),
             Bindings::ConsistentHash(hash_on, hash) => {
                 let key_hash = || {
@@ -177,6 +177,7 @@ impl Exchange {
             }
             Bindings::Any(choice, targets) => choice.find(targets, walk, routes),
         }
+        true
     }
 }
 
@@ -186,9 +187,15 @@ impl Choice {
             (Choice::All, _) => return routes.extend(targets),
             (Choice::Modulus | Choice::Random | Choice::LocalRandom, 0) => None,
             (Choice::Modulus | Choice::Random, 1) => targets.get(0),
-            (Choice::Modulus, count) => targets.get(place(hash_of_keys(walk.message), count)),
+            (Choice::Modulus, count) => {
+                routes.count(walk.message.keys().map(|key| 1 + key.len() / 8).sum());
+                targets.get(place(hash_of_keys(walk.message), count))
+            }
             (Choice::Random, count) => targets.get(place(walk.draw(), count)),
-            (Choice::LocalRandom, _) => local(targets, walk),
+            (Choice::LocalRandom, count) => {
+                routes.count(count);
+                local(targets, walk)
+            }
         };
         if let Some(target) = target {
             routes.push_target(&target);

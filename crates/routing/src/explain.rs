@@ -8,12 +8,14 @@ mod topic;
 
 use types::FieldTable;
 
-use crate::{exchange::ExchangeKind, message::Message};
+use crate::{exchange::ExchangeKind, message::Message, topic::words, walk::LOOKUP_STEPS};
 
 /// Bindings are compared with one message.
 #[derive(Debug)]
 pub struct Explainer<'m> {
     keys: Vec<&'m [u8]>,
+    /// The words of all keys, and one more for each key.
+    places: usize,
     headers: FieldTable,
 }
 
@@ -31,7 +33,8 @@ pub struct Rule<'a> {
 impl<'m> Explainer<'m> {
     /// Takes the keys and headers of a message.
     pub fn new(message: &Message<'m>) -> Self {
-        Explainer { keys: message.keys().collect(), headers: message.properties.headers().unwrap_or_default() }
+        let places = message.keys().map(|key| 1 + words(key).count()).sum();
+        Explainer { keys: message.keys().collect(), places, headers: message.properties.headers().unwrap_or_default() }
     }
 
     /// Returns how much would have to be different for the binding to match; zero when it matches. Where an exchange chooses
@@ -47,6 +50,22 @@ impl<'m> Explainer<'m> {
             | ExchangeKind::ModulusHash
             | ExchangeKind::Random
             | ExchangeKind::LocalRandom => 0,
+        }
+    }
+
+    /// Returns about how many [steps](crate::Table::route_part) it takes to compare the message with the binding.
+    pub fn steps(&self, rule: &Rule<'_>) -> usize {
+        match rule.kind {
+            // Words of patterns are compared each with each.
+            ExchangeKind::Topic => self.places * (1 + words(rule.key).count()),
+            ExchangeKind::Headers => (1 + rule.arguments.0.len()) * (LOOKUP_STEPS + self.headers.0.len()),
+            ExchangeKind::Direct => self.keys.len() * LOOKUP_STEPS,
+            ExchangeKind::Fanout
+            | ExchangeKind::RecentHistory
+            | ExchangeKind::ConsistentHash
+            | ExchangeKind::ModulusHash
+            | ExchangeKind::Random
+            | ExchangeKind::LocalRandom => 1,
         }
     }
 

@@ -6,7 +6,7 @@ use crate::{
     routes::Routes,
     same::{header_matches, same_arguments},
     targets::Target,
-    walk::Walk,
+    walk::{LOOKUP_STEPS, Walk},
 };
 
 /// The binding argument that says whether all of the other arguments must match, or any.
@@ -79,7 +79,9 @@ impl Headers {
         let headers = walk.headers().map_or(&[][..], |table| &table.0);
         let mut by_name: Vec<&(ShortStr, FieldValue)> = headers.iter().collect();
         by_name.sort_by(|a, b| a.0.cmp(&b.0));
+        routes.count(LOOKUP_STEPS * by_name.len());
         for entry in &self.0 {
+            routes.count(1 + LOOKUP_STEPS * entry.wanted.headers.len());
             if entry.matches(&by_name) {
                 routes.push_target(&entry.target);
             }

@@ -7,8 +7,8 @@
 //! Architecture invariant: this crate knows nothing of AMQP's bytes, of metadata or of queue contents; the table is fed
 //! from outside, one change at a time. Only what is declared and bound in the end decides where a message goes, not the
 //! order in which that came about, so all nodes decide the same. Chance, and which queues live on the node, come in
-//! with the message. Routing takes time in the words of the key and in what it visits, whatever the binding keys look
-//! like: nothing backtracks.
+//! with the message. A key takes time in its words plus the bindings that it meets, whatever these look like: nothing
+//! backtracks. Where that adds up, over many keys or exchanges, [`Table::route_part`] pauses.
 
 mod children;
 mod consistent_hash;

@@ -1,12 +1,15 @@
 //! Finds the way of one message through the table: default exchange, bindings, exchanges behind exchanges, alternate
 //! exchanges.
 
+use bytes::Bytes;
+use types::ShortStr;
+
 use crate::{
     exchange::{Exchange, ExchangeKind},
     message::Message,
     routes::Routes,
     table::{ExchangeInfo, Table, Vhost},
-    walk::Walk,
+    walk::{LOOKUP_STEPS, Pause, Visit, Walk},
 };
 
 /// The result of routing a message: whether its exchange exists.
@@ -42,51 +45,119 @@ impl Table {
     /// binding matches even if it leads to an exchange from which the message goes nowhere.
     pub fn route(&self, vhost: &[u8], exchange: &[u8], message: &Message<'_>, routes: &mut Routes) -> RouteOutcome {
         routes.clear();
-        let Some(vhost) = self.vhost(vhost) else { return RouteOutcome::NoSuchExchange };
-        let walk = Walk::new(message);
-        let info = if exchange.is_empty() {
-            vhost.to_default(message, routes);
-            ExchangeInfo::DEFAULT
-        } else {
-            let Some(first) = vhost.exchange(exchange) else { return RouteOutcome::NoSuchExchange };
-            first.visit(&walk, routes);
-            let is_delayed = routes.is_delayed();
-            vhost.follow((exchange, is_delayed), &walk, routes);
-            first.info()
+        self.route_part(vhost, exchange, message, routes, usize::MAX).expect("no route takes that many steps")
+    }
+
+    /// Routes as [`Table::route`] does, but pauses after about `steps` steps, and returns `None` then. A call with the
+    /// same message and the same `routes` goes on from there. The table may change between calls: each exchange and key
+    /// is then looked up in the table of its time.
+    ///
+    /// A step is the visit of one node of a trie, or about as much work. Routing pauses between two exchanges and
+    /// between two keys, so a call takes at most the time of one key in the bindings of one exchange beyond `steps`.
+    #[must_use]
+    pub fn route_part(
+        &self,
+        vhost: &[u8],
+        exchange: &[u8],
+        message: &Message<'_>,
+        routes: &mut Routes,
+        steps: usize,
+    ) -> Option<RouteOutcome> {
+        let pause = routes.pause.take();
+        if pause.is_none() {
+            routes.clear();
+        }
+        let named = (!exchange.is_empty()).then_some(exchange);
+        let found = self.vhost(vhost).map(|vhost| (vhost, named.and_then(|name| vhost.exchange(name))));
+        let Some((vhost, first)) = found.filter(|(_, first)| first.is_some() || named.is_none()) else {
+            routes.clear();
+            return Some(RouteOutcome::NoSuchExchange);
         };
+        let walk = Walk::new(message, routes.steps().saturating_add(steps));
+        let paused = pause.map(|pause| {
+            walk.resume(&pause);
+            (pause.exchange, pause.visit)
+        });
+        if paused.is_none() {
+            let mut visit = Visit::new(routes);
+            if vhost.visit(exchange, first, &walk, &mut visit, routes) == Visited::Partly {
+                let name = ShortStr::from_bytes(Bytes::copy_from_slice(exchange)).expect("the exchange has this name");
+                routes.pause = Some(walk.pause(name, visit));
+                return None;
+            }
+        }
+        let is_delayed = first.is_some_and(|first| first.delayed && walk.asks_for_delay());
+        routes.pause = vhost.follow((exchange, is_delayed), paused, &walk, routes);
+        if routes.is_paused() {
+            return None;
+        }
         routes.finish();
-        RouteOutcome::Routed(Routed { exchange: info, cacheable: walk.depends_on_the_key_only() })
+        let exchange = first.map_or(ExchangeInfo::DEFAULT, Exchange::info);
+        Some(RouteOutcome::Routed(Routed { exchange, cacheable: walk.depends_on_the_key_only() }))
     }
 }
 
+/// How the visit of an exchange has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Visited {
+    /// The message goes where the bindings lead, if anywhere.
+    Bindings,
+    /// No binding matches: the message goes to the alternate exchange.
+    Alternate,
+    /// The walk has to pause before all keys are looked up.
+    Partly,
+}
+
 impl Vhost {
-    pub(crate) fn to_default(&self, message: &Message<'_>, routes: &mut Routes) {
-        for key in message.keys() {
-            if let Some(queue) = self.queue(key) {
-                routes.push(queue);
-            }
+    /// Finds where the message goes from the exchange of this name, which may be missing.
+    pub(crate) fn visit(
+        &self,
+        name: &[u8],
+        exchange: Option<&Exchange>,
+        walk: &Walk<'_>,
+        visit: &mut Visit,
+        routes: &mut Routes,
+    ) -> Visited {
+        routes.count(LOOKUP_STEPS);
+        if !name.is_empty() {
+            return exchange.map_or(Visited::Bindings, |exchange| exchange.visit(walk, visit, routes));
         }
+        // This takes time in the size of the message only, and happens at most twice.
+        for queue in walk.message.keys().filter_map(|key| self.queue(key)) {
+            routes.push(queue);
+        }
+        Visited::Bindings
     }
 
-    /// Visits the exchanges that were found, and those found there, each once. An exchange that the message reaches
-    /// both with and without a delay is visited for each.
-    fn follow(&self, first: (&[u8], bool), walk: &Walk<'_>, routes: &mut Routes) {
-        while let Some(name) = routes.next_exchange() {
-            if (name.as_bytes(), routes.is_delayed()) == first {
-                continue;
-            }
-            if name.is_empty() {
-                self.to_default(walk.message, routes);
-            } else if let Some(exchange) = self.exchange(name.as_bytes()) {
-                exchange.visit(walk, routes);
+    /// Ends the visit that was paused, then visits the exchanges that were found, and those found there, each once. An
+    /// exchange that the message reaches both with and without a delay is visited for each.
+    fn follow(
+        &self,
+        first: (&[u8], bool),
+        mut paused: Option<(ShortStr, Visit)>,
+        walk: &Walk<'_>,
+        routes: &mut Routes,
+    ) -> Option<Pause> {
+        loop {
+            let (name, mut visit) = match paused.take() {
+                Some(paused) => paused,
+                None => match (routes.next_exchange()?, Visit::new(routes)) {
+                    (name, _) if (name.as_bytes(), routes.is_delayed()) == first => continue,
+                    (name, visit) if walk.must_pause(routes) => return Some(walk.pause(name, visit)),
+                    next => next,
+                },
+            };
+            let exchange = self.exchange(name.as_bytes());
+            if self.visit(name.as_bytes(), exchange, walk, &mut visit, routes) == Visited::Partly {
+                return Some(walk.pause(name, visit));
             }
         }
     }
 }
 
 impl Exchange {
-    /// Finds where the message goes from here. Returns whether that is the alternate exchange alone.
-    pub(crate) fn visit(&self, walk: &Walk<'_>, routes: &mut Routes) -> bool {
+    /// Finds where the message goes from here, or goes on with that.
+    fn visit(&self, walk: &Walk<'_>, visit: &mut Visit, routes: &mut Routes) -> Visited {
         if self.delayed && walk.asks_for_delay() {
             routes.delay();
         }
@@ -95,14 +166,15 @@ impl Exchange {
         {
             routes.keep(history);
         }
-        let before = routes.found();
-        self.find(walk, routes);
+        if !self.find(walk, visit, routes) {
+            return Visited::Partly;
+        }
         match &self.alternate {
-            Some(alternate) if routes.found() == before => {
+            Some(alternate) if routes.found() == visit.found_before => {
                 routes.push_exchange(alternate);
-                true
+                Visited::Alternate
             }
-            Some(_) | None => false,
+            Some(_) | None => Visited::Bindings,
         }
     }
 

@@ -6,6 +6,7 @@ use types::ShortStr;
 use crate::{
     targets::{QueueRef, Target, Targets},
     topic::Scratch,
+    walk::Pause,
 };
 
 /// How many queues are collected before repeats are removed for the first time; after that, whenever their number has
@@ -31,6 +32,10 @@ pub struct Routes {
     seen: Vec<(ShortStr, bool)>,
     /// How many destinations were found, repeats included.
     found: usize,
+    /// The steps that were taken apart from finding destinations.
+    steps: usize,
+    /// Where routing goes on, if it has paused.
+    pub(crate) pause: Option<Pause>,
     pub(crate) scratch: Scratch,
 }
 
@@ -75,6 +80,11 @@ impl Routes {
         self.queues.queues.is_empty() && self.delayed.queues.is_empty()
     }
 
+    /// Whether [`Table::route_part`](crate::Table::route_part) has paused, so that not all queues are found yet.
+    pub fn is_paused(&self) -> bool {
+        self.pause.is_some()
+    }
+
     pub(crate) fn clear(&mut self) {
         self.queues.clear();
         self.delayed.clear();
@@ -84,6 +94,19 @@ impl Routes {
         self.taken = 0;
         self.seen.clear();
         self.found = 0;
+        self.steps = 0;
+        self.pause = None;
+    }
+
+    /// Counts steps that were taken.
+    pub(crate) fn count(&mut self, steps: usize) {
+        self.steps += steps;
+    }
+
+    /// The steps that were taken for the message: nodes of tries, words and headers that were looked at, destinations
+    /// that were found.
+    pub(crate) fn steps(&self) -> usize {
+        self.steps + self.found
     }
 
     /// Marks all queues that are found from now on as delayed, until the next exchange is visited.

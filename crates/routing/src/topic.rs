@@ -1,15 +1,17 @@
 //! Topic exchanges. Their binding keys are patterns of words separated by dots: `*` stands for one word, `#` for any
 //! number of words.
 //!
-//! The patterns are kept as a trie. A key is matched word by word, with the set of all nodes that the words so far lead
-//! to. A node behind a `#` stays in the set once it is in. A node is never in the set twice, so a key takes at most
-//! (words × nodes) steps, for any number of `#` in the patterns. `#.#` means `#`, and is kept as `#`.
+//! The patterns are kept as a trie, in which [`matching`] visits each node at most once for a key. `#.#` means `#`, and
+//! is kept as `#`.
+
+mod matching;
+mod places;
 
 use types::ShortStr;
 
+pub(crate) use self::matching::Scratch;
 use crate::{
     children::Children,
-    routes::Routes,
     targets::{Target, Targets},
 };
 
@@ -21,9 +23,6 @@ pub(crate) struct Topic {
     nodes: Vec<Node>,
     /// Unused places in `nodes`.
     free: Vec<u32>,
-    /// Nodes behind a `#` are also numbered among themselves: places in [`Scratch::seen`].
-    hashes: u32,
-    free_hashes: Vec<u32>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -32,30 +31,12 @@ struct Node {
     star: Option<u32>,
     /// The node behind a `#`.
     hash: Option<u32>,
-    /// The node's number among the nodes behind a `#`, if it is one of them.
-    hash_number: Option<u32>,
     targets: Targets,
-}
-
-/// The memory that matching one key needs, kept for the next.
-#[derive(Debug, Default)]
-pub(crate) struct Scratch {
-    now: Vec<u32>,
-    next: Vec<u32>,
-    /// Nodes behind a `#` that were reached and lead further, in order.
-    reached: Vec<u32>,
-    /// Nodes behind a `#` that were reached and end their patterns.
-    tails: Vec<u32>,
-    /// Bits: which nodes behind a `#` were reached. All zero between walks.
-    seen: Vec<u64>,
-    /// How many nodes were visited, over all words.
-    #[cfg(test)]
-    visits: usize,
 }
 
 impl Default for Topic {
     fn default() -> Self {
-        Topic { nodes: vec![Node::default()], free: Vec::new(), hashes: 0, free_hashes: Vec::new() }
+        Topic { nodes: vec![Node::default()], free: Vec::new() }
     }
 }
 
@@ -119,71 +100,6 @@ impl Topic {
         }
     }
 
-    /// Adds the destinations of all patterns that match.
-    pub(crate) fn find(&self, key: &[u8], routes: &mut Routes) {
-        let mut scratch = std::mem::take(&mut routes.scratch);
-        scratch.begin(self.hashes);
-        self.enter(ROOT, &mut scratch);
-        std::mem::swap(&mut scratch.now, &mut scratch.next);
-        for word in words(key) {
-            self.advance(word, &mut scratch);
-        }
-        for node in scratch.now.iter().chain(&scratch.reached).chain(&scratch.tails) {
-            routes.extend(&self.at(*node).targets);
-        }
-        self.end(&mut scratch);
-        routes.scratch = scratch;
-    }
-
-    /// Goes on by one word: from the nodes of `now`, and from those behind a `#` that were reached before this word.
-    fn advance(&self, word: &[u8], scratch: &mut Scratch) {
-        scratch.next.clear();
-        let reached_before = scratch.reached.len();
-        for at in 0..scratch.now.len() + reached_before {
-            let from = match at.checked_sub(scratch.now.len()) {
-                None => scratch.now[at],
-                Some(at) => scratch.reached[at],
-            };
-            #[cfg(test)]
-            {
-                scratch.visits += 1;
-            }
-            let node = self.at(from);
-            if let Some(next) = node.words.get(word) {
-                self.enter(next, scratch);
-            }
-            if let Some(next) = node.star {
-                self.enter(next, scratch);
-            }
-        }
-        std::mem::swap(&mut scratch.now, &mut scratch.next);
-    }
-
-    /// Adds a node to the next set, and notes that the node behind its `#` is reached, since a `#` may stand for no
-    /// words.
-    fn enter(&self, id: u32, scratch: &mut Scratch) {
-        scratch.next.push(id);
-        let Some(hash) = self.at(id).hash else { return };
-        let node = self.at(hash);
-        let (place, bit) = node.hash_place();
-        if scratch.seen[place] & bit != 0 {
-            return;
-        }
-        scratch.seen[place] |= bit;
-        if node.leads_further() {
-            scratch.reached.push(hash);
-        } else {
-            scratch.tails.push(hash);
-        }
-    }
-
-    fn end(&self, scratch: &mut Scratch) {
-        for id in scratch.reached.iter().chain(&scratch.tails) {
-            let (place, _) = self.at(*id).hash_place();
-            scratch.seen[place] = 0;
-        }
-    }
-
     fn follow(&self, from: u32, step: &Step) -> Option<u32> {
         let node = self.at(from);
         match step {
@@ -194,21 +110,10 @@ impl Topic {
     }
 
     fn grow(&mut self, from: u32, step: &Step) -> u32 {
-        let hash_number = match step {
-            Step::Word(_) | Step::Star => None,
-            Step::Hash => Some(self.free_hashes.pop().unwrap_or_else(|| {
-                self.hashes += 1;
-                self.hashes - 1
-            })),
-        };
-        let node = Node { hash_number, ..Node::default() };
         let id = match self.free.pop() {
-            Some(id) => {
-                *self.at_mut(id) = node;
-                id
-            }
+            Some(id) => id,
             None => {
-                self.nodes.push(node);
+                self.nodes.push(Node::default());
                 u32::try_from(self.nodes.len() - 1).expect("bindings fit in memory, nodes in 32 bits")
             }
         };
@@ -227,8 +132,7 @@ impl Topic {
             if !self.at(id).is_useless() {
                 return;
             }
-            let gone = std::mem::take(self.at_mut(id));
-            self.free_hashes.extend(gone.hash_number);
+            *self.at_mut(id) = Node::default();
             self.free.push(id);
             let (parent, _) = path.last().expect("the root has no step");
             let parent = self.at_mut(*parent);
@@ -256,25 +160,6 @@ impl Node {
 
     fn is_useless(&self) -> bool {
         self.targets.is_empty() && !self.leads_further()
-    }
-
-    /// Returns the place of this node's bit in [`Scratch::seen`].
-    fn hash_place(&self) -> (usize, u64) {
-        let number = self.hash_number.expect("a node behind a # is numbered");
-        (index(number / 64), 1 << (number % 64))
-    }
-}
-
-impl Scratch {
-    fn begin(&mut self, hashes: u32) {
-        self.now.clear();
-        self.next.clear();
-        self.reached.clear();
-        self.tails.clear();
-        let words = index(hashes.div_ceil(64));
-        if self.seen.len() < words {
-            self.seen.resize(words, 0);
-        }
     }
 }
 

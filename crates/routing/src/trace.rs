@@ -1,16 +1,17 @@
 //! The way of one message, exchange by exchange: for people who ask where it goes. Each exchange decides by the same code
 //! that routes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
 use types::ShortStr;
 
 use crate::{
     message::Message,
+    route::Visited,
     routes::Routes,
     table::{Table, Vhost},
     targets::QueueRef,
-    walk::Walk,
+    walk::{Visit, Walk},
 };
 
 /// The exchanges that a message visits.
@@ -43,54 +44,67 @@ impl Table {
     /// Finds the way that [`Table::route`] takes with this message. `None`: there is no such exchange. Ends after the exchange
     /// with which more than `found_max` destinations were found.
     pub fn trace(&self, vhost: &[u8], exchange: &ShortStr, message: &Message<'_>, found_max: usize) -> Option<Trace> {
+        let mut steps_left = usize::MAX;
+        self.trace_within(vhost, exchange, message, found_max, &mut steps_left)
+    }
+
+    /// Traces as [`Table::trace`] does, and takes its [steps](Table::route_part) from `steps_left`. Ends when none are left.
+    pub fn trace_within(
+        &self,
+        vhost: &[u8],
+        exchange: &ShortStr,
+        message: &Message<'_>,
+        found_max: usize,
+        steps_left: &mut usize,
+    ) -> Option<Trace> {
         let vhost = self.vhost(vhost)?;
         if !exchange.is_empty() {
             vhost.exchange(exchange.as_bytes())?;
         }
-        let walk = Walk::new(message);
-        let first = vhost.stop(exchange.clone(), false, &walk);
-        let mut seen = BTreeSet::from([(exchange.clone(), first.is_delayed)]);
-        let mut ahead = Vec::new();
-        let mut trace = Trace::default();
-        let (mut next, mut taken, mut found) = (Some(first), 0, 0);
-        while let Some(stop) = next {
+        let (mut walk, mut trace) = (Walk::new(message, *steps_left), Trace::default());
+        let (mut ahead, mut seen) = (VecDeque::from([(exchange.clone(), false)]), BTreeSet::new());
+        let mut found = 0;
+        while let Some((name, is_delayed)) = ahead.pop_front() {
+            let (stop, visited, steps) = vhost.stop(name, is_delayed, &walk);
+            *steps_left = steps_left.saturating_sub(steps);
+            walk.steps_end = *steps_left;
+            if trace.stops.is_empty() {
+                seen.insert((exchange.clone(), stop.is_delayed));
+            }
             found += 1 + stop.queues.len() + stop.exchanges.len();
             let new = stop.exchanges.iter().map(|name| (name.clone(), stop.is_delayed));
             ahead.extend(new.filter(|exchange| seen.insert(exchange.clone())));
             trace.stops.push(stop);
-            trace.is_cut = found > found_max && taken < ahead.len();
-            next = match ahead.get(taken) {
-                Some((name, is_delayed)) if !trace.is_cut => Some(vhost.stop(name.clone(), *is_delayed, &walk)),
-                Some(_) | None => None,
-            };
-            taken += 1;
+            let is_spent = found > found_max || *steps_left == 0;
+            trace.is_cut = visited == Visited::Partly || (is_spent && !ahead.is_empty());
+            if trace.is_cut {
+                break;
+            }
         }
         Some(trace)
     }
 }
 
 impl Vhost {
-    fn stop(&self, exchange: ShortStr, is_delayed: bool, walk: &Walk<'_>) -> Stop {
+    /// Visits one exchange. Returns also how that ended, and how many steps it took.
+    fn stop(&self, exchange: ShortStr, is_delayed: bool, walk: &Walk<'_>) -> (Stop, Visited, usize) {
         let mut routes = Routes::new();
         if is_delayed {
             routes.delay();
         }
-        let mut is_alternate = false;
-        if exchange.is_empty() {
-            self.to_default(walk.message, &mut routes);
-        } else if let Some(exchange) = self.exchange(exchange.as_bytes()) {
-            is_alternate = exchange.visit(walk, &mut routes);
-        }
+        let name = exchange.as_bytes();
+        let visited = self.visit(name, self.exchange(name), walk, &mut Visit::new(&routes), &mut routes);
         routes.finish();
         let is_delayed = routes.is_delayed();
         let queues = if is_delayed { routes.delayed() } else { routes.queues() };
-        Stop {
+        let stop = Stop {
             exchange,
             is_delayed,
             is_kept: !routes.histories().is_empty(),
             queues: queues.to_vec(),
             exchanges: routes.exchanges().iter().map(|(name, _)| name.clone()).collect(),
-            is_alternate,
-        }
+            is_alternate: visited == Visited::Alternate,
+        };
+        (stop, visited, routes.steps())
     }
 }

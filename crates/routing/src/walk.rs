@@ -1,11 +1,39 @@
-//! What all exchanges that a message visits share: the properties read so far, random numbers, and whether the route
-//! can be cached.
+//! What all exchanges that a message visits share: the properties read so far, random numbers, whether the route can
+//! be cached, and when to pause.
 
 use std::cell::{Cell, OnceCell};
 
-use types::FieldTable;
+use types::{FieldTable, ShortStr};
 
-use crate::{hash::mix, message::Message};
+use crate::{hash::mix, message::Message, routes::Routes};
+
+/// What it costs to look a name up, as against visiting a node of a trie. Unit: steps.
+pub(crate) const LOOKUP_STEPS: usize = 8;
+
+/// How far the visit of one exchange has come.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Visit {
+    /// How many of the message's keys were looked up.
+    pub(crate) keys_done: usize,
+    /// How many destinations were found before the visit.
+    pub(crate) found_before: usize,
+}
+
+/// Where a walk has paused, and what it knew then.
+#[derive(Debug)]
+pub(crate) struct Pause {
+    pub(crate) exchange: ShortStr,
+    pub(crate) visit: Visit,
+    draws: u64,
+    only_key: bool,
+}
+
+impl Visit {
+    /// A visit that begins now.
+    pub(crate) fn new(routes: &Routes) -> Self {
+        Visit { keys_done: 0, found_before: routes.found() }
+    }
+}
 
 /// The state of routing one message.
 pub(crate) struct Walk<'m> {
@@ -15,10 +43,12 @@ pub(crate) struct Walk<'m> {
     may_be_kept: OnceCell<bool>,
     draws: Cell<u64>,
     only_key: Cell<bool>,
+    /// The walk pauses when [`Routes::steps`] has reached this.
+    pub(crate) steps_end: usize,
 }
 
 impl<'m> Walk<'m> {
-    pub(crate) fn new(message: &'m Message<'m>) -> Self {
+    pub(crate) fn new(message: &'m Message<'m>, steps_end: usize) -> Self {
         let only_key = Cell::new(message.more_keys.is_empty());
         Walk {
             message,
@@ -27,7 +57,40 @@ impl<'m> Walk<'m> {
             may_be_kept: OnceCell::new(),
             draws: Cell::new(message.random),
             only_key,
+            steps_end,
         }
+    }
+
+    /// Returns whether the walk has taken the steps that it may.
+    pub(crate) fn must_pause(&self, routes: &Routes) -> bool {
+        routes.steps() >= self.steps_end
+    }
+
+    pub(crate) fn pause(&self, exchange: ShortStr, visit: Visit) -> Pause {
+        Pause { exchange, visit, draws: self.draws.get(), only_key: self.only_key.get() }
+    }
+
+    pub(crate) fn resume(&self, pause: &Pause) {
+        self.draws.set(pause.draws);
+        self.only_key.set(pause.only_key);
+    }
+
+    /// Looks up the keys that a visit has left, at least one. Returns whether all are done.
+    pub(crate) fn look_up_keys(
+        &self,
+        visit: &mut Visit,
+        routes: &mut Routes,
+        look_up: impl Fn(&[u8], &mut Routes),
+    ) -> bool {
+        for key in self.message.keys().skip(visit.keys_done) {
+            routes.count(LOOKUP_STEPS + key.len() / 2);
+            look_up(key, routes);
+            visit.keys_done += 1;
+            if self.must_pause(routes) {
+                break;
+            }
+        }
+        visit.keys_done > self.message.more_keys.len()
     }
 
     /// Whether an exchange that delays messages is to delay this one.

@@ -247,6 +247,7 @@ proptest! {
         changes in vec(change(), 0..40),
         headers in headers(),
         more_keys in vec(select(vec!["", "a", "a.b", "b"]), 0..3),
+        steps in prop_oneof![Just(0), 0..100_usize],
     ) {
         let mut table = table(&alternates);
         let mut edges: Vec<Edge> = Vec::new();
@@ -275,6 +276,11 @@ proptest! {
                 prop_assert!(matches!(outcome, RouteOutcome::Routed(_)));
                 let keys: Vec<&str> = std::iter::once(key).chain(more_keys.iter().copied()).collect();
                 let expected: Vec<_> = naive(&edges, &alternates, exchange, &keys, &properties.0).into_iter().collect();
+                prop_assert_eq!(routes.queues(), &expected);
+                let parts = std::iter::repeat_with(|| {
+                    table.route_part(b"/", name(exchange).as_bytes(), &message, &mut routes, steps)
+                });
+                prop_assert_eq!(parts.take(100).flatten().next(), Some(outcome));
                 prop_assert_eq!(routes.queues(), expected);
             }
         }

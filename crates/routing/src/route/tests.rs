@@ -1,5 +1,7 @@
 //! Messages through small tables.
 
+mod parts;
+
 use std::cell::Cell;
 
 use bytes::Bytes;
@@ -129,6 +131,11 @@ impl World {
             panic!("there is no exchange {exchange}");
         };
         (self.routes.queues().iter().map(|queue| queue.queue.0).collect(), routed)
+    }
+
+    /// Takes as few steps as can be.
+    fn part(&mut self, exchange: &str, message: &Message<'_>) -> Option<RouteOutcome> {
+        self.table.route_part(b"/", exchange.as_bytes(), message, &mut self.routes, 0)
     }
 
     fn route(&mut self, exchange: &str, key: &str) -> Vec<u64> {

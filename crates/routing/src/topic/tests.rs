@@ -1,10 +1,10 @@
 //! Topic matching against the definition, and its bound.
 
 use proptest::{collection::vec, prelude::*, sample::select};
-use types::{GroupId, QueueId};
+use types::{FieldTable, GroupId, QueueId};
 
 use super::*;
-use crate::targets::QueueRef;
+use crate::{ExchangeKind, Explainer, Message, QueueRef, Routes, Rule};
 
 fn queue(id: u64) -> QueueRef {
     QueueRef { queue: QueueId(id), group: GroupId(1) }
@@ -32,6 +32,17 @@ fn found(topic: &Topic, key: &str, routes: &mut Routes) -> Vec<u64> {
     topic.find(key.as_bytes(), routes);
     routes.finish();
     routes.queues().iter().map(|queue| queue.queue.0).collect()
+}
+
+fn steps(topic: &Topic, key: &str) -> usize {
+    let mut routes = Routes::new();
+    found(topic, key, &mut routes);
+    routes.steps()
+}
+
+/// A visit of each node, a look at the word before it, and each destination.
+fn steps_max(topic: &Topic) -> usize {
+    2 * topic.nodes.len() + topic.targets().count()
 }
 
 fn matches(pattern: &str, key: &str) -> bool {
@@ -120,12 +131,39 @@ proptest! {
     }
 
     #[test]
-    fn a_walk_visits_each_node_at_most_once_a_word(patterns in vec(pattern(), 0..30), key in key()) {
+    fn a_key_visits_each_node_at_most_once(patterns in vec(pattern(), 0..30), key in key()) {
         let topic = topic(&patterns);
-        let mut routes = Routes::new();
-        found(&topic, &key, &mut routes);
-        prop_assert!(routes.scratch.visits <= words(key.as_bytes()).count() * topic.nodes.len());
-        prop_assert!(routes.scratch.seen.iter().all(|bits| *bits == 0));
+        prop_assert!(steps(&topic, &key) <= steps_max(&topic));
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
+
+    /// Sets of places take one to five numbers. Patterns are made from the key, so that some match.
+    #[test]
+    fn long_keys_match_as_short_ones_do(
+        key in prop_oneof![60..70_usize, 124..132_usize, 190..195_usize, 250..260_usize]
+            .prop_flat_map(|words| vec(select(vec!["a", "b", ""]), words)),
+        edits in vec(vec((any::<prop::sample::Index>(), 0..140_usize, select(vec!["#", "#", "#", "*", "a"])), 1..8), 1..6),
+    ) {
+        let edited = |edits: &Vec<(prop::sample::Index, usize, &'static str)>| {
+            let mut words = key.clone();
+            for (at, count, word) in edits {
+                let at = at.index(words.len());
+                let count = if *word == "#" { *count } else { 1 };
+                words.splice(at..words.len().min(at + count), [*word]);
+            }
+            words.join(".")
+        };
+        let patterns: Vec<String> = edits.iter().map(edited).filter(|pattern| pattern.len() <= 255).collect();
+        let key = key.join(".");
+        // The explainer fills a table of all pairs of words, where the definition would take too long.
+        let explainer = Explainer::new(&Message::with_key(key.as_bytes()));
+        let arguments = &FieldTable::default();
+        let is_match = |key: &str| explainer.distance(&Rule { kind: ExchangeKind::Topic, key: key.as_bytes(), arguments }) == 0;
+        let expected: Vec<u64> = (0..).zip(&patterns).filter(|(_, pattern)| is_match(pattern)).map(|(id, _)| id).collect();
+        prop_assert_eq!(found(&topic(&patterns), &key, &mut Routes::new()), expected, "{:?} {:?}", key, patterns);
     }
 }
 
@@ -171,7 +209,7 @@ fn keys_need_not_be_text() {
 }
 
 #[test]
-fn many_hashes_in_one_pattern_cost_no_more_than_its_length_per_word() {
+fn many_hashes_in_one_pattern_cost_no_more_than_its_length() {
     let hashes = |last: &str| [vec!["#.a"; 62], vec![last]].concat().join(".");
     let patterns = [vec!["#"; 128].join("."), hashes("#"), hashes("b"), hashes("*.#.*")];
     assert!(patterns.iter().all(|pattern| pattern.len() <= 255));
@@ -179,12 +217,12 @@ fn many_hashes_in_one_pattern_cost_no_more_than_its_length_per_word() {
     let key = ["a"; 128].join(".");
     let mut routes = Routes::new();
     assert_eq!(found(&topic, &key, &mut routes), [0, 1, 3]);
-    assert!(routes.scratch.visits <= 128 * topic.nodes.len(), "{}", routes.scratch.visits);
+    assert!(routes.steps() <= steps_max(&topic), "{}", routes.steps());
     assert!(topic.nodes.len() < 3 * 64 * 2);
 }
 
 #[test]
-fn work_grows_with_the_words_of_the_key_for_adversarial_patterns() {
+fn work_does_not_grow_with_the_words_of_the_key() {
     let repeat = |part: &str, last: &str| {
         let mut pattern = String::new();
         while pattern.len() + part.len() + 1 + last.len() <= 255 {
@@ -196,18 +234,11 @@ fn work_grows_with_the_words_of_the_key_for_adversarial_patterns() {
     for part in ["#", "#.*", "*.#", "#.a", "#.a.#.b", "*.#.*.#", "#.a.*", "#."] {
         for last in ["b", "#", "*", "c.#"] {
             let topic = topic(&[repeat(part, last)]);
-            let visits = |words: usize, word: &str| {
-                let mut routes = Routes::new();
-                found(&topic, &vec![word; words].join("."), &mut routes);
-                routes.scratch.visits
-            };
             for word in ["a", "", "b", "*", "#"] {
-                for words in [16, 64, 128, 255] {
-                    let bound = words * topic.nodes.len();
-                    assert!(visits(words, word) <= bound, "{part} {last} {word} {words}");
+                for words in [16, 64, 128, 255, 1_024] {
+                    let key = vec![word; words].join(".");
+                    assert!(steps(&topic, &key) <= steps_max(&topic), "{part} {last} {word} {words}");
                 }
-                let (half, whole) = (visits(512, word), visits(1_024, word));
-                assert!(whole <= 2 * half + topic.nodes.len() * topic.nodes.len(), "{part} {last} {word}");
             }
         }
     }
@@ -219,6 +250,13 @@ fn a_key_of_255_empty_words_is_matched() {
     assert_eq!(words(key.as_bytes()).count(), 255);
     let patterns = [vec!["*"; 127].join(".") + ".#", "#.a".to_owned(), "#.".to_owned(), ".#.".to_owned(), key.clone()];
     assert_eq!(found(&topic(&patterns), &key, &mut Routes::new()), [0, 2, 3, 4]);
+}
+
+#[test]
+fn the_deepest_pattern_behind_a_hash_is_matched() {
+    let topic = topic(&[format!("#{}", ".".repeat(254))]);
+    assert_eq!(found(&topic, &".".repeat(255), &mut Routes::new()), [0]);
+    assert!(found(&topic, &".".repeat(252), &mut Routes::new()).is_empty());
 }
 
 #[test]
@@ -238,5 +276,5 @@ fn the_memory_of_unbound_patterns_is_used_again() {
         topic.bind(&pattern, &target(round));
         assert!(topic.unbind(&pattern, &target(round)));
     }
-    assert!(topic.nodes.len() <= 5 && topic.hashes <= 1);
+    assert!(topic.nodes.len() <= 5);
 }
