@@ -33,6 +33,7 @@ mod rights;
 mod scram;
 mod shared;
 mod stamp;
+mod turns;
 mod vhost;
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
@@ -49,6 +50,7 @@ use crate::{
     security::Certified,
     services::{Mailbox, Services, Turnover, mailbox::Mail},
     statistics::{Count, MessageSizes},
+    turn::Turn,
 };
 
 /// Handles what the client of one connection asks for.
@@ -162,6 +164,7 @@ impl ConnectionHandler {
             channel.flush(cx.shared);
         }
         self.shared.stamps.end_batch();
+        self.shared.turns.current = Turn::default();
         self.shared.tally.publish();
         self.report();
         self.note(conn);

@@ -2,7 +2,7 @@
 //!
 //! One task per node, started by the first dead letter. Its inbox is filled by replication, which it never holds up;
 //! what it holds is bounded by the machines, which tell no more than a window of each queue's dead letters until some
-//! are settled. The task [rewrites](death) and [routes](forward) them, submits them to the groups of their targets in
+//! are settled. The task [rewrites](death) and [routes](forward) them [in turns](waiting), submits them to the groups of their targets in
 //! the order in which they died, and [settles](pending) them in their source when all targets have answered.
 //!
 //! Nothing here survives the node, and nothing has to: a new leader tells the window again, and a group passes over the
@@ -13,6 +13,7 @@ mod forward;
 mod pending;
 mod retry;
 mod settings;
+mod waiting;
 
 use std::sync::{
     Arc,
@@ -26,7 +27,10 @@ use tokio::{sync::Notify, time::Instant};
 use types::GroupId;
 
 use self::forward::Worker;
-use crate::services::{Backend, registry::Listener};
+use crate::{
+    services::{Backend, registry::Listener},
+    turn::Turn,
+};
 
 /// What the task is told.
 #[derive(Debug)]
@@ -81,6 +85,7 @@ impl Inbox {
 
     async fn run(self: Arc<Self>, backend: &Backend) {
         let mut worker = Worker::new(backend.registry.open_listener(Arc::<Inbox>::clone(&self)));
+        let mut turn = Turn::default();
         loop {
             let inputs = std::mem::take(&mut *self.inputs.lock());
             if inputs.iter().any(|input| matches!(input, Input::Closed)) {
@@ -89,10 +94,16 @@ impl Inbox {
             for input in inputs {
                 worker.take(backend, input);
             }
+            worker.forward(backend, &mut turn);
             worker.retry(backend, Instant::now());
             let due = worker.next_retry();
             self.has_retries.store(due.is_some(), Ordering::Release);
-            self.sleep_until(due).await;
+            if worker.has_waiting() || turn.is_over() {
+                turn.pass().await;
+            } else if !self.has_any() {
+                self.sleep_until(due).await;
+                turn = Turn::default();
+            }
         }
     }
 

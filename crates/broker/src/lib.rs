@@ -40,6 +40,7 @@ mod security;
 mod services;
 pub mod statistics;
 mod stream;
+mod turn;
 mod vhost_templates;
 
 pub use broker::{

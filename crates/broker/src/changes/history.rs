@@ -25,6 +25,7 @@ use crate::{
         route::{Asks, Route},
     },
     services::Backend,
+    turn::{ROUTING_STEPS, Turn},
 };
 
 /// Bodies of a page. As much as a group takes into one log entry. Unit: bytes.
@@ -145,7 +146,7 @@ async fn give(
     records: Vec<Bytes>,
 ) -> Result<(), MetadataUnavailable> {
     let mut batches: BTreeMap<GroupId, Batch> = BTreeMap::new();
-    let mut routes = Routes::new();
+    let (mut routes, mut turn) = (Routes::new(), Turn::default());
     for record in records {
         let is_dead_letter = MessageRecord::is_dead_letter(&record);
         let Ok((message, stamp)) = MessageRecord::decode_stamped(record) else {
@@ -153,7 +154,14 @@ async fn give(
             continue;
         };
         let stamp = backend.senders.passed_on(&stamp, "replayed", b"");
-        let mut route = route_kept(backend, vhost, destination, &message, &mut routes);
+        let mut route = loop {
+            if turn.is_over() {
+                turn.pass().await;
+            }
+            if let Some(route) = route_kept(backend, vhost, destination, &message, &mut routes) {
+                break route;
+            }
+        };
         if backend.senders.has_guards() {
             let headers = routing::Properties::headers(&RawProperties(&message.properties)).unwrap_or_default();
             let copies = routing_keys(&headers, "CC");
@@ -188,10 +196,17 @@ async fn give(
     Ok(())
 }
 
-fn route_kept(backend: &Backend, vhost: &ShortStr, to: &Target, message: &MessageRecord, routes: &mut Routes) -> Route {
+/// Finds where a kept message goes. `None`: routing has paused in `routes`.
+fn route_kept(
+    backend: &Backend,
+    vhost: &ShortStr,
+    to: &Target,
+    message: &MessageRecord,
+    routes: &mut Routes,
+) -> Option<Route> {
     let table = backend.tables.read();
     let exchange = match to {
-        Target::Queue(name) => return Route::to(table.queue(vhost.as_bytes(), name.as_bytes())),
+        Target::Queue(name) => return Some(Route::to(table.queue(vhost.as_bytes(), name.as_bytes()))),
         Target::Exchange(name) => name,
     };
     let properties = RawProperties(&message.properties);
@@ -203,9 +218,9 @@ fn route_kept(backend: &Backend, vhost: &ShortStr, to: &Target, message: &Messag
         random: rand::random(),
         ..Message::with_key(message.routing_key.as_bytes())
     };
-    match table.route(vhost.as_bytes(), exchange.as_bytes(), &message, routes) {
-        RouteOutcome::Routed(_) => Route::of(routes),
-        RouteOutcome::NoSuchExchange => Route::default(),
+    match table.route_part(vhost.as_bytes(), exchange.as_bytes(), &message, routes, ROUTING_STEPS)? {
+        RouteOutcome::Routed(_) => Some(Route::of(routes)),
+        RouteOutcome::NoSuchExchange => Some(Route::default()),
     }
 }
 

@@ -1,14 +1,10 @@
 //! One channel: the order of what its client asks, and what it waits for.
 
-use std::{
-    collections::VecDeque,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::collections::VecDeque;
 
 use amqp_codec::methods::Method;
 use amqp_connection::{Event, Publish};
-use telemetry::{TaskKind, audit};
+use telemetry::audit;
 use tracing::debug;
 use types::SessionId;
 
@@ -17,7 +13,7 @@ use super::{
     consuming::Consuming,
     declaring::Declaring,
     endpoint::Endpoint,
-    publishing::Publishing,
+    publishing::{Publishing, Taken},
     retry::{self, EVENT_BYTES, Retry},
     shared::{Context, Shared},
 };
@@ -27,10 +23,6 @@ use crate::{
     services::mailbox::Mail,
     statistics::{Activity, Count},
 };
-
-/// How long a channel that acts on what has waited may keep its thread: routing some hundred messages can take that
-/// long.
-const TURN: Duration = Duration::from_millis(10);
 
 /// Most questions to a login back end for one event. A message needs two, and one more for each key in `CC` and `BCC`.
 const QUESTIONS_MAX: u8 = 64;
@@ -98,16 +90,15 @@ impl Channel {
         }
     }
 
-    /// Acts on the events that have waited, as far as possible, until the channel's turn is over.
+    /// Acts on the events that have waited, as far as possible, until the connection's turn is over.
     pub(crate) fn resume(&mut self, cx: &mut Context<'_>) {
         if self.is_turn_over || self.backlog.is_empty() {
             return;
         }
-        let begin = Instant::now();
         while !self.is_turn_over
             && let Some(event) = self.backlog.pop_front()
         {
-            if begin.elapsed() >= TURN {
+            if cx.shared.turns.current.is_over() {
                 self.backlog.push_front(event);
                 self.end_turn(cx.shared);
                 return;
@@ -126,13 +117,17 @@ impl Channel {
     }
 
     /// Lets others have a turn before the channel goes on.
-    fn end_turn(&mut self, shared: &Shared) {
-        self.is_turn_over = true;
-        let (mailbox, to) = (Arc::clone(&shared.mailbox), self.endpoint.address());
-        telemetry::spawn(TaskKind::Background, "next-turn", async move {
-            tokio::task::yield_now().await;
-            mailbox.push(Mail::Resume { to });
-        });
+    fn end_turn(&mut self, shared: &mut Shared) {
+        if !std::mem::replace(&mut self.is_turn_over, true) {
+            shared.await_turn(self.endpoint.address());
+        }
+    }
+
+    /// Puts a message back whose routing has paused, until others have had a turn.
+    pub(super) fn go_on_later(&mut self, shared: &mut Shared, publish: Publish) {
+        self.wait_with(shared, retry::publish_bytes(&publish));
+        self.backlog.push_front(Event::Publish { channel: self.endpoint.number, publish });
+        self.end_turn(shared);
     }
 
     /// Goes on after others have had a turn.
@@ -257,7 +252,11 @@ impl Channel {
     }
 
     fn publish(&mut self, cx: &mut Context<'_>, publish: Publish) {
-        let Err(failure) = self.publishing.publish(cx, &mut self.endpoint, &publish) else { return };
+        let failure = match self.publishing.publish(cx, &mut self.endpoint, &publish) {
+            Ok(Taken::Whole) => return,
+            Ok(Taken::Paused) => return self.go_on_later(cx.shared, publish),
+            Err(failure) => failure,
+        };
         if retry::is_worth_it(&failure) {
             let caller = Caller { operation: self.declaring.operations.next_id(), ..Caller::PUBLISH };
             self.try_later(cx, caller, publish.into());

@@ -52,6 +52,7 @@ impl ConnectionHandler {
                 });
             }
             Mail::Resume { to } => self.with_channel(conn, to, Channel::next_turn),
+            Mail::Turn => self.take_turn(conn),
             Mail::SessionsLost(group) => self.on_sessions_lost(conn, group),
             Mail::LoginChecked(verdict) => self.shared.login_checked(conn, verdict),
             Mail::Backend(news) => self.on_news(conn, *news),
@@ -62,7 +63,12 @@ impl ConnectionHandler {
         }
     }
 
-    fn with_channel(&mut self, conn: &mut Connection, to: Address, act: impl FnOnce(&mut Channel, &mut Context<'_>)) {
+    pub(super) fn with_channel(
+        &mut self,
+        conn: &mut Connection,
+        to: Address,
+        act: impl FnOnce(&mut Channel, &mut Context<'_>),
+    ) {
         let open = self.channels.get_mut(&to.channel).filter(|channel| channel.endpoint.session == to.session);
         let channel = open.or_else(|| self.lingering.iter_mut().find(|channel| channel.endpoint.session == to.session));
         if let Some(channel) = channel {

@@ -12,10 +12,12 @@ mod transaction;
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use self::find_route::Paused;
 pub(crate) use self::{
     confirms::{Fate, SharedConfirms},
     find_route::Routed,
     missing_queue::{CommitAnswer, Found, MissingQueue},
+    publish::Taken,
     route_cache::{RouteCache, TablesVersion},
     transaction::Transaction,
 };
@@ -27,6 +29,8 @@ pub(crate) struct Publishing {
     routes: RouteCache,
     /// The last route through a headers exchange, which cannot be cached: only compared with the next.
     last_route: Option<Arc<Route>>,
+    /// How far routing has come with the channel's next message.
+    paused: Option<Box<Paused>>,
     confirms: SharedConfirms,
     /// What the open transaction has gathered.
     pub(crate) transaction: Transaction,

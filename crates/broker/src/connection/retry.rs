@@ -10,7 +10,7 @@ use amqp_codec::{ReplyCode, methods::Method};
 use amqp_connection::Publish;
 use types::SeqRange;
 
-use super::{caller::Caller, channel::Channel, declaring::Step, shared::Context};
+use super::{caller::Caller, channel::Channel, declaring::Step, publishing::Taken, shared::Context};
 use crate::{failure::Failure, reply_to};
 
 /// What an event that waits costs beside its content. Unit: bytes.
@@ -98,11 +98,16 @@ impl Channel {
         self.waits_no_more(cx.shared, retry.bytes());
         cx.knows_all = true;
         let result = match &retry {
-            Retry::Method(method) => self.method(cx, caller, method.clone()),
+            Retry::Method(method) => self.method(cx, caller, method.clone()).map(|()| Taken::Whole),
             Retry::Publish(publish) => self.publishing.publish(cx, &mut self.endpoint, publish),
         };
         cx.knows_all = false;
-        result.or_else(|failure| self.ask_backend(cx.shared, retry, failure))
+        match (result, retry) {
+            (Ok(Taken::Paused), Retry::Publish(publish)) => self.go_on_later(cx.shared, publish),
+            (Ok(_), _) => {}
+            (Err(failure), retry) => self.ask_backend(cx.shared, retry, failure)?,
+        }
+        Ok(())
     }
 
     /// Gives up, since nobody can say what there is. A message that is to be confirmed is refused, and the channel goes

@@ -14,6 +14,7 @@ use super::{
     login::{Login, User},
     publishing::TablesVersion,
     stamp::Stamps,
+    turns::Turns,
 };
 use crate::{
     Secured,
@@ -96,6 +97,8 @@ pub(crate) struct Shared {
     pub(super) fetched_stamp: Bytes,
     /// Numbers and stamps its messages.
     pub(super) stamps: Stamps,
+    /// How long it has kept its thread, and which channels wait to go on.
+    pub(super) turns: Turns,
     /// Grows when its own rights may have changed.
     pub(super) rights_version: u64,
     /// The permissions of an internal user, and the version at which they were looked up.
@@ -168,6 +171,7 @@ impl Shared {
             is_of_api: false,
             fetched_stamp: Bytes::new(),
             stamps: Stamps::default(),
+            turns: Turns::default(),
             rights_version: 0,
             grants: None,
         }

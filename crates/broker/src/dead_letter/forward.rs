@@ -1,42 +1,46 @@
 //! The way of dead letters: rewritten, routed, gathered per target group, submitted.
 
-use std::collections::BTreeMap;
+mod answers;
 
 use bytes::Bytes;
 use metadata::Machine;
 use queue::{Command, DeadLetter, DeadLetterSource, Delay, EnqueueOptions};
-use replication::{ChunkReplies, DeadLetterBatch};
+use replication::DeadLetterBatch;
 use routing::{Message, RouteOutcome, Routes, Table};
 use tokio::time::Instant;
 use tracing::{debug, error};
-use types::{Blob, GroupId, MessageRecord, QueueId, RecordParts, SessionId, ShortStr};
+use types::{GroupId, MessageRecord, QueueId, RecordParts, SessionId, ShortStr};
 
 use super::{
     Input,
     death::{self, Rewritten},
-    pending::{Chunk, Fate, Finished, Pending, Source, Verdict},
+    pending::{Chunk, Finished, Pending, Source},
     retry::Retries,
     settings::Settings,
+    waiting::{Letters, Waiting},
 };
 use crate::{
     message::{
         batch::Batch,
         properties::RawProperties,
-        ranges,
         route::{Asks, Route},
     },
-    metrics::{self, Origin},
     services::Backend,
+    turn::{ROUTING_STEPS, Turn},
 };
 
 /// A chunk that has grown beyond this is complete. As much as a group takes into one log entry. Unit: bytes.
 const CHUNK_BYTES: usize = 1024 * 1024;
+
+/// So many letters of a queue are forwarded together even if the turn is over: each chunk costs an entry.
+const LETTERS_MIN: usize = 8;
 
 /// The state of the task.
 #[derive(Debug)]
 pub(crate) struct Worker {
     session: SessionId,
     pending: Pending,
+    waiting: Waiting,
     retries: Retries,
     routes: Routes,
 }
@@ -50,13 +54,19 @@ struct Draft {
 impl Worker {
     /// Makes a worker without letters, which submits in that session.
     pub(crate) fn new(session: SessionId) -> Self {
-        Worker { session, pending: Pending::default(), retries: Retries::default(), routes: Routes::new() }
+        Worker {
+            session,
+            pending: Pending::default(),
+            waiting: Waiting::default(),
+            retries: Retries::default(),
+            routes: Routes::new(),
+        }
     }
 
     /// Acts on what has come.
     pub(crate) fn take(&mut self, backend: &Backend, input: Input) {
         match input {
-            Input::Letters(group, batch) => self.forward(backend, group, batch),
+            Input::Letters(group, batch) => self.begin(backend, group, batch),
             Input::Replied(token, replies) => self.replied(backend, token, &replies),
             Input::TopologyChanged => self.retries.hasten(Instant::now()),
             // The task is over before it gets here.
@@ -64,36 +74,50 @@ impl Worker {
         }
     }
 
-    /// Puts back what has waited long enough.
-    pub(crate) fn retry(&mut self, backend: &Backend, now: Instant) {
-        let mut numbers: BTreeMap<(GroupId, QueueId), Vec<u64>> = BTreeMap::new();
-        for waiting in self.retries.take_due(now) {
-            numbers.entry((waiting.group, waiting.queue)).or_default().push(waiting.number);
-        }
-        for ((group, queue), numbers) in numbers {
-            metrics::dead_letters_retried(numbers.len());
-            self.tell(backend, group, Command::RetryDead { queue, ranges: ranges::of(numbers) });
+    /// Returns whether letters wait to be routed.
+    pub(crate) fn has_waiting(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+
+    /// Routes and submits the letters that wait, until the turn is over.
+    pub(crate) fn forward(&mut self, backend: &Backend, turn: &mut Turn) {
+        while !turn.is_over()
+            && let Some((queue, mut letters)) = self.waiting.pop()
+        {
+            self.forward_of(backend, queue, &mut letters, turn);
+            if !letters.left.is_empty() {
+                self.waiting.put_back(queue, letters);
+            }
         }
     }
 
-    /// Returns when there is something to put back.
-    pub(crate) fn next_retry(&self) -> Option<Instant> {
-        self.retries.next()
-    }
-
-    fn forward(&mut self, backend: &Backend, group: GroupId, batch: DeadLetterBatch) {
+    /// Takes letters in hand, but for those that are in hand already.
+    fn begin(&mut self, backend: &Backend, group: GroupId, batch: DeadLetterBatch) {
         let DeadLetterBatch { queue, letters } = batch;
+        let at_least_once =
+            Settings::of(&backend.metadata.read(), queue).is_some_and(|settings| settings.at_least_once);
+        let source = Source { group, queue, at_least_once };
+        let begin = |(letter, record)| Some((self.pending.begin(source, letter)?, letter, record));
+        let left = letters.into_iter().filter_map(begin).collect();
+        self.waiting.push(queue, Letters { left, paused: None });
+    }
+
+    /// Forwards letters of one queue, until the turn is over or routing pauses.
+    fn forward_of(&mut self, backend: &Backend, queue: QueueId, letters: &mut Letters, turn: &mut Turn) {
         let (mut drafts, mut finished) = (Vec::new(), Vec::new());
         {
             let machine = backend.metadata.read();
             let table = backend.tables.read();
             let settings = Settings::of(&machine, queue);
-            let at_least_once = settings.as_ref().is_some_and(|settings| settings.at_least_once);
-            let source = Source { group, queue, at_least_once };
-            for (letter, record) in letters {
-                let Some(id) = self.pending.begin(source, letter) else { continue };
+            let mut taken = 0_usize;
+            while (taken < LETTERS_MIN || !turn.is_over())
+                && let Some((id, letter, record)) = letters.left.pop_front()
+            {
+                taken += 1;
+                let paused = letters.paused.take();
                 let is_dead_letter = MessageRecord::is_dead_letter(&record);
-                let (Some(settings), Ok((message, stamp))) = (&settings, MessageRecord::decode_stamped(record)) else {
+                let (Some(settings), Ok((message, stamp))) = (&settings, MessageRecord::decode_stamped(record.clone()))
+                else {
                     finished.extend(self.pending.unrouted(id));
                     continue;
                 };
@@ -104,8 +128,15 @@ impl Worker {
                     finished.extend(self.pending.unrouted(id));
                     continue;
                 };
+                if let Some(paused) = paused.filter(|paused| paused.1 == *settings) {
+                    self.routes = paused.0;
+                }
+                let Some(mut route) = self.route(&machine, &table, settings, &letter, &rewritten) else {
+                    letters.paused = Some(Box::new((std::mem::take(&mut self.routes), settings.clone())));
+                    letters.left.push_front((id, letter, record));
+                    break;
+                };
                 let stamp = backend.senders.passed_on(&stamp, letter.reason.as_str(), settings.queue.as_bytes());
-                let mut route = self.route(&machine, &table, settings, &letter, &rewritten);
                 if backend.senders.has_guards() {
                     let keys: Vec<_> = rewritten.routing_keys.iter().map(ShortStr::as_bytes).collect();
                     let guard = backend.senders.guard_of_stored(&machine, settings.vhost.as_bytes(), &stamp, &keys);
@@ -129,7 +160,7 @@ impl Worker {
         self.settle(backend, finished);
     }
 
-    /// Where the letter goes, without queues that it would only come back from.
+    /// Where the letter goes, without queues that it would only come back from. `None`: routing has paused.
     fn route(
         &mut self,
         machine: &Machine,
@@ -137,9 +168,9 @@ impl Worker {
         settings: &Settings,
         letter: &DeadLetter,
         rewritten: &Rewritten,
-    ) -> Route {
+    ) -> Option<Route> {
         let keys: Vec<Bytes> = rewritten.routing_keys.iter().map(ShortStr::bytes).collect();
-        let Some((first, more_keys)) = keys.split_first() else { return Route::default() };
+        let Some((first, more_keys)) = keys.split_first() else { return Some(Route::default()) };
         let message = Message {
             more_keys,
             properties: &RawProperties(&rewritten.properties),
@@ -147,14 +178,15 @@ impl Worker {
             ..Message::with_key(first)
         };
         let (vhost, exchange) = (settings.vhost.as_bytes(), settings.exchange.as_bytes());
-        if table.route(vhost, exchange, &message, &mut self.routes) == RouteOutcome::NoSuchExchange {
-            return Route::default();
+        if table.route_part(vhost, exchange, &message, &mut self.routes, ROUTING_STEPS)? == RouteOutcome::NoSuchExchange
+        {
+            return Some(Route::default());
         }
         let mut route = Route::of(&self.routes);
         if letter.reason != queue::DeathReason::Rejected {
             route.parts.retain_mut(|part| part.retain(|queue| !is_cycle(machine, settings, rewritten, queue)));
         }
-        route
+        Some(route)
     }
 
     /// Adds the letter to the chunks of its targets. Returns it when there is nothing to wait for.
@@ -193,49 +225,6 @@ impl Worker {
         let again = at_least_once.then(|| (enqueue.clone(), blob.clone()));
         let token = self.pending.sent(Chunk { group, letters, again });
         backend.groups.submit(group, self.session, token, vec![Command::Enqueue(enqueue)], blob);
-    }
-
-    fn replied(&mut self, backend: &Backend, token: u64, replies: &ChunkReplies) {
-        match self.pending.answered(token, replies) {
-            Some(Verdict::Finished(finished)) => self.settle(backend, finished),
-            Some(Verdict::Again(chunk)) => {
-                let Some((enqueue, blob)) = chunk.again.clone() else { return };
-                let group = chunk.group;
-                let token = self.pending.sent(chunk);
-                backend.groups.submit(group, self.session, token, vec![Command::Enqueue(enqueue)], blob);
-            }
-            None => {}
-        }
-    }
-
-    /// Tells the sources what has become of their letters.
-    fn settle(&mut self, backend: &Backend, finished: Vec<Finished>) {
-        let now = Instant::now();
-        let mut done: BTreeMap<(GroupId, QueueId), Vec<u64>> = BTreeMap::new();
-        for Finished { source, number, reason, fate } in finished {
-            let at_least_once = source.at_least_once;
-            let from = || Origin { is_quorum: backend.is_quorum(source.queue), at_least_once };
-            match fate {
-                Fate::Delivered => {
-                    metrics::dead_lettered(reason, from());
-                    self.retries.delivered(source.queue);
-                }
-                Fate::Dropped => metrics::dead_letter_dropped(reason, from()),
-                Fate::Failed => {
-                    self.retries.add(now, source.queue, source.group, number);
-                    continue;
-                }
-            }
-            done.entry((source.group, source.queue)).or_default().push(number);
-        }
-        for ((group, queue), numbers) in done {
-            self.tell(backend, group, Command::SettleDead { queue, ranges: ranges::of(numbers) });
-        }
-    }
-
-    fn tell(&mut self, backend: &Backend, group: GroupId, command: Command) {
-        let token = self.pending.token();
-        backend.groups.submit(group, self.session, token, vec![command], Blob::default());
     }
 }
 

@@ -18,6 +18,10 @@ use types::{FieldTable, ShortStr};
 use self::graph::Graph;
 use super::options::MessageOptions;
 
+/// Most [steps](Table::route_part) for each of: finding the way, explaining it, and finding near misses. Some tens of
+/// milliseconds' worth, since nothing can be declared meanwhile.
+const STEPS_MAX: usize = 2_000_000;
+
 /// A message whose way is asked for.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Inquiry {

@@ -88,7 +88,9 @@ pub(crate) enum Mail {
         /// The channel's operation.
         operation: u64,
     },
-    /// Others have had a turn: the channel goes on with what has waited.
+    /// Others have had a turn: the channels go on with what has waited.
+    Turn,
+    /// A login back end has answered: the channel goes on with what has waited.
     Resume {
         /// The channel.
         to: Address,

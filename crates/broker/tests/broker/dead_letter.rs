@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// A queue with arguments, made without a client.
-fn declare(fake: &Arc<Fake>, name: &str, arguments: &[(&str, &str)]) -> QueueId {
+pub(crate) fn declare(fake: &Arc<Fake>, name: &str, arguments: &[(&str, &str)]) -> QueueId {
     let text = |value: &str| FieldValue::LongStr(Bytes::copy_from_slice(value.as_bytes()));
     let arguments = arguments.iter().map(|(name, value)| (short(name), text(value))).collect();
     let reply = fake.change(metadata::Command::DeclareQueue(DeclareQueue {
@@ -39,9 +39,20 @@ fn declare(fake: &Arc<Fake>, name: &str, arguments: &[(&str, &str)]) -> QueueId 
     queue
 }
 
-fn died(number: u64, reason: DeathReason, key: &str, body: &str) -> (DeadLetter, Bytes) {
+pub(crate) fn died(number: u64, reason: DeathReason, key: &str, body: &str) -> (DeadLetter, Bytes) {
+    let properties = BasicProperties { expiration: Some(short("7")), ..BasicProperties::default() };
+    died_with(number, reason, key, &properties, body)
+}
+
+pub(crate) fn died_with(
+    number: u64,
+    reason: DeathReason,
+    key: &str,
+    properties: &BasicProperties,
+    body: &str,
+) -> (DeadLetter, Bytes) {
     let mut builder = BlobBuilder::default();
-    let properties = BasicProperties { expiration: Some(short("7")), ..BasicProperties::default() }.to_bytes();
+    let properties = properties.to_bytes();
     builder.push(&RecordParts {
         exchange: b"",
         routing_key: key.as_bytes(),
@@ -53,7 +64,7 @@ fn died(number: u64, reason: DeathReason, key: &str, body: &str) -> (DeadLetter,
     (letter, builder.finish().record(0).unwrap())
 }
 
-fn tell(broker: &Arc<Broker>, queue: QueueId, letters: Vec<(DeadLetter, Bytes)>) {
+pub(crate) fn tell(broker: &Arc<Broker>, queue: QueueId, letters: Vec<(DeadLetter, Bytes)>) {
     broker.dead_letters(SHARDS[0], DeadLetterBatch { queue, letters });
 }
 
@@ -81,7 +92,7 @@ fn retried(queue: QueueId, number: u64) -> Command {
     Command::RetryDead { queue, ranges: vec![SeqRange::one(number)] }
 }
 
-fn bodies(fake: &Arc<Fake>) -> Vec<(GroupId, Vec<u64>)> {
+pub(crate) fn bodies(fake: &Arc<Fake>) -> Vec<(GroupId, Vec<u64>)> {
     let sources = fake.log().into_iter().flat_map(|submitted| {
         let group = submitted.group;
         submitted.commands.into_iter().filter_map(move |command| match command {

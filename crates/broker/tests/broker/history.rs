@@ -12,7 +12,7 @@ use crate::{
     fake::Fake,
 };
 
-async fn declare_with(client: &mut Client, name: &str, kind: &str, arguments: Vec<(&str, FieldValue)>) {
+pub(crate) async fn declare_with(client: &mut Client, name: &str, kind: &str, arguments: Vec<(&str, FieldValue)>) {
     let arguments = FieldTable(arguments.into_iter().map(|(name, value)| (short(name), value)).collect());
     let declare =
         exchange::Declare { exchange: short(name), type_: short(kind), arguments, ..exchange::Declare::default() };
@@ -20,7 +20,7 @@ async fn declare_with(client: &mut Client, name: &str, kind: &str, arguments: Ve
     client.expect::<exchange::DeclareOk>().await;
 }
 
-async fn bind(client: &mut Client, source: &str, queue: &str, key: &str) {
+pub(crate) async fn bind(client: &mut Client, source: &str, queue: &str, key: &str) {
     let bind =
         queue::Bind { queue: short(queue), exchange: short(source), routing_key: short(key), ..queue::Bind::default() };
     client.send(1, bind);
@@ -28,7 +28,7 @@ async fn bind(client: &mut Client, source: &str, queue: &str, key: &str) {
 }
 
 /// Takes everything out of the queue.
-async fn drain(client: &mut Client, queue: &str) -> Vec<String> {
+pub(crate) async fn drain(client: &mut Client, queue: &str) -> Vec<String> {
     let mut bodies = Vec::new();
     loop {
         client.send(1, basic::Get { queue: short(queue), no_ack: true });

@@ -38,6 +38,7 @@ mod secrets;
 mod settle;
 mod topics;
 mod transactions;
+mod turns;
 
 #[test]
 fn programs_may_call_the_handler_of_a_connection_a_session() {

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use amqp_connection::Publish;
 use auth::{Access, Kind};
 use bytes::Bytes;
-use routing::{ExchangeKind, Message, RouteOutcome};
+use routing::{ExchangeKind, Message, RouteOutcome, Routes};
 use types::{GroupId, ShortStr};
 
-use super::{super::shared::Shared, Publishing};
+use super::{super::shared::Shared, Publishing, TablesVersion};
 use crate::{
     failure::{self, Failure},
     message::{
@@ -30,42 +30,63 @@ pub(crate) struct Routed {
     pub(crate) properties: Option<Bytes>,
 }
 
+/// The routing of a message that has taken the steps of one turn.
+#[derive(Debug)]
+pub(super) struct Paused {
+    pub(super) routes: Routes,
+    /// Of the tables when it began.
+    pub(super) version: TablesVersion,
+    /// Whether the node may have missed a declaration then.
+    pub(super) is_in_doubt: bool,
+}
+
+/// Where routing begins, and how far it may go.
+#[derive(Debug)]
+pub(super) struct Pace {
+    pub(super) steps: usize,
+    /// The version of the tables.
+    pub(super) now: TablesVersion,
+    pub(super) paused: Option<Box<Paused>>,
+}
+
 impl Publishing {
-    /// Checks a message, and finds out where it goes.
+    /// Checks a message, and finds out where it goes. `None`: routing has paused in the connection's routes.
     pub(super) fn routed(
         &mut self,
         shared: &mut Shared,
         publish: &Publish,
         reply_name: Option<&ShortStr>,
-    ) -> Result<Routed, Failure> {
-        let version = shared.tables_version();
-        let route = match self.routes.get(version, &publish.exchange, &publish.routing_key) {
-            Some(route) => route,
-            None => self.find_route(shared, publish, &[])?,
-        };
+        pace: Pace,
+    ) -> Result<Option<Routed>, Failure> {
+        let cached = self.routes.get(pace.now, &publish.exchange, &publish.routing_key);
         if options::are_any(&publish.properties) {
-            return self.with_options(shared, publish, route, reply_name);
+            return self.with_options(shared, publish, cached, reply_name, pace);
         }
-        Ok(Routed { route, asks: Asks::default(), properties: None })
+        let route = if cached.is_some() { cached } else { self.find_route(shared, publish, &[], pace)? };
+        Ok(route.map(|route| Routed { route, asks: Asks::default(), properties: None }))
     }
 
-    /// What a message's properties add to its route.
+    /// The same for a message whose properties may add to its route.
     fn with_options(
         &mut self,
         shared: &mut Shared,
         publish: &Publish,
-        mut route: Arc<Route>,
+        cached: Option<Arc<Route>>,
         reply_name: Option<&ShortStr>,
-    ) -> Result<Routed, Failure> {
-        let options = MessageOptions::read(&publish.properties, reply_name)?;
+        pace: Pace,
+    ) -> Result<Option<Routed>, Failure> {
+        // What is wrong with the exchange is told before what is wrong with the properties.
+        let options = MessageOptions::read(&publish.properties, reply_name);
+        let more_keys = options.as_ref().map_or(&[][..], |options| &options.more_keys);
+        let cached = cached.filter(|_| more_keys.is_empty());
+        let route = if cached.is_some() { cached } else { self.find_route(shared, publish, more_keys, pace)? };
+        let Some(route) = route else { return Ok(None) };
+        let options = options?;
         if let Some(user_id) = &options.user_id {
             shared.check_user_id(user_id).map_err(Failure::into_denial)?;
         }
-        if !options.more_keys.is_empty() {
-            route = self.find_route(shared, publish, &options.more_keys)?;
-        }
         let (asks, properties) = options.finish(&publish.properties, route.is_delayed());
-        Ok(Routed { route, asks, properties })
+        Ok(Some(Routed { route, asks, properties }))
     }
 
     /// Looks a route up, with the checks that it stands for: permission to write, the exchange is there and not
@@ -75,8 +96,13 @@ impl Publishing {
         shared: &mut Shared,
         publish: &Publish,
         more_keys: &[Bytes],
-    ) -> Result<Arc<Route>, Failure> {
+        Pace { steps, now, paused }: Pace,
+    ) -> Result<Option<Arc<Route>>, Failure> {
         shared.check(Access::Write, Kind::Exchange, &publish.exchange)?;
+        let is_of_one_version = paused.as_ref().is_none_or(|paused| paused.version == now);
+        if let Some(paused) = paused {
+            shared.routes = paused.routes;
+        }
         let groups = shared.services.groups();
         let here = GroupId::local(shared.services.config().node);
         let message = Message {
@@ -88,17 +114,19 @@ impl Publishing {
         };
         let table = shared.services.tables().read();
         let (vhost, exchange) = (shared.vhost.as_bytes(), publish.exchange.as_bytes());
-        let outcome = table.route(vhost, exchange, &message, &mut shared.routes);
+        let outcome = table.route_part(vhost, exchange, &message, &mut shared.routes, steps);
         drop(table);
+        let Some(outcome) = outcome else { return Ok(None) };
         let named = || failure::exchange(&publish.exchange, &shared.vhost);
         let (is_topic, cacheable) = match outcome {
             RouteOutcome::NoSuchExchange => return Err(Failure::not_found(named())),
             RouteOutcome::Routed(routed) if routed.exchange.internal => {
                 return Err(Failure::access_refused(format!("cannot publish to internal {}", named())));
             }
-            RouteOutcome::Routed(routed) => {
-                (routed.exchange.kind == ExchangeKind::Topic, routed.cacheable && more_keys.is_empty())
-            }
+            RouteOutcome::Routed(routed) => (
+                routed.exchange.kind == ExchangeKind::Topic,
+                routed.cacheable && more_keys.is_empty() && is_of_one_version,
+            ),
         };
         if is_topic {
             shared.check_topic(Access::Write, &publish.exchange, &publish.routing_key)?;
@@ -110,11 +138,11 @@ impl Publishing {
         let mut route = Route::of(&shared.routes);
         let has_replies = publish.exchange.is_empty() && add_replies(shared, &mut route, publish, more_keys);
         if !cacheable || has_replies {
-            return Ok(self.uncached(route));
+            return Ok(Some(self.uncached(route)));
         }
         let route = Arc::new(route);
         self.routes.put(&publish.exchange, &publish.routing_key, &route);
-        Ok(route)
+        Ok(Some(route))
     }
 
     /// A route that depends on more than exchange and key is not cached, but often it is that of the message before,

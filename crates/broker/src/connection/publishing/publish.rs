@@ -1,6 +1,6 @@
 //! `basic.publish`: a message's way into the chunks of the groups, or back to its publisher.
 
-use std::sync::Arc;
+use std::{mem::take, sync::Arc};
 
 use amqp_codec::ReplyCode;
 use amqp_connection::Publish;
@@ -9,8 +9,18 @@ use types::{QueueId, RecordParts, SeqRange};
 use super::{
     super::{endpoint::Endpoint, retry, shared::Context},
     Publishing, Routed,
+    find_route::{Pace, Paused},
 };
-use crate::{failure::Failure, statistics::Count};
+use crate::{failure::Failure, statistics::Count, turn::ROUTING_STEPS};
+
+/// How far a channel has come with a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Taken {
+    /// It is done with it.
+    Whole,
+    /// Routing has paused. The message is to be handed in again, before any other.
+    Paused,
+}
 
 impl Publishing {
     /// Takes a message: gives it to its queues, or keeps it until the commit of its transaction.
@@ -19,19 +29,31 @@ impl Publishing {
         cx: &mut Context<'_>,
         endpoint: &mut Endpoint,
         publish: &Publish,
-    ) -> Result<(), Failure> {
+    ) -> Result<Taken, Failure> {
         cx.note_publisher();
-        let routed = self.routed(cx.shared, publish, endpoint.reply_name.as_ref())?;
-        if !routed.route.is_routed && retry::is_in_doubt(cx, publish) {
+        let paused = self.paused.take();
+        let was_in_doubt = paused.as_ref().map(|paused| paused.is_in_doubt);
+        let now = cx.shared.tables_version();
+        let version = paused.as_ref().map_or(now, |paused| paused.version);
+        let pace = Pace { steps: ROUTING_STEPS, now, paused };
+        let routed = self.routed(cx.shared, publish, endpoint.reply_name.as_ref(), pace)?;
+        // What counts is what the node knew when routing began.
+        let is_in_doubt = || was_in_doubt.unwrap_or_else(|| retry::is_in_doubt(cx, publish));
+        let Some(routed) = routed else {
+            let is_in_doubt = is_in_doubt();
+            self.paused = Some(Box::new(Paused { routes: take(&mut cx.shared.routes), version, is_in_doubt }));
+            return Ok(Taken::Paused);
+        };
+        if !routed.route.is_routed && is_in_doubt() {
             // Nobody is told: it is looked for again.
             return Err(Failure::not_found("queue for the message"));
         }
         count_publish(cx, endpoint, publish, &routed);
         if publish.transactional {
-            return self.keep(cx.shared, publish, routed);
+            return self.keep(cx.shared, publish, routed).map(|()| Taken::Whole);
         }
         self.send_on(cx, endpoint, publish, &routed);
-        Ok(())
+        Ok(Taken::Whole)
     }
 
     /// Gives a message to its queues, or tells that there are none.
@@ -61,7 +83,9 @@ impl Publishing {
     ) {
         cx.shared.set_rechecking(true);
         // Without an exchange that the client may publish to, no queue takes it.
-        let mut routed = self.routed(cx.shared, publish, endpoint.reply_name.as_ref()).unwrap_or_default();
+        let pace = Pace { steps: usize::MAX, now: cx.shared.tables_version(), paused: None };
+        let routed = self.routed(cx.shared, publish, endpoint.reply_name.as_ref(), pace);
+        let mut routed = routed.ok().flatten().unwrap_or_default();
         cx.shared.set_rechecking(false);
         if let Some(gone) = gone
             && routed.route.has(gone)

@@ -7,7 +7,7 @@ use metadata::{Destination, Machine, Queue};
 use routing::{Explainer, Message, QueueRef, Rule, Stop, Table};
 use types::{QueueId, ShortStr};
 
-use super::{Here, Inquiry, Leg, LegKind, Note, Place, PlaceKind, Way, Weight, near::Near, notes};
+use super::{Here, Inquiry, Leg, LegKind, Note, Place, PlaceKind, STEPS_MAX, Way, Weight, near::Near, notes};
 use crate::message::{options::MessageOptions, properties::RawProperties};
 
 /// Most places that are shown.
@@ -34,6 +34,9 @@ pub(super) struct Graph<'a> {
     /// Where queues are.
     queues: BTreeMap<QueueId, usize>,
     near: Near,
+    /// For finding the way, and for finding the bindings that lead along it.
+    routing_steps_left: usize,
+    comparing_steps_left: usize,
 }
 
 /// The routing keys with which a message comes to an exchange.
@@ -52,7 +55,20 @@ impl<'a> Graph<'a> {
         here: Here<'a>,
     ) -> Self {
         let (way, exchanges, queues, near) = (Way::default(), BTreeMap::new(), BTreeMap::new(), Near::default());
-        Graph { machine, table, vhost, properties, here, way, exchanges, queues, near }
+        let (routing_steps_left, comparing_steps_left) = (STEPS_MAX, STEPS_MAX);
+        Graph {
+            machine,
+            table,
+            vhost,
+            properties,
+            here,
+            way,
+            exchanges,
+            queues,
+            near,
+            routing_steps_left,
+            comparing_steps_left,
+        }
     }
 
     /// Adds the exchange that the message is published to.
@@ -120,6 +136,10 @@ impl<'a> Graph<'a> {
 
     /// Routes the message from an exchange on. Returns the queues.
     fn route(&mut self, first: usize, exchange: &ShortStr, keys: &Keys, is_after_death: bool) -> BTreeSet<QueueId> {
+        if self.routing_steps_left == 0 {
+            self.way.is_cut = true;
+            return BTreeSet::new();
+        }
         let properties = RawProperties(self.properties);
         let message = Message {
             more_keys: &keys.more,
@@ -128,7 +148,9 @@ impl<'a> Graph<'a> {
             is_local: self.here.is_local,
             ..Message::with_key(&keys.first)
         };
-        let trace = self.table.trace(self.vhost.as_bytes(), exchange, &message, FOUND_MAX).unwrap_or_default();
+        let steps_left = &mut self.routing_steps_left;
+        let trace = self.table.trace_within(self.vhost.as_bytes(), exchange, &message, FOUND_MAX, steps_left);
+        let trace = trace.unwrap_or_default();
         self.way.is_cut |= trace.is_cut;
         let explainer = Explainer::new(&message);
         let mut looked_at = BTreeSet::new();
@@ -185,6 +207,8 @@ impl<'a> Graph<'a> {
         let mut shown = 0;
         for binding in bindings.take(BINDINGS_BETWEEN_MAX) {
             let rule = Rule { kind, key: binding.routing_key.as_bytes(), arguments: binding.arguments };
+            let Some(left) = self.comparing_steps_left.checked_sub(explainer.steps(&rule)) else { break };
+            self.comparing_steps_left = left;
             if explainer.distance(&rule) > 0 {
                 continue;
             }

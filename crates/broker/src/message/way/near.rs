@@ -4,7 +4,7 @@ use metadata::{BindingRef, Destination, Exchange, Machine};
 use routing::{ExchangeKind, Explainer, Rule};
 use types::{FieldTable, ShortStr};
 
-use super::{NearBinding, notes};
+use super::{NearBinding, STEPS_MAX, notes};
 
 /// Most bindings that are shown.
 const SHOWN_MAX: usize = 10;
@@ -19,6 +19,8 @@ pub(super) struct Near {
     /// By distance.
     found: Vec<(usize, Candidate)>,
     compared_bytes: usize,
+    /// These grow with the message's keys and headers too.
+    steps: usize,
 }
 
 #[derive(Debug)]
@@ -41,10 +43,11 @@ impl Near {
             // Words of patterns are compared each with each.
             let words = if kind == ExchangeKind::Topic { 1 + dots(binding.routing_key) } else { 1 };
             self.compared_bytes += OVERHEAD_BYTES + words * binding.routing_key.len() + 100 * binding.arguments.0.len();
-            if self.compared_bytes > COMPARED_BYTES_MAX {
+            let rule = Rule { kind, key: binding.routing_key.as_bytes(), arguments: binding.arguments };
+            self.steps += explainer.steps(&rule);
+            if self.compared_bytes > COMPARED_BYTES_MAX || self.steps > STEPS_MAX {
                 return;
             }
-            let rule = Rule { kind, key: binding.routing_key.as_bytes(), arguments: binding.arguments };
             let distance = explainer.distance(&rule);
             let is_near = self.found.len() < SHOWN_MAX || self.found.last().is_some_and(|(last, _)| distance < *last);
             if distance > 0 && is_near {

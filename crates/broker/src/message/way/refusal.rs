@@ -7,7 +7,7 @@ use metadata::{ExchangeKind, Machine};
 use routing::{Message, RouteOutcome, Routes, Table};
 use types::ShortStr;
 
-use super::{Inquiry, Note, Weight};
+use super::{Inquiry, Note, STEPS_MAX, Weight};
 use crate::{
     failure::{self, Failure},
     message::{guard::Guard, options::MessageOptions, properties::RawProperties},
@@ -67,7 +67,9 @@ pub(super) fn of_origin(
     let (key, more_keys, mut routes) = (inquiry.routing_key.as_bytes(), &options.more_keys[..], Routes::new());
     let who = Variables { username: user.as_bytes(), vhost: inquiry.vhost.as_bytes(), hosts: &[] };
     let message = Message { more_keys, properties: &RawProperties(properties), ..Message::with_key(key) };
-    if table.route(who.vhost, inquiry.exchange.as_bytes(), &message, &mut routes) != RouteOutcome::NoSuchExchange {
+    // A way that takes more steps is shown as cut. What was found until then is checked.
+    let outcome = table.route_part(who.vhost, inquiry.exchange.as_bytes(), &message, &mut routes, STEPS_MAX);
+    if outcome != Some(RouteOutcome::NoSuchExchange) {
         let keys: Vec<_> = more_keys.iter().map(|key| &key[..]).chain([key]).collect();
         let guard = Guard { machine, patterns: &PatternCache::new(), who, via: None, keys: &keys };
         guard.check(&inquiry.exchange, &routes).map_err(|failure| refusal("no-permission", failure))?;

@@ -120,6 +120,23 @@ fn a_message_goes_by_the_bindings_that_match() {
 }
 
 #[test]
+fn a_way_that_takes_too_many_steps_is_cut() {
+    let mut site = Site::new();
+    let pattern = format!("{}never", "#.*.".repeat(60)).leak();
+    site.bind("orders", Target::Queue(s("new")), pattern);
+    let ask = |count| {
+        let keys = FieldValue::Array(vec![FieldValue::LongStr(["w"; 100].join(".").into()); count]);
+        site.ask(&Inquiry { headers: table(&[("CC", keys)]), ..to("orders", "eu.new") }, None)
+    };
+    let (few, many) = (ask(10), ask(20_000));
+    assert_eq!((few.is_cut, few.queue_count), (false, 2));
+    assert!(legs(&few).contains(&"orders -> new: `eu.new` matches `*.new`".to_owned()), "{:?}", legs(&few));
+    assert_eq!((many.is_cut, many.queue_count), (true, 2));
+    assert!(legs(&many).iter().all(|leg| leg.ends_with("one of many bindings between the two matches")));
+    assert_eq!(many.near, []);
+}
+
+#[test]
 fn what_matches_nothing_goes_to_the_alternate_exchange() {
     let way = Site::new().way("orders", "us.old");
     let expected = [
