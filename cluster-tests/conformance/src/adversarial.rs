@@ -23,8 +23,10 @@ use crate::{bystander::Bystander, report::Report};
 /// A test case. It returns what is worth knowing about its run, which is shown.
 type Case = fn(&Field<'_>) -> Result<String>;
 
-const CASES: [(&str, Case); 26] = [
+const CASES: [(&str, Case); 28] = [
     ("topic bindings of 127 wildcards are matched in bounded time", topology::wildcards),
+    ("a message with 400 keys goes through such bindings while others are served", topology::many_keys),
+    ("dead letters go through such bindings while others are served", topology::dead_letters),
     ("weights of a consistent-hash exchange are bounded", topology::weights),
     ("headers nested 10,000 deep are refused with 502", tables::deep_headers),
     ("arrays nested 10,000 deep in headers are refused with 502", tables::deep_header_arrays),

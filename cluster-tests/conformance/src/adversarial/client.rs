@@ -108,7 +108,12 @@ impl Client {
 
     /// Publishes a message with an empty body, and with a header table as its only property.
     pub(super) fn publish_with_headers(&mut self, key: &str, table: &[u8]) -> Result<()> {
-        self.peer.send_method(1, (60, 40), &[vec![0, 0], short(""), short(key), vec![0]].concat())?;
+        self.publish_with_headers_to("", key, table)
+    }
+
+    /// Does the same to an exchange.
+    pub(super) fn publish_with_headers_to(&mut self, exchange: &str, key: &str, table: &[u8]) -> Result<()> {
+        self.peer.send_method(1, (60, 40), &[vec![0, 0], short(exchange), short(key), vec![0]].concat())?;
         let mut header = content_header(60, 0);
         header.truncate(12);
         // Property flags (§4.2.6.1): headers alone.

@@ -5,9 +5,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 
 use super::{
-    client::{Client, bind},
+    client::{Client, DURABLE, bind, declare},
     field::Field,
 };
+use crate::wire::{long, short};
 
 /// The most words that a key of 255 bytes can have.
 const KEY_WORDS: usize = 127;
@@ -15,8 +16,12 @@ const BINDINGS: u32 = 1000;
 const PUBLISHES: u32 = 1000;
 /// The number of different routing keys.
 const KEYS: u32 = 100;
-/// The number of messages that are published at once. The node needs seconds for them, in which it serves others too.
+/// The number of messages that are published at once.
 const WINDOW: u32 = 100;
+/// The number of keys in `CC`: nearly as many as fit into a frame.
+const MORE_KEYS: u32 = 400;
+/// The number of messages with that many keys.
+const MESSAGES_WITH_KEYS: u32 = 3;
 /// How many times as long publishes may take as those to a plain topic exchange. A matcher that goes back and tries
 /// again would need more than the age of the universe.
 const RATIO_MAX: f64 = 1000.0;
@@ -33,14 +38,7 @@ pub(super) fn wildcards(field: &Field<'_>) -> Result<String> {
         client.declare_exchange(exchange, "topic")?;
     }
     client.bind_all(&queue, &plain, &["w.#".to_owned()])?;
-    let mut keys = (0..BINDINGS).map(binding_key).collect::<Vec<_>>();
-    // These three match everything, in as many ways as there are.
-    keys.extend([
-        words(|_| "#"),
-        words(|at| if at % 2 == 0 { "#" } else { "*" }),
-        words(|at| if at == 0 { "#" } else { "*" }),
-    ]);
-    client.bind_all(&queue, &costly, &keys)?;
+    client.bind_all(&queue, &costly, &costly_bindings())?;
     client.select_confirms()?;
     let plain_took = publish_all(&mut client, &plain, 0)?;
     let costly_took = publish_all(&mut client, &costly, 1)?;
@@ -55,6 +53,60 @@ pub(super) fn wildcards(field: &Field<'_>) -> Result<String> {
     Ok(format!("{PUBLISHES} publishes: plain {plain_took:.2?}, costly {costly_took:.2?}, {ratio:.0} times as long"))
 }
 
+pub(super) fn many_keys(field: &Field<'_>) -> Result<String> {
+    with_costly_exchange(field, |client, exchange, queue| {
+        let keys: Vec<u8> = (0..MORE_KEYS).flat_map(|number| text(&routing_key(number))).collect();
+        let headers = long(&[short("CC"), vec![b'A'], long(&keys)].concat());
+        client.select_confirms()?;
+        for _ in 0..MESSAGES_WITH_KEYS {
+            client.publish_with_headers_to(exchange, "w", &headers)?;
+        }
+        client.confirmed(1..=MESSAGES_WITH_KEYS.into())?;
+        let depth = client.depth(queue)?;
+        ensure!(depth == MESSAGES_WITH_KEYS, "{depth} messages of {MESSAGES_WITH_KEYS} are there");
+        Ok(())
+    })
+}
+
+pub(super) fn dead_letters(field: &Field<'_>) -> Result<String> {
+    with_costly_exchange(field, |client, exchange, queue| {
+        let (source, fanout) = (field.name("dying"), field.name("to-dying"));
+        let arguments = [short("x-dead-letter-exchange"), text(exchange), short("x-message-ttl"), vec![b'b', 0]];
+        client.peer.send_method(1, (50, 10), &declare(&source, DURABLE, &arguments.concat()))?;
+        client.peer.expect((50, 11))?;
+        client.declare_exchange(&fanout, "fanout")?;
+        client.bind_all(&source, &fanout, &[String::new()])?;
+        client.consume(queue)?;
+        for number in 0..PUBLISHES {
+            client.publish(&fanout, &routing_key(number), &number.to_be_bytes())?;
+        }
+        for number in 0..PUBLISHES {
+            let (_, body) = client.delivery()?;
+            ensure!(body == number.to_be_bytes(), "{body:?} came instead of letter {number}");
+        }
+        client.delete_queue(&source)?;
+        client.delete_exchange(&fanout)
+    })
+}
+
+/// Runs `work` with the names of a topic exchange and of a queue that has [costly bindings](costly_bindings) to it.
+fn with_costly_exchange(field: &Field<'_>, work: impl Fn(&mut Client, &str, &str) -> Result<()>) -> Result<String> {
+    let mut client = field.client(3)?;
+    let [exchange, queue] = ["costly", "wild"].map(|name| field.name(name));
+    client.declare(&queue)?;
+    client.declare_exchange(&exchange, "topic")?;
+    client.bind_all(&queue, &exchange, &costly_bindings())?;
+    work(&mut client, &exchange, &queue)?;
+    client.delete_queue(&queue)?;
+    client.delete_exchange(&exchange)?;
+    Ok(String::new())
+}
+
+/// Encodes a text as the value of a field.
+fn text(text: &str) -> Vec<u8> {
+    [vec![b'S'], long(text.as_bytes())].concat()
+}
+
 /// Publishes messages with keys of 127 words, some at a time; returns how long that took.
 fn publish_all(client: &mut Client, exchange: &str, round: u64) -> Result<Duration> {
     let begin = Instant::now();
@@ -62,13 +114,24 @@ fn publish_all(client: &mut Client, exchange: &str, round: u64) -> Result<Durati
     for chunk in (0..PUBLISHES).step_by(usize::try_from(WINDOW)?) {
         let end = PUBLISHES.min(chunk + WINDOW);
         for number in (chunk..end).map(|number| number % KEYS) {
-            // The first word is for the plain binding.
-            client.publish(exchange, &words(|at| if at == 0 || bit(number, at) { "w" } else { "x" }), b"")?;
+            client.publish(exchange, &routing_key(number), b"")?;
         }
         client.confirmed(first_tag + u64::from(chunk)..=first_tag + u64::from(end) - 1)?;
         ensure!(begin.elapsed() < PATIENCE, "{end} publishes took {:?}", begin.elapsed());
     }
     Ok(begin.elapsed())
+}
+
+/// Makes one of many routing keys of 127 words. The first word is for the plain binding.
+fn routing_key(number: u32) -> String {
+    words(|at| if at == 0 || bit(number, at) { "w" } else { "x" })
+}
+
+/// Makes many binding keys that match nothing, and three that match everything in as many ways as there are.
+fn costly_bindings() -> Vec<String> {
+    let matching =
+        [words(|_| "#"), words(|at| if at % 2 == 0 { "#" } else { "*" }), words(|at| if at == 0 { "#" } else { "*" })];
+    (0..BINDINGS).map(binding_key).chain(matching).collect()
 }
 
 /// Makes one of many binding keys, all different. They have wildcards in every position, and a last word that no
