@@ -239,6 +239,10 @@ impl Way {
         let losing = self.places.iter().filter(|place| place.is_destination() && !place.keeps).count();
         match self.fate() {
             Fate::Refused => self.refusal.as_ref().map_or_else(String::new, |(_, text)| text.clone()),
+            Fate::Unroutable if self.is_cut => {
+                "the way is too long to follow, and its first part reaches no queue: ask with fewer keys, or from a later exchange"
+                    .to_owned()
+            }
             Fate::Unroutable => {
                 let errors =
                     self.places.iter().flat_map(|place| &place.notes).filter(|note| note.weight == Weight::Error);

@@ -150,7 +150,9 @@ impl<'a> Graph<'a> {
         };
         let steps_left = &mut self.routing_steps_left;
         let trace = self.table.trace_within(self.vhost.as_bytes(), exchange, &message, FOUND_MAX, steps_left);
-        let trace = trace.unwrap_or_default();
+        let mut trace = trace.unwrap_or_default();
+        // The last exchange of a cut trace may have keys left, so nobody can say that no binding matches there.
+        trace.stops.pop_if(|last| trace.is_cut && last.queues.is_empty() && last.exchanges.is_empty());
         self.way.is_cut |= trace.is_cut;
         let explainer = Explainer::new(&message);
         let mut looked_at = BTreeSet::new();

@@ -137,6 +137,17 @@ fn a_way_that_takes_too_many_steps_is_cut() {
 }
 
 #[test]
+fn a_cut_way_does_not_claim_that_no_binding_matches() {
+    let mut site = Site::new();
+    site.bind("orders", Target::Queue(s("new")), format!("{}never", "#.*.".repeat(60)).leak());
+    let mut keys = vec![FieldValue::LongStr(["w"; 100].join(".").into()); 20_000];
+    keys.push(text("eu.new"));
+    let way = site.ask(&Inquiry { headers: table(&[("CC", FieldValue::Array(keys))]), ..to("orders", "w") }, None);
+    assert_eq!((way.is_cut, codes(&way)), (true, vec![]));
+    assert!(way.summary().starts_with("the way is too long to follow"), "{}", way.summary());
+}
+
+#[test]
 fn what_matches_nothing_goes_to_the_alternate_exchange() {
     let way = Site::new().way("orders", "us.old");
     let expected = [
