@@ -34,6 +34,7 @@ use crate::{
     Broker, ConnectionHandler,
     connection::Context,
     services::mailbox::{Address, Mail},
+    turn::Turn,
 };
 
 /// The stream protocol's side of one connection.
@@ -118,12 +119,12 @@ impl StreamSession {
     /// Serves the requests that have come, submits what was published, and delivers. To be called after bytes, mail or a
     /// timer, and when output was written.
     pub fn act(&mut self, conn: &mut Connection, handler: &mut ConnectionHandler, now: Timestamp) {
-        let begin = std::time::Instant::now();
+        let mut turn = Turn::default();
         loop {
             self.converse(conn, handler, now);
             let cx = &mut Context::new(&mut handler.shared, conn);
             self.recheck(cx);
-            if !self.serve_next(cx, begin) {
+            if !self.serve_next(cx, &mut turn) {
                 break;
             }
         }

@@ -80,8 +80,8 @@ impl Routes {
         self.queues.queues.is_empty() && self.delayed.queues.is_empty()
     }
 
-    /// Whether [`Table::route_part`](crate::Table::route_part) has paused, so that not all queues are found yet.
-    pub fn is_paused(&self) -> bool {
+    /// Returns whether routing has paused and has more queues to find.
+    pub(crate) fn is_paused(&self) -> bool {
         self.pause.is_some()
     }
 

@@ -7,7 +7,7 @@ use types::{FieldTable, ShortStr};
 
 use crate::{hash::mix, message::Message, routes::Routes};
 
-/// What it costs to look a name up, as against visiting a node of a trie. Unit: steps.
+/// Looking a name up takes about as long as visiting this many nodes of a trie. Unit: steps.
 pub(crate) const LOOKUP_STEPS: usize = 8;
 
 /// How far the visit of one exchange has come.

@@ -18,7 +18,7 @@ pub(crate) struct Turns {
     pub(super) current: Turn,
     /// Each channel is here at most once.
     waiting: VecDeque<Address>,
-    /// Whether [`Mail::Turn`] is on its way.
+    /// Set while a task is about to send [`Mail::Turn`], so that the connection starts no second one.
     is_called: bool,
 }
 

@@ -10,7 +10,7 @@ use types::QueueId;
 
 use super::settings::Settings;
 
-/// What is left of the letters that were told together. They share no chunk with others, whose numbers may be lower.
+/// Holds the rest of one batch of dead letters. A chunk never mixes batches, since a later one may have lower numbers.
 #[derive(Debug)]
 pub(super) struct Letters {
     /// Each with its id among the pending letters, and its record.

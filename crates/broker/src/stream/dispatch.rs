@@ -1,15 +1,11 @@
 //! Takes a client's requests in order, and keeps the one that has to wait.
 
-use std::time::{Duration, Instant};
-
 use stream_codec::{Answer, Call, Code, FrameError, Request};
 use telemetry::audit;
 
 use super::{StreamSession, line::Task, tracking::Named};
-use crate::{connection::Context, failure::Failure, metrics, services::mailbox::Mail};
+use crate::{connection::Context, failure::Failure, metrics, services::mailbox::Mail, turn::Turn};
 
-/// The longest that a client keeps its worker thread before others have a turn.
-const TURN: Duration = Duration::from_millis(10);
 /// The answers that a client may leave unread before it is served no more. Deliveries stop long before. Unit: bytes.
 const UNREAD_MAX: usize = 16 * 1024 * 1024;
 
@@ -55,7 +51,7 @@ impl From<Failure> for Stop {
 
 impl StreamSession {
     /// Serves the next request. Returns whether another may follow now.
-    pub(super) fn serve_next(&mut self, cx: &mut Context<'_>, begin: Instant) -> bool {
+    pub(super) fn serve_next(&mut self, cx: &mut Context<'_>, turn: &mut Turn) -> bool {
         if cx.conn.is_ending() && !self.takes_last_offsets(cx.conn) {
             self.input.clear();
             return false;
@@ -65,7 +61,7 @@ impl StreamSession {
         }
         let (request, knows) = match self.wait.take() {
             Some(Wait::Ready(request, knows)) => (request, knows),
-            None => match self.next_request(cx, begin) {
+            None => match self.next_request(cx, turn) {
                 Some(request) => (request, None),
                 None => return false,
             },
@@ -110,14 +106,14 @@ impl StreamSession {
         self.wait_for(work, move |session, _, outcome| session.output.answer(call, outcome));
     }
 
-    fn next_request(&mut self, cx: &mut Context<'_>, begin: Instant) -> Option<Request> {
+    fn next_request(&mut self, cx: &mut Context<'_>, turn: &mut Turn) -> Option<Request> {
         if self.input.is_empty() {
             if self.is_input_over && self.check_settled(cx).is_ok() {
                 cx.conn.handle_eof();
             }
             return None;
         }
-        if begin.elapsed() >= TURN {
+        if turn.is_over() {
             self.wait_for(tokio::task::yield_now(), |_, _, ()| ());
             return None;
         }

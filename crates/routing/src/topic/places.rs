@@ -75,7 +75,7 @@ impl Index {
         &self.sets[..self.width()]
     }
 
-    /// Whether the end of the key is in the set.
+    /// Returns whether the set holds the end of the key.
     pub(super) fn has_end(&self, set: &[u64]) -> bool {
         set[self.end / BITS] >> (self.end % BITS) & 1 == 1
     }

@@ -36,7 +36,7 @@ pub(super) struct Paused {
     pub(super) routes: Routes,
     /// Of the tables when it began.
     pub(super) version: TablesVersion,
-    /// Whether the node may have missed a declaration then.
+    /// If set, the node asks for the newest metadata before it says that no queue takes the message.
     pub(super) is_in_doubt: bool,
 }
 

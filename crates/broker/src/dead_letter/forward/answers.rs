@@ -1,4 +1,4 @@
-//! What follows when targets have answered: the source settles a letter, or gets it back for another try.
+//! Acts on the answers of target queues: tells the source queue to settle a dead letter, or to try it again.
 
 use std::collections::BTreeMap;
 
