@@ -3,6 +3,7 @@
 //!
 //! Every request is authenticated first. Changes go through the broker, as those of AMQP clients do.
 
+mod access;
 mod attempts;
 mod audit;
 mod bindings;
@@ -45,9 +46,14 @@ mod users;
 mod vhosts;
 mod warnings;
 
-use axum::middleware;
+use std::sync::Arc;
 
-use crate::route_table::Routes;
+use axum::{extract::DefaultBodyLimit, middleware, routing::MethodRouter};
+
+use crate::{
+    route_table::{Routes, Rule},
+    routes::App,
+};
 
 pub(crate) use self::messages::PUBLISH_BYTES_MAX;
 
@@ -86,8 +92,17 @@ pub(crate) fn routes() -> Routes {
         policy_preview::routes(),
         events::routes(),
     ];
-    let all = all.into_iter().reduce(Routes::merge).expect("there are some");
-    all.wrapped(|routes| {
-        routes.route_layer(middleware::from_fn(columns::around)).route_layer(middleware::from_fn(audit::around))
-    })
+    all.into_iter().reduce(Routes::merge).expect("there are some")
+}
+
+/// Wraps the handler of a route in its layers. A request passes them in this order: audit log, access, the memory budget
+/// for its body, `columns`. The first and the last are only for routes under `/api`.
+pub(crate) fn with_layers(handler: MethodRouter<App>, path: &str, rule: Rule, app: &Arc<App>) -> MethodRouter<App> {
+    let is_api = path.starts_with("/api/");
+    let mut handler = handler.route_layer(DefaultBodyLimit::max(rule.body_bytes_max));
+    if is_api {
+        handler = handler.route_layer(middleware::from_fn(columns::around));
+    }
+    handler = handler.route_layer(middleware::from_fn_with_state((Arc::clone(app), rule), access::around));
+    if is_api { handler.route_layer(middleware::from_fn(audit::around)) } else { handler }
 }

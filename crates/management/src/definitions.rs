@@ -1,8 +1,10 @@
 //! Definitions: everything that is declared, as RabbitMQ's JSON document.
 //!
-//! An export is read from the metadata machine. An import becomes a list of commands, in the order in which they depend
+//! An export is read from the metadata machine. An import reads its document one item at a time and turns each into commands, in the order in which they depend
 //! on each other. An item that cannot be understood or is refused is reported, and does not stop the others.
 
+mod bounds;
+mod document;
 mod export;
 pub(crate) mod file;
 mod hash;
@@ -13,12 +15,16 @@ mod read;
 pub(crate) mod run;
 pub(crate) mod turn;
 
+pub(crate) use bounds::{check_permission, check_tags, check_topic_permission};
 pub(crate) use export::{exchange, export, policy, queue, user, vhost};
 pub(crate) use hash::{USELESS as USELESS_HASH, read as read_hash};
 pub(crate) use idle::{parameter as idle_parameter, policy as idle_policy};
-pub(crate) use import::{Planned, QueueDefinition, Step, plan};
+#[cfg(any(test, feature = "fuzzing"))]
+pub(crate) use import::plan;
+pub(crate) use import::{Planned, QueueDefinition, Step};
 pub use read::read as read_definitions;
-pub(crate) use run::{ImportError, Refused, import_items};
+pub(crate) use read::text as read_text;
+pub(crate) use run::{ImportError, Refused, import_text};
 
 /// Name of the global parameter that holds the hash of the definitions file that a node imported last when it started.
 /// Exports and imports leave it out, since it describes this cluster.

@@ -1,5 +1,7 @@
-//! Access to definitions for tests and fuzz targets (feature `fuzzing`): an import as commands, and an export, without
-//! a broker.
+//! Access for tests and fuzz targets (feature `fuzzing`): an import as commands and an export without a broker, and the
+//! routers without sockets.
+
+mod ports;
 
 use auth::{Algorithm, Credentials};
 use broker::passwords;
@@ -7,6 +9,7 @@ use metadata::{Command, ConnectionId, DeclareQueue, Home, Machine, PutUser};
 use serde_json::Value;
 use types::{GroupId, NodeId};
 
+pub use self::ports::{Answer, Port, Ports};
 use crate::definitions::{self, QueueDefinition, Step};
 
 /// Returns the commands that an import proposes, in order. All queues are placed in one group.
@@ -46,5 +49,6 @@ pub fn commands(document: &Value) -> Result<Vec<Command>, String> {
 
 /// Exports all definitions of a machine.
 pub fn export(machine: &Machine) -> Value {
-    definitions::export(machine, None, ("product", "0"), None)
+    let text = definitions::export(machine, None, ("product", "0"), None).into_bytes();
+    serde_json::from_slice(&text).expect("an export is JSON")
 }

@@ -8,19 +8,22 @@
 //! of the others. A node imports its [`Definitions`] before it lets clients in.
 //!
 //! Architecture invariant: an HTTP client can make the node do bounded work only. The number of connections, the time
-//! of each and the size of a request are limited, in `listener.rs` and `routes.rs`; nothing under `/api` happens before
-//! the caller is authenticated.
+//! of each and the size of a request are limited, in `listener.rs` and `rules.rs`, and what requests use together in
+//! `budgets.rs`. No query or body is parsed before `api/access.rs` has enforced the route's [`Access`].
 
 mod api;
+mod budgets;
 mod clients;
 mod definitions;
 mod fields;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
+mod json;
 mod lazy;
 mod listener;
 mod logins;
 pub mod metrics;
+mod name_filter;
 mod node;
 mod peers;
 mod prometheus;

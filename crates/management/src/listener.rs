@@ -124,6 +124,13 @@ impl Lasts {
 }
 
 impl Peer {
+    /// Returns a client at that address that has no connection.
+    #[cfg(any(test, feature = "fuzzing"))]
+    pub(crate) fn detached(address: SocketAddr) -> Self {
+        let lasts = Arc::new(Lasts { since: Instant::now(), until_ms: AtomicU64::new(0) });
+        Peer { address, lasts, permits: Arc::new(Semaphore::new(1)), reserved: 0 }
+    }
+
     /// Notes that a request has come.
     pub(crate) fn begin(&self) {
         self.lasts.allow(REQUEST_TIME_MAX);

@@ -1,15 +1,17 @@
 //! Routes together with their description: the router and the reference page are made from the same lines.
 
+use std::sync::Arc;
+
 use axum::{
     Router,
-    extract::DefaultBodyLimit,
     handler::Handler,
     routing::{MethodRouter, delete, get, post, put},
 };
 
-use crate::routes::App;
+use crate::{api, routes::App, rules::REQUEST_BODY_BYTES_MAX};
 
-/// Who may use a route, besides administrators. The handlers enforce it; a test of the node compares the two.
+/// Who may use a route, besides administrators. It is enforced before the request's query or body is read. A handler
+/// checks only what depends on more than the path's virtual host: permissions on a resource, or names in the body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
     /// Everybody who reaches the port, without a login.
@@ -45,13 +47,31 @@ pub struct Route {
     pub does: &'static str,
 }
 
-/// A router, and the table that describes its routes; both grow together.
+/// What a request must satisfy before it reaches a route's handler.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Rule {
+    pub(crate) access: Access,
+    /// Whether the user whom the path names may use the route regardless of `access`.
+    pub(crate) admits_named_user: bool,
+    /// Whether the names in the path are bytes rather than text, which decides how a malformed one is refused.
+    pub(crate) has_binary_names: bool,
+    pub(crate) body_bytes_max: usize,
+}
+
+#[derive(Debug)]
+struct Entry {
+    route: Route,
+    rule: Rule,
+    handler: MethodRouter<App>,
+}
+
+/// Handlers with their descriptions and rules.
 #[derive(Debug)]
 pub(crate) struct Routes {
     heading: &'static str,
     path: &'static str,
-    router: Router<App>,
-    table: Vec<Route>,
+    has_binary_names: bool,
+    entries: Vec<Entry>,
 }
 
 impl Access {
@@ -73,7 +93,12 @@ impl Access {
 impl Routes {
     /// Creates an empty table; the routes that are added to it belong under that heading.
     pub(crate) fn new(heading: &'static str) -> Self {
-        Routes { heading, path: "/", router: Router::new(), table: Vec::new() }
+        Routes { heading, path: "/", has_binary_names: false, entries: Vec::new() }
+    }
+
+    /// Declares that the routes that are added next read the names in their paths as bytes, which need not be UTF-8.
+    pub(crate) fn with_binary_names(self) -> Self {
+        Routes { has_binary_names: true, ..self }
     }
 
     /// Sets the path of the methods that are added next.
@@ -97,40 +122,51 @@ impl Routes {
         self.add("DELETE", access, does, delete(handler))
     }
 
-    fn add(mut self, method: &'static str, access: Access, does: &'static str, route: MethodRouter<App>) -> Self {
-        self.router = self.router.route(self.path, route);
-        self.table.push(Route { heading: self.heading, method, path: self.path.to_owned(), access, does });
+    fn add(mut self, method: &'static str, access: Access, does: &'static str, handler: MethodRouter<App>) -> Self {
+        let route = Route { heading: self.heading, method, path: self.path.to_owned(), access, does };
+        let rule = Rule {
+            access,
+            admits_named_user: false,
+            has_binary_names: self.has_binary_names,
+            body_bytes_max: REQUEST_BODY_BYTES_MAX,
+        };
+        self.entries.push(Entry { route, rule, handler });
+        self
+    }
+
+    /// Opens the route that was added last to the user whom its path names, too.
+    pub(crate) fn or_named_user(mut self) -> Self {
+        self.entries.last_mut().expect("a route was added").rule.admits_named_user = true;
         self
     }
 
     /// Lets the routes that were added so far take bodies of up to `bytes_max` bytes.
-    pub(crate) fn with_bodies_of(self, bytes_max: usize) -> Self {
-        Routes { router: self.router.route_layer(DefaultBodyLimit::max(bytes_max)), ..self }
-    }
-
-    /// Wraps the routes that were added so far.
-    pub(crate) fn wrapped(self, wrap: impl FnOnce(Router<App>) -> Router<App>) -> Self {
-        Routes { router: wrap(self.router), ..self }
+    pub(crate) fn with_bodies_of(mut self, bytes_max: usize) -> Self {
+        self.entries.iter_mut().for_each(|entry| entry.rule.body_bytes_max = bytes_max);
+        self
     }
 
     /// Adds other routes, which keep their headings.
     pub(crate) fn merge(mut self, others: Routes) -> Self {
-        self.table.extend(others.table);
-        Routes { router: self.router.merge(others.router), ..self }
+        self.entries.extend(others.entries);
+        self
     }
 
     /// Adds other routes below a path; they keep their headings.
-    pub(crate) fn nest(mut self, path: &'static str, others: Routes) -> Self {
-        let below = |route: Route| Route { path: format!("{path}{}", route.path), ..route };
-        self.table.extend(others.table.into_iter().map(below));
-        Routes { router: self.router.nest(path, others.router), ..self }
+    pub(crate) fn nest(self, path: &'static str, mut others: Routes) -> Self {
+        others.entries.iter_mut().for_each(|entry| entry.route.path.insert_str(0, path));
+        self.merge(others)
     }
 
-    pub(crate) fn into_router(self) -> Router<App> {
-        self.router
+    /// Builds the router, in which every handler is behind the layers that enforce its rule.
+    pub(crate) fn into_router(self, app: &App) -> Router<App> {
+        let app = Arc::new(app.clone());
+        self.entries.into_iter().fold(Router::new(), |router, Entry { route, rule, handler }| {
+            router.route(&route.path, api::with_layers(handler, &route.path, rule, &app))
+        })
     }
 
     pub(crate) fn into_table(self) -> Vec<Route> {
-        self.table
+        self.entries.into_iter().map(|entry| entry.route).collect()
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::{
     Router,
-    extract::{DefaultBodyLimit, Path, State, rejection::PathRejection},
+    extract::{Path, State, rejection::PathRejection},
     http::{HeaderValue, StatusCode, header},
     middleware,
     response::{IntoResponse, Response},
@@ -17,6 +17,7 @@ use serde_json::json;
 
 use crate::{
     ClusterView, GroupView, LostMajorityView, NodeView, SecureListener, Statistics, View, api,
+    budgets::Budgets,
     prometheus::pages,
     route_table::{Access::Everybody, Routes},
     rules, site,
@@ -42,6 +43,8 @@ pub(crate) struct App {
     pub(crate) cluster_id: Arc<str>,
     /// Most AMQP connections that the node's listeners accept, if that is known.
     pub(crate) clients_max: Option<usize>,
+    /// The memory and threads that all requests share.
+    pub(crate) budgets: Arc<Budgets>,
 }
 
 /// All nodes and groups, and the groups that have lost their majority, if any.
@@ -116,10 +119,9 @@ pub(crate) fn all() -> Routes {
 
 pub(crate) fn router(app: App) -> Router {
     all()
-        .into_router()
+        .into_router(&app)
         .fallback(rules::no_such_path)
         .method_not_allowed_fallback(rules::no_such_method)
-        .layer(DefaultBodyLimit::max(rules::REQUEST_BODY_BYTES_MAX))
         .layer(middleware::from_fn(rules::around))
         .layer(rules::compression())
         .with_state(app)

@@ -125,7 +125,12 @@ impl Server {
         telemetry::task::spawn(TaskKind::Background, "end of a drain", view.end_drain());
         let counting = Arc::clone(&self.statistics).run(Arc::clone(&view), Arc::clone(&broker));
         telemetry::task::spawn(TaskKind::Background, "statistics", counting);
-        let app = App {
+        self.entrance.open(routes::router(self.app(view, broker, token)));
+    }
+
+    /// Returns what the handlers have access to.
+    pub(crate) fn app(&self, view: Arc<dyn View>, broker: Arc<Broker>, token: String) -> App {
+        App {
             statistics: Arc::clone(&self.statistics),
             view,
             broker,
@@ -135,8 +140,8 @@ impl Server {
             configuration: Arc::clone(&self.configuration),
             cluster_id: Arc::clone(&self.cluster_id),
             clients_max: self.clients_max,
-        };
-        self.entrance.open(routes::router(app));
+            budgets: Arc::default(),
+        }
     }
 
     /// Serves the connections of a listener until `shutdown` is cancelled, then waits for the answers under way. Can

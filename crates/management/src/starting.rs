@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use serde_json::json;
 use tower::ServiceExt;
 
-use crate::{prometheus::pages, routes, rules, site};
+use crate::{budgets::Threads, prometheus::pages, routes, rules, site};
 
 /// The routes of a starting node, and those of a node that is up as soon as it is.
 #[derive(Debug)]
@@ -31,8 +31,9 @@ pub(crate) struct Entrance {
 impl Entrance {
     pub(crate) fn new(prometheus: PrometheusHandle) -> Self {
         let waits_for = Arc::new(Mutex::new("the node is starting".to_owned()));
+        let threads = Threads::new();
         let starting = Router::new()
-            .route("/metrics", get(move || pages::recorded(prometheus.clone())))
+            .route("/metrics", get(move || pages::recorded(prometheus.clone(), threads.clone())))
             .route("/health/live", get(routes::live))
             .route("/health/ready", get(not_ready))
             .route("/healthz/live", get(routes::live))

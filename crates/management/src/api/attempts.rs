@@ -4,10 +4,7 @@ use auth::Algorithm;
 use axum::extract::{Path, State};
 use serde_json::json;
 
-use super::{
-    caller::Caller,
-    outcome::{Failure, Outcome, found, no_content},
-};
+use super::outcome::{Failure, Outcome, found, no_content};
 use crate::{
     LoginsOf, logins,
     route_table::{
@@ -30,21 +27,20 @@ pub(super) fn routes() -> Routes {
         .get(Administrator, "Shows a salted hash of a password, for `password_hash` of a user", hash_password)
 }
 
-async fn by_protocol(State(app): State<App>, caller: Caller, Path(node): Path<String>) -> Outcome {
-    ask(&app, &caller, &node, LoginsOf::Protocols).await
+async fn by_protocol(State(app): State<App>, Path(node): Path<String>) -> Outcome {
+    ask(&app, &node, LoginsOf::Protocols).await
 }
 
-async fn by_source(State(app): State<App>, caller: Caller, Path(node): Path<String>) -> Outcome {
-    ask(&app, &caller, &node, LoginsOf::Sources).await
+async fn by_source(State(app): State<App>, Path(node): Path<String>) -> Outcome {
+    ask(&app, &node, LoginsOf::Sources).await
 }
 
-async fn forget(State(app): State<App>, caller: Caller, Path(node): Path<String>) -> Outcome {
-    ask(&app, &caller, &node, LoginsOf::Nobody).await?;
+async fn forget(State(app): State<App>, Path(node): Path<String>) -> Outcome {
+    ask(&app, &node, LoginsOf::Nobody).await?;
     no_content()
 }
 
-async fn ask(app: &App, caller: &Caller, node: &str, what: LoginsOf) -> Outcome {
-    caller.monitors()?;
+async fn ask(app: &App, node: &str, what: LoginsOf) -> Outcome {
     let cluster = app.view.cluster();
     let asked = cluster.nodes.iter().find(|member| member.name == node).ok_or_else(Failure::not_found)?;
     if cluster.node == node {
@@ -54,8 +50,7 @@ async fn ask(app: &App, caller: &Caller, node: &str, what: LoginsOf) -> Outcome 
     found(&app.view.logins(asked.id, what).await.unwrap_or_else(|| json!("not_available")))
 }
 
-async fn hash_password(caller: Caller, Path(password): Path<String>) -> Outcome {
-    caller.administrates()?;
+async fn hash_password(Path(password): Path<String>) -> Outcome {
     let salted = auth::hash_password(Algorithm::Sha256, password.as_bytes());
     found(&json!({"ok": auth::encode_hash(&salted)}))
 }

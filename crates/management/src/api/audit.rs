@@ -18,7 +18,7 @@ use telemetry::audit::{self, Who};
 use super::outcome::{Outcome, Reason};
 
 /// What is asked with a body, and changes nothing.
-const QUESTIONS: [&str; 4] = ["/login", "/quorate/trace", "/quorate/may", "/quorate/policies/preview"];
+const QUESTIONS: [&str; 4] = ["/api/login", "/api/quorate/trace", "/api/quorate/may", "/api/quorate/policies/preview"];
 
 /// Whom a request comes from, once that is known.
 #[derive(Clone, Debug, Default)]
@@ -49,8 +49,8 @@ pub(super) async fn around(mut request: Request, next: Next) -> Response {
     let sender = Sender::default();
     request.extensions_mut().insert(sender.clone());
     let is_change = !request.method().is_safe() && !QUESTIONS.contains(&request.uri().path());
-    // As it was sent: names are still encoded there, so that they cannot be taken for something else. What is nested does not see where.
-    let action = format!("{} /api{}", request.method(), without_secret(request.uri().path()));
+    // As it was sent: names are still encoded there, so that they cannot be taken for something else.
+    let action = format!("{} {}", request.method(), without_secret(request.uri().path()));
     let response = next.run(request).await;
     let Some(who) = sender.0.get() else { return response };
     let (status, extensions) = (response.status(), response.extensions());
@@ -70,6 +70,6 @@ pub(super) async fn around(mut request: Request, next: Next) -> Response {
 
 /// Returns a path without what is secret in it: one route has a password there.
 fn without_secret(path: &str) -> Cow<'_, str> {
-    const BEFORE: &str = "/auth/hash_password/";
+    const BEFORE: &str = "/api/auth/hash_password/";
     if path.starts_with(BEFORE) { Cow::Owned(format!("{BEFORE}***")) } else { Cow::Borrowed(path) }
 }

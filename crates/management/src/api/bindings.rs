@@ -75,6 +75,7 @@ impl FromRequestParts<App> for Ends {
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
     Routes::new("Exchanges, queues and clients")
+        .with_binary_names()
         .at("/bindings")
         .get(User, "Lists the bindings", list)
         .at("/bindings/{vhost}")
@@ -105,22 +106,15 @@ async fn list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outco
         let vhosts = machine.vhosts().filter(|vhost| caller.sees(&machine, vhost.name.as_bytes()));
         vhosts.flat_map(|vhost| all(&machine, &vhost.name)).collect()
     };
-    answer(&query, &bindings)
+    answer(&query, bindings)
 }
 
-async fn of_vhost(State(app): State<App>, caller: Caller, Names([vhost]): Names<1>, query: ListQuery) -> Outcome {
-    caller.enters(&app, &vhost.to_string())?;
+async fn of_vhost(State(app): State<App>, Names([vhost]): Names<1>, query: ListQuery) -> Outcome {
     let bindings = all(&app.broker.read_metadata(), &vhost);
-    answer(&query, &bindings)
+    answer(&query, bindings)
 }
 
-async fn of_source(
-    State(app): State<App>,
-    caller: Caller,
-    Names([vhost, name]): Names<2>,
-    query: ListQuery,
-) -> Outcome {
-    caller.enters(&app, &vhost.to_string())?;
+async fn of_source(State(app): State<App>, Names([vhost, name]): Names<2>, query: ListQuery) -> Outcome {
     let source = exchange(name);
     let bindings: Vec<Shown> = {
         let machine = app.broker.read_metadata();
@@ -131,16 +125,10 @@ async fn of_source(
             .collect()
     };
     check_exchange(&app, &vhost, &source)?;
-    answer(&query, &bindings)
+    answer(&query, bindings)
 }
 
-async fn of_destination(
-    State(app): State<App>,
-    caller: Caller,
-    Names([vhost, name]): Names<2>,
-    query: ListQuery,
-) -> Outcome {
-    caller.enters(&app, &vhost.to_string())?;
+async fn of_destination(State(app): State<App>, Names([vhost, name]): Names<2>, query: ListQuery) -> Outcome {
     let name = exchange(name);
     check_exchange(&app, &vhost, &name)?;
     let bindings: Vec<Shown> = {
@@ -148,11 +136,10 @@ async fn of_destination(
         let bindings = machine.bindings_to(vhost.as_bytes(), &destination);
         bindings.filter_map(|one| Shown::of(&machine, &vhost, one)).collect()
     };
-    answer(&query, &bindings)
+    answer(&query, bindings)
 }
 
-async fn of_queue(State(app): State<App>, caller: Caller, Names([vhost, name]): Names<2>, query: ListQuery) -> Outcome {
-    caller.enters(&app, &vhost.to_string())?;
+async fn of_queue(State(app): State<App>, Names([vhost, name]): Names<2>, query: ListQuery) -> Outcome {
     let bindings: Vec<Shown> = {
         let machine = app.broker.read_metadata();
         let queue = machine.queue(vhost.as_bytes(), name.as_bytes()).ok_or_else(Failure::not_found)?;
@@ -162,21 +149,19 @@ async fn of_queue(State(app): State<App>, caller: Caller, Names([vhost, name]): 
             .chain(bindings.filter_map(|one| Shown::of(&machine, &vhost, one)))
             .collect()
     };
-    answer(&query, &bindings)
+    answer(&query, bindings)
 }
 
-async fn between(State(app): State<App>, caller: Caller, ends: Ends, query: ListQuery) -> Outcome {
-    caller.enters(&app, &ends.vhost.to_string())?;
+async fn between(State(app): State<App>, ends: Ends, query: ListQuery) -> Outcome {
     let bindings: Vec<Shown> = {
         let machine = app.broker.read_metadata();
         ends.check(&machine)?;
         ends.bindings(&machine)
     };
-    answer(&query, &bindings)
+    answer(&query, bindings)
 }
 
-async fn one(State(app): State<App>, caller: Caller, ends: Ends) -> Outcome {
-    caller.enters(&app, &ends.vhost.to_string())?;
+async fn one(State(app): State<App>, ends: Ends) -> Outcome {
     let binding = ends.find(&app.broker.read_metadata());
     found(&binding.ok_or_else(Failure::not_found)?.to_json())
 }
@@ -197,7 +182,6 @@ async fn bind(State(app): State<App>, caller: Caller, ends: Ends, Body(new): Bod
 }
 
 async fn unbind(State(app): State<App>, caller: Caller, ends: Ends) -> Outcome {
-    caller.enters(&app, &ends.vhost.to_string())?;
     let found = ends.find(&app.broker.read_metadata());
     let routing_key = found.as_ref().map_or(ShortStr::EMPTY, |binding| binding.routing_key.clone());
     caller.may_bind(&app, &ends.vhost, (&ends.source, &ends.destination), &routing_key).await?;
@@ -297,8 +281,8 @@ impl Shown {
 }
 
 /// Answers with bindings, which were copied so that nobody waits for the metadata while they are written.
-fn answer(query: &ListQuery, bindings: &[Shown]) -> Outcome {
-    query.answer_whole(bindings.iter().map(Shown::to_json).collect())
+fn answer(query: &ListQuery, bindings: Vec<Shown>) -> Outcome {
+    query.without_page().answer_rows(bindings, |one| [one.vhost.as_bytes(), &[]], |one, _| one.to_json())
 }
 
 /// Returns what names a binding between two ends: its routing key and, where it has arguments, a hash of them.

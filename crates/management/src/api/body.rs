@@ -2,10 +2,11 @@
 //! truth values and numbers also as text.
 
 use axum::{
-    body::Bytes,
+    body::{Bytes, HttpBody},
     extract::{FromRequest, Request},
-    http::StatusCode,
+    http::{HeaderMap, StatusCode, header},
 };
+use futures_util::StreamExt;
 use serde::{
     Deserialize, Deserializer,
     de::{DeserializeOwned, Error, Unexpected},
@@ -13,11 +14,15 @@ use serde::{
 use serde_json::Value;
 
 use super::outcome::Failure;
-use crate::routes::App;
+use crate::{json, route_table::Rule, routes::App};
 
 /// The JSON object in a request's body.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Body<T>(pub(crate) T);
+
+/// A body that has to be declared as JSON, for routes that RabbitMQ does not have.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Json<T>(pub(crate) T);
 
 /// A truth value, or a text that says one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -30,13 +35,82 @@ pub(crate) struct Whole(pub(crate) i64);
 impl<T: DeserializeOwned> FromRequest<App> for Body<T> {
     type Rejection = Failure;
 
-    async fn from_request(request: Request, app: &App) -> Result<Self, Failure> {
-        let bytes = Bytes::from_request(request, app).await.map_err(|rejection| match rejection.status() {
-            StatusCode::PAYLOAD_TOO_LARGE => Failure::too_large(),
-            _ => Failure::bad_request("the request's body did not arrive"),
-        })?;
-        read(&bytes).map(Body).map_err(Failure::bad_request)
+    async fn from_request(request: Request, _app: &App) -> Result<Self, Failure> {
+        read(&receive(request).await?).map(Body).map_err(Failure::bad_request)
     }
+}
+
+impl<T: DeserializeOwned> FromRequest<App> for Json<T> {
+    type Rejection = Failure;
+
+    async fn from_request(request: Request, _app: &App) -> Result<Self, Failure> {
+        if !is_json(&media_type(request.headers())) {
+            let why = "Expected request with `Content-Type: application/json`";
+            return Err(Failure::of(StatusCode::UNSUPPORTED_MEDIA_TYPE, "bad_request", why));
+        }
+        let bytes = receive(request).await?;
+        json::check(&bytes).map_err(|error| match error {
+            json::Error::Syntax(why) => {
+                Failure::bad_request(format!("Failed to parse the request body as JSON: {why}"))
+            }
+            json::Error::TooLarge => Failure::bad_request(error.to_string()),
+        })?;
+        let read = serde_path_to_error::deserialize(&mut serde_json::Deserializer::from_slice(&bytes));
+        read.map(Json).map_err(|why| {
+            Failure::bad_request(format!("Failed to deserialize the JSON body into the target type: {why}"))
+        })
+    }
+}
+
+/// A request without a content type has no body.
+impl<T: DeserializeOwned> axum::extract::OptionalFromRequest<App> for Json<T> {
+    type Rejection = Failure;
+
+    async fn from_request(request: Request, app: &App) -> Result<Option<Self>, Failure> {
+        if !request.headers().contains_key(header::CONTENT_TYPE) {
+            return Ok(None);
+        }
+        <Self as FromRequest<App>>::from_request(request, app).await.map(Some)
+    }
+}
+
+/// Reads the whole body of a request into one buffer. Keeping its chunks instead would take many times their size when
+/// they are tiny.
+///
+/// # Errors
+/// When it exceeds the route's limit, or does not arrive.
+pub(super) async fn receive(request: Request) -> Result<Bytes, Failure> {
+    let bytes_max = request.extensions().get::<Rule>().map_or(0, |rule| rule.body_bytes_max);
+    let announced = usize::try_from(request.body().size_hint().lower()).unwrap_or(usize::MAX);
+    let mut bytes = Vec::with_capacity(announced.min(bytes_max));
+    let mut chunks = request.into_body().into_data_stream();
+    while let Some(chunk) = chunks.next().await {
+        let chunk = chunk.map_err(|_| not_received(StatusCode::BAD_REQUEST))?;
+        if bytes.len() + chunk.len() > bytes_max {
+            return Err(Failure::too_large());
+        }
+        bytes.extend_from_slice(&chunk);
+    }
+    Ok(bytes.into())
+}
+
+/// Returns the error for a body that the framework has refused with that status.
+pub(super) fn not_received(status: StatusCode) -> Failure {
+    match status {
+        StatusCode::PAYLOAD_TOO_LARGE => Failure::too_large(),
+        _ => Failure::bad_request("the request's body did not arrive"),
+    }
+}
+
+/// Returns the content type in lower case, without its parameters.
+pub(super) fn media_type(headers: &HeaderMap) -> String {
+    let kind = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
+    kind.split(';').next().unwrap_or_default().trim().to_ascii_lowercase()
+}
+
+/// Returns whether a [`media_type`] is JSON.
+pub(super) fn is_json(kind: &str) -> bool {
+    kind == "application/json" || kind.starts_with("application/") && kind.ends_with("+json")
 }
 
 /// Reads an object from JSON.
@@ -55,12 +129,13 @@ pub(crate) fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
 }
 
 fn object(bytes: &[u8]) -> Result<Value, String> {
-    match serde_json::from_slice(bytes) {
+    match json::parse(bytes) {
         Ok(value @ Value::Object(_)) => Ok(value),
         Ok(Value::String(_)) => Err("invalid payload: the request body JSON-decoded to a string. Is the input \
                                      doubly-JSON-encoded?"
             .to_owned()),
-        Ok(_) | Err(_) => Err("not_json".to_owned()),
+        Err(error @ json::Error::TooLarge) => Err(error.to_string()),
+        Ok(_) | Err(json::Error::Syntax(_)) => Err("not_json".to_owned()),
     }
 }
 

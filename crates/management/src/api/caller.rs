@@ -21,7 +21,8 @@ use crate::{listener::Peer, routes::App};
 /// The reason that `/health/ready` gives, too.
 const NOT_SET_UP: &str = "the cluster is not set up yet";
 
-const NOT_POLICYMAKER: &str = "User not authorised to access object";
+/// RabbitMQ's reason for refusing access to a policy, a parameter or another user's connection.
+pub(super) const NOT_THEIRS: &str = "User not authorised to access object";
 
 /// A login back end is asked about so many virtual hosts at once.
 const ASKED_AT_ONCE: usize = 8;
@@ -74,6 +75,11 @@ impl Caller {
         &self.tags
     }
 
+    /// Returns whether the caller is the user of that name.
+    pub(super) fn is(&self, user: &str) -> bool {
+        self.user.as_ref().is_some_and(|name| name.as_bytes() == user.as_bytes())
+    }
+
     /// Returns whether the caller learns of all vhosts, and sees everybody's connections.
     pub(crate) fn sees_all(&self) -> bool {
         self.has(&["administrator", "monitoring"])
@@ -92,7 +98,7 @@ impl Caller {
     /// # Errors
     /// 401 otherwise.
     pub(crate) fn sets_policies(&self) -> Result<(), Failure> {
-        self.allowed(&["administrator", "policymaker"], NOT_POLICYMAKER)
+        self.allowed(&["administrator", "policymaker"], NOT_THEIRS)
     }
 
     /// Checks that the caller may set policies and parameters in a vhost, and see them one by one.
@@ -102,7 +108,7 @@ impl Caller {
     pub(crate) fn sets_policies_in(&self, app: &App, vhost: &str) -> Result<(), Failure> {
         self.sets_policies()?;
         self.enters(app, vhost).map_err(|failure| match failure.status {
-            StatusCode::UNAUTHORIZED => Failure::not_authorized(NOT_POLICYMAKER),
+            StatusCode::UNAUTHORIZED => Failure::not_authorized(NOT_THEIRS),
             _ => failure,
         })
     }
@@ -161,10 +167,21 @@ impl Caller {
     }
 }
 
+/// Hands a handler the caller whom the access layer has authenticated.
 impl FromRequestParts<App> for Caller {
     type Rejection = Failure;
 
-    async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, Failure> {
+    async fn from_request_parts(parts: &mut Parts, _app: &App) -> Result<Self, Failure> {
+        parts.extensions.get().cloned().ok_or_else(Failure::not_logged_in)
+    }
+}
+
+impl Caller {
+    /// Authenticates the sender of a request by its headers.
+    ///
+    /// # Errors
+    /// 401 unless the sender may use the API; 503 while the node knows no users.
+    pub(super) async fn authenticate(parts: &Parts, app: &App) -> Result<Self, Failure> {
         if is_foreign(&parts.method, &parts.headers) {
             return Err(Failure::not_authorized("requests from pages of other sites are not taken"));
         }

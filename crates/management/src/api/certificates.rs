@@ -3,15 +3,14 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use axum::{
-    Json,
     extract::{Path, State},
     http::StatusCode,
-    response::{IntoResponse, Response},
+    response::Response,
 };
 use serde_json::{Value, json};
 use tls::{Certificate, Expiring, Identity};
 
-use super::{caller::Caller, outcome::Failure};
+use super::outcome::{Failure, document};
 use crate::routes::App;
 
 const DAY_S: i64 = 24 * 3600;
@@ -30,7 +29,6 @@ pub struct SecureListener {
 /// Answers 200 unless a certificate of the node expires within that time, else 503 and the listeners that show it.
 pub(crate) async fn expiration(
     State(app): State<App>,
-    _caller: Caller,
     Path((within, unit)): Path<(String, String)>,
 ) -> Result<Response, Failure> {
     let within_s = seconds(&within, &unit)?;
@@ -38,10 +36,10 @@ pub(crate) async fn expiration(
     let expired = app.secure_listeners.iter().filter_map(|listener| expiring(listener, &node, within_s));
     let expired: Vec<Value> = expired.collect();
     if expired.is_empty() {
-        return Ok(Json(json!({"status": "ok"})).into_response());
+        return Ok(document(StatusCode::OK, &json!({"status": "ok"})));
     }
     let body = json!({"status": "failed", "reason": "Certificates expiring", "expired": expired});
-    Ok((StatusCode::SERVICE_UNAVAILABLE, Json(body)).into_response())
+    Ok(document(StatusCode::SERVICE_UNAVAILABLE, &body))
 }
 
 fn seconds(within: &str, unit: &str) -> Result<i64, Failure> {

@@ -8,7 +8,10 @@ mod listing;
 use axum::http::HeaderMap;
 use serde_json::Value;
 
-use super::{caller::Caller, outcome::Failure};
+use super::{
+    caller::{Caller, NOT_THEIRS},
+    outcome::Failure,
+};
 use crate::route_table::Routes;
 
 /// The reason that a client is given when an operator closes its connection without giving one.
@@ -29,20 +32,16 @@ fn seen_by(caller: &Caller) -> Option<String> {
 
 /// Checks that the caller may see what belongs to that user.
 fn sees(caller: &Caller, user: &str) -> Result<(), Failure> {
-    if caller.sees_all() || is_own(caller, user) { Ok(()) } else { Err(not_theirs()) }
+    if caller.sees_all() || caller.is(user) { Ok(()) } else { Err(not_theirs()) }
 }
 
 /// Checks that the caller may close what belongs to that user.
 fn closes(caller: &Caller, user: &str) -> Result<(), Failure> {
-    if caller.administrates().is_ok() || is_own(caller, user) { Ok(()) } else { Err(not_theirs()) }
-}
-
-fn is_own(caller: &Caller, user: &str) -> bool {
-    caller.user.as_ref().is_some_and(|name| name.as_bytes() == user.as_bytes())
+    if caller.administrates().is_ok() || caller.is(user) { Ok(()) } else { Err(not_theirs()) }
 }
 
 fn not_theirs() -> Failure {
-    Failure::not_authorized("User not authorised to access object")
+    Failure::not_authorized(NOT_THEIRS)
 }
 
 fn user_of(item: &Value) -> &str {

@@ -1,15 +1,12 @@
 //! `/api/cluster`: nodes and groups, and orders to them. RabbitMQ has no such routes.
 
-use axum::{
-    Json,
-    extract::{Path, State},
-};
+use axum::extract::{Path, State};
 use serde::Deserialize;
 use serde_json::json;
 use types::GroupId;
 
 use super::{
-    caller::Caller,
+    body::Json,
     outcome::{Failure, Outcome, found},
 };
 use crate::{
@@ -52,20 +49,17 @@ pub(super) fn routes() -> Routes {
         .put(Administrator, "Makes a node the leader of a group", transfer_leader)
 }
 
-pub(crate) async fn status(State(app): State<App>, caller: Caller) -> Outcome {
-    caller.monitors()?;
+pub(crate) async fn status(State(app): State<App>) -> Outcome {
     found(&app.cluster())
 }
 
 pub(crate) async fn order(
     State(app): State<App>,
-    caller: Caller,
     Path((node, order)): Path<(String, String)>,
     options: Option<Json<Options>>,
 ) -> Outcome {
     let Options { force, until_restart } = options.map(|Json(options)| options).unwrap_or_default();
     if matches!(&*order, "drain" | "undrain") {
-        caller.administrates()?;
         note_drain(&app, &node, until_restart && order == "drain").await?;
     }
     let order = match &*order {
@@ -75,7 +69,7 @@ pub(crate) async fn order(
         "undrain" => ClusterOrder::Undrain { node },
         _ => return Err(Failure::not_found()),
     };
-    give(&app, &caller, order).await
+    give(&app, order).await
 }
 
 /// Lets the node that is asked remember how long it is to be drained.
@@ -88,21 +82,19 @@ async fn note_drain(app: &App, node: &str, until_restart: bool) -> Result<(), Fa
     noted.map_err(|error| Failure::unavailable(format!("cannot write to the data directory: {error}")))
 }
 
-pub(crate) async fn rebalance(State(app): State<App>, caller: Caller) -> Outcome {
-    give(&app, &caller, ClusterOrder::Rebalance).await
+pub(crate) async fn rebalance(State(app): State<App>) -> Outcome {
+    give(&app, ClusterOrder::Rebalance).await
 }
 
 pub(crate) async fn transfer_leader(
     State(app): State<App>,
-    caller: Caller,
     Path(group): Path<u32>,
     Json(Leader { node }): Json<Leader>,
 ) -> Outcome {
-    give(&app, &caller, ClusterOrder::TransferLeader { group: GroupId(group), node }).await
+    give(&app, ClusterOrder::TransferLeader { group: GroupId(group), node }).await
 }
 
-async fn give(app: &App, caller: &Caller, order: ClusterOrder) -> Outcome {
-    caller.administrates()?;
+async fn give(app: &App, order: ClusterOrder) -> Outcome {
     match app.view.order(order).await {
         Ok(answer) => found(&json!({ "answer": answer })),
         Err(OrderError::NoSuchNode) => Err(Failure::not_found()),

@@ -5,6 +5,9 @@ use serde_json::Value;
 /// The components whose parameters are kept, though none has an effect.
 const KNOWN: [&str; 3] = ["federation-upstream", "federation-upstream-set", "shovel"];
 
+/// Most problems that are reported. Each repeats the name of the parameter.
+const PROBLEMS_MAX: usize = 20;
+
 /// Returns what is wrong with a parameter, in RabbitMQ's words.
 pub(super) fn problems(component: &str, name: &str, value: &Value) -> Vec<String> {
     if !KNOWN.contains(&component) {
@@ -17,7 +20,7 @@ pub(super) fn problems(component: &str, name: &str, value: &Value) -> Vec<String
     match (component, value) {
         ("federation-upstream", Value::Object(_)) => missing(value, &["uri"]),
         ("federation-upstream-set", Value::Array(items)) => {
-            items.iter().flat_map(|item| missing(item, &["upstream"])).collect()
+            items.iter().flat_map(|item| missing(item, &["upstream"])).take(PROBLEMS_MAX).collect()
         }
         ("federation-upstream-set", Value::Object(fields)) if fields.is_empty() => Vec::new(),
         ("shovel", Value::Object(_)) => {

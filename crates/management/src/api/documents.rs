@@ -12,9 +12,10 @@ use types::ShortStr;
 
 use super::{
     audit::with_detail,
+    body::{is_json, media_type, not_received, receive},
     caller::Caller,
-    outcome::{Failure, Outcome, document as document_of, found, no_content, short},
-    vhosts::grant,
+    outcome::{Failure, Outcome, document as document_of, json_text, no_content, short},
+    vhosts::{check_exists, grant},
     warnings::with_warnings,
 };
 use crate::{
@@ -23,9 +24,6 @@ use crate::{
     route_table::{Access::Administrator, Routes},
     routes::App,
 };
-
-/// Most refused items, and most warnings, that an answer lists.
-const LISTED_MAX: usize = 1000;
 
 /// Most parts of a form that is looked through for the document.
 const PARTS_MAX: usize = 16;
@@ -56,42 +54,43 @@ pub(super) fn routes() -> Routes {
     all(routes, "/all-configuration").with_bodies_of(super::DEFINITIONS_BYTES_MAX)
 }
 
-pub(crate) async fn export_all(State(app): State<App>, caller: Caller, Query(wanted): Query<Wanted>) -> Outcome {
-    caller.administrates()?;
-    as_file(found(&export(&app, None)), &wanted)
+pub(crate) async fn export_all(State(app): State<App>, Query(wanted): Query<Wanted>) -> Outcome {
+    as_file(export(&app, None), &wanted)
 }
 
 pub(crate) async fn export_vhost(
     State(app): State<App>,
-    caller: Caller,
     Path(vhost): Path<String>,
     Query(wanted): Query<Wanted>,
 ) -> Outcome {
-    caller.administrates()?;
     if app.broker.read_metadata().vhost(vhost.as_bytes()).is_none() {
         return Err(Failure::bad_request("vhost_not_found"));
     }
-    as_file(found(&export(&app, Some(&vhost))), &wanted)
+    as_file(export(&app, Some(&vhost)), &wanted)
 }
 
-fn export(app: &App, only: Option<&str>) -> Value {
+fn export(app: &App, only: Option<&str>) -> Outcome {
     let product = app.view.product();
     let default = app.broker.config().default_queue_type;
     let machine = app.broker.read_metadata();
     let mut document = definitions::export(&machine, only, (&product.name, &product.version), default);
     let name = machine.global_parameter(Machine::CLUSTER_NAME.as_bytes());
     let cluster = name.map_or_else(|| Value::String(product.cluster.clone()), definitions::parameters::parsed);
-    document["explanation"] = json!(match only {
-        Some(vhost) => format!("Definitions of virtual host '{vhost}'"),
-        None => format!("Definitions of cluster '{}'", cluster.as_str().unwrap_or_default()),
-    });
+    document.put(
+        "explanation",
+        json!(match only {
+            Some(vhost) => format!("Definitions of virtual host '{vhost}'"),
+            None => format!("Definitions of cluster '{}'", cluster.as_str().unwrap_or_default()),
+        }),
+    );
     // Scripts and tools compare it with the versions of RabbitMQ.
-    document["rabbit_version"] = json!(app.statistics.rabbitmq_version());
-    document["rabbitmq_version"] = json!(app.statistics.rabbitmq_version());
+    document.put("rabbit_version", json!(app.statistics.rabbitmq_version()));
+    document.put("rabbitmq_version", json!(app.statistics.rabbitmq_version()));
     if only.is_none() {
-        document["original_cluster_name"] = cluster;
+        document.put("original_cluster_name", cluster);
     }
-    document
+    drop(machine);
+    Ok(json_text(StatusCode::OK, document.into_bytes().into()))
 }
 
 /// Lets a browser save the answer as a file, if that is wanted.
@@ -113,7 +112,6 @@ pub(crate) async fn import_all(
     ConnectInfo(peer): ConnectInfo<Peer>,
     request: Request,
 ) -> Outcome {
-    caller.administrates()?;
     peer.extend();
     let document = sent(request, &app).await?;
     import(&app, &caller, &document, None).await
@@ -126,8 +124,7 @@ pub(crate) async fn import_vhost(
     Path(vhost): Path<String>,
     request: Request,
 ) -> Outcome {
-    caller.administrates()?;
-    caller.enters(&app, &vhost)?;
+    check_exists(&app, &vhost)?;
     peer.extend();
     let document = sent(request, &app).await?;
     let vhost = short("the vhost's name", &vhost)?;
@@ -137,25 +134,18 @@ pub(crate) async fn import_vhost(
 /// Returns the document of a request: its body, or the field `file` of a form.
 async fn sent(request: Request, app: &App) -> Result<Bytes, Failure> {
     match Kind::of(request.headers())? {
-        Kind::Json => Bytes::from_request(request, app).await.map_err(|error| arrived_not(error.status())),
+        Kind::Json => receive(request).await,
         Kind::Form => {
             let form = Multipart::from_request(request, app).await;
             let mut form = form.map_err(|error| Failure::bad_request(error.body_text()))?;
             for _ in 0..PARTS_MAX {
-                let Some(field) = form.next_field().await.map_err(|error| arrived_not(error.status()))? else { break };
+                let Some(field) = form.next_field().await.map_err(|error| not_received(error.status()))? else { break };
                 if field.name() == Some("file") {
-                    return field.bytes().await.map_err(|error| arrived_not(error.status()));
+                    return field.bytes().await.map_err(|error| not_received(error.status()));
                 }
             }
             Err(Failure::bad_request("the form has no field 'file'"))
         }
-    }
-}
-
-fn arrived_not(status: StatusCode) -> Failure {
-    match status {
-        StatusCode::PAYLOAD_TOO_LARGE => Failure::too_large(),
-        _ => Failure::bad_request("the request's body did not arrive"),
     }
 }
 
@@ -169,9 +159,8 @@ enum Kind {
 impl Kind {
     /// Returns how the request's document is sent.
     fn of(headers: &HeaderMap) -> Result<Self, Failure> {
-        let kind = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
-        let kind = kind.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
-        if kind == "application/json" || kind.starts_with("application/") && kind.ends_with("+json") {
+        let kind = media_type(headers);
+        if is_json(&kind) {
             return Ok(Kind::Json);
         }
         if kind != "multipart/form-data" {
@@ -187,21 +176,20 @@ async fn import(app: &App, caller: &Caller, document: &Bytes, vhost: Option<&Sho
     if document.trim_ascii().is_empty() {
         return no_content();
     }
-    let document = definitions::read_definitions(document);
+    let document = definitions::read_text(document);
     let document = document.map_err(|why| Failure::bad_request(format!("definitions: {why}")))?;
-    let imported = definitions::import_items(&app.broker, &document, vhost).await;
+    let imported = definitions::import_text(&app.broker, document, vhost).await;
     let imported = imported.map_err(|error| match error {
         ImportError::Refused(why) => Failure::bad_request(why),
         ImportError::Unavailable(why) => Failure::unavailable(why),
     })?;
     imported.log("http");
     grant(app, caller, &imported.new_vhosts).await?;
-    let detail = format!("{} items, {} refused", imported.items, imported.refused.len());
+    let detail = format!("{} items, {} refused", imported.items, imported.refused_count());
     let Err(error) = imported.whole() else {
         return with_detail(with_warnings(no_content(), &imported.warnings), detail);
     };
-    let refused = &imported.refused[..imported.refused.len().min(LISTED_MAX)];
-    let warnings = &imported.warnings[..imported.warnings.len().min(LISTED_MAX)];
+    let (refused, warnings) = (&imported.refused, &imported.warnings);
     let answer = json!({
         "error": "bad_request", "reason": error.to_string(), "imported": imported.items, "refused": refused, "warnings": warnings,
     });

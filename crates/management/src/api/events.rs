@@ -7,10 +7,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use telemetry::recent::{self, Happened, Kind};
 
-use super::{
-    caller::Caller,
-    outcome::{Failure, Outcome, found},
-};
+use super::outcome::{Failure, Outcome, found};
 use crate::{
     EventsQuestion,
     route_table::{Access::Monitoring, Routes},
@@ -38,8 +35,7 @@ pub(super) fn routes() -> Routes {
     )
 }
 
-pub(crate) async fn events(State(app): State<App>, caller: Caller, Query(asked): Query<Asked>) -> Outcome {
-    caller.monitors()?;
+pub(crate) async fn events(State(app): State<App>, Query(asked): Query<Asked>) -> Outcome {
     let count_max = asked.limit.unwrap_or(COUNT).min(COUNT_MAX);
     let question = question(&asked.since, count_max).ok_or_else(|| Failure::bad_request("invalid since"))?;
     let others = app.view.ask_events(question.clone()).await;

@@ -10,7 +10,7 @@ use types::ShortStr;
 use super::{
     body::{Body, Truth},
     caller::Caller,
-    list::ListQuery,
+    list::{ListQuery, names_of},
     outcome::{Failure, Outcome, found, gone, put as answer_put, short},
     path::{Names, exchange as named},
     rights::refused,
@@ -44,6 +44,7 @@ pub(crate) struct Unless {
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
     Routes::new("Exchanges, queues and clients")
+        .with_binary_names()
         .at("/exchanges")
         .get(User, "Lists the exchanges", list)
         .at("/exchanges/{vhost}")
@@ -60,17 +61,15 @@ async fn list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outco
         let vhosts = machine.vhosts().filter(|vhost| caller.sees(&machine, vhost.name.as_bytes()));
         vhosts.flat_map(|vhost| in_order(&machine, &vhost.name)).collect()
     };
-    query.answer(with_stats(&app, views, &query))
+    answer(app, views, &query)
 }
 
-async fn of_vhost(State(app): State<App>, caller: Caller, Names([vhost]): Names<1>, query: ListQuery) -> Outcome {
-    caller.enters(&app, &vhost.to_string())?;
+async fn of_vhost(State(app): State<App>, Names([vhost]): Names<1>, query: ListQuery) -> Outcome {
     let views = in_order(&app.broker.read_metadata(), &vhost);
-    query.answer(with_stats(&app, views, &query))
+    answer(app, views, &query)
 }
 
-async fn one(State(app): State<App>, caller: Caller, Names([vhost, name]): Names<2>, query: ListQuery) -> Outcome {
-    caller.enters(&app, &vhost.to_string())?;
+async fn one(State(app): State<App>, Names([vhost, name]): Names<2>, query: ListQuery) -> Outcome {
     let name = named(name);
     let view = {
         let machine = app.broker.read_metadata();
@@ -87,7 +86,6 @@ async fn one(State(app): State<App>, caller: Caller, Names([vhost, name]): Names
 }
 
 async fn put(State(app): State<App>, caller: Caller, Names([vhost, name]): Names<2>, Body(new): Body<New>) -> Outcome {
-    caller.changes_in(&app, &vhost)?;
     let is_set = |truth: Option<Truth>| truth.is_some_and(|Truth(is_set)| is_set);
     let declare = DeclareExchange {
         vhost,
@@ -135,13 +133,13 @@ fn view(machine: &Machine, exchange: &Exchange) -> Value {
     view
 }
 
-fn with_stats(app: &App, mut views: Vec<Value>, query: &ListQuery) -> Vec<Value> {
-    if !query.has_no_stats {
-        for view in &mut views {
-            let text = |field: &str| view[field].as_str().unwrap_or_default().to_owned();
-            let (vhost, name) = (text("vhost"), text("name"));
-            app.statistics.add_to_exchange(&vhost, &name, &query.ranges, view);
+fn answer(app: App, views: Vec<Value>, query: &ListQuery) -> Outcome {
+    let has_stats = !query.has_no_stats;
+    query.answer_rows(views, names_of, move |row, ranges| {
+        let (text, mut view) = (|field: &str| row[field].as_str().unwrap_or_default(), row.clone());
+        if has_stats {
+            app.statistics.add_to_exchange(text("vhost"), text("name"), ranges, &mut view);
         }
-    }
-    views
+        view
+    })
 }

@@ -7,7 +7,6 @@ use metadata::Queue;
 use serde_json::{Value, json};
 
 use super::{
-    caller::Caller,
     list::ListQuery,
     outcome::{Failure, Outcome, no_content},
 };
@@ -50,16 +49,14 @@ pub(super) fn routes() -> Routes {
         .get(Monitoring, "Lists what of it is used, as far as queues show it", deprecated_and_used)
 }
 
-async fn flags(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
-    caller.monitors()?;
+async fn flags(State(app): State<App>, query: ListQuery) -> Outcome {
     let always = ALWAYS.iter().map(|(name, what)| flag(name, what, true, "RabbitMQ"));
     let own = app.broker.features().into_iter();
     let own = own.map(|one| flag(one.name, one.description, one.awaits.is_none(), "Quorate"));
     query.answer_whole(always.chain(own).collect())
 }
 
-async fn enable(State(app): State<App>, caller: Caller, Path(name): Path<String>) -> Outcome {
-    caller.administrates()?;
+async fn enable(State(app): State<App>, Path(name): Path<String>) -> Outcome {
     if ALWAYS.iter().any(|(always, _)| *always == name) {
         return no_content();
     }
@@ -72,13 +69,11 @@ async fn enable(State(app): State<App>, caller: Caller, Path(name): Path<String>
     }
 }
 
-async fn deprecated(caller: Caller, query: ListQuery) -> Outcome {
-    caller.monitors()?;
+async fn deprecated(query: ListQuery) -> Outcome {
     query.answer_whole(DEPRECATED.iter().map(|(name, what)| deprecated_view(name, what)).collect())
 }
 
-async fn deprecated_and_used(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
-    caller.monitors()?;
+async fn deprecated_and_used(State(app): State<App>, query: ListQuery) -> Outcome {
     let is_transient = |queue: &Queue| !queue.durable && queue.owner.is_none() && !queue.is_history;
     let is_used = app.broker.read_metadata().queues().any(is_transient);
     let used = DEPRECATED.iter().filter(|(name, _)| is_used && *name == TRANSIENT_QUEUES);

@@ -14,10 +14,7 @@ use axum::{
 };
 use serde_json::{Value, json};
 
-use super::{
-    caller::Caller,
-    outcome::{Failure, Outcome, document, found},
-};
+use super::outcome::{Failure, Outcome, document, found};
 use crate::{
     api::certificates,
     route_table::{
@@ -107,7 +104,7 @@ fn of_queues() -> Routes {
 fn deprecated() -> Routes {
     Routes::new("Health checks of RabbitMQ")
         .at("/aliveness-test/{vhost}")
-        .get(Vhost, "Answers 200, for tools that still ask it", vhost_passes)
+        .get(Vhost, "Answers 200, for tools that still ask it", passes)
         .at("/healthchecks/node")
         .get(User, "Answers 200, for tools that still ask it", passes)
         .at("/healthchecks/node/{node}")
@@ -131,16 +128,11 @@ fn with(mut document: Value, more: Value) -> Value {
     document
 }
 
-async fn passes(_caller: Caller) -> Outcome {
+async fn passes() -> Outcome {
     found(&json!({"status": "ok"}))
 }
 
-async fn vhost_passes(State(app): State<App>, caller: Caller, Path(vhost): Path<String>) -> Outcome {
-    caller.enters(&app, &vhost)?;
-    found(&json!({"status": "ok"}))
-}
-
-async fn node_passes(State(app): State<App>, _caller: Caller, Path(node): Path<String>) -> Outcome {
+async fn node_passes(State(app): State<App>, Path(node): Path<String>) -> Outcome {
     let is_there = app.view.cluster().nodes.iter().any(|member| member.name == node);
     if is_there { found(&json!({"status": "ok"})) } else { Err(Failure::not_found()) }
 }

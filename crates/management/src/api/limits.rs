@@ -51,29 +51,27 @@ pub(crate) async fn vhost_list(State(app): State<App>, caller: Caller, query: Li
     query.answer_whole(known.filter_map(vhost_view).collect())
 }
 
-pub(crate) async fn of_vhost(State(app): State<App>, caller: Caller, Path(name): Path<String>) -> Outcome {
-    caller.looks_at(&app, &name)?;
+pub(crate) async fn of_vhost(State(app): State<App>, Path(name): Path<String>) -> Outcome {
     found(&app.broker.read_metadata().vhost(name.as_bytes()).and_then(vhost_view).into_iter().collect::<Vec<_>>())
 }
 
 pub(crate) async fn put_vhost(
     State(app): State<App>,
-    caller: Caller,
     Path((vhost, limit)): Named,
     Body(Limit { value: Whole(value) }): Body<Limit>,
 ) -> Outcome {
-    set_vhost(&app, &caller, &vhost, &limit, Some(value)).await
+    set_vhost(&app, &vhost, &limit, Some(value)).await
 }
 
-pub(crate) async fn clear_vhost(State(app): State<App>, caller: Caller, Path((vhost, limit)): Named) -> Outcome {
-    set_vhost(&app, &caller, &vhost, &limit, None).await
+pub(crate) async fn clear_vhost(State(app): State<App>, Path((vhost, limit)): Named) -> Outcome {
+    set_vhost(&app, &vhost, &limit, None).await
 }
 
-pub(crate) async fn user_list(State(app): State<App>, _caller: Caller, query: ListQuery) -> Outcome {
+pub(crate) async fn user_list(State(app): State<App>, query: ListQuery) -> Outcome {
     query.answer_whole(app.broker.read_metadata().users().filter_map(user_view).collect())
 }
 
-pub(crate) async fn of_user(State(app): State<App>, _caller: Caller, Path(name): Path<String>) -> Outcome {
+pub(crate) async fn of_user(State(app): State<App>, Path(name): Path<String>) -> Outcome {
     let machine = app.broker.read_metadata();
     let user = machine.user(name.as_bytes()).ok_or_else(Failure::not_found)?;
     found(&user_view(user).into_iter().collect::<Vec<_>>())
@@ -81,19 +79,17 @@ pub(crate) async fn of_user(State(app): State<App>, _caller: Caller, Path(name):
 
 pub(crate) async fn put_user(
     State(app): State<App>,
-    caller: Caller,
     Path((user, limit)): Named,
     Body(Limit { value: Whole(value) }): Body<Limit>,
 ) -> Outcome {
-    set_user(&app, &caller, &user, &limit, Some(value)).await
+    set_user(&app, &user, &limit, Some(value)).await
 }
 
-pub(crate) async fn clear_user(State(app): State<App>, caller: Caller, Path((user, limit)): Named) -> Outcome {
-    set_user(&app, &caller, &user, &limit, None).await
+pub(crate) async fn clear_user(State(app): State<App>, Path((user, limit)): Named) -> Outcome {
+    set_user(&app, &user, &limit, None).await
 }
 
-async fn set_vhost(app: &App, caller: &Caller, vhost: &str, limit: &str, value: Option<i64>) -> Outcome {
-    caller.administrates()?;
+async fn set_vhost(app: &App, vhost: &str, limit: &str, value: Option<i64>) -> Outcome {
     let known = VhostLimit::parse(limit.as_bytes());
     let limit = known.ok_or_else(|| invalid(&format!("{} in limits", unrecognised(limit, value))))?;
     let vhost = short("the vhost's name", vhost)?;
@@ -101,8 +97,7 @@ async fn set_vhost(app: &App, caller: &Caller, vhost: &str, limit: &str, value: 
     with_detail(no_content(), value.map_or_else(String::new, |value| value.to_string()))
 }
 
-async fn set_user(app: &App, caller: &Caller, user: &str, limit: &str, value: Option<i64>) -> Outcome {
-    caller.administrates()?;
+async fn set_user(app: &App, user: &str, limit: &str, value: Option<i64>) -> Outcome {
     let known = UserLimit::parse(limit.as_bytes());
     let limit = known.ok_or_else(|| Failure::bad_request(format!("{} in user-limits", unrecognised(limit, value))))?;
     if value.is_some() && app.broker.read_metadata().user(user.as_bytes()).is_none() {

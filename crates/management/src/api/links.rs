@@ -4,10 +4,7 @@
 use axum::extract::{Path, State};
 use serde_json::Value;
 
-use super::{
-    caller::Caller,
-    outcome::{Failure, Outcome, found},
-};
+use super::outcome::{Failure, Outcome, found};
 use crate::{
     route_table::{Access::Monitoring, Routes},
     routes::App,
@@ -26,13 +23,11 @@ pub(super) fn routes() -> Routes {
         .get(Monitoring, "Lists those of a virtual host", none_of_vhost)
 }
 
-pub(crate) async fn none(caller: Caller) -> Outcome {
-    caller.monitors()?;
+pub(crate) async fn none() -> Outcome {
     found(&Value::Array(Vec::new()))
 }
 
-pub(crate) async fn none_of_vhost(State(app): State<App>, caller: Caller, Path(vhost): Path<String>) -> Outcome {
-    caller.monitors()?;
+pub(crate) async fn none_of_vhost(State(app): State<App>, Path(vhost): Path<String>) -> Outcome {
     if app.broker.read_metadata().vhost(vhost.as_bytes()).is_none() {
         return Err(Failure::not_found());
     }

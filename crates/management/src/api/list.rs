@@ -1,18 +1,21 @@
 //! What the query of a request asks of a list: its order, one page of it, names that match, some fields only.
 
+mod stream;
+
 use axum::{
     extract::{FromRequestParts, Query},
     http::{StatusCode, request::Parts},
+    response::Response,
 };
 use patterns::Expression;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{
-    columns::{Chosen, Columns},
-    outcome::{Failure, Outcome, document},
+    columns::{Columns, field_path},
+    outcome::{Failure, Outcome},
 };
-use crate::{routes::App, statistics::Ranges};
+use crate::{name_filter::NameFilter, routes::App, statistics::Ranges};
 
 /// Items on a page, unless the request says how many.
 const PAGE_ITEMS: usize = 100;
@@ -48,6 +51,18 @@ pub(crate) struct Page {
     names: Names,
 }
 
+/// What a page says about the list that it is a part of.
+#[derive(Clone, Copy, Debug)]
+struct PageCounts {
+    number: usize,
+    size: usize,
+    total: usize,
+    filtered: usize,
+}
+
+/// Returns the vhost and the name of a row, by which lists are ordered.
+pub(crate) type NamesOf<R> = fn(&R) -> [&[u8]; 2];
+
 /// The names that a page is to have.
 #[derive(Clone, Debug)]
 pub(crate) enum Names {
@@ -64,47 +79,67 @@ impl ListQuery {
     ///
     /// # Errors
     /// When there is no such page.
-    pub(crate) fn answer(&self, mut items: Vec<Value>) -> Outcome {
-        self.order(&mut items);
-        let Some(page) = &self.page else { return Ok(self.chosen(Value::Array(self.choose_all(items)))) };
-        let total = items.len();
-        items.retain(|item| page.names.have(item["name"].as_str().unwrap_or_default().as_bytes()));
-        let filtered = items.len();
-        let cut = page.cut(filtered)?;
-        let items = items.into_iter().skip(cut.start).take(cut.len()).collect();
-        Ok(self.answer_page(page, total, filtered, items))
+    pub(crate) fn answer(&self, items: Vec<Value>) -> Outcome {
+        self.answer_rows(items, names_of, |item, _| item.clone())
     }
 
     /// Answers with a list that is never cut into pages.
-    pub(crate) fn answer_whole(&self, mut items: Vec<Value>) -> Outcome {
-        self.order(&mut items);
-        Ok(self.chosen(Value::Array(self.choose_all(items))))
+    pub(crate) fn answer_whole(&self, items: Vec<Value>) -> Outcome {
+        self.without_page().answer(items)
     }
 
-    /// Answers with one page, whose items are there: of how many, and of how many whose names match.
+    /// Returns the query for a list that is never cut into pages.
+    pub(crate) fn without_page(&self) -> Self {
+        ListQuery { page: None, ..self.clone() }
+    }
+
+    /// Answers with a list whose items `show` makes from its rows, one at a time and with the samples that it is given.
+    ///
+    /// # Errors
+    /// When there is no such page, or matching the names takes too long.
+    pub(crate) fn answer_rows<R: Send + 'static>(
+        &self,
+        mut rows: Vec<R>,
+        names: NamesOf<R>,
+        show: impl Fn(&R, &Ranges) -> Value + Send + 'static,
+    ) -> Outcome {
+        let total = rows.len();
+        if let Some(page) = &self.page {
+            rows = NameFilter::new(|name: &[u8]| page.names.have(name)).select(rows, |row| names(row)[1])?;
+        }
+        rows.sort_by(|one, other| names(one).cmp(&names(other)));
+        if let Some(path) = &self.sort {
+            let needs_samples = path.iter().any(|name| name == "avg" || name == "avg_rate");
+            let ranges = if needs_samples { self.ranges } else { Ranges::default() };
+            rows.sort_by_cached_key(|row| SortKey::of(&show(row, &ranges), path));
+        }
+        if self.is_reversed {
+            rows.reverse();
+        }
+        let (filtered, ranges) = (rows.len(), self.ranges);
+        let cut = self.page.as_ref().map_or(Ok(0..filtered), |page| page.cut(filtered))?;
+        let items = rows.into_iter().skip(cut.start).take(cut.len()).map(move |row| show(&row, &ranges));
+        Ok(match &self.page {
+            Some(page) => self.answer_page(page, total, filtered, items),
+            None => self.answer_in_order(items),
+        })
+    }
+
+    /// Answers with a whole list whose items are in order already.
+    pub(crate) fn answer_in_order(&self, items: impl Iterator<Item = Value> + Send + 'static) -> Response {
+        stream::answer(self, Box::new(items), None)
+    }
+
+    /// Answers with the items of one page: of how many, and of how many whose names match.
     pub(crate) fn answer_page(
         &self,
         page: &Page,
         total: usize,
         filtered: usize,
-        items: Vec<Value>,
-    ) -> axum::response::Response {
-        self.chosen(json!({
-            "total_count": total, "filtered_count": filtered, "item_count": items.len(), "page": page.number,
-            "page_size": page.size, "page_count": filtered.div_ceil(page.size), "items": self.choose_all(items),
-        }))
-    }
-
-    /// Puts items into the order that is asked for.
-    pub(crate) fn order(&self, items: &mut [Value]) {
-        let key = |item: &Value| {
-            let asked = self.sort.as_ref().map(|path| SortKey::of(item, path));
-            (asked, SortKey::of(item, &["vhost"]), SortKey::of(item, &["name"]))
-        };
-        items.sort_by_cached_key(key);
-        if self.is_reversed {
-            items.reverse();
-        }
+        items: impl Iterator<Item = Value> + Send + 'static,
+    ) -> Response {
+        let counts = PageCounts { number: page.number, size: page.size, total, filtered };
+        stream::answer(self, Box::new(items), Some(counts))
     }
 
     /// Leaves fields out that were not asked for.
@@ -114,12 +149,11 @@ impl ListQuery {
             None => items,
         }
     }
+}
 
-    fn chosen(&self, body: Value) -> axum::response::Response {
-        let mut response = document(StatusCode::OK, &body);
-        response.extensions_mut().insert(Chosen);
-        response
-    }
+/// Returns the vhost and the name of an item; what it lacks is empty.
+pub(crate) fn names_of(item: &Value) -> [&[u8]; 2] {
+    ["vhost", "name"].map(|field| item[field].as_str().unwrap_or_default().as_bytes())
 }
 
 impl Page {
@@ -228,10 +262,9 @@ impl ListQuery {
     fn read(pairs: &[(String, String)]) -> Result<Self, Failure> {
         let get = |key: &str| pairs.iter().find(|(name, _)| name == key).map(|(_, value)| value.as_str());
         let is_true = |key: &str| get(key) == Some("true");
-        let path = |text: &str| text.split('.').filter(|name| !name.is_empty()).map(str::to_owned).collect::<Vec<_>>();
         Ok(ListQuery {
-            columns: get("columns").and_then(Columns::parse),
-            sort: get("sort").map(path).filter(|path| !path.is_empty()),
+            columns: Columns::parse(get("columns").unwrap_or_default())?,
+            sort: Some(field_path("sort", get("sort").unwrap_or_default())?).filter(|path| !path.is_empty()),
             is_reversed: is_true("sort_reverse"),
             page: page(get)?,
             ranges: Ranges::read(get)
@@ -274,6 +307,8 @@ fn expression(text: &str) -> Result<Expression, Failure> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn query(text: &str) -> Result<ListQuery, Failure> {

@@ -18,12 +18,13 @@ use types::ShortStr;
 use super::{
     body::{Body, Whole},
     caller::Caller,
-    outcome::{Failure, Outcome, found, short},
+    outcome::{Failure, Outcome, found, json_text, short},
     path::{Names, exchange as named},
     rights::{missing, refused},
     senders,
 };
 use crate::{
+    budgets::holding,
     listener::Peer,
     route_table::{Access::Permitted, Routes},
     routes::App,
@@ -35,7 +36,10 @@ pub(crate) const PUBLISH_BYTES_MAX: usize = 24 * 1024 * 1024;
 /// An answer has no further messages when their bodies have come to this. Unit: bytes.
 const ANSWER_BYTES: usize = 16 * 1024 * 1024;
 
-/// What a message weighs in an answer beside its body. Unit: bytes.
+/// The same limit while too many larger answers are in flight. Unit: bytes.
+const SMALL_ANSWER_BYTES: usize = 1024 * 1024;
+
+/// What a message counts for in an answer beside its body, unless its properties are larger. Unit: bytes.
 const MESSAGE_BYTES: usize = 1024;
 
 /// How many messages are shown at once to somebody who looks at a queue: unless asked otherwise, and at most.
@@ -86,6 +90,7 @@ struct Show {
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
     Routes::new("Exchanges, queues and clients")
+        .with_binary_names()
         .at("/exchanges/{vhost}/{name}/publish")
         .post(Permitted, "Publishes a message, and says whether a queue took it", publish)
         .with_bodies_of(PUBLISH_BYTES_MAX)
@@ -151,18 +156,34 @@ async fn get(
     let count = count(get.count)?;
     peer.extend();
     let mut client = open(&app, &caller, &peer, &vhost).await?;
-    let (mut shown, mut bytes, mut last) = (Vec::new(), 0, None);
+    let (mut text, mut bytes, mut last, mut reservation) = (vec![b'['], 0, None, None);
     // They are settled when all are here: one that went back at once would come again.
-    while shown.len() < count && bytes < ANSWER_BYTES {
+    for _ in 0..count {
+        if bytes >= SMALL_ANSWER_BYTES {
+            reservation = reservation.or_else(|| app.budgets.large_answer());
+            if reservation.is_none() || bytes >= ANSWER_BYTES {
+                break;
+            }
+        }
         let Some(message) = client.get(name.clone()).await.map_err(failed)? else { break };
         last = Some(message.delivery_tag);
-        bytes += MESSAGE_BYTES + show.truncate.map_or(message.body.len(), |most| most.min(message.body.len()));
-        shown.push(fetched(&message, client.last_stamp(), show));
+        bytes += MESSAGE_BYTES.max(message.properties.to_bytes().len());
+        bytes += show.truncate.map_or(message.body.len(), |most| most.min(message.body.len()));
+        append(&mut text, &fetched(&message, client.last_stamp(), show));
     }
     if let Some(last) = last {
         client.settle(last, settlement).await.map_err(failed)?;
     }
-    found(&shown)
+    text.push(b']');
+    Ok(json_text(StatusCode::OK, holding(text, reservation)))
+}
+
+/// Appends an item to the text of a list that is still open.
+fn append(text: &mut Vec<u8>, item: &Value) {
+    if !text.ends_with(b"[") {
+        text.push(b',');
+    }
+    serde_json::to_writer(text, item).expect("a value has a JSON form");
 }
 
 async fn look(
@@ -175,12 +196,16 @@ async fn look(
     let queue = app.broker.read_metadata().queue(vhost.as_bytes(), name.as_bytes()).map(|queue| queue.id);
     let queue = queue.ok_or_else(Failure::not_found)?;
     let count = look.count.unwrap_or(SEEN).min(SEEN_MAX);
-    let bytes_max = u64::try_from(ANSWER_BYTES).unwrap_or(u64::MAX);
+    let reservation = app.budgets.large_answer();
+    let bytes_max = if reservation.is_some() { ANSWER_BYTES } else { SMALL_ANSWER_BYTES };
+    let bytes_max = u64::try_from(bytes_max).unwrap_or(u64::MAX);
     let (seen, next) =
         app.broker.look_at_stamped(queue, look.from.unwrap_or(0), count, bytes_max).await.map_err(refused)?;
     let show = Show { is_auto: true, truncate: Some(look.truncate.unwrap_or(SEEN_BODY)) };
-    let messages: Vec<Value> = seen.iter().map(|message| record(message, show)).collect();
-    found(&json!({ "messages": messages, "next": next }))
+    let mut text = br#"{"messages":["#.to_vec();
+    seen.iter().for_each(|message| append(&mut text, &record(message, show)));
+    text.extend(format!(r#"],"next":{}}}"#, json!(next)).as_bytes());
+    Ok(json_text(StatusCode::OK, holding(text, reservation)))
 }
 
 async fn move_on(

@@ -4,7 +4,6 @@ use axum::extract::{Path, State};
 use serde_json::{Value, json};
 
 use super::{
-    caller::Caller,
     list::ListQuery,
     outcome::{Failure, Outcome, found},
 };
@@ -63,19 +62,16 @@ pub(super) fn routes() -> Routes {
         .get(Monitoring, "Answers that there are no tables of Erlang", no_tables)
 }
 
-async fn list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
-    caller.monitors()?;
+async fn list(State(app): State<App>, query: ListQuery) -> Outcome {
     let cluster = app.view.cluster();
     query.answer_whole(cluster.nodes.iter().map(|node| view(&app, &cluster, node, &query.ranges)).collect())
 }
 
-async fn one(State(app): State<App>, caller: Caller, Path(name): Path<String>, query: ListQuery) -> Outcome {
-    caller.monitors()?;
+async fn one(State(app): State<App>, Path(name): Path<String>, query: ListQuery) -> Outcome {
     found(&named(&app, &name, &query.ranges)?)
 }
 
-async fn memory(State(app): State<App>, caller: Caller, Path(name): Path<String>) -> Outcome {
-    caller.monitors()?;
+async fn memory(State(app): State<App>, Path(name): Path<String>) -> Outcome {
     let node = named(&app, &name, &Ranges::default())?;
     let Some(used) = node["mem_used"].as_u64() else { return found(&json!({"memory": "not_available"})) };
     let mut parts: Value = MEMORY_PARTS.iter().map(|part| ((*part).to_owned(), json!(0))).collect();
@@ -86,8 +82,7 @@ async fn memory(State(app): State<App>, caller: Caller, Path(name): Path<String>
     found(&json!({"memory": parts}))
 }
 
-async fn memory_share(State(app): State<App>, caller: Caller, Path(name): Path<String>) -> Outcome {
-    caller.monitors()?;
+async fn memory_share(State(app): State<App>, Path(name): Path<String>) -> Outcome {
     let node = named(&app, &name, &Ranges::default())?;
     let (Some(used), Some(limit)) = (node["mem_used"].as_u64(), node["mem_limit"].as_u64().filter(|limit| *limit > 0))
     else {
@@ -99,8 +94,7 @@ async fn memory_share(State(app): State<App>, caller: Caller, Path(name): Path<S
     found(&json!({"memory": parts}))
 }
 
-async fn no_tables(State(app): State<App>, caller: Caller, path: Path<Vec<(String, String)>>) -> Outcome {
-    caller.monitors()?;
+async fn no_tables(State(app): State<App>, path: Path<Vec<(String, String)>>) -> Outcome {
     let name = path.0.iter().find(|(key, _)| key == "node").map_or("", |(_, name)| name);
     named(&app, name, &Ranges::default())?;
     found(&json!({"ets_tables": "no_tables"}))

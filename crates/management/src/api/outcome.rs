@@ -5,10 +5,13 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use broker::AdminError;
+use bytes::Bytes;
 use metadata::{Change, Reply};
 use serde::Serialize;
 use serde_json::json;
 use types::ShortStr;
+
+use crate::name_filter::TooSlow;
 
 /// AMQP's reply code for something in a vhost that does not exist.
 const NOT_ALLOWED: u16 = 530;
@@ -101,6 +104,12 @@ impl From<AdminError> for Failure {
     }
 }
 
+impl From<TooSlow> for Failure {
+    fn from(error: TooSlow) -> Self {
+        Failure::bad_request(error.to_string())
+    }
+}
+
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
         let mut response = document(self.status, &json!({ "error": self.error, "reason": self.reason }));
@@ -155,9 +164,12 @@ pub(crate) fn short(what: &str, text: &str) -> Result<ShortStr, Failure> {
 /// Answers with a document and that status.
 pub(crate) fn document(status: StatusCode, body: &impl Serialize) -> Response {
     match serde_json::to_vec(body) {
-        Ok(body) => {
-            (status, [(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))], body).into_response()
-        }
+        Ok(body) => json_text(status, body.into()),
         Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
+}
+
+/// Answers with a document that is JSON text already.
+pub(crate) fn json_text(status: StatusCode, body: Bytes) -> Response {
+    (status, [(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))], body).into_response()
 }

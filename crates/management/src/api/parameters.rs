@@ -21,7 +21,10 @@ use super::{
     warnings::with_warnings,
 };
 use crate::{
-    definitions::{self, HASH, parameters as listed},
+    definitions::{
+        self, HASH,
+        parameters::{self as listed, Parameter},
+    },
     route_table::{Access::Policymaker, Routes},
     routes::App,
 };
@@ -73,28 +76,30 @@ async fn of_component(
 }
 
 fn seen(app: &App, caller: &Caller, query: &ListQuery, component: Option<&str>) -> Outcome {
-    caller.sets_policies()?;
     let machine = app.broker.read_metadata();
-    query.answer_whole(listed::list(&machine, component, |vhost| caller.sees(&machine, vhost.as_bytes())))
+    let parameters = listed::list(&machine, component, |vhost| caller.sees(&machine, vhost.as_bytes()));
+    drop(machine);
+    answer(query, parameters)
+}
+
+fn answer(query: &ListQuery, parameters: Vec<Parameter>) -> Outcome {
+    query.without_page().answer_rows(parameters, |one| [one.vhost.as_bytes(), one.name.as_bytes()], |one, _| one.show())
 }
 
 async fn of_vhost(
     State(app): State<App>,
-    caller: Caller,
     Path((component, vhost)): Path<(String, String)>,
     query: ListQuery,
 ) -> Outcome {
-    caller.sets_policies_in(&app, &vhost)?;
-    query.answer_whole(in_vhost(&app, &component, &vhost))
+    answer(&query, in_vhost(&app, &component, &vhost))
 }
 
-fn in_vhost(app: &App, component: &str, vhost: &str) -> Vec<Value> {
+fn in_vhost(app: &App, component: &str, vhost: &str) -> Vec<Parameter> {
     listed::list(&app.broker.read_metadata(), Some(component), |name| *name == *vhost)
 }
 
-pub(crate) async fn one(State(app): State<App>, caller: Caller, Path((component, vhost, name)): Named) -> Outcome {
-    caller.sets_policies_in(&app, &vhost)?;
-    found_or_not(in_vhost(&app, &component, &vhost).into_iter().find(|parameter| parameter["name"] == *name))
+pub(crate) async fn one(State(app): State<App>, Path((component, vhost, name)): Named) -> Outcome {
+    found_or_not(in_vhost(&app, &component, &vhost).iter().find(|one| one.name == *name).map(Parameter::show))
 }
 
 pub(crate) async fn put(
@@ -103,7 +108,6 @@ pub(crate) async fn put(
     Path((component, vhost, name)): Named,
     Body(Wanted { value }): Body<Wanted>,
 ) -> Outcome {
-    caller.sets_policies_in(&app, &vhost)?;
     let vhost = short("the vhost's name", &vhost)?;
     if component == listed::VHOST_LIMITS {
         return set_limits(&app, &caller, &vhost, &name, &value).await;
@@ -121,7 +125,6 @@ pub(crate) async fn put(
 }
 
 pub(crate) async fn delete(State(app): State<App>, caller: Caller, Path((component, vhost, name)): Named) -> Outcome {
-    caller.sets_policies_in(&app, &vhost)?;
     let vhost = short("the vhost's name", &vhost)?;
     match &*component {
         listed::VHOST_LIMITS if in_vhost(&app, &component, &vhost.to_string()).is_empty() => Err(Failure::not_found()),
@@ -158,7 +161,6 @@ async fn set_limits(app: &App, caller: &Caller, vhost: &ShortStr, name: &str, va
 /// Checks that the caller may change a global parameter. What limits the cluster, and what nodes keep there for themselves,
 /// is for administrators.
 fn may_change(caller: &Caller, name: &str) -> Result<(), Failure> {
-    caller.sets_policies()?;
     let limits = [ClusterLimit::Queues, ClusterLimit::Exchanges, ClusterLimit::Vhosts];
     let own = [HASH, SCRAM_SECRET, CLUSTER_ID];
     if own.contains(&name) || limits.iter().any(|limit| limit.as_str() == name) {
@@ -169,30 +171,32 @@ fn may_change(caller: &Caller, name: &str) -> Result<(), Failure> {
 
 /// Checks that the caller may see a global parameter: one is a secret.
 fn may_see(caller: &Caller, name: &str) -> Result<(), Failure> {
-    caller.sets_policies()?;
     if name == SCRAM_SECRET { caller.administrates() } else { Ok(()) }
 }
 
 pub(crate) async fn global_list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
-    caller.sets_policies()?;
-    let seen = globals(&app).into_iter().filter(|(name, _)| may_see(&caller, name).is_ok());
-    query.answer_whole(seen.map(|(name, value)| json!({"name": name, "value": value})).collect())
+    let seen = globals(&app, |name| may_see(&caller, name).is_ok());
+    query.without_page().answer_rows(seen, |(name, _)| [&[], name.as_bytes()], |global, _| show_global(global))
 }
 
 pub(crate) async fn global_one(State(app): State<App>, caller: Caller, Path(name): Path<String>) -> Outcome {
     may_see(&caller, &name)?;
-    let found = globals(&app).into_iter().find(|(there, _)| *there == name);
-    found_or_not(found.map(|(name, value)| json!({"name": name, "value": value})))
+    found_or_not(globals(&app, |there| there == name).first().map(show_global))
 }
 
-/// Returns the global parameters, and the cluster's id among them.
-fn globals(app: &App) -> Vec<(String, Value)> {
+fn show_global((name, json): &(String, String)) -> Value {
+    json!({"name": name, "value": parsed(json)})
+}
+
+/// Returns the wanted global parameters with their values as JSON text. The cluster's id is one of them.
+fn globals(app: &App, is_wanted: impl Fn(&str) -> bool) -> Vec<(String, String)> {
     let machine = app.broker.read_metadata();
     let set =
         machine.global_parameters().filter(|(name, _)| **name != *CLUSTER_ID && !metadata::senders::is_hidden(name));
-    let set = set.map(|(name, value)| (name.to_string(), parsed(value)));
-    let id = (!app.cluster_id.is_empty()).then(|| (CLUSTER_ID.to_owned(), Value::from(&*app.cluster_id)));
-    set.chain(id).collect()
+    let set = set.map(|(name, value)| (name.to_string(), value));
+    let id = Value::from(&*app.cluster_id).to_string();
+    let id = (!app.cluster_id.is_empty()).then(|| (CLUSTER_ID.to_owned(), id.as_str()));
+    set.chain(id).filter(|(name, _)| is_wanted(name)).map(|(name, value)| (name, value.to_owned())).collect()
 }
 
 pub(crate) async fn global_put(

@@ -72,7 +72,6 @@ pub(crate) fn path_encoded(text: &[u8]) -> String {
 }
 
 fn read(route: &str, path: &str) -> Vec<Bytes> {
-    // From the end: what is nested does not see the whole path.
     let route = route.trim_end_matches('/').rsplit('/');
     let both = route.zip(path.trim_end_matches('/').rsplit('/'));
     let open = both.filter(|(part, _)| part.starts_with('{'));

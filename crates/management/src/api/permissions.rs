@@ -12,11 +12,12 @@ use types::ShortStr;
 use super::{
     audit::with_detail,
     body::Body,
-    caller::Caller,
     list::ListQuery,
     outcome::{Failure, Outcome, found_or_not, gone, no_content, put as answer_put, short},
+    vhosts::check_exists,
 };
 use crate::{
+    definitions,
     route_table::{Access::Administrator, Routes},
     routes::App,
 };
@@ -42,7 +43,7 @@ impl TryFrom<&Rights> for Permissions {
     fn try_from(rights: &Rights) -> Result<Self, Failure> {
         let Rights { configure, write, read } = rights;
         for (what, text) in [("configure", configure), ("write", write), ("read", read)] {
-            auth::Variables::check(text).map_err(|why| Failure::bad_request(format!("{what}: {why}")))?;
+            definitions::check_permission(text).map_err(|why| Failure::bad_request(format!("{what}: {why}")))?;
         }
         Ok(Permissions { configure: configure.clone(), write: write.clone(), read: read.clone() })
     }
@@ -75,51 +76,31 @@ pub(super) fn routes() -> Routes {
         .delete(Administrator, "Takes a user's topic permissions for an exchange away", topic_clear_exchange)
 }
 
-pub(crate) async fn list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn list(State(app): State<App>, query: ListQuery) -> Outcome {
     query.answer_whole(permissions(&app.broker.read_metadata(), |_, _| true))
 }
 
-pub(crate) async fn of_vhost(
-    State(app): State<App>,
-    caller: Caller,
-    Path(name): Path<String>,
-    query: ListQuery,
-) -> Outcome {
-    caller.administrates()?;
-    caller.enters(&app, &name)?;
+pub(crate) async fn of_vhost(State(app): State<App>, Path(name): Path<String>, query: ListQuery) -> Outcome {
+    check_exists(&app, &name)?;
     query.answer_whole(permissions(&app.broker.read_metadata(), |_, vhost| *vhost == *name))
 }
 
-pub(crate) async fn of_user(
-    State(app): State<App>,
-    caller: Caller,
-    Path(name): Path<String>,
-    query: ListQuery,
-) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn of_user(State(app): State<App>, Path(name): Path<String>, query: ListQuery) -> Outcome {
     let machine = app.broker.read_metadata();
     machine.user(name.as_bytes()).ok_or_else(Failure::not_found)?;
     query.answer_whole(permissions(&machine, |user, _| *user == *name))
 }
 
-pub(crate) async fn one(
-    State(app): State<App>,
-    caller: Caller,
-    Path((vhost, user)): Path<(String, String)>,
-) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn one(State(app): State<App>, Path((vhost, user)): Path<(String, String)>) -> Outcome {
     let machine = app.broker.read_metadata();
     found_or_not(permissions(&machine, |u, v| *u == *user && *v == *vhost).into_iter().next())
 }
 
 pub(crate) async fn put(
     State(app): State<App>,
-    caller: Caller,
     Path((vhost, user)): Path<(String, String)>,
     Body(rights): Body<Rights>,
 ) -> Outcome {
-    caller.administrates()?;
     let (user, vhost) = both(&app, &user, &vhost)?;
     let permissions = Permissions::try_from(&rights)?;
     let detail = format!("configure {:?}, write {:?}, read {:?}", rights.configure, rights.write, rights.read);
@@ -127,64 +108,39 @@ pub(crate) async fn put(
     with_detail(answer_put(&app.broker.change(set).await?), detail)
 }
 
-pub(crate) async fn clear(
-    State(app): State<App>,
-    caller: Caller,
-    Path((vhost, user)): Path<(String, String)>,
-) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn clear(State(app): State<App>, Path((vhost, user)): Path<(String, String)>) -> Outcome {
     let (user, vhost) = (short("the user's name", &user)?, short("the vhost's name", &vhost)?);
     gone(&app.broker.change(Command::ClearPermissions(ClearPermissions { user, vhost })).await?)
 }
 
-pub(crate) async fn topic_list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn topic_list(State(app): State<App>, query: ListQuery) -> Outcome {
     query.answer_whole(topics(&app.broker.read_metadata(), |_| true))
 }
 
-pub(crate) async fn topic_of_vhost(
-    State(app): State<App>,
-    caller: Caller,
-    Path(name): Path<String>,
-    query: ListQuery,
-) -> Outcome {
-    caller.administrates()?;
-    caller.enters(&app, &name)?;
+pub(crate) async fn topic_of_vhost(State(app): State<App>, Path(name): Path<String>, query: ListQuery) -> Outcome {
+    check_exists(&app, &name)?;
     query.answer_whole(topics(&app.broker.read_metadata(), |topic| *topic.vhost == *name))
 }
 
-pub(crate) async fn topic_of_user(
-    State(app): State<App>,
-    caller: Caller,
-    Path(name): Path<String>,
-    query: ListQuery,
-) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn topic_of_user(State(app): State<App>, Path(name): Path<String>, query: ListQuery) -> Outcome {
     let machine = app.broker.read_metadata();
     machine.user(name.as_bytes()).ok_or_else(Failure::not_found)?;
     query.answer_whole(topics(&machine, |topic| *topic.user == *name))
 }
 
-pub(crate) async fn topic_one(
-    State(app): State<App>,
-    caller: Caller,
-    Path((vhost, user)): Path<(String, String)>,
-) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn topic_one(State(app): State<App>, Path((vhost, user)): Path<(String, String)>) -> Outcome {
     let found_here = topics(&app.broker.read_metadata(), |topic| *topic.user == *user && *topic.vhost == *vhost);
     found_or_not((!found_here.is_empty()).then_some(found_here))
 }
 
 pub(crate) async fn topic_put(
     State(app): State<App>,
-    caller: Caller,
     Path((vhost, user)): Path<(String, String)>,
     Body(body): Body<TopicRights>,
 ) -> Outcome {
-    caller.administrates()?;
     let (user, vhost) = both(&app, &user, &vhost)?;
     for (what, text) in [("write", &body.write), ("read", &body.read)] {
-        auth::check_topic_pattern(text).map_err(|why| Failure::bad_request(format!("{what}: {why}")))?;
+        definitions::check_topic_permission(text).map_err(|why| Failure::bad_request(format!("{what}: {why}")))?;
     }
     let detail = format!("exchange {:?}, write {:?}, read {:?}", body.exchange, body.write, body.read);
     let set = SetTopicPermissions {
@@ -196,27 +152,21 @@ pub(crate) async fn topic_put(
     with_detail(answer_put(&app.broker.change(Command::SetTopicPermissions(set)).await?), detail)
 }
 
-pub(crate) async fn topic_clear(
-    State(app): State<App>,
-    caller: Caller,
-    Path((vhost, user)): Path<(String, String)>,
-) -> Outcome {
-    clear_topics(&app, &caller, &vhost, &user, None).await
+pub(crate) async fn topic_clear(State(app): State<App>, Path((vhost, user)): Path<(String, String)>) -> Outcome {
+    clear_topics(&app, &vhost, &user, None).await
 }
 
 async fn topic_clear_exchange(
     State(app): State<App>,
-    caller: Caller,
     Path((vhost, user, exchange)): Path<(String, String, String)>,
 ) -> Outcome {
     // The default exchange has no name, which a path cannot hold.
     let exchange = if exchange == "amq.default" { "" } else { &exchange };
-    clear_topics(&app, &caller, &vhost, &user, Some(exchange)).await
+    clear_topics(&app, &vhost, &user, Some(exchange)).await
 }
 
 /// Takes topic permissions away. That there are some in the vhost is enough, as in RabbitMQ.
-async fn clear_topics(app: &App, caller: &Caller, vhost: &str, user: &str, exchange: Option<&str>) -> Outcome {
-    caller.administrates()?;
+async fn clear_topics(app: &App, vhost: &str, user: &str, exchange: Option<&str>) -> Outcome {
     let is_there = |topic: TopicPermissionsRef<'_>| *topic.user == *user && *topic.vhost == *vhost;
     if !app.broker.read_metadata().all_topic_permissions().any(is_there) {
         return Err(Failure::not_found());

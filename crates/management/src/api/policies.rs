@@ -63,56 +63,35 @@ pub(crate) async fn operator_list(State(app): State<App>, caller: Caller, query:
     all(&app, &caller, query, true)
 }
 
-pub(crate) async fn of_vhost(
-    State(app): State<App>,
-    caller: Caller,
-    Path(vhost): Path<String>,
-    query: ListQuery,
-) -> Outcome {
-    in_vhost(&app, &caller, &vhost, query, false)
+pub(crate) async fn of_vhost(State(app): State<App>, Path(vhost): Path<String>, query: ListQuery) -> Outcome {
+    in_vhost(&app, &vhost, query, false)
 }
 
-pub(crate) async fn operator_of_vhost(
-    State(app): State<App>,
-    caller: Caller,
-    Path(vhost): Path<String>,
-    query: ListQuery,
-) -> Outcome {
-    in_vhost(&app, &caller, &vhost, query, true)
+pub(crate) async fn operator_of_vhost(State(app): State<App>, Path(vhost): Path<String>, query: ListQuery) -> Outcome {
+    in_vhost(&app, &vhost, query, true)
 }
 
-pub(crate) async fn one(State(app): State<App>, caller: Caller, path: Named) -> Outcome {
-    caller.sets_policies_in(&app, &path.0.0)?;
+pub(crate) async fn one(State(app): State<App>, path: Named) -> Outcome {
     of_name(&app, &path, false)
 }
 
-pub(crate) async fn operator_one(State(app): State<App>, caller: Caller, path: Named) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn operator_one(State(app): State<App>, path: Named) -> Outcome {
     of_name(&app, &path, true)
 }
 
-pub(crate) async fn put(State(app): State<App>, caller: Caller, path: Named, Body(body): Body<Wanted>) -> Outcome {
-    caller.sets_policies_in(&app, &path.0.0)?;
+pub(crate) async fn put(State(app): State<App>, path: Named, Body(body): Body<Wanted>) -> Outcome {
     set(&app, path, body, false).await
 }
 
-pub(crate) async fn operator_put(
-    State(app): State<App>,
-    caller: Caller,
-    path: Named,
-    Body(body): Body<Wanted>,
-) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn operator_put(State(app): State<App>, path: Named, Body(body): Body<Wanted>) -> Outcome {
     set(&app, path, body, true).await
 }
 
-pub(crate) async fn delete(State(app): State<App>, caller: Caller, path: Named) -> Outcome {
-    caller.sets_policies_in(&app, &path.0.0)?;
+pub(crate) async fn delete(State(app): State<App>, path: Named) -> Outcome {
     remove(&app, path, false).await
 }
 
-pub(crate) async fn operator_delete(State(app): State<App>, caller: Caller, path: Named) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn operator_delete(State(app): State<App>, path: Named) -> Outcome {
     remove(&app, path, true).await
 }
 
@@ -123,8 +102,7 @@ fn all(app: &App, caller: &Caller, query: ListQuery, operator: bool) -> Outcome 
     by_priority(query).answer_whole(policies.map(definitions::policy).collect())
 }
 
-fn in_vhost(app: &App, caller: &Caller, vhost: &str, query: ListQuery, operator: bool) -> Outcome {
-    caller.enters(app, vhost)?;
+fn in_vhost(app: &App, vhost: &str, query: ListQuery, operator: bool) -> Outcome {
     let machine = app.broker.read_metadata();
     by_priority(query).answer_whole(machine.policies(vhost.as_bytes(), operator).map(definitions::policy).collect())
 }

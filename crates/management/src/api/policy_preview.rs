@@ -1,5 +1,7 @@
 //! `/api/quorate/policies/preview`: what a policy would match and change, and what is wrong with it, before it is put.
 
+use std::sync::Arc;
+
 use axum::extract::State;
 use metadata::{ChangedPolicy, Previewed, PutPolicy};
 use serde::Deserialize;
@@ -49,9 +51,7 @@ pub(super) fn routes() -> Routes {
 pub(crate) async fn preview(State(app): State<App>, caller: Caller, Body(asked): Body<Asked>) -> Outcome {
     let Truth(operator) = asked.operator;
     if operator {
-        caller.administrates()?
-    } else {
-        caller.sets_policies()?
+        caller.administrates()?;
     }
     caller.enters(&app, &asked.vhost)?;
     let Whole(priority) = asked.priority;
@@ -66,7 +66,8 @@ pub(crate) async fn preview(State(app): State<App>, caller: Caller, Body(asked):
     };
     let (errors, warnings) = (put.problems(), definitions::idle_policy(&put.definition));
     // Names are matched with a pattern, which takes a while when there are many.
-    let matched = tokio::task::spawn_blocking(move || app.broker.read_metadata().preview_policy(&put, SHOWN_MAX));
+    let broker = Arc::clone(&app.broker);
+    let matched = app.budgets.searches.run(move || broker.read_metadata().preview_policy(&put, SHOWN_MAX));
     let matched = matched.await.map_err(|_| Failure::unavailable("the search has failed"))?;
     found(&json!({
         "valid": errors.is_empty(),

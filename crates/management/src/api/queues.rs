@@ -2,8 +2,9 @@
 
 mod order;
 mod places;
-mod stream;
 mod view;
+
+use std::sync::Arc;
 
 use auth::{Access, Kind};
 use axum::{
@@ -16,7 +17,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use types::{QueueId, ShortStr};
 
-use self::{order::Wanted, places::Places};
+use self::order::Wanted;
 use super::{
     body::{Body, Truth},
     caller::Caller,
@@ -56,6 +57,7 @@ pub(crate) struct Unless {
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
     Routes::new("Exchanges, queues and clients")
+        .with_binary_names()
         .at("/queues")
         .get(User, "Lists the queues with their messages and consumers", list)
         .at("/queues/detailed")
@@ -88,12 +90,10 @@ async fn list(
 
 async fn of_vhost(
     State(app): State<App>,
-    caller: Caller,
     ConnectInfo(peer): ConnectInfo<Peer>,
     Names([vhost]): Names<1>,
     query: ListQuery,
 ) -> Outcome {
-    caller.enters(&app, &vhost.to_string())?;
     answer(app, &peer, vec![vhost], query).await
 }
 
@@ -104,26 +104,23 @@ async fn answer(app: App, peer: &Peer, vhosts: Vec<ShortStr>, query: ListQuery) 
         peer.extend();
     }
     // With a hundred thousand queues this takes tens of milliseconds, in which clients are to be served.
-    let finding = tokio::task::spawn_blocking(move || {
-        let wanted = order::find(&app, &vhosts, &query);
-        let Some(page) = &query.page else { return Ok(stream::all(app, wanted.queues, query)) };
-        let Wanted { total, queues } = wanted;
-        let cut = page.cut(queues.len())?;
-        let views = view::several(&app, &Places::of(&app), &queues[cut], &query);
+    let budgets = Arc::clone(&app.budgets);
+    let finding = budgets.searches.run(move || {
+        let Wanted { total, queues } = order::find(&app, &vhosts, &query)?;
+        let Some(page) = &query.page else { return Ok(query.answer_in_order(view::several(app, queues, &query))) };
+        let views = view::several(app, queues[page.cut(queues.len())?].to_vec(), &query);
         Ok(query.answer_page(page, total, queues.len(), views))
     });
     finding.await.map_err(|_| Failure::unavailable("the list of queues could not be made"))?
 }
 
-async fn one(State(app): State<App>, caller: Caller, Names([vhost, name]): Names<2>, query: ListQuery) -> Outcome {
-    caller.enters(&app, &vhost.to_string())?;
+async fn one(State(app): State<App>, Names([vhost, name]): Names<2>, query: ListQuery) -> Outcome {
     let queue = app.broker.read_metadata().queue(vhost.as_bytes(), name.as_bytes()).map(|queue| queue.id);
     let view = view::alone(&app, queue.ok_or_else(Failure::not_found)?, &query).await;
     found(&view.ok_or_else(Failure::not_found)?)
 }
 
 async fn put(State(app): State<App>, caller: Caller, Names([vhost, name]): Names<2>, Body(new): Body<New>) -> Outcome {
-    caller.changes_in(&app, &vhost)?;
     let node = new.node;
     let is_set = |truth: Option<Truth>| truth.is_some_and(|Truth(is_set)| is_set);
     let new = NewQueue {

@@ -11,7 +11,6 @@ use types::{GroupId, ShortStr};
 
 use super::{
     body::Body,
-    caller::Caller,
     outcome::{Failure, Outcome, found, no_content},
     path::Names,
 };
@@ -38,6 +37,7 @@ pub(crate) struct On {
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
     Routes::new("Exchanges, queues and clients")
+        .with_binary_names()
         .at("/queues/quorum/{vhost}/{name}/status")
         .get(Vhost, "Shows the replicas of a queue", status)
         .at("/queues/quorum/{vhost}/{name}/replicas/add")
@@ -54,8 +54,7 @@ pub(super) fn routes() -> Routes {
         .delete(Administrator, "Answers 204 when the node has no replicas, else 400", shrink)
 }
 
-async fn status(State(app): State<App>, caller: Caller, Names([vhost, name]): Names<2>) -> Outcome {
-    caller.enters(&app, &vhost.to_string())?;
+async fn status(State(app): State<App>, Names([vhost, name]): Names<2>) -> Outcome {
     let cluster = app.view.cluster();
     let group = group_of(&app, &cluster, &vhost, &name)?;
     let term = |node: &str| {
@@ -97,38 +96,24 @@ fn add_log(log: &LogFigures, member: &mut Value) {
     }
 }
 
-async fn add(
-    State(app): State<App>,
-    caller: Caller,
-    Names([vhost, name]): Names<2>,
-    Body(On { node }): Body<On>,
-) -> Outcome {
-    caller.administrates()?;
+async fn add(State(app): State<App>, Names([vhost, name]): Names<2>, Body(On { node }): Body<On>) -> Outcome {
     let cluster = app.view.cluster();
     check_node(&cluster, &node)?;
     done_if(group_of(&app, &cluster, &vhost, &name)?.members.contains(&node))
 }
 
-async fn delete(
-    State(app): State<App>,
-    caller: Caller,
-    Names([vhost, name]): Names<2>,
-    Body(On { node }): Body<On>,
-) -> Outcome {
-    caller.administrates()?;
+async fn delete(State(app): State<App>, Names([vhost, name]): Names<2>, Body(On { node }): Body<On>) -> Outcome {
     let cluster = app.view.cluster();
     done_if(!group_of(&app, &cluster, &vhost, &name)?.members.contains(&node))
 }
 
-async fn grow(State(app): State<App>, caller: Caller, Names([node]): Names<1>) -> Outcome {
-    caller.administrates()?;
+async fn grow(State(app): State<App>, Names([node]): Names<1>) -> Outcome {
     let (cluster, node) = (app.view.cluster(), node.to_string());
     check_node(&cluster, &node)?;
     done_if(cluster.groups.iter().all(|group| !group.wanted.contains(&node) || group.members.contains(&node)))
 }
 
-async fn shrink(State(app): State<App>, caller: Caller, Names([node]): Names<1>) -> Outcome {
-    caller.administrates()?;
+async fn shrink(State(app): State<App>, Names([node]): Names<1>) -> Outcome {
     let (cluster, node) = (app.view.cluster(), node.to_string());
     done_if(cluster.groups.iter().all(|group| !group.members.contains(&node)))
 }

@@ -1,12 +1,12 @@
 //! `/api/resource-limits`: at how much memory and free disk the node that is asked blocks publishers. RabbitMQ sets
 //! these limits only by its command line.
 
-use axum::{Json, extract::State};
+use axum::extract::State;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
-    caller::Caller,
+    body::Json,
     outcome::{Failure, Outcome, found, no_content},
 };
 use crate::{
@@ -36,16 +36,14 @@ pub(super) fn routes() -> Routes {
         .put(Administrator, "Sets these two limits, until the node stops", put)
 }
 
-pub(crate) async fn show(State(app): State<App>, caller: Caller) -> Outcome {
-    caller.monitors()?;
+pub(crate) async fn show(State(app): State<App>) -> Outcome {
     let process = app.view.process();
     found(
         &json!({"node": app.view.cluster().node, "mem_limit": process.memory_limit, "disk_free_limit": process.disk_free_limit}),
     )
 }
 
-pub(crate) async fn put(State(app): State<App>, caller: Caller, Json(body): Json<Value>) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn put(State(app): State<App>, Json(body): Json<Value>) -> Outcome {
     let body: Body = serde_json::from_value(body).map_err(|why| Failure::bad_request(why.to_string()))?;
     let limits = limits(&body).map_err(Failure::bad_request)?;
     app.view.set_resource_limits(limits);

@@ -17,7 +17,7 @@ impl Caller {
     /// Checks that the caller has a permission on an exchange or queue.
     ///
     /// # Errors
-    /// 404 when there is no such vhost, 401 when the caller lacks the permission.
+    /// 401 when the caller lacks the permission.
     pub(super) async fn may(
         &self,
         app: &App,
@@ -25,7 +25,6 @@ impl Caller {
         kind: Kind,
         (vhost, name): (&ShortStr, &ShortStr),
     ) -> Result<(), Failure> {
-        self.enters(app, &vhost.to_string())?;
         let Some(user) = self.limited() else { return Ok(()) };
         match self.deciding() {
             None => app.broker.check_access(user, vhost, access, (kind, name)),
@@ -35,17 +34,6 @@ impl Caller {
             Some(_) => Err(text::access_refused(access, kind, name.as_bytes(), vhost, user)),
         }
         .map_err(Failure::access_refused)
-    }
-
-    /// Checks that the caller may enter a vhost to change something there.
-    ///
-    /// # Errors
-    /// As [`Caller::enters`], with RabbitMQ's other words for a missing vhost.
-    pub(super) fn changes_in(&self, app: &App, vhost: &ShortStr) -> Result<(), Failure> {
-        if app.broker.read_metadata().vhost(vhost.as_bytes()).is_none() {
-            return Err(Failure::no_vhost());
-        }
-        self.enters(app, &vhost.to_string())
     }
 
     /// Checks that the caller may declare it with these arguments: messages that go on from it to the exchange that

@@ -5,10 +5,7 @@ use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use origin::{Key, Sender};
 use serde_json::{Value, json};
 
-use super::{
-    caller::Caller,
-    outcome::{Failure, Outcome, found, no_content},
-};
+use super::outcome::{Failure, Outcome, found, no_content};
 use crate::{
     route_table::{Access::Administrator, Routes},
     routes::App,
@@ -35,19 +32,16 @@ pub(crate) async fn key_set(State(app): State<App>) -> Outcome {
     found(&json!({"keys": app.broker.signing_keys().iter().map(Key::jwk).collect::<Vec<_>>()}))
 }
 
-async fn list(State(app): State<App>, caller: Caller) -> Outcome {
-    caller.administrates()?;
+async fn list(State(app): State<App>) -> Outcome {
     let show = |(place, key): (usize, &Key)| json!({"id": key.id(), "created": key.created_s, "signs": place == 0});
     found(&app.broker.signing_keys().iter().enumerate().map(show).collect::<Vec<_>>())
 }
 
-async fn rotate(State(app): State<App>, caller: Caller) -> Outcome {
-    caller.administrates()?;
+async fn rotate(State(app): State<App>) -> Outcome {
     found(&json!({"id": app.broker.rotate_signing_key().await?}))
 }
 
-async fn delete(State(app): State<App>, caller: Caller, Path(id): Path<String>) -> Outcome {
-    caller.administrates()?;
+async fn delete(State(app): State<App>, Path(id): Path<String>) -> Outcome {
     if app.broker.delete_signing_key(&id).await? { no_content() } else { Err(Failure::not_found()) }
 }
 

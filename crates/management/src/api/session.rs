@@ -1,8 +1,7 @@
 //! Who asks, and what tools ask first: `/api/login`, `/api/auth`, `/api/version`, `/api/extensions`.
 
 use axum::{
-    body::Bytes,
-    extract::{FromRequest, FromRequestParts, Query, Request, State},
+    extract::{Query, Request, State},
     http::{HeaderValue, Uri, header},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -10,6 +9,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::{
+    body::receive,
     caller::Caller,
     outcome::{Failure, Outcome, found, no_content},
 };
@@ -48,15 +48,14 @@ pub(super) fn routes() -> Routes {
 
 async fn log_in(State(app): State<App>, request: Request) -> Outcome {
     let (mut parts, body) = request.into_parts();
-    let form = Bytes::from_request(Request::from_parts(parts.clone(), body), &app).await;
-    let form = form.map_err(|_| Failure::too_large())?;
+    let form = receive(Request::from_parts(parts.clone(), body)).await.map_err(|_| Failure::too_large())?;
     let Credentials { username, password } = credentials(&form)
         .ok_or_else(|| Failure::bad_request("the request's body has to be a form with 'username' and 'password'"))?;
     let pair = STANDARD.encode(format!("{username}:{password}"));
     // As if the request had come with them.
     let header = HeaderValue::from_str(&format!("Basic {pair}")).map_err(|_| Failure::login_refused())?;
     parts.headers.insert(header::AUTHORIZATION, header);
-    let caller = Caller::from_request_parts(&mut parts, &app).await?;
+    let caller = Caller::authenticate(&parts, &app).await?;
     let name = caller.user.as_ref().map_or(username, ToString::to_string);
     found(&json!({
         "token": {"type": "basic", "value": pair},
@@ -82,7 +81,7 @@ async fn version(State(app): State<App>) -> Outcome {
     found(&app.statistics.rabbitmq_version())
 }
 
-async fn extensions(_caller: Caller) -> Outcome {
+async fn extensions() -> Outcome {
     found(&json!([]))
 }
 

@@ -12,7 +12,6 @@ use sha2::{Digest, Sha256};
 use types::{Blob, GroupId};
 
 use super::{
-    caller::Caller,
     outcome::{Outcome, found},
     senders,
 };
@@ -60,8 +59,7 @@ pub(crate) async fn answer(broker: &Broker, question: StoredQuestion) -> Value {
 }
 
 /// Compares one page of entries, up to the first that differs.
-pub(super) async fn verify(State(app): State<App>, caller: Caller, Query(asked): Query<StoredQuestion>) -> Outcome {
-    caller.administrates()?;
+pub(super) async fn verify(State(app): State<App>, Query(asked): Query<StoredQuestion>) -> Outcome {
     let question = StoredQuestion { group: asked.group.max(1), from: asked.from, messages: false };
     let (answers, silent) = ask_all(&app, question).await;
     // The pages of the nodes may end at different entries.

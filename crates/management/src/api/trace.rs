@@ -1,5 +1,7 @@
 //! `/api/quorate/trace`: the way that a message would take, and why. Nothing is published.
 
+use std::sync::Arc;
+
 use axum::extract::State;
 use broker::{Fate, Fullness, Inquiry, LegKind, NearBinding, Note, Place, PlaceKind, Way, Weight};
 use serde::Deserialize;
@@ -51,6 +53,7 @@ pub(crate) async fn trace(State(app): State<App>, caller: Caller, Body(asked): B
     if inquiry.user.is_some() && inquiry.user != caller.user {
         caller.administrates()?;
     }
+    let budgets = Arc::clone(&app.budgets);
     let way = move || {
         let fullness = |group, queue| {
             let Some(stats) = app.view.queue_stats(group, queue) else {
@@ -60,7 +63,7 @@ pub(crate) async fn trace(State(app): State<App>, caller: Caller, Body(asked): B
         };
         app.broker.way_of(&inquiry, &fullness)
     };
-    let way = tokio::task::spawn_blocking(way).await.map_err(|_| Failure::unavailable("the search has failed"))?;
+    let way = budgets.searches.run(way).await.map_err(|_| Failure::unavailable("the search has failed"))?;
     found_or_not(way.as_ref().map(document))
 }
 

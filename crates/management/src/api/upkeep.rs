@@ -7,10 +7,7 @@ use axum::{
 };
 use telemetry::task::TaskKind;
 
-use super::{
-    caller::Caller,
-    outcome::{Failure, Outcome, no_content},
-};
+use super::outcome::{Failure, Outcome, no_content};
 use crate::{
     ClusterOrder,
     route_table::{Access::Administrator, Routes},
@@ -36,8 +33,7 @@ pub(super) fn routes() -> Routes {
         )
 }
 
-async fn rebalance(State(app): State<App>, caller: Caller) -> Outcome {
-    caller.administrates()?;
+async fn rebalance(State(app): State<App>) -> Outcome {
     let order = app.view.order(ClusterOrder::Rebalance);
     telemetry::task::spawn(TaskKind::Background, "rebalance", async move {
         if let Err(error) = order.await {
@@ -47,15 +43,13 @@ async fn rebalance(State(app): State<App>, caller: Caller) -> Outcome {
     no_content()
 }
 
-async fn reset(State(app): State<App>, caller: Caller) -> Outcome {
-    caller.administrates()?;
+async fn reset(State(app): State<App>) -> Outcome {
     app.statistics.forget_past();
     app.view.forget_past(None).await;
     no_content()
 }
 
-async fn reset_node(State(app): State<App>, caller: Caller, Path(node): Path<String>) -> Outcome {
-    caller.administrates()?;
+async fn reset_node(State(app): State<App>, Path(node): Path<String>) -> Outcome {
     let cluster = app.view.cluster();
     let asked = cluster.nodes.iter().find(|member| member.name == node && member.live);
     let asked = asked.ok_or_else(Failure::not_found)?;
@@ -67,7 +61,6 @@ async fn reset_node(State(app): State<App>, caller: Caller, Path(node): Path<Str
     no_content()
 }
 
-async fn configuration(State(app): State<App>, caller: Caller) -> Outcome {
-    caller.administrates()?;
+async fn configuration(State(app): State<App>) -> Outcome {
     Ok(([(header::CONTENT_TYPE, "text/plain; charset=utf-8")], app.configuration.to_string()).into_response())
 }

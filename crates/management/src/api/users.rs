@@ -12,7 +12,6 @@ use types::ShortStr;
 use super::{
     audit::with_detail,
     body::{Body, Truth, Whole},
-    caller::Caller,
     limits::unrecognised,
     list::ListQuery,
     outcome::{Failure, Outcome, found_or_not, gone, no_content, put as answer_put, short},
@@ -62,14 +61,12 @@ pub(super) fn routes() -> Routes {
         .delete(Administrator, "Deletes a user", delete)
 }
 
-pub(crate) async fn list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn list(State(app): State<App>, query: ListQuery) -> Outcome {
     let users = app.broker.read_metadata().users().map(definitions::user).collect();
     query.answer(users)
 }
 
-async fn without_permissions(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
-    caller.administrates()?;
+async fn without_permissions(State(app): State<App>, query: ListQuery) -> Outcome {
     let users = {
         let machine = app.broker.read_metadata();
         let permitted: HashSet<&ShortStr> = machine.all_permissions().map(|(user, _, _)| user).collect();
@@ -78,18 +75,11 @@ async fn without_permissions(State(app): State<App>, caller: Caller, query: List
     query.answer(users)
 }
 
-pub(crate) async fn one(State(app): State<App>, caller: Caller, Path(user): Path<String>) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn one(State(app): State<App>, Path(user): Path<String>) -> Outcome {
     found_or_not(app.broker.read_metadata().user(user.as_bytes()).map(definitions::user))
 }
 
-pub(crate) async fn put(
-    State(app): State<App>,
-    caller: Caller,
-    Path(user): Path<String>,
-    Body(wanted): Body<Wanted>,
-) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn put(State(app): State<App>, Path(user): Path<String>, Body(wanted): Body<Wanted>) -> Outcome {
     let user = short("the user's name", &user)?;
     let tags = match (&wanted.tags, wanted.administrator) {
         (Some(value), _) => tags(value)?,
@@ -111,18 +101,17 @@ pub(crate) async fn put(
     with_detail(with_warnings(answer_put(&reply), &warnings), detail)
 }
 
-pub(crate) async fn delete(State(app): State<App>, caller: Caller, Path(user): Path<String>) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn delete(State(app): State<App>, Path(user): Path<String>) -> Outcome {
     let user = short("the user's name", &user)?;
     gone(&app.broker.change(Command::DeleteUser { user }).await?)
 }
 
 /// Deletes several users; those that do not exist are passed over.
-async fn bulk_delete(State(app): State<App>, caller: Caller, Body(unwanted): Body<Unwanted>) -> Outcome {
-    caller.administrates()?;
+async fn bulk_delete(State(app): State<App>, Body(unwanted): Body<Unwanted>) -> Outcome {
     let mut deleted = Vec::new();
-    for name in unwanted.users {
-        let Ok(user) = ShortStr::copy_from(&name) else { continue };
+    let mut seen = HashSet::new();
+    for name in unwanted.users.iter().filter(|name| seen.insert(*name)) {
+        let Ok(user) = ShortStr::copy_from(name) else { continue };
         let reply = app.broker.change(Command::DeleteUser { user }).await?;
         if !matches!(reply, Reply::Done(Change::Unchanged)) {
             deleted.push(name);

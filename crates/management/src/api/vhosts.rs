@@ -12,7 +12,7 @@ use types::ShortStr;
 use super::{
     body::{Body, Truth},
     caller::Caller,
-    list::ListQuery,
+    list::{ListQuery, names_of},
     outcome::{Failure, Outcome, found, gone, no_content, put as answer_put, short},
 };
 use crate::{
@@ -58,22 +58,29 @@ pub(crate) async fn list(State(app): State<App>, caller: Caller, query: ListQuer
     let states = states(&app);
     let machine = app.broker.read_metadata();
     let vhosts = machine.vhosts().filter(|vhost| caller.knows(&machine, vhost.name.as_bytes()));
-    let views = vhosts.map(|vhost| view(&app, &machine, vhost, &states, &query)).collect();
+    let views = vhosts.map(|vhost| view(&app, &machine, vhost, &states)).collect();
     drop(machine);
-    query.answer(views)
+    let has_stats = !query.has_no_stats;
+    query.answer_rows(views, names_of, move |row, ranges| {
+        let mut view = row.clone();
+        if has_stats {
+            app.statistics.add_to_vhost(row["name"].as_str().unwrap_or_default(), ranges, &mut view);
+        }
+        view
+    })
 }
 
-pub(crate) async fn one(
-    State(app): State<App>,
-    caller: Caller,
-    Path(vhost): Path<String>,
-    query: ListQuery,
-) -> Outcome {
-    caller.enters(&app, &vhost)?;
+pub(crate) async fn one(State(app): State<App>, Path(vhost): Path<String>, query: ListQuery) -> Outcome {
     let states = states(&app);
     let machine = app.broker.read_metadata();
     let vhost = machine.vhost(vhost.as_bytes()).ok_or_else(Failure::not_found)?;
-    found(&view(&app, &machine, vhost, &states, &query))
+    let mut view = view(&app, &machine, vhost, &states);
+    let name = vhost.name.to_string();
+    drop(machine);
+    if !query.has_no_stats {
+        app.statistics.add_to_vhost(&name, &query.ranges, &mut view);
+    }
+    found(&view)
 }
 
 pub(crate) async fn put(
@@ -82,7 +89,6 @@ pub(crate) async fn put(
     Path(vhost): Path<String>,
     Body(wanted): Body<Wanted>,
 ) -> Outcome {
-    caller.administrates()?;
     let vhost = short("the vhost's name", &vhost)?;
     let put = PutVhost {
         vhost: vhost.clone(),
@@ -100,8 +106,7 @@ pub(crate) async fn put(
     answer_put(&reply)
 }
 
-pub(crate) async fn delete(State(app): State<App>, caller: Caller, Path(vhost): Path<String>) -> Outcome {
-    caller.administrates()?;
+pub(crate) async fn delete(State(app): State<App>, Path(vhost): Path<String>) -> Outcome {
     let vhost = short("the vhost's name", &vhost)?;
     let deleted = app.broker.change(Command::DeleteVhost { vhost }).await;
     // Nothing is wrong with the request; the vhost is protected.
@@ -111,32 +116,29 @@ pub(crate) async fn delete(State(app): State<App>, caller: Caller, Path(vhost): 
     })?)
 }
 
-async fn protection(State(app): State<App>, caller: Caller, Path(vhost): Path<String>) -> Outcome {
-    caller.administrates()?;
+async fn protection(State(app): State<App>, Path(vhost): Path<String>) -> Outcome {
     let machine = app.broker.read_metadata();
     let vhost = machine.vhost(vhost.as_bytes()).ok_or_else(Failure::not_found)?;
     found(&json!({"protected_from_deletion": vhost.protected}))
 }
 
-async fn protect(State(app): State<App>, caller: Caller, Path(vhost): Path<String>) -> Outcome {
-    set_protection(&app, &caller, &vhost, true).await
+async fn protect(State(app): State<App>, Path(vhost): Path<String>) -> Outcome {
+    set_protection(&app, &vhost, true).await
 }
 
-async fn unprotect(State(app): State<App>, caller: Caller, Path(vhost): Path<String>) -> Outcome {
-    set_protection(&app, &caller, &vhost, false).await
+async fn unprotect(State(app): State<App>, Path(vhost): Path<String>) -> Outcome {
+    set_protection(&app, &vhost, false).await
 }
 
-async fn set_protection(app: &App, caller: &Caller, vhost: &str, is_protected: bool) -> Outcome {
-    caller.administrates()?;
-    caller.enters(app, vhost)?;
+async fn set_protection(app: &App, vhost: &str, is_protected: bool) -> Outcome {
+    check_exists(app, vhost)?;
     let vhost = short("the vhost's name", vhost)?;
     let put = PutVhost { vhost, protected: Some(is_protected), ..PutVhost::default() };
     app.broker.change(Command::PutVhost(put)).await?;
     no_content()
 }
 
-async fn start(State(app): State<App>, caller: Caller, Path((vhost, node)): Path<(String, String)>) -> Outcome {
-    caller.administrates()?;
+async fn start(State(app): State<App>, Path((vhost, node)): Path<(String, String)>) -> Outcome {
     let why = if !app.view.cluster().nodes.iter().any(|member| member.name == node && member.live) {
         "nodedown".to_owned()
     } else if app.broker.read_metadata().vhost(vhost.as_bytes()).is_none() {
@@ -145,6 +147,14 @@ async fn start(State(app): State<App>, caller: Caller, Path((vhost, node)): Path
         return no_content();
     };
     Err(Failure::bad_request(format!("Request to node {node} failed with {why}")))
+}
+
+/// Checks that a vhost exists.
+///
+/// # Errors
+/// 404 otherwise.
+pub(super) fn check_exists(app: &App, vhost: &str) -> Result<(), Failure> {
+    app.broker.read_metadata().vhost(vhost.as_bytes()).map(drop).ok_or_else(Failure::not_found)
 }
 
 /// Gives the caller all permissions in new vhosts, as RabbitMQ does, unless the caller has some there already.
@@ -162,6 +172,7 @@ pub(super) async fn grant(app: &App, caller: &Caller, vhosts: &[ShortStr]) -> Re
 
 /// Reads tags: a list, or one text with commas.
 pub(crate) fn tags(value: &Value) -> Result<Vec<ShortStr>, Failure> {
+    definitions::check_tags(value).map_err(Failure::bad_request)?;
     match value {
         Value::String(text) => {
             text.split(',').map(str::trim).filter(|tag| !tag.is_empty()).map(|tag| short("a tag", tag)).collect()
@@ -189,7 +200,7 @@ fn states(app: &App) -> Value {
     Value::Object(states.collect::<Map<_, _>>())
 }
 
-fn view(app: &App, machine: &Machine, vhost: &Vhost, states: &Value, query: &ListQuery) -> Value {
+fn view(app: &App, machine: &Machine, vhost: &Vhost, states: &Value) -> Value {
     let mut view = definitions::vhost(vhost, app.broker.config().default_queue_type);
     view["queues"] = json!(machine.queue_count(vhost.name.as_bytes()));
     view["cluster_state"] = states.clone();
@@ -198,9 +209,6 @@ fn view(app: &App, machine: &Machine, vhost: &Vhost, states: &Value, query: &Lis
         if let Some(Value::Object(fields)) = view.pointer_mut(place) {
             fields.entry("default_queue_type").or_insert_with(|| QueueType::Classic.as_str().into());
         }
-    }
-    if !query.has_no_stats {
-        app.statistics.add_to_vhost(&vhost.name.to_string(), &query.ranges, &mut view);
     }
     view
 }

@@ -127,6 +127,8 @@ fn find(broker: &Broker, what: ClientsOf, (serial, number, consumer): Id) -> Opt
     if what == ClientsOf::Channels {
         return Some(Item::Channel(OfChannel { client, channel }));
     }
-    let found = channel.consumers.iter().find(|there| there.key.number == consumer).cloned()?;
+    // They are in the order in which they came, and so in the order of their numbers.
+    let at = channel.consumers.binary_search_by_key(&consumer, |there| there.key.number).ok()?;
+    let found = channel.consumers[at].clone();
     Some(Item::Consumer(OfConsumer { client, channel: number, consumer: found }))
 }

@@ -1,18 +1,51 @@
 //! Writes metadata as definitions.
 
+use std::collections::BTreeMap;
+
 use auth::Algorithm;
 use broker::{SCRAM_SECRET, passwords};
 use metadata::{
     BindingRef, Destination, Exchange, Machine, PasswordHash, Policy, Queue, QueueType, User, UserLimit, Vhost,
 };
+use serde::Serializer;
 use serde_json::{Map, Value, json};
 use types::ShortStr;
 
 use super::{
     HASH,
-    parameters::{self, parsed},
+    parameters::{self, Parameter, parsed},
 };
 use crate::fields;
+
+/// A document of definitions as JSON text, by key. Items are written one at a time, since the tree of a whole document is
+/// many times larger than its text.
+#[derive(Debug, Default)]
+pub(crate) struct Export(BTreeMap<&'static str, Vec<u8>>);
+
+impl Export {
+    /// Sets a field.
+    pub(crate) fn put(&mut self, key: &'static str, value: Value) {
+        self.0.insert(key, value.to_string().into_bytes());
+    }
+
+    fn put_list(&mut self, key: &'static str, items: impl Iterator<Item = Value>) {
+        let mut text = Vec::new();
+        serde_json::Serializer::new(&mut text).collect_seq(items).expect("values have a JSON form");
+        self.0.insert(key, text);
+    }
+
+    /// Returns the text of the document.
+    pub(crate) fn into_bytes(self) -> Vec<u8> {
+        let mut text =
+            Vec::with_capacity(self.0.iter().map(|(key, value)| key.len() + value.len() + 4).sum::<usize>() + 1);
+        for (key, value) in self.0 {
+            text.extend(format!("{}\"{key}\":", if text.is_empty() { '{' } else { ',' }).as_bytes());
+            text.extend(value);
+        }
+        text.push(b'}');
+        text
+    }
+}
 
 /// Returns all definitions, or those of one vhost. `default` is the type of queues in vhosts that have no default of
 /// their own.
@@ -21,79 +54,61 @@ pub(crate) fn export(
     only: Option<&str>,
     product: (&str, &str),
     default: Option<QueueType>,
-) -> Value {
+) -> Export {
     let vhosts: Vec<&Vhost> = machine.vhosts().filter(|vhost| only.is_none_or(|name| vhost.name == name)).collect();
-    let mut document = Map::new();
-    let mut put = |key: &str, value: Value| drop(document.insert(key.to_owned(), value));
+    let mut document = Export::default();
     // What RabbitMQ's own tools look for.
-    put("rabbit_version", json!(product.1));
-    put("rabbitmq_version", json!(product.1));
-    put("product_name", json!(product.0));
-    put("product_version", json!(product.1));
+    document.put("rabbit_version", json!(product.1));
+    document.put("rabbitmq_version", json!(product.1));
+    document.put("product_name", json!(product.0));
+    document.put("product_version", json!(product.1));
     if only.is_none() {
-        put("rabbitmq_definition_format", json!("cluster"));
-        put("users", machine.users().map(user).collect());
-        put("vhosts", vhosts.iter().map(|one| vhost(one, default)).collect());
-        put("permissions", permissions(machine));
-        put("topic_permissions", machine.all_topic_permissions().map(|topic| json!({
+        document.put("rabbitmq_definition_format", json!("cluster"));
+        document.put_list("users", machine.users().map(user));
+        document.put_list("vhosts", vhosts.iter().map(|one| vhost(one, default)));
+        document.put_list("permissions", permissions(machine));
+        document.put_list("topic_permissions", machine.all_topic_permissions().map(|topic| json!({
             "user": topic.user.to_string(), "vhost": topic.vhost.to_string(), "exchange": topic.exchange.to_string(),
             "write": topic.permissions.write, "read": topic.permissions.read,
-        })).collect());
+        })));
         let global = machine
             .global_parameters()
             .filter(|(name, _)| **name != HASH && **name != SCRAM_SECRET && !metadata::senders::is_hidden(name));
-        put(
+        document.put_list(
             "global_parameters",
-            global.map(|(name, value)| json!({"name": name.to_string(), "value": parsed(value)})).collect(),
+            global.map(|(name, value)| json!({"name": name.to_string(), "value": parsed(value)})),
         );
     } else {
-        put("rabbitmq_definition_format", json!("single_virtual_host"));
-        put("original_vhost_name", json!(only));
+        document.put("rabbitmq_definition_format", json!("single_virtual_host"));
+        document.put("original_vhost_name", json!(only));
         for one in &vhosts {
             let shown = vhost(one, default);
-            put("metadata", shown["metadata"].clone());
-            put("description", shown["description"].clone());
-            put("limits", parameters::limits_of(one).into());
+            document.put("metadata", shown["metadata"].clone());
+            document.put("description", shown["description"].clone());
+            document.put("limits", parameters::limits_of(one).into());
         }
     }
-    let is_wanted = |name: &ShortStr| vhosts.iter().any(|vhost| vhost.name == *name);
-    put("parameters", parameters::list(machine, None, is_wanted).into());
-    put("policies", per_vhost(&vhosts, |vhost| machine.policies(vhost.name.as_bytes(), false).map(policy).collect()));
-    put(
-        "queues",
-        per_vhost(&vhosts, |vhost| {
-            let queues = machine.queues_in_vhost(vhost.name.as_bytes());
-            queues.filter(|queue| queue.owner.is_none()).map(queue_definition).collect()
-        }),
-    );
-    put(
-        "exchanges",
-        per_vhost(&vhosts, |vhost| {
-            let exchanges = machine.exchanges(vhost.name.as_bytes());
-            exchanges
-                .filter(|exchange| !exchange.name.as_bytes().starts_with(b"amq."))
-                .map(exchange_definition)
-                .collect()
-        }),
-    );
-    put(
-        "bindings",
-        per_vhost(&vhosts, |vhost| {
-            let bindings = machine.bindings(vhost.name.as_bytes());
-            bindings.filter_map(|one| binding_definition(machine, &vhost.name, one)).collect()
-        }),
-    );
-    Value::Object(document)
+    let parameters = parameters::list(machine, None, |vhost| only.is_none_or(|name| *vhost == name));
+    document.put_list("parameters", parameters.iter().map(Parameter::show));
+    let names = || vhosts.iter().map(|vhost| &vhost.name);
+    document.put_list("policies", names().flat_map(|vhost| machine.policies(vhost.as_bytes(), false)).map(policy));
+    let queues = names().flat_map(|vhost| machine.queues_in_vhost(vhost.as_bytes()));
+    document.put_list("queues", queues.filter(|queue| queue.owner.is_none()).map(queue_definition));
+    let exchanges = names().flat_map(|vhost| machine.exchanges(vhost.as_bytes()));
+    let exchanges = exchanges.filter(|exchange| !exchange.name.as_bytes().starts_with(b"amq."));
+    document.put_list("exchanges", exchanges.map(exchange_definition));
+    let bindings = names().flat_map(|vhost| machine.bindings(vhost.as_bytes()).map(move |one| (vhost, one)));
+    document.put_list("bindings", bindings.filter_map(|(vhost, one)| binding_definition(machine, vhost, one)));
+    document
 }
 
-fn permissions(machine: &Machine) -> Value {
-    let all = machine.all_permissions().map(|(user, vhost, permissions)| {
+fn permissions(machine: &Machine) -> impl Iterator<Item = Value> {
+    machine.all_permissions().map(|(user, vhost, permissions)| {
         json!({
             "user": user.to_string(), "vhost": vhost.to_string(), "configure": permissions.configure,
             "write": permissions.write, "read": permissions.read,
         })
-    });
-    all.collect()
+    })
 }
 
 /// Returns a user, with the hash of its password.
@@ -182,8 +197,4 @@ fn binding_definition(machine: &Machine, vhost: &ShortStr, one: BindingRef<'_>) 
         "source": one.source.to_string(), "vhost": vhost.to_string(), "destination": destination,
         "destination_type": kind, "routing_key": one.routing_key.to_string(), "arguments": fields::to_json(one.arguments),
     }))
-}
-
-fn per_vhost(vhosts: &[&Vhost], items: impl Fn(&Vhost) -> Vec<Value>) -> Value {
-    vhosts.iter().flat_map(|vhost| items(vhost)).collect()
 }

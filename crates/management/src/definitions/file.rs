@@ -18,7 +18,7 @@ use telemetry::audit::{self, Who};
 use tokio::time::Instant;
 use types::ShortStr;
 
-use super::{HASH, ImportError, import_items, read_definitions, run::check, turn::Turn};
+use super::{HASH, ImportError, import_text, read_text, run::check_text, turn::Turn};
 
 /// Pause between two looks at what other nodes do, and between two tries.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
@@ -40,7 +40,7 @@ pub struct DefinitionsFile {
 #[derive(Debug)]
 pub struct Definitions {
     file: DefinitionsFile,
-    document: Value,
+    content: Vec<u8>,
     /// As JSON, since that is what a parameter holds.
     hash: String,
 }
@@ -73,7 +73,7 @@ impl Definitions {
     /// When it cannot be read or is not JSON, or the settings are strict and it has an item that cannot be understood.
     pub fn read(file: DefinitionsFile) -> Result<Self, DefinitionsError> {
         match understood(&file) {
-            Ok((document, hash)) => Ok(Definitions { file, document, hash }),
+            Ok((content, hash)) => Ok(Definitions { file, content, hash }),
             Err(cause) => Err(DefinitionsError { path: file.path, cause }),
         }
     }
@@ -110,8 +110,9 @@ impl Definitions {
     async fn import_now(&self, broker: &Broker, replication: &Replication) -> Result<(), Cause> {
         let file = self.file.path.display();
         let give_up = Instant::now() + PATIENCE;
+        let document = read_text(&self.content).map_err(Cause::Wrong)?;
         let imported = loop {
-            match import_items(broker, &self.document, None).await {
+            match import_text(broker, document, None).await {
                 Ok(imported) => break imported,
                 // What was done is done; again it changes nothing.
                 Err(ImportError::Unavailable(why)) if Instant::now() < give_up => {
@@ -122,7 +123,7 @@ impl Definitions {
             }
         };
         imported.log(&file.to_string());
-        let detail = format!("{file}: {} items, {} refused", imported.items, imported.refused.len());
+        let detail = format!("{file}: {} items, {} refused", imported.items, imported.refused_count());
         audit::changed(&Who::node(), "import definitions", &detail, Ok(()));
         if self.file.strict {
             imported.whole()?;
@@ -137,18 +138,18 @@ impl Definitions {
     }
 }
 
-/// The document in the file, and the hash of its content.
-fn understood(file: &DefinitionsFile) -> Result<(Value, String), Cause> {
+/// Returns the content of the file, once it has been checked, and its hash.
+fn understood(file: &DefinitionsFile) -> Result<(Vec<u8>, String), Cause> {
     let content = fs::read(&file.path)?;
-    let document = read_definitions(&content).map_err(Cause::Wrong)?;
+    let document = read_text(&content).map_err(Cause::Wrong)?;
     if !document.is_object() {
         return Err(Cause::Wrong("definitions have to be a JSON object".to_owned()));
     }
     if file.strict {
-        check(&document).map_err(Cause::Wrong)?;
+        check_text(document).map_err(Cause::Wrong)?;
     }
     let hash: String = Sha256::digest(&content).iter().map(|byte| format!("{byte:02x}")).collect();
-    Ok((document, Value::String(hash).to_string()))
+    Ok((content, Value::String(hash).to_string()))
 }
 
 #[cfg(test)]

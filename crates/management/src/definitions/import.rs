@@ -5,14 +5,17 @@ mod item;
 mod settings;
 mod topology;
 
-use std::cell::Cell;
+use std::{cell::Cell, collections::BTreeMap, iter::Enumerate, mem};
 
 use auth::Credentials;
 use metadata::Command;
 use serde_json::{Map, Value};
 use types::{FieldTable, ShortStr};
 
-use super::Refused;
+use super::{
+    Refused,
+    document::{Elements, Text},
+};
 use item::{Frame, Item, Result};
 
 /// The vhost of items that name none, in a document that does not say which vhost it is from.
@@ -53,7 +56,7 @@ pub(crate) struct QueueDefinition {
     pub(crate) arguments: FieldTable,
 }
 
-/// The steps of an import, and what is wrong with its document.
+/// The steps that import an item, and what is wrong with it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Plan {
     /// The steps, in the order in which they depend on each other.
@@ -93,70 +96,155 @@ impl Plan {
     }
 }
 
-/// Returns the steps of an import. `only` is the vhost that everything goes into when the document is that of a single
-/// vhost, whose items name none, or another.
-///
-/// # Errors
-/// When the document is not an object. Anything else that is wrong is in the plan, item by item.
-pub(crate) fn plan(document: &Value, only: Option<&ShortStr>) -> Result<Plan> {
-    let Value::Object(document) = document else {
-        return Err(Refused { item: "definitions".to_owned(), reason: "they have to be a JSON object".to_owned() });
-    };
-    let text = |key: &str| document.get(key).and_then(Value::as_str);
-    let original = text("original_vhost_name").and_then(|name| ShortStr::copy_from(name).ok());
-    let frame = Frame {
-        only,
-        home: original.clone().unwrap_or_else(|| ShortStr::from_static(HOME)),
-        without_vhost: Cell::new(0),
-        is_md5: text("rabbit_version").or_else(|| text("rabbitmq_version")).is_some_and(had_only_md5),
-    };
-    let mut plan = Plan::default();
-    if let (Some(vhost), None) = (&original, only) {
-        // An export of a single vhost has that vhost's own settings at the top level.
-        let item = Item { what: format!("vhost '{vhost}'"), fields: document, frame: &frame };
-        let refused = access::put_vhost(&item, vhost, &mut plan).err();
-        plan.refused.extend(refused);
-    }
-    let mut each = |key: &str, read: Read| each(document, &frame, key, read, &mut plan);
-    if only.is_none() {
-        each("vhosts", access::vhost);
-        each("users", access::user);
-        each("permissions", access::permissions);
-        each("topic_permissions", access::topic_permissions);
-        each("global_parameters", settings::global_parameter);
-    }
-    each("parameters", settings::parameter);
-    each("policies", settings::policy);
-    each("exchanges", topology::exchange);
-    each("queues", topology::queue);
-    each("bindings", topology::binding);
-    let without_vhost = frame.without_vhost.get();
-    if without_vhost > 0 && original.is_none() {
-        plan.warnings.push(format!("items that name no vhost are for '{HOME}' ({without_vhost})"));
-    }
-    plan.tell_generated();
-    Ok(plan)
-}
-
 /// A function that reads one item of a list.
 type Read = fn(&Item<'_>, &mut Plan) -> Result<()>;
 
-/// Reads the items of a list. An item that cannot be understood is reported in the plan and left out.
-fn each(document: &Map<String, Value>, frame: &Frame<'_>, key: &str, read: Read, plan: &mut Plan) {
-    let refused = |item: String, reason: &str| Refused { item, reason: reason.to_owned() };
-    let items = match document.get(key) {
-        Some(Value::Array(items)) => items.as_slice(),
-        Some(Value::Null) | None => &[],
-        Some(_) => return plan.refused.push(refused(key.to_owned(), "they have to be a list")),
-    };
-    for (at, value) in items.iter().enumerate() {
-        let what = format!("{key}[{at}]");
-        let read = match value {
-            Value::Object(fields) => read(&Item { what, fields, frame }, plan),
-            _ => Err(refused(what, "it has to be an object")),
+/// The lists of a document, in the order in which they depend on each other.
+const LISTS: [(&str, Read); 10] = [
+    ("vhosts", access::vhost),
+    ("users", access::user),
+    ("permissions", access::permissions),
+    ("topic_permissions", access::topic_permissions),
+    ("global_parameters", settings::global_parameter),
+    ("parameters", settings::parameter),
+    ("policies", settings::policy),
+    ("exchanges", topology::exchange),
+    ("queues", topology::queue),
+    ("bindings", topology::binding),
+];
+/// How many of the first [`LISTS`] are about the whole cluster, and are skipped by an import into one vhost.
+const CLUSTER_LISTS: usize = 5;
+
+/// The keys that say where a document comes from.
+const ORIGIN_KEYS: [&str; 3] = ["original_vhost_name", "rabbit_version", "rabbitmq_version"];
+/// The keys with which an export of a single vhost has that vhost's own settings at the top level.
+const VHOST_KEYS: [&str; 7] =
+    ["default_queue_type", "description", "limits", "metadata", "protected_from_deletion", "tags", "tracing"];
+
+/// Yields the plan of one item after another, and at the end one with the warnings about the whole document.
+#[derive(Debug)]
+pub(crate) struct Planner<'a> {
+    fields: BTreeMap<String, Text<'a>>,
+    frame: Frame<'a>,
+    is_of_one_vhost: bool,
+    /// Whether the settings of that vhost have yet to be read.
+    has_vhost_settings: bool,
+    /// The index in [`LISTS`] of the list that is being read.
+    list: usize,
+    /// Its remaining items, once it has been opened.
+    items: Option<Enumerate<Elements<'a>>>,
+    /// `None` after the last plan.
+    generated: Option<Generated>,
+}
+
+impl<'a> Planner<'a> {
+    /// Starts to read a document. `only` is the vhost that everything goes into when the document is that of a single
+    /// vhost, whose items name none, or another.
+    ///
+    /// # Errors
+    /// When the document is not an object. Anything else that is wrong is in the plans, item by item.
+    pub(crate) fn new(document: Text<'a>, only: Option<&'a ShortStr>) -> Result<Self> {
+        let is_known = |key: &str| {
+            ORIGIN_KEYS.contains(&key) || VHOST_KEYS.contains(&key) || LISTS.iter().any(|(list, _)| *list == key)
         };
-        plan.refused.extend(read.err());
+        let fields =
+            document.fields(is_known).ok_or_else(|| refused("definitions", "they have to be a JSON object"))?;
+        let [original, version, newer_version] = ORIGIN_KEYS.map(|key| fields.get(key)?.string());
+        let original = original.and_then(|name| ShortStr::copy_from(&name).ok());
+        let is_of_one_vhost = original.is_some();
+        let frame = Frame {
+            only,
+            home: original.unwrap_or_else(|| ShortStr::from_static(HOME)),
+            without_vhost: Cell::new(0),
+            is_md5: version.or(newer_version).is_some_and(|version| had_only_md5(&version)),
+        };
+        Ok(Planner {
+            fields,
+            frame,
+            is_of_one_vhost,
+            has_vhost_settings: is_of_one_vhost && only.is_none(),
+            list: if only.is_some() { CLUSTER_LISTS } else { 0 },
+            items: None,
+            generated: Some(Generated::default()),
+        })
     }
+
+    fn read_vhost_settings(&self, plan: &mut Plan) -> Result<()> {
+        let (what, mut fields) = (format!("vhost '{}'", self.frame.home), Map::new());
+        for (key, text) in self.fields.iter().filter(|(key, _)| VHOST_KEYS.contains(&key.as_str())) {
+            fields.insert(key.clone(), text.parse().map_err(|why| refused(&what, &format!("'{key}': {why}")))?);
+        }
+        access::put_vhost(&Item { what, fields: &fields, frame: &self.frame }, &self.frame.home, plan)
+    }
+
+    /// Reads the next item into the plan; `None` when there is none left.
+    fn read_item(&mut self, plan: &mut Plan) -> Option<Result<()>> {
+        loop {
+            let (key, read) = *LISTS.get(self.list)?;
+            if self.items.is_none() {
+                let list = self.fields.get(key).filter(|list| !list.is_null());
+                let items = list.map_or_else(|| Some(Elements::default()), |list| list.items());
+                let Some(items) = items else {
+                    self.list += 1;
+                    return Some(Err(refused(key, "they have to be a list")));
+                };
+                self.items = Some(items.enumerate());
+            }
+            if let Some((at, text)) = self.items.as_mut()?.next() {
+                let what = format!("{key}[{at}]");
+                return Some(match text.is_object().then(|| text.parse()) {
+                    Some(Ok(Value::Object(fields))) => read(&Item { what, fields: &fields, frame: &self.frame }, plan),
+                    Some(Err(why)) => Err(refused(&what, &why)),
+                    Some(Ok(_)) | None => Err(refused(&what, "it has to be an object")),
+                });
+            }
+            (self.list, self.items) = (self.list + 1, None);
+        }
+    }
+}
+
+impl Iterator for Planner<'_> {
+    type Item = Plan;
+
+    fn next(&mut self) -> Option<Plan> {
+        let mut plan = Plan { generated: self.generated.take()?, ..Plan::default() };
+        let read = if mem::take(&mut self.has_vhost_settings) {
+            Some(self.read_vhost_settings(&mut plan))
+        } else {
+            self.read_item(&mut plan)
+        };
+        if let Some(read) = read {
+            plan.refused.extend(read.err());
+            self.generated = Some(mem::take(&mut plan.generated));
+            return Some(plan);
+        }
+        let without_vhost = self.frame.without_vhost.get();
+        if without_vhost > 0 && !self.is_of_one_vhost {
+            plan.warnings.push(format!("items that name no vhost are for '{HOME}' ({without_vhost})"));
+        }
+        plan.tell_generated();
+        Some(plan)
+    }
+}
+
+/// Returns the plans of all items of a document as one.
+///
+/// # Errors
+/// As [`Planner::new`].
+#[cfg(any(test, feature = "fuzzing"))]
+pub(crate) fn plan(document: &Value, only: Option<&ShortStr>) -> Result<Plan> {
+    let (text, mut whole) = (document.to_string(), Plan::default());
+    let text = Text::new(text.as_bytes()).map_err(|why| refused("definitions", &why.to_string()))?;
+    for plan in Planner::new(text, only)? {
+        whole.steps.extend(plan.steps);
+        whole.refused.extend(plan.refused);
+        whole.warnings.extend(plan.warnings);
+    }
+    Ok(whole)
+}
+
+fn refused(item: &str, reason: &str) -> Refused {
+    Refused { item: item.to_owned(), reason: reason.to_owned() }
 }
 
 /// Returns whether that version of RabbitMQ (3.0 to 3.5) had MD5 hashes only, and did not name their algorithm.

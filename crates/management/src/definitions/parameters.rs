@@ -15,13 +15,47 @@ pub(crate) const POLICY: &str = "policy";
 /// The component of operator policies.
 pub(crate) const OPERATOR_POLICY: &str = "operator_policy";
 
+/// A parameter. A stored value is parsed only when it is shown, since its tree is many times larger than its text.
+#[derive(Debug)]
+pub(crate) struct Parameter {
+    pub(crate) vhost: ShortStr,
+    component: ShortStr,
+    pub(crate) name: ShortStr,
+    value: Content,
+}
+
+#[derive(Debug)]
+enum Content {
+    Text(String),
+    Tree(Value),
+}
+
+impl Parameter {
+    /// Returns the parameter as RabbitMQ shows it.
+    pub(crate) fn show(&self) -> Value {
+        let Parameter { vhost, component, name, value } = self;
+        let mut view =
+            json!({"vhost": vhost.to_string(), "component": component.to_string(), "name": name.to_string()});
+        view["value"] = match value {
+            Content::Text(json) => parsed(json),
+            Content::Tree(value) => value.clone(),
+        };
+        view
+    }
+}
+
 /// Returns the parameters of those vhosts that are wanted: all, or those of a component.
-pub(crate) fn list(machine: &Machine, component: Option<&str>, is_wanted: impl Fn(&ShortStr) -> bool) -> Vec<Value> {
+pub(crate) fn list(
+    machine: &Machine,
+    component: Option<&str>,
+    is_wanted: impl Fn(&ShortStr) -> bool,
+) -> Vec<Parameter> {
     let is_asked = |name: &str| component.is_none_or(|component| component == name);
     let plain = machine.parameters().filter(|one| is_wanted(one.vhost));
     let plain = plain.filter(|one| component.is_none_or(|component| one.component == component));
-    let mut found: Vec<Value> =
-        plain.map(|one| parameter(one.vhost, &one.component.to_string(), one.name, parsed(one.value))).collect();
+    let mut found: Vec<Parameter> = plain
+        .map(|one| parameter(one.vhost, one.component.clone(), one.name, Content::Text(one.value.to_owned())))
+        .collect();
     for vhost in machine.vhosts().filter(|vhost| is_wanted(&vhost.name)) {
         if is_asked(VHOST_LIMITS) {
             found.extend(limits(vhost));
@@ -48,19 +82,20 @@ pub(crate) fn parsed(json: &str) -> Value {
     serde_json::from_str(json).unwrap_or_else(|_| Value::String(json.to_owned()))
 }
 
-fn limits(vhost: &Vhost) -> Option<Value> {
+fn limits(vhost: &Vhost) -> Option<Parameter> {
     let set = limits_of(vhost);
-    (!set.is_empty()).then(|| parameter(&vhost.name, VHOST_LIMITS, &ShortStr::from_static(LIMITS), set.into()))
+    let (component, name) = (ShortStr::from_static(VHOST_LIMITS), ShortStr::from_static(LIMITS));
+    (!set.is_empty()).then(|| parameter(&vhost.name, component, &name, Content::Tree(set.into())))
 }
 
-fn policy(component: &str, policy: &Policy) -> Value {
+fn policy(component: &'static str, policy: &Policy) -> Parameter {
     let value = json!({
         "pattern": policy.pattern.text(), "apply-to": policy.apply_to.as_str(), "priority": policy.priority,
         "definition": fields::to_json(&policy.definition),
     });
-    parameter(&policy.vhost, component, &policy.name, value)
+    parameter(&policy.vhost, ShortStr::from_static(component), &policy.name, Content::Tree(value))
 }
 
-fn parameter(vhost: &ShortStr, component: &str, name: &ShortStr, value: Value) -> Value {
-    json!({"vhost": vhost.to_string(), "component": component, "name": name.to_string(), "value": value})
+fn parameter(vhost: &ShortStr, component: ShortStr, name: &ShortStr, value: Content) -> Parameter {
+    Parameter { vhost: vhost.clone(), component, name: name.clone(), value }
 }

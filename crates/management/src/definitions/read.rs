@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 
+use super::document::Text;
+
 /// The bytes that editors on Windows put before UTF-8.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
@@ -10,6 +12,11 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 /// # Errors
 /// When the bytes are not JSON; the text says what they are instead, or where the mistake is.
 pub fn read(bytes: &[u8]) -> Result<Value, String> {
+    serde_json::from_slice(text(bytes)?.as_bytes()).map_err(|error| error.to_string())
+}
+
+/// Checks definitions as [`read`] does, without building their tree.
+pub(crate) fn text(bytes: &[u8]) -> Result<Text<'_>, String> {
     let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes);
     if is_utf16(bytes) {
         return Err("it is UTF-16, but JSON has to be UTF-8: save it as UTF-8 \
@@ -19,7 +26,7 @@ pub fn read(bytes: &[u8]) -> Result<Value, String> {
     if bytes.trim_ascii().is_empty() {
         return Err("it is empty".to_owned());
     }
-    serde_json::from_slice(bytes).map_err(|error| match std::str::from_utf8(bytes) {
+    Text::new(bytes).map_err(|error| match std::str::from_utf8(bytes) {
         Ok(_) => format!("it is not JSON: {error}"),
         Err(why) => {
             let line = bytes.iter().take(why.valid_up_to()).filter(|byte| **byte == b'\n').count() + 1;

@@ -7,14 +7,14 @@ use serde::Serialize;
 use serde_json::Value;
 use types::ShortStr;
 
-use super::{Planned, QueueDefinition, Step, plan};
+use super::{Planned, QueueDefinition, Step, document::Text, import::Planner, read_text};
 
 /// AMQP's reply code for something that does not exist.
 const NOT_FOUND: u16 = 404;
 /// Most refused items that the text of an error names.
 const REFUSED_SHOWN_MAX: usize = 20;
-/// Most refused items, and most warnings, that are logged for one document. Nobody reads more of them one by one.
-const LOGGED_MAX: usize = 1000;
+/// Most refused items, and most warnings, that are kept of one document. Nobody reads more of them one by one.
+const KEPT_MAX: usize = 1000;
 
 /// An item of a document that was not imported.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, thiserror::Error)]
@@ -33,11 +33,15 @@ pub struct Imported {
     pub items: usize,
     /// Names of the vhosts that the import created.
     pub new_vhosts: Vec<ShortStr>,
-    /// The items that were not imported.
+    /// The items that were not imported, up to a thousand.
     pub refused: Vec<Refused>,
     /// In words: imported settings that have no effect, items that were left out on purpose, and things that existed
-    /// and were not changed.
+    /// and were not changed. Up to a thousand.
     pub warnings: Vec<String>,
+    /// Number of refused items beyond those that are listed.
+    pub more_refused: usize,
+    /// Number of warnings beyond those that are listed.
+    pub more_warnings: usize,
 }
 
 /// The reason why definitions were not imported, or not completely.
@@ -53,15 +57,26 @@ pub enum ImportError {
 }
 
 impl Imported {
+    /// Returns the number of items that were not imported.
+    pub fn refused_count(&self) -> usize {
+        self.refused.len() + self.more_refused
+    }
+
+    /// Adds refused items and warnings, of which only the first are kept.
+    fn note(&mut self, refused: Vec<Refused>, warnings: Vec<String>) {
+        self.more_refused += keep_first(&mut self.refused, refused);
+        self.more_warnings += keep_first(&mut self.warnings, warnings);
+    }
+
     /// Logs the refused items, the warnings and the totals. `from` says where the document came from.
     pub fn log(&self, from: &str) {
-        for warning in self.warnings.iter().take(LOGGED_MAX) {
+        for warning in &self.warnings {
             tracing::warn!(from, warning, "a definition has no effect");
         }
-        for Refused { item, reason } in self.refused.iter().take(LOGGED_MAX) {
+        for Refused { item, reason } in &self.refused {
             tracing::warn!(from, item, reason, "definition refused");
         }
-        let (items, refused, warnings) = (self.items, self.refused.len(), self.warnings.len());
+        let (items, refused, warnings) = (self.items, self.refused_count(), self.warnings.len() + self.more_warnings);
         tracing::info!(from, items, refused, warnings, "definitions imported");
     }
 
@@ -74,7 +89,7 @@ impl Imported {
             return Ok(self.items);
         }
         let shown: Vec<String> = self.refused.iter().take(REFUSED_SHOWN_MAX).map(ToString::to_string).collect();
-        let rest = match self.refused.len() - shown.len() {
+        let rest = match self.refused_count() - shown.len() {
             0 => String::new(),
             more => format!("; and {more} more"),
         };
@@ -87,8 +102,13 @@ impl Imported {
 /// # Errors
 /// The first item that cannot be understood, and why.
 pub fn check(document: &Value) -> Result<(), String> {
-    let plan = plan(document, None).map_err(|error| error.to_string())?;
-    plan.refused.first().map_or(Ok(()), |refused| Err(refused.to_string()))
+    check_text(read_text(document.to_string().as_bytes())?)
+}
+
+/// Checks the text of a document as [`check`] does.
+pub(super) fn check_text(document: Text<'_>) -> Result<(), String> {
+    let plans = Planner::new(document, None).map_err(|error| error.to_string())?;
+    plans.flat_map(|plan| plan.refused).next().map_or(Ok(()), |refused| Err(refused.to_string()))
 }
 
 /// Imports definitions, and returns the number of items. Exchanges and queues that exist already stay as they are. With
@@ -110,39 +130,80 @@ pub async fn import_items(
     document: &Value,
     vhost: Option<&ShortStr>,
 ) -> Result<Imported, ImportError> {
-    let plan = plan(document, vhost).map_err(|error| ImportError::Refused(error.to_string()))?;
-    let mut imported = Imported { refused: plan.refused, warnings: plan.warnings, ..Imported::default() };
-    for Planned { what, step } in plan.steps {
-        let subject = Subject::of(&step);
-        let done = match step {
-            Step::Change(command) => broker.change(*command).await,
-            Step::User(Credentials { user, password }, tags) => {
-                let password = broker.hash_password(&user, &password).await;
-                broker.change(Command::PutUser(PutUser { user, password, tags })).await
-            }
-            Step::Queue(queue) => {
-                let QueueDefinition { vhost, name, durable, auto_delete, arguments } = queue;
-                let declared = broker.declare_queue(NewQueue { vhost, name, durable, auto_delete, arguments }).await;
-                declared.map(|_| Reply::Done(Change::Updated))
-            }
-        };
-        match (done, subject) {
-            (Ok(reply), subject) => {
-                imported.items += 1;
-                if let (Reply::Done(Change::Created), Subject::Vhost(name)) = (reply, subject) {
-                    imported.new_vhosts.push(name);
-                }
-            }
-            (Err(AdminError::Unavailable), _) => {
-                return Err(ImportError::Unavailable(format!("{what}: {}", AdminError::Unavailable)));
-            }
-            (Err(AdminError::Refused { code, text }), subject) => match subject.excuse(broker, code) {
-                Some(excuse) => imported.warnings.push(format!("{what}: {excuse}: {text}")),
-                None => imported.refused.push(Refused { item: what, reason: text }),
-            },
+    let text = document.to_string();
+    import_text(broker, read_text(text.as_bytes()).map_err(ImportError::Refused)?, vhost).await
+}
+
+/// Imports the text of a document as [`import_items`] does. Only one item at a time is parsed.
+pub(crate) async fn import_text(
+    broker: &Broker,
+    document: Text<'_>,
+    vhost: Option<&ShortStr>,
+) -> Result<Imported, ImportError> {
+    let plans = Planner::new(document, vhost).map_err(|error| ImportError::Refused(error.to_string()))?;
+    // What is wrong with the document is listed before what the cluster has refused.
+    let (mut read, mut done) = (Imported::default(), Imported::default());
+    for plan in plans {
+        read.note(plan.refused, plan.warnings);
+        for step in plan.steps {
+            carry_out(broker, step, &mut done).await?;
         }
+        // Items that are refused or change nothing never wait, and there may be millions.
+        tokio::task::coop::consume_budget().await;
     }
-    Ok(imported)
+    read.note(done.refused, done.warnings);
+    Ok(Imported {
+        items: done.items,
+        new_vhosts: done.new_vhosts,
+        more_refused: read.more_refused + done.more_refused,
+        more_warnings: read.more_warnings + done.more_warnings,
+        ..read
+    })
+}
+
+/// Carries out one step, and notes its outcome.
+async fn carry_out(
+    broker: &Broker,
+    Planned { what, step }: Planned,
+    imported: &mut Imported,
+) -> Result<(), ImportError> {
+    let subject = Subject::of(&step);
+    let done = match step {
+        Step::Change(command) => broker.change(*command).await,
+        Step::User(Credentials { user, password }, tags) => {
+            let password = broker.hash_password(&user, &password).await;
+            broker.change(Command::PutUser(PutUser { user, password, tags })).await
+        }
+        Step::Queue(queue) => {
+            let QueueDefinition { vhost, name, durable, auto_delete, arguments } = queue;
+            let declared = broker.declare_queue(NewQueue { vhost, name, durable, auto_delete, arguments }).await;
+            declared.map(|_| Reply::Done(Change::Updated))
+        }
+    };
+    match (done, subject) {
+        (Ok(reply), subject) => {
+            imported.items += 1;
+            if let (Reply::Done(Change::Created), Subject::Vhost(name)) = (reply, subject) {
+                imported.new_vhosts.push(name);
+            }
+        }
+        (Err(AdminError::Unavailable), _) => {
+            return Err(ImportError::Unavailable(format!("{what}: {}", AdminError::Unavailable)));
+        }
+        (Err(AdminError::Refused { code, text }), subject) => match subject.excuse(broker, code) {
+            Some(excuse) => imported.note(Vec::new(), vec![format!("{what}: {excuse}: {text}")]),
+            None => imported.note(vec![Refused { item: what, reason: text }], Vec::new()),
+        },
+    }
+    Ok(())
+}
+
+/// Appends to `kept` up to its limit, and returns how many are left out.
+fn keep_first<T>(kept: &mut Vec<T>, more: Vec<T>) -> usize {
+    let room = KEPT_MAX - kept.len();
+    let left_out = more.len().saturating_sub(room);
+    kept.extend(more.into_iter().take(room));
+    left_out
 }
 
 /// The thing that a step is about, for the kinds of which more must be known than whether the step succeeded.

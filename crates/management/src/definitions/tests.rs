@@ -24,7 +24,7 @@ fn imported(document: &Value) -> Machine {
 }
 
 fn exported(machine: &Machine) -> Value {
-    export(machine, None, ("Quorate", "1"), None)
+    serde_json::from_slice(&export(machine, None, ("Quorate", "1"), None).into_bytes()).unwrap()
 }
 
 /// A list of the document, each item only with the keys that were in the original.
@@ -235,7 +235,7 @@ fn an_export_of_one_vhost_is_taken_as_a_whole_too() {
     assert_eq!(vhost.limits.get(metadata::VhostLimit::MaxQueues), Some(9));
     assert!(machine.queue(b"sales", b"q").is_some() && machine.policy(b"sales", b"p", false).is_some());
     assert_eq!(machine.bindings(b"sales").count(), 1);
-    let one = export(&machine, Some("sales"), ("Quorate", "1"), None);
+    let one = read_definitions(&export(&machine, Some("sales"), ("Quorate", "1"), None).into_bytes()).unwrap();
     assert!(imported(&one).queue(b"sales", b"q").is_some(), "and so is ours");
 }
 

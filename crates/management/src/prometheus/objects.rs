@@ -131,7 +131,7 @@ fn write_clients(text: &mut Text, prefix: &str, wanted: &Wanted, connections: Ve
 /// The queue of that id, if clients can name it and it is wanted.
 fn named<'a>(machine: &'a Machine, queue: QueueId, wanted: &Wanted) -> Option<&'a Queue> {
     let queue = machine.queue_by_id(queue).filter(|queue| !queue.is_history)?;
-    wanted.has_queue(queue.vhost.as_bytes(), queue.name.as_bytes()).then_some(queue)
+    wanted.has_queue(queue).then_some(queue)
 }
 
 fn queue_labels(queue: &Queue) -> String {

@@ -1,7 +1,7 @@
 //! The pages that Prometheus fetches. They are made on the blocking pool, and go out in pieces where they tell of single
 //! objects.
 
-use std::{io, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
 use axum::{
     body::Body,
@@ -14,7 +14,7 @@ use futures_util::{StreamExt, stream};
 use metrics_exporter_prometheus::PrometheusHandle;
 use tokio::{
     sync::{Semaphore, mpsc},
-    task::JoinHandle,
+    task::{JoinError, JoinHandle},
 };
 use tracing::error;
 
@@ -25,7 +25,10 @@ use super::{
     text::Text,
     wanted::Wanted,
 };
-use crate::routes::{App, failure};
+use crate::{
+    budgets::Threads,
+    routes::{App, failure},
+};
 
 /// The content type of Prometheus' text format.
 const PROMETHEUS_TEXT: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
@@ -40,13 +43,13 @@ const PATIENCE: Duration = Duration::from_secs(5);
 const PIECES_MAX: usize = 4;
 
 /// Answers with what the recorder has: all that there is while the node starts.
-pub(crate) async fn recorded(prometheus: PrometheusHandle) -> Response {
-    made(move || prometheus.render()).await
+pub(crate) async fn recorded(prometheus: PrometheusHandle, threads: Threads) -> Response {
+    made(&threads, move || prometheus.render()).await
 }
 
 /// Answers with the metrics of the node as a whole.
 pub(crate) async fn metrics(State(app): State<App>) -> Response {
-    made(move || {
+    made(&Arc::clone(&app.budgets).scrapes, move || {
         app.view.refresh_metrics();
         let recorded = app.prometheus.render();
         let mut text = Text::default();
@@ -83,9 +86,15 @@ pub(crate) async fn detailed(
     State(app): State<App>,
     query: Result<Query<Vec<(String, String)>>, QueryRejection>,
 ) -> Response {
-    let wanted = match query.map_err(|why| why.body_text()).and_then(|Query(query)| Wanted::read(query)) {
-        Ok(wanted) => wanted,
-        Err(why) => return failure(StatusCode::BAD_REQUEST, &why),
+    let broker = Arc::clone(&app.broker);
+    let read = move || {
+        let Query(query) = query.map_err(|why| why.body_text())?;
+        Wanted::read(query)?.find_queues(&broker).map_err(|why| format!("queue: {why}"))
+    };
+    let wanted = match app.budgets.filters.run(read).await {
+        Ok(Ok(wanted)) => wanted,
+        Ok(Err(why)) => return failure(StatusCode::BAD_REQUEST, &why),
+        Err(error) => return not_rendered(&error),
     };
     sent(app, wanted, |app, wanted, connections, text| {
         let node = Node::gather(app, &app.prometheus.render());
@@ -99,7 +108,7 @@ pub(crate) async fn detailed(
 
 /// Answers with where the node's memory is.
 pub(crate) async fn memory_breakdown(State(app): State<App>) -> Response {
-    made(move || {
+    made(&Arc::clone(&app.budgets).scrapes, move || {
         app.view.refresh_metrics();
         let mut text = Text::default();
         if app.broker.is_attached() {
@@ -112,14 +121,16 @@ pub(crate) async fn memory_breakdown(State(app): State<App>) -> Response {
     .await
 }
 
-async fn made(make: impl FnOnce() -> String + Send + 'static) -> Response {
-    match tokio::task::spawn_blocking(make).await {
+async fn made(threads: &Threads, make: impl FnOnce() -> String + Send + 'static) -> Response {
+    match threads.run(make).await {
         Ok(text) => ([(header::CONTENT_TYPE, PROMETHEUS_TEXT)], text).into_response(),
-        Err(error) => {
-            error!(%error, "cannot render the metrics");
-            failure(StatusCode::INTERNAL_SERVER_ERROR, "cannot render the metrics")
-        }
+        Err(error) => not_rendered(&error),
     }
+}
+
+fn not_rendered(error: &JoinError) -> Response {
+    error!(%error, "cannot render the metrics");
+    failure(StatusCode::INTERNAL_SERVER_ERROR, "cannot render the metrics")
 }
 
 /// Answers with a page that is sent while it is written.

@@ -1,19 +1,25 @@
 //! What a page tells of: all that there is, or what the request names.
 
-use patterns::Expression;
+use std::collections::HashSet;
 
-/// Longest expression for names. Unit: bytes.
-const EXPRESSION_MAX: usize = 1024;
+use broker::Broker;
+use metadata::Queue;
+use patterns::Expression;
+use types::QueueId;
+
+use crate::name_filter::{EXPRESSION_BYTES_MAX, NameFilter, TooSlow};
 
 /// The families, vhosts and queues that are wanted.
 #[derive(Debug, Default)]
 pub(crate) struct Wanted {
     /// `None`: all.
-    families: Option<Vec<String>>,
+    families: Option<HashSet<String>>,
     /// Empty: all.
-    vhosts: Vec<String>,
+    vhosts: HashSet<Vec<u8>>,
     /// `None`: all.
-    queues: Option<Expression>,
+    queue_names: Option<Expression>,
+    /// The queues whose names match, once they have been [found](Wanted::find_queues).
+    queues: HashSet<QueueId>,
 }
 
 impl Wanted {
@@ -23,21 +29,37 @@ impl Wanted {
     /// # Errors
     /// When the expression is none, in words.
     pub(crate) fn read(query: Vec<(String, String)>) -> Result<Self, String> {
-        let mut wanted = Wanted { families: Some(Vec::new()), ..Wanted::default() };
+        let mut wanted = Wanted { families: Some(HashSet::new()), ..Wanted::default() };
+        let mut queue_names = None;
         for (name, value) in query {
             match name.as_str() {
-                "family" => wanted.families.get_or_insert_default().push(value),
-                "vhost" => wanted.vhosts.push(value),
-                "queue" => wanted.queues = Some(expression(&value)?),
+                "family" => _ = wanted.families.get_or_insert_default().insert(value),
+                "vhost" => _ = wanted.vhosts.insert(value.into_bytes()),
+                "queue" => queue_names = Some(value),
                 _ => {}
             }
         }
+        // Only the last one counts, and compiling is too costly to do for each.
+        wanted.queue_names = queue_names.as_deref().map(expression).transpose()?;
         Ok(wanted)
+    }
+
+    /// Matches the names of queues with the expression, if there is one. Blocks for a time in proportion to their number.
+    ///
+    /// # Errors
+    /// When that takes too long.
+    pub(crate) fn find_queues(mut self, broker: &Broker) -> Result<Self, TooSlow> {
+        if let Some(names) = self.queue_names.as_ref().filter(|_| broker.is_attached()) {
+            let mut vhosts: Vec<_> = broker.read_metadata().vhosts().map(|vhost| vhost.name.clone()).collect();
+            vhosts.retain(|vhost| self.has_vhost(vhost.as_bytes()));
+            self.queues = NameFilter::new(|name: &[u8]| names.matches(name)).queues(broker, &vhosts)?;
+        }
+        Ok(self)
     }
 
     /// Returns whether a family is wanted.
     pub(crate) fn has(&self, family: &str) -> bool {
-        self.families.as_ref().is_none_or(|all| all.iter().any(|wanted| wanted == family))
+        self.families.as_ref().is_none_or(|all| all.contains(family))
     }
 
     /// Returns whether one of these families is wanted.
@@ -47,18 +69,18 @@ impl Wanted {
 
     /// Returns whether a vhost is wanted.
     pub(crate) fn has_vhost(&self, vhost: &[u8]) -> bool {
-        self.vhosts.is_empty() || self.vhosts.iter().any(|wanted| wanted.as_bytes() == vhost)
+        self.vhosts.is_empty() || self.vhosts.contains(vhost)
     }
 
     /// Returns whether a queue is wanted.
-    pub(crate) fn has_queue(&self, vhost: &[u8], queue: &[u8]) -> bool {
-        self.has_vhost(vhost) && self.queues.as_ref().is_none_or(|names| names.matches(queue))
+    pub(crate) fn has_queue(&self, queue: &Queue) -> bool {
+        self.has_vhost(queue.vhost.as_bytes()) && (self.queue_names.is_none() || self.queues.contains(&queue.id))
     }
 }
 
 fn expression(text: &str) -> Result<Expression, String> {
-    if text.len() > EXPRESSION_MAX {
-        return Err(format!("queue: the expression has more than {EXPRESSION_MAX} bytes"));
+    if text.len() > EXPRESSION_BYTES_MAX {
+        return Err(format!("queue: the expression has more than {EXPRESSION_BYTES_MAX} bytes"));
     }
     Expression::new(text).map_err(|why| format!("queue: not a regular expression: {why}"))
 }
@@ -74,12 +96,13 @@ mod tests {
     #[test]
     fn a_request_names_families_vhosts_and_queues() {
         let all = Wanted::default();
-        assert!(all.has("queue_metrics") && all.has_queue(b"/", b"a"));
+        assert!(all.has("queue_metrics") && all.has_vhost(b"/") && all.queue_names.is_none());
         let nothing = read(&[]).unwrap();
         assert!(!nothing.has("queue_metrics"));
         let some = read(&[("family", "a"), ("family", "b"), ("vhost", "/"), ("queue", "^or"), ("x", "y")]).unwrap();
         assert!(some.has("a") && some.has_any(&["c", "b"]) && !some.has("c"));
-        assert!(some.has_queue(b"/", b"orders") && !some.has_queue(b"/", b"x") && !some.has_queue(b"v", b"orders"));
+        assert!(some.has_vhost(b"/") && !some.has_vhost(b"v"));
+        assert!(some.queue_names.is_some_and(|names| names.matches(b"orders") && !names.matches(b"x")));
     }
 
     #[test]

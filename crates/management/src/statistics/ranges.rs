@@ -45,6 +45,12 @@ impl Ranges {
             node_stats: range("node_stats")?,
         })
     }
+
+    /// Returns the largest number of samples that is wanted of any figure.
+    pub(crate) fn samples_max(&self) -> u64 {
+        let ranges = [self.lengths, self.msg_rates, self.data_rates, self.node_stats];
+        ranges.into_iter().flatten().map(|range| range.age / range.increment + 1).max().unwrap_or(0)
+    }
 }
 
 impl Range {

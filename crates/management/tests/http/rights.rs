@@ -395,6 +395,42 @@ async fn each_route_lets_in_whom_it_should_and_nobody_else() {
 }
 
 #[tokio::test]
+async fn who_is_not_let_in_is_refused_before_the_query_or_the_body_is_read() {
+    let (_fake, server) = site().await;
+    for (access, routes) in TABLE.iter().filter(|(access, _)| *access != Everybody) {
+        // These name their vhost in the body.
+        for route in routes.iter().filter(|route| !route.ends_with("/quorate/trace")) {
+            let outsider = if *access == User { "none /" } else { "management other" };
+            let login = format!("authorization: Basic {}\r\n", STANDARD.encode(format!("{outsider}:pw")));
+            for login in ["", &login] {
+                // The query is invalid, and the body never comes.
+                let target = format!("{}?page=x&limit=x&columns={}", example(route), "a.".repeat(100));
+                let request = format!("{target} HTTP/1.1\r\nhost: x\r\n{login}content-length: 10\r\n\r\n");
+                assert_eq!(send(&server, &request).await.0, 401, "{route} {login}");
+            }
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_malformed_or_missing_vhost_is_refused_as_its_route_words_it() {
+    let (_fake, server) = site().await;
+    let long = "v".repeat(256);
+    for (route, status, reason) in [
+        ("GET /api/vhosts/%ff".to_owned(), 400, "Invalid URL: Invalid UTF-8 in `vhost`"),
+        (format!("GET /api/vhosts/{long}"), 404, "Not Found"),
+        ("GET /api/queues/%ff".to_owned(), 404, "Not Found"),
+        (format!("GET /api/queues/{long}"), 400, "a name is longer than 255 bytes"),
+        ("PUT /api/exchanges/none/x".to_owned(), 404, "vhost_not_found"),
+        ("PUT /api/policies/none/x".to_owned(), 404, "Not Found"),
+        ("GET /api/parameters/other/none".to_owned(), 404, "Not Found"),
+    ] {
+        let (answered, body) = ask(&server, Some(("administrator /", "pw")), &route, BODY).await;
+        assert!(answered == status && body.contains(reason), "{route}: {answered} {body}");
+    }
+}
+
+#[tokio::test]
 async fn queues_and_exchanges_need_the_permissions_that_amqp_needs() {
     let queue = "PUT /api/queues/%2F/new";
     let exchange = "PUT /api/exchanges/%2F/new";

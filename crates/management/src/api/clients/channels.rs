@@ -61,7 +61,6 @@ async fn of_vhost(
     RawQuery(raw): RawQuery,
     Path(vhost): Path<String>,
 ) -> Outcome {
-    caller.enters(&app, &vhost)?;
     let all = ClientsQuestion::all(ClientsOf::Channels, raw);
     listing::answer(&app, query, ClientsQuestion { user: seen_by(&caller), vhost: Some(vhost), ..all }).await
 }

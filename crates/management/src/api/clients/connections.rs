@@ -35,7 +35,9 @@ pub(super) fn routes() -> Routes {
         .get(User, "Lists the AMQP 1.0 sessions of a connection, of which there are none", sessions)
         .at("/connections/username/{user}")
         .get(Monitoring, "Lists a user's connections; all users may ask for their own", of_user)
+        .or_named_user()
         .delete(Administrator, "Closes a user's connections; all users may close their own", close_of_user)
+        .or_named_user()
         .at("/vhosts/{vhost}/connections")
         .get(Vhost, "Lists the connections to a virtual host", of_vhost)
 }
@@ -85,23 +87,15 @@ async fn close(State(app): State<App>, caller: Caller, Path(name): Path<String>,
 
 async fn of_user(
     State(app): State<App>,
-    caller: Caller,
     query: ListQuery,
     RawQuery(raw): RawQuery,
     Path(user): Path<String>,
 ) -> Outcome {
-    sees(&caller, &user)?;
     let all = ClientsQuestion::all(ClientsOf::Connections, raw);
     listing::answer(&app, query, ClientsQuestion { user: Some(user), is_cut: true, is_brief: true, ..all }).await
 }
 
-async fn close_of_user(
-    State(app): State<App>,
-    caller: Caller,
-    Path(user): Path<String>,
-    headers: HeaderMap,
-) -> Outcome {
-    closes(&caller, &user)?;
+async fn close_of_user(State(app): State<App>, Path(user): Path<String>, headers: HeaderMap) -> Outcome {
     let reason = reason(&headers);
     app.broker.close_connections_of_user(&short("the user's name", &user)?, &reason);
     app.view.close_connections_of_user(&user, &reason).await;
@@ -115,7 +109,6 @@ async fn of_vhost(
     RawQuery(raw): RawQuery,
     Path(vhost): Path<String>,
 ) -> Outcome {
-    caller.enters(&app, &vhost)?;
     let all = ClientsQuestion::all(ClientsOf::Connections, raw);
     listing::answer(&app, query, ClientsQuestion { user: seen_by(&caller), vhost: Some(vhost), ..all }).await
 }

@@ -57,7 +57,7 @@ pub(super) async fn answer(app: &App, query: ListQuery, question: ClientsQuestio
     let listing = Listing::ask(app, &query, question, first).await;
     let Some(page) = page else { return Ok(listing.into_whole(query).await) };
     let items = listing.items(page.cut(listing.filtered)?).await;
-    Ok(query.answer_page(&page, listing.total, listing.filtered, items))
+    Ok(query.answer_page(&page, listing.total, listing.filtered, items.into_iter()))
 }
 
 /// Returns all items that are meant, which are not many.
@@ -209,8 +209,8 @@ async fn on_this_node<T: Send + 'static>(
     question: ClientsQuestion,
     work: impl FnOnce(&App, &str, &ClientsQuestion) -> T + Send + 'static,
 ) -> Option<T> {
-    let app = app.clone();
-    let working = tokio::task::spawn_blocking(move || work(&app, &app.view.cluster().node, &question));
+    let (threads, app) = (&app.budgets.searches, app.clone());
+    let working = threads.run(move || work(&app, &app.view.cluster().node, &question));
     // Its only failure is a panic, which the runtime has reported.
     working.await.ok()
 }

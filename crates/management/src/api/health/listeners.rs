@@ -9,20 +9,13 @@ use axum::{
 use serde_json::json;
 
 use super::{failed, passed};
-use crate::{
-    api::{caller::Caller, outcome::Failure},
-    routes::App,
-};
+use crate::{api::outcome::Failure, routes::App};
 
 /// Why a check for a listener fails, in RabbitMQ's words.
 const NONE: &str = "No active listener";
 
 /// Answers 200 while the node listens on that port.
-pub(super) async fn port(
-    State(app): State<App>,
-    _caller: Caller,
-    Path(port): Path<String>,
-) -> Result<Response, Failure> {
+pub(super) async fn port(State(app): State<App>, Path(port): Path<String>) -> Result<Response, Failure> {
     let port: u16 = port.parse().map_err(|_| Failure::bad_request("Invalid port"))?;
     let ports: BTreeSet<u16> = app.view.process().listeners.iter().map(|(_, address)| address.port()).collect();
     if ports.contains(&port) {
@@ -32,7 +25,7 @@ pub(super) async fn port(
 }
 
 /// Answers 200 while the node listens for all of these protocols, which are separated by commas.
-pub(super) async fn protocols(State(app): State<App>, _caller: Caller, Path(asked): Path<String>) -> Response {
+pub(super) async fn protocols(State(app): State<App>, Path(asked): Path<String>) -> Response {
     let active: BTreeSet<&str> = app.view.process().listeners.iter().map(|(protocol, _)| *protocol).collect();
     let asked: BTreeSet<String> = asked.split(',').map(|name| normal(name.trim())).collect();
     let missing: Vec<&String> = asked.iter().filter(|name| !active.contains(name.as_str())).collect();

@@ -1,6 +1,9 @@
 //! Checks of replicated queues: which of them need this node, and which have no leader.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use auth::Pattern;
 use axum::{
@@ -14,6 +17,7 @@ use types::GroupId;
 use super::{failed, passed};
 use crate::{
     api::{caller::Caller, outcome::Failure},
+    name_filter::{EXPRESSION_BYTES_MAX, NameFilter},
     routes::App,
 };
 
@@ -62,39 +66,46 @@ pub(super) async fn leaderless_like(
     caller: Caller,
     Path(pattern): Path<String>,
 ) -> Result<Response, Failure> {
-    let pattern = compiled(&pattern)?;
-    let is_asked = |machine: &Machine, queue: &Queue| {
-        caller.knows(machine, queue.vhost.as_bytes()) && pattern.matches(queue.name.as_bytes())
-    };
-    Ok(check(&app, is_asked))
+    check_matching(app, &pattern, move |machine, vhost| caller.knows(machine, vhost)).await
 }
 
 /// Answers so for the queues of a virtual host.
-pub(super) async fn leaderless_in(
-    State(app): State<App>,
-    caller: Caller,
-    Path(vhost): Path<String>,
-) -> Result<Response, Failure> {
-    caller.looks_at(&app, &vhost)?;
+pub(super) async fn leaderless_in(State(app): State<App>, Path(vhost): Path<String>) -> Result<Response, Failure> {
     Ok(check(&app, |_, queue| queue.vhost.as_bytes() == vhost.as_bytes()))
 }
 
 /// Answers so for the queues of a virtual host whose names match a pattern.
 pub(super) async fn leaderless_in_like(
     State(app): State<App>,
-    caller: Caller,
     Path((vhost, pattern)): Path<(String, String)>,
 ) -> Result<Response, Failure> {
-    caller.looks_at(&app, &vhost)?;
-    let pattern = compiled(&pattern)?;
-    let is_asked = |_: &Machine, queue: &Queue| {
-        queue.vhost.as_bytes() == vhost.as_bytes() && pattern.matches(queue.name.as_bytes())
-    };
-    Ok(check(&app, is_asked))
+    check_matching(app, &pattern, move |_, name| name == vhost.as_bytes()).await
 }
 
-fn compiled(pattern: &str) -> Result<Pattern, Failure> {
-    Pattern::new(pattern).map_err(|error| Failure::bad_request(error.to_string()))
+/// Checks the queues whose names match a pattern, in the vhosts that `is_asked` selects.
+async fn check_matching(
+    app: App,
+    pattern: &str,
+    is_asked: impl Fn(&Machine, &[u8]) -> bool + Send + 'static,
+) -> Result<Response, Failure> {
+    if pattern.len() > EXPRESSION_BYTES_MAX {
+        return Err(Failure::bad_request(format!("the expression has more than {EXPRESSION_BYTES_MAX} bytes")));
+    }
+    let pattern = Pattern::new(pattern).map_err(|error| Failure::bad_request(error.to_string()))?;
+    if app.view.cluster().groups.iter().all(|group| group.leader.is_some()) {
+        return Ok(passed(json!({})));
+    }
+    let budgets = Arc::clone(&app.budgets);
+    let checking = budgets.searches.run(move || {
+        let vhosts: Vec<_> = {
+            let machine = app.broker.read_metadata();
+            let names = machine.vhosts().map(|vhost| &vhost.name);
+            names.filter(|name| is_asked(&machine, name.as_bytes())).cloned().collect()
+        };
+        let matching = NameFilter::new(|name: &[u8]| pattern.matches(name)).queues(&app.broker, &vhosts)?;
+        Ok(check(&app, |_, queue| matching.contains(&queue.id)))
+    });
+    checking.await.map_err(|_| Failure::unavailable("the search has failed"))?
 }
 
 fn check(app: &App, is_asked: impl Fn(&Machine, &Queue) -> bool) -> Response {

@@ -6,7 +6,7 @@ use axum::{extract::State, response::Response};
 use serde_json::{Value, json};
 
 use super::{failed, passed};
-use crate::{NodeView, api::caller::Caller, routes::App};
+use crate::{NodeView, routes::App};
 
 /// Answers 200 while clients can be sent to the node.
 pub(super) async fn is_in_service(State(app): State<App>) -> Response {
@@ -78,7 +78,7 @@ fn sizes(nodes: &[NodeView]) -> (usize, usize) {
 }
 
 /// Answers 200 once the node has a copy of the metadata.
-pub(super) async fn has_metadata(State(app): State<App>, _caller: Caller) -> Response {
+pub(super) async fn has_metadata(State(app): State<App>) -> Response {
     if app.broker.read_metadata().is_bootstrapped() {
         return passed(json!({}));
     }
@@ -86,7 +86,7 @@ pub(super) async fn has_metadata(State(app): State<App>, _caller: Caller) -> Res
 }
 
 /// Answers 200 once the node has a copy of the metadata, and a virtual host is in it.
-pub(super) async fn has_vhosts(State(app): State<App>, _caller: Caller) -> Response {
+pub(super) async fn has_vhosts(State(app): State<App>) -> Response {
     let machine = app.broker.read_metadata();
     if machine.is_bootstrapped() && machine.counts().vhosts > 0 {
         return passed(json!({}));

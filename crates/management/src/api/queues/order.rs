@@ -9,6 +9,7 @@ use super::places::Places;
 use crate::{
     api::list::{ListQuery, Names, Page, SortKey},
     fields,
+    name_filter::{NameFilter, TooSlow},
     routes::App,
 };
 
@@ -25,9 +26,17 @@ pub(super) struct Wanted {
 }
 
 /// Finds the queues of these vhosts that a request asks for. Takes time in their number.
-pub(super) fn find(app: &App, vhosts: &[ShortStr], query: &ListQuery) -> Wanted {
+pub(super) fn find(app: &App, vhosts: &[ShortStr], query: &ListQuery) -> Result<Wanted, TooSlow> {
     let all = Names::All;
     let names = query.page.as_ref().map_or(&all, Page::names);
+    let matching = match names {
+        Names::Like(_) => Some(NameFilter::new(|name: &[u8]| names.have(name)).queues(&app.broker, vhosts)?),
+        Names::All | Names::Containing(_) => None,
+    };
+    let is_wanted = |queue: &Queue| match &matching {
+        Some(matching) => matching.contains(&queue.id),
+        None => names.have(queue.name.as_bytes()),
+    };
     let path = query.sort.as_deref().unwrap_or_default();
     let figures = if path.is_empty() { None } else { app.statistics.queue_figures(&figure(path)) };
     let mut total = 0;
@@ -36,7 +45,7 @@ pub(super) fn find(app: &App, vhosts: &[ShortStr], query: &ListQuery) -> Wanted 
             let mut queues = Vec::new();
             visit(app, vhosts, |_, queue| {
                 total += 1;
-                if names.have(queue.name.as_bytes()) {
+                if is_wanted(queue) {
                     queues.push(queue.id);
                 }
             });
@@ -46,7 +55,7 @@ pub(super) fn find(app: &App, vhosts: &[ShortStr], query: &ListQuery) -> Wanted 
             let mut keyed = Vec::new();
             visit(app, vhosts, |_, queue| {
                 total += 1;
-                if names.have(queue.name.as_bytes()) {
+                if is_wanted(queue) {
                     keyed.push((figures.get(&queue.id).copied().unwrap_or(0.0), queue.id));
                 }
             });
@@ -57,7 +66,7 @@ pub(super) fn find(app: &App, vhosts: &[ShortStr], query: &ListQuery) -> Wanted 
             let mut keyed = Vec::new();
             visit(app, vhosts, |machine, queue| {
                 total += 1;
-                if names.have(queue.name.as_bytes()) {
+                if is_wanted(queue) {
                     keyed.push((key(machine, &places, queue, path), queue.id));
                 }
             });
@@ -68,7 +77,7 @@ pub(super) fn find(app: &App, vhosts: &[ShortStr], query: &ListQuery) -> Wanted 
     if query.is_reversed {
         wanted.queues.reverse();
     }
-    wanted
+    Ok(wanted)
 }
 
 /// Looks at the queues of these vhosts, by vhost and name.

@@ -20,6 +20,9 @@ use crate::{
 /// The most that a ready message takes in memory beside its body: a run of the queue's backlog. Unit: bytes.
 const PLACE_BYTES: u64 = 24;
 
+/// How many queues of a list are read from the metadata at once.
+const DRAFTS_AT_ONCE: usize = 200;
+
 /// A queue without change for so long is idle. Unit: seconds.
 const IDLE_AFTER: u64 = 2 * TICK_S;
 
@@ -44,12 +47,16 @@ struct Draft {
 
 /// Shows some queues of a list; those that are gone are left out. Figures come from this node's replicas or, where it has
 /// none, from what the nodes tell each other every few seconds.
-pub(super) fn several(app: &App, places: &Places, queues: &[QueueId], query: &ListQuery) -> Vec<Value> {
-    let drafts: Vec<Draft> = {
-        let machine = app.broker.read_metadata();
-        queues.iter().filter_map(|queue| Some(draft(app, &machine, places, machine.queue_by_id(*queue)?))).collect()
-    };
-    drafts.into_iter().map(|draft| finish(app, draft, None, query)).collect()
+pub(super) fn several(app: App, queues: Vec<QueueId>, query: &ListQuery) -> impl Iterator<Item = Value> + Send + use<> {
+    let (query, mut queues, mut drafts) = (query.clone(), queues.into_iter(), Vec::new().into_iter());
+    std::iter::from_fn(move || {
+        while drafts.as_slice().is_empty() && !queues.as_slice().is_empty() {
+            let (places, machine) = (Places::of(&app), app.broker.read_metadata());
+            let some = queues.by_ref().take(DRAFTS_AT_ONCE).filter_map(|queue| machine.queue_by_id(queue));
+            drafts = some.map(|queue| draft(&app, &machine, &places, queue)).collect::<Vec<_>>().into_iter();
+        }
+        Some(finish(&app, drafts.next()?, None, &query))
+    })
 }
 
 /// Shows a queue with its consumers; `None` when it is gone.

@@ -13,7 +13,7 @@ use super::{
     Plan, Planned, Step,
     item::{Item, Result},
 };
-use crate::definitions::hash;
+use crate::definitions::{bounds, hash};
 
 pub(super) fn vhost(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
     put_vhost(item, &item.name("name")?, plan)
@@ -117,13 +117,13 @@ pub(super) fn topic_permissions(item: &Item<'_>, plan: &mut Plan) -> Result<()> 
 /// Returns a pattern after checking it, since the machine does not.
 fn checked_pattern(item: &Item<'_>, key: &str) -> Result<String> {
     let text = item.needed(key)?;
-    auth::Variables::check(text).map_err(|why| item.error(format!("'{key}': {why}")))?;
+    bounds::check_permission(text).map_err(|why| item.error(format!("'{key}': {why}")))?;
     Ok(text.to_owned())
 }
 
 /// Returns a pattern after checking it; it may contain variables such as `{username}`.
 fn topic_pattern(item: &Item<'_>, key: &str) -> Result<String> {
     let text = item.needed(key)?;
-    auth::check_topic_pattern(text).map_err(|why| item.error(format!("'{key}': {why}")))?;
+    bounds::check_topic_permission(text).map_err(|why| item.error(format!("'{key}': {why}")))?;
     Ok(text.to_owned())
 }

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 use types::{FieldTable, ShortStr};
 
 use super::Refused;
-use crate::fields;
+use crate::{definitions::bounds, fields};
 
 pub(super) type Result<T> = std::result::Result<T, Refused>;
 
@@ -86,6 +86,7 @@ impl Item<'_> {
 
     /// Returns the tags: a list or, in older exports, one text with commas.
     pub(super) fn tags(&self, fields: &Map<String, Value>) -> Result<Option<Vec<ShortStr>>> {
+        fields.get("tags").map_or(Ok(()), bounds::check_tags).map_err(|why| self.error(why))?;
         let words: Vec<&str> = match fields.get("tags") {
             None | Some(Value::Null) => return Ok(None),
             Some(Value::String(text)) => text.split(',').map(str::trim).filter(|word| !word.is_empty()).collect(),

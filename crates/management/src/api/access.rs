@@ -1,0 +1,84 @@
+//! The layer that authenticates a request and enforces the [`Access`] of its route, before the query or the body is read.
+
+use std::sync::Arc;
+
+use axum::{
+    extract::{FromRequestParts, Path, Request, State},
+    http::{Method, StatusCode, request::Parts},
+    middleware::Next,
+};
+
+use super::{
+    caller::{Caller, NOT_THEIRS},
+    outcome::{Failure, Outcome},
+    path::{name, open_parts, route_of},
+};
+use crate::{
+    route_table::{Access, Rule},
+    routes::App,
+};
+
+/// Passes a request on if the rule admits its sender, who is added to it as a [`Caller`].
+pub(super) async fn around(State((app, rule)): State<(Arc<App>, Rule)>, mut request: Request, next: Next) -> Outcome {
+    request.extensions_mut().insert(rule);
+    if rule.access == Access::Everybody {
+        return Ok(next.run(request).await);
+    }
+    let (mut parts, body) = request.into_parts();
+    let caller = Caller::authenticate(&parts, &app).await?;
+    authorize(&app, rule, &caller, &mut parts).await?;
+    parts.extensions.insert(caller);
+    let (body, _reservation) = app.budgets.admit_body(body, rule.body_bytes_max).await?;
+    Ok(next.run(Request::from_parts(parts, body)).await)
+}
+
+async fn authorize(app: &App, rule: Rule, caller: &Caller, parts: &mut Parts) -> Result<(), Failure> {
+    let allowed = match rule.access {
+        Access::Everybody | Access::User => Ok(()),
+        Access::Monitoring => caller.monitors(),
+        Access::Administrator => caller.administrates(),
+        Access::Vhost | Access::VhostOrMonitoring | Access::Permitted | Access::Policymaker => {
+            let vhost = parameter(rule, parts, "vhost").await?;
+            authorize_in_vhost(app, rule.access, caller, &parts.method, vhost.as_deref())
+        }
+    };
+    if allowed.is_err() && rule.admits_named_user {
+        let is_named = parameter(rule, parts, "user").await?.is_some_and(|user| caller.is(&user));
+        return if is_named { Ok(()) } else { Err(Failure::not_authorized(NOT_THEIRS)) };
+    }
+    allowed
+}
+
+/// Checks the kinds of access that depend on a vhost. The handler of a route whose path names none checks the vhosts
+/// in its body or its answer.
+fn authorize_in_vhost(
+    app: &App,
+    access: Access,
+    caller: &Caller,
+    method: &Method,
+    vhost: Option<&str>,
+) -> Result<(), Failure> {
+    match (access, vhost) {
+        (Access::Policymaker, Some(vhost)) => caller.sets_policies_in(app, vhost),
+        (Access::Policymaker, None) => caller.sets_policies(),
+        (Access::VhostOrMonitoring, Some(vhost)) => caller.looks_at(app, vhost),
+        (_, Some(vhost)) => caller.enters(app, vhost).map_err(|failure| {
+            // RabbitMQ has another text for a declaration in a vhost that does not exist.
+            if failure.status == StatusCode::NOT_FOUND && method == Method::PUT { Failure::no_vhost() } else { failure }
+        }),
+        (_, None) => Ok(()),
+    }
+}
+
+/// Returns a parameter of the route's path, decoded as the route's handler decodes it.
+async fn parameter(rule: Rule, parts: &mut Parts, key: &str) -> Result<Option<String>, Failure> {
+    let mut keys = route_of(parts).split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
+    let Some(at) = keys.position(|there| there == key) else { return Ok(None) };
+    let value = if rule.has_binary_names {
+        open_parts(parts).into_iter().nth(at).map(name).transpose()?.map(|name| name.to_string())
+    } else {
+        let values = Path::<Vec<String>>::from_request_parts(parts, &()).await;
+        values.map_err(|rejection| Failure::bad_request(rejection.body_text()))?.0.into_iter().nth(at)
+    };
+    value.map(Some).ok_or_else(Failure::not_found)
+}
