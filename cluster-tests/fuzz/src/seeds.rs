@@ -8,6 +8,7 @@ use std::{fs, path::Path};
 use anyhow::{Context, Result};
 
 mod amqp;
+mod http;
 mod metadata;
 mod queues;
 mod raft;
@@ -35,6 +36,7 @@ impl Seed {
 /// When a file in `golden` cannot be read.
 pub fn all(golden: &Path) -> Result<Vec<Seed>> {
     let mut seeds = amqp::seeds();
+    seeds.extend(http::seeds());
     seeds.extend(metadata::seeds());
     seeds.extend(queues::seeds());
     seeds.extend(raft::seeds(golden)?);

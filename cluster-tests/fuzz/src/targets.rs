@@ -12,6 +12,7 @@ mod metadata_snapshots;
 mod methods;
 mod peer_messages;
 mod raft_records;
+mod requests;
 mod stream_frames;
 mod tables;
 mod topics;
@@ -29,6 +30,8 @@ pub use metadata_snapshots::metadata_snapshots;
 pub use methods::methods;
 pub use peer_messages::peer_messages;
 pub use raft_records::raft_records;
+pub(crate) use requests::{TOKEN, request};
+pub use requests::{http_requests, metrics_requests};
 pub use stream_frames::stream_frames;
 pub use tables::tables;
 pub use topics::topics;
@@ -37,7 +40,7 @@ pub use topics::topics;
 pub type Target = fn(&[u8]);
 
 /// All targets, by their names. Their binaries and their folders in `corpus` have the same names.
-pub const ALL: [(&str, Target); 15] = [
+pub const ALL: [(&str, Target); 17] = [
     ("frames", frames),
     ("methods", methods),
     ("tables", tables),
@@ -53,4 +56,6 @@ pub const ALL: [(&str, Target); 15] = [
     ("raft_records", raft_records),
     ("logins", logins),
     ("stream_frames", stream_frames),
+    ("http_requests", http_requests),
+    ("metrics_requests", metrics_requests),
 ];

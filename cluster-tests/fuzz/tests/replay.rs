@@ -12,6 +12,8 @@ use fuzz::targets;
 
 /// The number of changed copies of each file. They take a second or two in all.
 const CHANGES: u64 = 2000;
+/// The same for HTTP requests, each of which takes far longer than a decoder.
+const REQUEST_CHANGES: u64 = 200;
 
 /// Lets one target run at a time, since memory is counted for the whole process.
 static TURN: Mutex<()> = Mutex::new(());
@@ -81,10 +83,11 @@ fn feed(target: targets::Target, from: &Path, bytes: &[u8]) {
 fn replay(name: &str) {
     let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     let (_, target) = targets::ALL.iter().find(|(known, _)| *known == name).unwrap();
+    let changes = if name.ends_with("_requests") { REQUEST_CHANGES } else { CHANGES };
     target(b"");
     for (path, bytes) in corpus(name) {
         feed(*target, &path, &bytes);
-        for seed in 1..=CHANGES {
+        for seed in 1..=changes {
             let copy = changed(&bytes, &mut Numbers(seed));
             feed(*target, &path, &copy);
         }
@@ -104,7 +107,7 @@ macro_rules! targets {
 
 targets! {
     frames methods tables headers connection topics definitions metadata_commands metadata_snapshots chunks checkpoints
-    peer_messages raft_records logins stream_frames
+    peer_messages raft_records logins stream_frames http_requests metrics_requests
 }
 
 #[test]
