@@ -19,6 +19,7 @@ mod endpoint;
 mod events;
 mod external;
 mod firehose;
+mod flow;
 mod limits;
 mod log;
 mod login;
@@ -149,6 +150,7 @@ impl ConnectionHandler {
     /// Submits what was gathered, sends on what has waited for the client to read, and grants credit. To be called
     /// after each batch of events or mail, and when output was written.
     pub fn flush(&mut self, conn: &mut Connection) {
+        self.use_room(conn);
         let mut cx = Context::new(&mut self.shared, conn);
         for number in std::mem::take(&mut cx.shared.busy) {
             if let Some(channel) = self.channels.get_mut(&number) {

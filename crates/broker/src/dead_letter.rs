@@ -12,6 +12,7 @@ mod death;
 mod forward;
 mod pending;
 mod retry;
+mod router;
 mod settings;
 mod waiting;
 
@@ -98,7 +99,7 @@ impl Inbox {
             worker.retry(backend, Instant::now());
             let due = worker.next_retry();
             self.has_retries.store(due.is_some(), Ordering::Release);
-            if worker.has_waiting() || turn.is_over() {
+            if worker.can_forward() || turn.is_over() {
                 turn.pass().await;
             } else if !self.has_any() {
                 self.sleep_until(due).await;

@@ -9,5 +9,6 @@ pub(crate) mod options;
 pub(crate) mod properties;
 pub(crate) mod ranges;
 pub(crate) mod route;
+pub(crate) mod runs;
 pub(crate) mod streamed;
 pub(crate) mod way;

@@ -206,7 +206,8 @@ pub struct Enqueue {
     /// The size of each message's body, from `first_slot` on: what queues count against their limits and in their
     /// figures. Unit: bytes.
     pub sizes: Vec<u32>,
-    /// Which messages go to which queue, in publishing order. A message for several queues is in several runs.
+    /// Which messages go to which queue. The runs of each queue are in publishing order. A message for several queues
+    /// is in several runs.
     pub runs: Vec<EnqueueRun>,
     /// Set when the messages are dead letters of another queue: those that the group has taken in before are passed
     /// over.
@@ -227,7 +228,7 @@ pub struct EnqueueRun {
 }
 
 /// What a message's properties ask of the queue; nothing by default.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct EnqueueOptions {
     /// The message's own time to live (`expiration`), counted from the entry's proposal or from the end of the
     /// message's delay. Unit: milliseconds.
@@ -239,7 +240,7 @@ pub struct EnqueueOptions {
 }
 
 /// When a message may be delivered at the earliest.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Delay {
     /// The message may be delivered at once.
     #[default]

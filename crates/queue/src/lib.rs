@@ -14,6 +14,7 @@ mod command;
 mod commands;
 mod config;
 mod consumers;
+mod cost;
 mod held;
 mod lanes;
 mod letters;

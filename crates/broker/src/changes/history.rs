@@ -188,7 +188,15 @@ async fn give(
             let batch = batches.entry(part.group).or_insert_with(|| Batch::new(part.group));
             batch.push(part, &parts, &stamp, is_dead_letter, asks);
         }
+        if batches.values().any(Batch::is_full) {
+            submit(backend, std::mem::take(&mut batches)).await?;
+        }
     }
+    submit(backend, batches).await
+}
+
+/// Gives batches to their groups, and waits for the answers.
+async fn submit(backend: &Backend, batches: BTreeMap<GroupId, Batch>) -> Result<(), MetadataUnavailable> {
     for (group, batch) in batches {
         let (enqueue, blob) = batch.finish();
         backend.ask(group, vec![Command::Enqueue(enqueue)], blob).await?;

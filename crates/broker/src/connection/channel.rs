@@ -13,7 +13,7 @@ use super::{
     consuming::Consuming,
     declaring::Declaring,
     endpoint::Endpoint,
-    publishing::{Publishing, Taken},
+    publishing::{Publishing, Taken, Until},
     retry::{self, EVENT_BYTES, Retry},
     shared::{Context, Shared},
 };
@@ -47,7 +47,7 @@ pub(crate) struct Channel {
     pub(crate) activity: Activity,
     /// Whether it is noted for operators after this batch.
     pub(super) is_touched: bool,
-    /// Set while the backlog waits for others to have a turn, or for a login back end.
+    /// Set while the backlog waits for others to have a turn, for room in flight, or for a login back end.
     is_turn_over: bool,
     /// The number of questions that a login back end was asked for the current event.
     questions: u8,
@@ -123,11 +123,15 @@ impl Channel {
         }
     }
 
-    /// Puts a message back whose routing has paused, until others have had a turn.
-    pub(super) fn go_on_later(&mut self, shared: &mut Shared, publish: Publish) {
+    /// Puts a message back that was not taken, until the reason for that is gone.
+    pub(super) fn go_on_later(&mut self, shared: &mut Shared, publish: Publish, until: Until) {
         self.wait_with(shared, retry::publish_bytes(&publish));
         self.backlog.push_front(Event::Publish { channel: self.endpoint.number, publish });
-        self.end_turn(shared);
+        match until {
+            Until::NextTurn => self.end_turn(shared),
+            Until::Room if std::mem::replace(&mut self.is_turn_over, true) => {}
+            Until::Room => shared.flow.waiting.push_back(self.endpoint.address()),
+        }
     }
 
     /// Goes on after others have had a turn.
@@ -254,7 +258,7 @@ impl Channel {
     fn publish(&mut self, cx: &mut Context<'_>, publish: Publish) {
         let failure = match self.publishing.publish(cx, &mut self.endpoint, &publish) {
             Ok(Taken::Whole) => return,
-            Ok(Taken::Paused) => return self.go_on_later(cx.shared, publish),
+            Ok(Taken::Paused(until)) => return self.go_on_later(cx.shared, publish, until),
             Err(failure) => failure,
         };
         if retry::is_worth_it(&failure) {

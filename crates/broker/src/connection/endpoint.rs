@@ -141,6 +141,7 @@ impl Endpoint {
         let blob = if chunk.blob.is_empty() { Blob::default() } else { chunk.blob.finish() };
         chunk.pending.bytes = blob.as_bytes().len() + chunk.command_bytes();
         shared.in_flight_bytes += chunk.pending.bytes;
+        shared.flow.gathered_cost -= chunk.publish_cost;
         if blob.slot_count() > 0 {
             self.last_publishes = token;
             if chunk.pending.is_told() {

@@ -4,21 +4,21 @@
 //! in the batch they stand: enqueuing, settling and granting credit do not depend on each other's order. Nothing moves
 //! across any other command.
 
-use std::sync::Arc;
-
 use amqp_connection::Verb;
-use queue::{Command, Enqueue, EnqueueRun};
+use queue::{Command, Enqueue};
 use types::{BlobBuilder, GroupId, QueueId, RecordParts, SeqRange};
 
 use super::pending::PendingChunk;
 use crate::message::{
     batch::body_size,
     ranges,
-    route::{Asks, Route, RoutePart},
+    route::{Asks, RoutePart},
+    runs::OpenRuns,
 };
 
-/// Cost of a command in flight beside the messages, for the limit of bytes in flight. Unit: bytes.
-const COMMAND_BYTES: usize = 64;
+/// How many of the latest commands are searched for one that an acknowledgement can join. Without a limit, a batch of
+/// acknowledgements for many consumers would cost the square of their number.
+const JOIN_DISTANCE_MAX: usize = 64;
 
 /// The chunks in the making of one channel.
 #[derive(Debug, Default)]
@@ -44,8 +44,10 @@ pub(crate) struct ChunkDraft {
     complete: usize,
     /// Where the `Enqueue` after those is.
     enqueue_at: Option<usize>,
-    /// The route of the last message, what it asked for, and where its runs begin in the `Enqueue`.
-    last_route: Option<(Arc<Route>, Asks, usize)>,
+    /// The runs of that `Enqueue` that the next message can extend.
+    open_runs: OpenRuns,
+    /// What the messages [cost](Command::cost) in their queues. Unit: bytes.
+    pub(crate) publish_cost: usize,
 }
 
 impl Outbox {
@@ -57,6 +59,11 @@ impl Outbox {
     /// Returns whether any chunk has messages.
     pub(crate) fn has_publishes(&self) -> bool {
         self.chunks.iter().any(|chunk| !chunk.blob.is_empty())
+    }
+
+    /// Returns whether a chunk has to be submitted before more messages are added.
+    pub(crate) fn is_full(&self) -> bool {
+        self.chunks.iter().any(|chunk| chunk.publish_cost >= Command::BATCH_COST_MAX)
     }
 
     /// Returns the group's chunk; makes it if there is none.
@@ -111,7 +118,8 @@ impl ChunkDraft {
             pending: PendingChunk::new(group),
             complete: 0,
             enqueue_at: None,
-            last_route: None,
+            open_runs: OpenRuns::default(),
+            publish_cost: 0,
         }
     }
 
@@ -120,7 +128,7 @@ impl ChunkDraft {
         self.commands.push(command);
         self.complete = self.commands.len();
         self.enqueue_at = None;
-        self.last_route = None;
+        self.open_runs.close();
         self.complete - 1
     }
 
@@ -128,7 +136,6 @@ impl ChunkDraft {
     /// the limits of queues is its body, as in RabbitMQ. Unit: bytes.
     pub(crate) fn publish(
         &mut self,
-        route: &Arc<Route>,
         part: &RoutePart,
         record: &RecordParts<'_>,
         stamp: &[u8],
@@ -148,27 +155,17 @@ impl ChunkDraft {
             unreachable!("the position is that of an enqueue")
         };
         enqueue.sizes.push(body_size(record.body));
-        match &self.last_route {
-            Some((last, asked, first_run)) if Arc::ptr_eq(last, route) && *asked == asks => {
-                for run in &mut enqueue.runs[*first_run..] {
-                    run.count += 1;
-                }
-            }
-            _ => {
-                let first_run = enqueue.runs.len();
-                let runs = part.runs(asks);
-                let runs = runs.map(|(queue, options)| EnqueueRun { queue, first_slot: slot, count: 1, options });
-                enqueue.runs.extend(runs);
-                self.pending.note_queues(part.destinations());
-                self.last_route = Some((Arc::clone(route), asks, first_run));
-            }
+        let runs_before = enqueue.runs.len();
+        self.publish_cost += self.open_runs.add(&mut enqueue.runs, slot, part, asks);
+        if enqueue.runs.len() > runs_before {
+            self.pending.note_queues(part.destinations());
         }
         (slot, size)
     }
 
     /// Adds deliveries that a client is done with.
     pub(crate) fn settle(&mut self, verb: Verb, queue: QueueId, number: u32, range: SeqRange) {
-        let open = self.commands[self.complete..].iter_mut().rev();
+        let open = self.commands[self.complete..].iter_mut().rev().take(JOIN_DISTANCE_MAX);
         match open.filter_map(|command| ranges_of(command, verb, queue, number)).next() {
             Some(ranges) => ranges::add(ranges, range),
             None => self.commands.push(settle_command(verb, queue, number, vec![range])),
@@ -182,7 +179,7 @@ impl ChunkDraft {
 
     /// Returns what the chunk will weigh in flight, besides its blob. Unit: bytes.
     pub(crate) fn command_bytes(&self) -> usize {
-        self.commands.len() * COMMAND_BYTES
+        self.commands.iter().map(Command::cost).sum()
     }
 }
 

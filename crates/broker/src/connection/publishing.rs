@@ -17,7 +17,7 @@ pub(crate) use self::{
     confirms::{Fate, SharedConfirms},
     find_route::Routed,
     missing_queue::{CommitAnswer, Found, MissingQueue},
-    publish::Taken,
+    publish::{Taken, Until},
     route_cache::{RouteCache, TablesVersion},
     transaction::Transaction,
 };
@@ -27,10 +27,12 @@ use crate::message::route::Route;
 #[derive(Debug, Default)]
 pub(crate) struct Publishing {
     routes: RouteCache,
-    /// The last route through a headers exchange, which cannot be cached: only compared with the next.
+    /// The route that was looked up last. The next one shares its memory if it is equal.
     last_route: Option<Arc<Route>>,
     /// How far routing has come with the channel's next message.
     paused: Option<Box<Paused>>,
+    /// Whether the last message had a wide route, so that the next may take long.
+    was_wide: bool,
     confirms: SharedConfirms,
     /// What the open transaction has gathered.
     pub(crate) transaction: Transaction,

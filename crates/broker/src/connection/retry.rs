@@ -103,7 +103,7 @@ impl Channel {
         };
         cx.knows_all = false;
         match (result, retry) {
-            (Ok(Taken::Paused), Retry::Publish(publish)) => self.go_on_later(cx.shared, publish),
+            (Ok(Taken::Paused(until)), Retry::Publish(publish)) => self.go_on_later(cx.shared, publish, until),
             (Ok(_), _) => {}
             (Err(failure), retry) => self.ask_backend(cx.shared, retry, failure)?,
         }

@@ -11,6 +11,7 @@ use types::{ShortStr, Timestamp};
 
 use super::{
     external::External,
+    flow::Flow,
     login::{Login, User},
     publishing::TablesVersion,
     stamp::Stamps,
@@ -99,6 +100,8 @@ pub(crate) struct Shared {
     pub(super) stamps: Stamps,
     /// How long it has kept its thread, and which channels wait to go on.
     pub(super) turns: Turns,
+    /// What its batch has gathered, and which channels wait for room.
+    pub(super) flow: Flow,
     /// Grows when its own rights may have changed.
     pub(super) rights_version: u64,
     /// The permissions of an internal user, and the version at which they were looked up.
@@ -172,6 +175,7 @@ impl Shared {
             fetched_stamp: Bytes::new(),
             stamps: Stamps::default(),
             turns: Turns::default(),
+            flow: Flow::default(),
             rights_version: 0,
             grants: None,
         }

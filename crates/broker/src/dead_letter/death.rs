@@ -74,11 +74,10 @@ impl Rewritten {
         Some(delay_ms)
     }
 
-    /// Returns whether the message has come from that queue before, and nobody has refused it since: a circle that
-    /// would never end.
-    pub(crate) fn is_cycle(&self, target: &ShortStr) -> bool {
-        let known = self.deaths.iter().position(|(queue, _)| queue[..] == *target.as_bytes());
-        known.is_some_and(|at| self.deaths[..=at].iter().all(|(_, is_rejected)| !is_rejected))
+    /// Returns the names of the queues in which the message has died since a consumer last rejected it. To send it to one
+    /// of them would be a cycle that never ends.
+    pub(crate) fn cycle_queues(&self) -> impl Iterator<Item = &[u8]> {
+        self.deaths.iter().take_while(|(_, is_rejected)| !is_rejected).map(|(queue, _)| &queue[..])
     }
 }
 

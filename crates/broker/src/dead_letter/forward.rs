@@ -2,35 +2,31 @@
 
 mod answers;
 
-use bytes::Bytes;
-use metadata::Machine;
-use queue::{Command, DeadLetter, DeadLetterSource, Delay, EnqueueOptions};
+use std::sync::Arc;
+
+use queue::{Command, DeadLetterSource, Delay, EnqueueOptions};
 use replication::DeadLetterBatch;
-use routing::{Message, RouteOutcome, Routes, Table};
+use routing::Routes;
 use tokio::time::Instant;
-use tracing::{debug, error};
+use tracing::error;
 use types::{GroupId, MessageRecord, QueueId, RecordParts, SessionId, ShortStr};
 
 use super::{
-    Input,
-    death::{self, Rewritten},
-    pending::{Chunk, Finished, Pending, Source},
+    Input, death,
+    pending::{Chunk, Finished, Pending, Source, Targets},
     retry::Retries,
+    router::{self, Router},
     settings::Settings,
     waiting::{Letters, Waiting},
 };
 use crate::{
     message::{
         batch::Batch,
-        properties::RawProperties,
         route::{Asks, Route},
     },
     services::Backend,
-    turn::{ROUTING_STEPS, Turn},
+    turn::Turn,
 };
-
-/// A chunk that has grown beyond this is complete. As much as a group takes into one log entry. Unit: bytes.
-const CHUNK_BYTES: usize = 1024 * 1024;
 
 /// So many letters of a queue are forwarded together even if the turn is over: each chunk costs an entry.
 const LETTERS_MIN: usize = 8;
@@ -48,7 +44,7 @@ pub(crate) struct Worker {
 /// A chunk in the making.
 struct Draft {
     batch: Batch,
-    letters: Vec<(u64, Vec<QueueId>)>,
+    letters: Vec<(u64, Targets)>,
 }
 
 impl Worker {
@@ -74,14 +70,15 @@ impl Worker {
         }
     }
 
-    /// Returns whether letters wait to be routed.
-    pub(crate) fn has_waiting(&self) -> bool {
-        !self.waiting.is_empty()
+    /// Returns whether letters wait to be routed, and there is room for them in flight.
+    pub(crate) fn can_forward(&self) -> bool {
+        !self.waiting.is_empty() && self.pending.has_room(0)
     }
 
-    /// Routes and submits the letters that wait, until the turn is over.
+    /// Routes and submits the letters that wait, until the turn is over or too much is in flight.
     pub(crate) fn forward(&mut self, backend: &Backend, turn: &mut Turn) {
         while !turn.is_over()
+            && self.pending.has_room(0)
             && let Some((queue, mut letters)) = self.waiting.pop()
         {
             self.forward_of(backend, queue, &mut letters, turn);
@@ -102,15 +99,18 @@ impl Worker {
         self.waiting.push(queue, Letters { left, paused: None });
     }
 
-    /// Forwards letters of one queue, until the turn is over or routing pauses.
+    /// Forwards letters of one queue, until the turn is over, routing pauses or too much is in flight.
     fn forward_of(&mut self, backend: &Backend, queue: QueueId, letters: &mut Letters, turn: &mut Turn) {
-        let (mut drafts, mut finished) = (Vec::new(), Vec::new());
+        let (mut drafts, mut finished) = (Vec::<Draft>::new(), Vec::new());
         {
             let machine = backend.metadata.read();
             let table = backend.tables.read();
             let settings = Settings::of(&machine, queue);
+            let has_guards = backend.senders.has_guards();
+            let mut router = Router::new(&machine, &table, has_guards);
             let mut taken = 0_usize;
             while (taken < LETTERS_MIN || !turn.is_over())
+                && self.pending.has_room(drafts.iter().map(|draft| draft.batch.cost()).sum())
                 && let Some((id, letter, record)) = letters.left.pop_front()
             {
                 taken += 1;
@@ -131,16 +131,16 @@ impl Worker {
                 if let Some(paused) = paused.filter(|paused| paused.1 == *settings) {
                     self.routes = paused.0;
                 }
-                let Some(mut route) = self.route(&machine, &table, settings, &letter, &rewritten) else {
+                let Some(mut route) = router.route(settings, &rewritten, &mut self.routes) else {
                     letters.paused = Some(Box::new((std::mem::take(&mut self.routes), settings.clone())));
                     letters.left.push_front((id, letter, record));
                     break;
                 };
                 let stamp = backend.senders.passed_on(&stamp, letter.reason.as_str(), settings.queue.as_bytes());
-                if backend.senders.has_guards() {
+                if has_guards {
                     let keys: Vec<_> = rewritten.routing_keys.iter().map(ShortStr::as_bytes).collect();
                     let guard = backend.senders.guard_of_stored(&machine, settings.vhost.as_bytes(), &stamp, &keys);
-                    guard.restrict(Some((&settings.exchange, &self.routes)), &mut route);
+                    guard.restrict(Some((&settings.exchange, &self.routes)), Arc::make_mut(&mut route));
                 }
                 let delay = if route.is_delayed() { rewritten.take_delay_ms() } else { None };
                 let options = EnqueueOptions { priority: rewritten.priority, ..EnqueueOptions::default() };
@@ -160,89 +160,47 @@ impl Worker {
         self.settle(backend, finished);
     }
 
-    /// Where the letter goes, without queues that it would only come back from. `None`: routing has paused.
-    fn route(
-        &mut self,
-        machine: &Machine,
-        table: &Table,
-        settings: &Settings,
-        letter: &DeadLetter,
-        rewritten: &Rewritten,
-    ) -> Option<Route> {
-        let keys: Vec<Bytes> = rewritten.routing_keys.iter().map(ShortStr::bytes).collect();
-        let Some((first, more_keys)) = keys.split_first() else { return Some(Route::default()) };
-        let message = Message {
-            more_keys,
-            properties: &RawProperties(&rewritten.properties),
-            random: rand::random(),
-            ..Message::with_key(first)
-        };
-        let (vhost, exchange) = (settings.vhost.as_bytes(), settings.exchange.as_bytes());
-        if table.route_part(vhost, exchange, &message, &mut self.routes, ROUTING_STEPS)? == RouteOutcome::NoSuchExchange
-        {
-            return Some(Route::default());
-        }
-        let mut route = Route::of(&self.routes);
-        if letter.reason != queue::DeathReason::Rejected {
-            route.parts.retain_mut(|part| part.retain(|queue| !is_cycle(machine, settings, rewritten, queue)));
-        }
-        Some(route)
-    }
-
     /// Adds the letter to the chunks of its targets. Returns it when there is nothing to wait for.
     fn gather(
         &mut self,
         drafts: &mut Vec<Draft>,
         id: u64,
-        route: Route,
+        route: Arc<Route>,
         (parts, stamp): (&RecordParts<'_>, &[u8]),
         asks: Asks,
     ) -> Option<Finished> {
         if route.parts.is_empty() {
             return self.pending.unrouted(id);
         }
-        let mut is_sent = false;
-        for mut part in route.parts {
-            if !part.retain(|queue| !self.pending.has_reached(id, queue)) {
-                continue;
-            }
-            is_sent = true;
+        let route = router::without(route, &self.pending.reached(id));
+        for (at, part) in route.parts.iter().enumerate() {
             self.pending.expect(id);
             let draft = draft_of(drafts, part.group);
-            draft.batch.push(&part, parts, stamp, true, asks);
-            draft.letters.push((id, part.runs(asks).map(|(queue, _)| queue).collect()));
+            draft.batch.push(part, parts, stamp, true, asks);
+            draft.letters.push((id, Targets { route: Arc::clone(&route), part: at }));
         }
-        if is_sent { None } else { self.pending.finish(id) }
+        if route.parts.is_empty() { self.pending.finish(id) } else { None }
     }
 
     fn submit(&mut self, backend: &Backend, source: QueueId, draft: Draft) {
         let Draft { batch, letters } = draft;
-        let group = batch.group;
+        let (group, cost) = (batch.group, batch.cost());
         let (mut enqueue, blob) = batch.finish();
         let numbers = letters.iter().filter_map(|(id, _)| self.pending.number_of(*id));
         enqueue.source = Some(DeadLetterSource { queue: source, numbers: numbers.collect() });
         let at_least_once = letters.first().is_some_and(|(id, _)| self.pending.is_at_least_once(*id));
         let again = at_least_once.then(|| (enqueue.clone(), blob.clone()));
-        let token = self.pending.sent(Chunk { group, letters, again });
+        let token = self.pending.sent(Chunk { group, letters, cost, again });
         backend.groups.submit(group, self.session, token, vec![Command::Enqueue(enqueue)], blob);
     }
 }
 
 /// The group's chunk that is not complete yet.
 fn draft_of(drafts: &mut Vec<Draft>, group: GroupId) -> &mut Draft {
-    let open = drafts.iter().rposition(|draft| draft.batch.group == group && draft.batch.bytes() < CHUNK_BYTES);
+    let open = drafts.iter().rposition(|draft| draft.batch.group == group && !draft.batch.is_full());
     let at = open.unwrap_or_else(|| {
         drafts.push(Draft { batch: Batch::new(group), letters: Vec::new() });
         drafts.len() - 1
     });
     &mut drafts[at]
-}
-
-fn is_cycle(machine: &Machine, settings: &Settings, rewritten: &Rewritten, target: QueueId) -> bool {
-    let is_cycle = machine.queue_by_id(target).is_some_and(|target| rewritten.is_cycle(&target.name));
-    if is_cycle {
-        let (vhost, queue) = (&settings.vhost, &settings.queue);
-        debug!(%vhost, %queue, target_id = %target, "dropped a dead letter that would go round in a cycle");
-    }
-    is_cycle
 }

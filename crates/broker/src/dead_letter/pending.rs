@@ -1,10 +1,18 @@
 //! Dead letters in flight: which targets have answered, and what follows for the source.
 
-use std::collections::{HashMap, HashSet};
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
 
 use queue::{DeadLetter, DeathReason, Enqueue, Reply, SlotRange};
 use replication::{Answer, ChunkReplies};
 use types::{Blob, GroupId, MessageRef, QueueId};
+
+use crate::message::route::{Asks, Route};
+
+/// What the chunks in flight may [cost](queue::Command::cost) together, as much as those of one connection. Unit: bytes.
+const IN_FLIGHT_COST_MAX: usize = 8 * 1024 * 1024;
 
 /// Most dead letters of which it is remembered that some of their targets have them. Beyond that, those come a second
 /// time when the letter is tried again.
@@ -20,7 +28,22 @@ struct Letter {
     /// A target has rejected it, or nobody knows.
     failed: bool,
     /// Targets that have it.
-    reached: Vec<QueueId>,
+    reached: Vec<Targets>,
+}
+
+/// The queues of a letter's route that are in one group. Letters with the same route share its memory.
+#[derive(Debug)]
+pub(crate) struct Targets {
+    /// The whole route.
+    pub(crate) route: Arc<Route>,
+    /// The position of the group's part in it.
+    pub(crate) part: usize,
+}
+
+impl Targets {
+    fn queues(&self) -> impl Iterator<Item = QueueId> {
+        self.route.parts[self.part].runs(Asks::default()).map(|(queue, _)| queue)
+    }
 }
 
 /// The queue that a dead letter comes from.
@@ -40,7 +63,9 @@ pub(crate) struct Chunk {
     /// Whose answer it gets.
     pub(crate) group: GroupId,
     /// The letters, by [`Pending::begin`], and their targets in the group.
-    pub(crate) letters: Vec<(u64, Vec<QueueId>)>,
+    pub(crate) letters: Vec<(u64, Targets)>,
+    /// What it costs in its queues. Unit: bytes.
+    pub(crate) cost: usize,
     /// What was submitted, where it has to be asked again when the answer is lost.
     pub(crate) again: Option<(Enqueue, Blob)>,
 }
@@ -85,7 +110,9 @@ pub(crate) struct Pending {
     in_hand: HashSet<(QueueId, u64)>,
     chunks: HashMap<u64, Chunk>,
     /// Targets that have a letter which is to come again.
-    partly: HashMap<(QueueId, MessageRef), Vec<QueueId>>,
+    partly: HashMap<(QueueId, MessageRef), Vec<Targets>>,
+    /// What all chunks cost. Unit: bytes.
+    in_flight_cost: usize,
     next_id: u64,
     next_token: u64,
 }
@@ -106,9 +133,14 @@ impl Pending {
         Some(id)
     }
 
-    /// Returns whether that target has the letter, from an earlier try.
-    pub(crate) fn has_reached(&self, id: u64, target: QueueId) -> bool {
-        self.letters.get(&id).is_some_and(|letter| letter.reached.contains(&target))
+    /// Returns the targets that have the letter from an earlier try.
+    pub(crate) fn reached(&self, id: u64) -> HashSet<QueueId> {
+        self.letters.get(&id).iter().flat_map(|letter| &letter.reached).flat_map(Targets::queues).collect()
+    }
+
+    /// Returns whether more letters may be forwarded, beside those of this cost that are about to be submitted.
+    pub(crate) fn has_room(&self, gathered_cost: usize) -> bool {
+        self.in_flight_cost + gathered_cost < IN_FLIGHT_COST_MAX
     }
 
     /// Ends a letter that has nowhere to go.
@@ -157,6 +189,7 @@ impl Pending {
     /// Notes a chunk that is submitted; returns its token.
     pub(crate) fn sent(&mut self, chunk: Chunk) -> u64 {
         let token = self.token();
+        self.in_flight_cost += chunk.cost;
         self.chunks.insert(token, chunk);
         token
     }
@@ -171,6 +204,7 @@ impl Pending {
     /// Takes a group's answer, and returns what it brings about. `None`: nobody has asked.
     pub(crate) fn answered(&mut self, token: u64, replies: &ChunkReplies) -> Option<Verdict> {
         let chunk = self.chunks.remove(&token)?;
+        self.in_flight_cost -= chunk.cost;
         let (rejected, missing) = match replies {
             ChunkReplies::Applied(answers) => match answers.first() {
                 Some(Answer::Reply(Reply::NotTaken { rejected, missing })) => (&rejected[..], &missing[..]),
@@ -186,11 +220,11 @@ impl Pending {
             let is_in =
                 |slots: &[SlotRange]| slots.iter().any(|range| slot >= range.first && slot - range.first < range.count);
             // The queue has just ended. What must not be lost is routed anew.
-            let is_untaken = letter.source.at_least_once && targets.len() == 1 && is_in(missing);
+            let is_untaken = letter.source.at_least_once && targets.queues().nth(1).is_none() && is_in(missing);
             if is_lost || is_in(rejected) || is_untaken {
                 letter.failed = true;
             } else {
-                letter.reached.extend(targets);
+                letter.reached.push(targets);
             }
             letter.due -= 1;
             if letter.due == 0 {

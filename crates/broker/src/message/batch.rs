@@ -1,10 +1,16 @@
 //! Messages that the broker itself gives to one group: dead letters, histories.
 
 use bytes::Bytes;
-use queue::{Enqueue, EnqueueRun};
+use queue::{Command, Enqueue};
 use types::{Blob, BlobBuilder, GroupId, RecordParts};
 
-use super::route::{Asks, RoutePart};
+use super::{
+    route::{Asks, RoutePart},
+    runs::OpenRuns,
+};
+
+/// A batch with this many bytes of messages is full: as much as a group takes into one log entry. Unit: bytes.
+const BYTES_MAX: usize = 1024 * 1024;
 
 /// A batch in the making.
 #[derive(Debug)]
@@ -13,17 +19,35 @@ pub(crate) struct Batch {
     pub(crate) group: GroupId,
     blob: BlobBuilder,
     enqueue: Enqueue,
+    open_runs: OpenRuns,
+    cost: usize,
 }
 
 impl Batch {
     /// Makes an empty batch.
     pub(crate) fn new(group: GroupId) -> Self {
-        Batch { group, blob: BlobBuilder::default(), enqueue: Enqueue::default() }
+        Batch {
+            group,
+            blob: BlobBuilder::default(),
+            enqueue: Enqueue::default(),
+            open_runs: OpenRuns::default(),
+            cost: 0,
+        }
     }
 
-    /// Returns how large it has become. Unit: bytes.
+    /// Returns what it weighs in flight: its messages, and what they cost in their queues. Unit: bytes.
     pub(crate) fn bytes(&self) -> usize {
-        self.blob.record_bytes()
+        self.blob.record_bytes() + self.cost
+    }
+
+    /// Returns what the messages [cost](Command::cost) in their queues. Unit: bytes.
+    pub(crate) fn cost(&self) -> usize {
+        self.cost
+    }
+
+    /// Returns whether further messages belong in another batch.
+    pub(crate) fn is_full(&self) -> bool {
+        self.blob.record_bytes() >= BYTES_MAX || self.cost >= Command::BATCH_COST_MAX
     }
 
     /// Adds a message for these queues. `is_dead_letter`: its `x-death` is the broker's own.
@@ -37,17 +61,7 @@ impl Batch {
     ) {
         let slot = self.blob.push_stamped(parts, stamp, is_dead_letter);
         self.enqueue.sizes.push(body_size(parts.body));
-        let runs = &mut self.enqueue.runs;
-        for (queue, options) in part.runs(asks) {
-            let run = runs
-                .iter_mut()
-                .rev()
-                .find(|run| run.queue == queue && run.first_slot + run.count == slot && run.options == options);
-            match run {
-                Some(run) => run.count += 1,
-                None => runs.push(EnqueueRun { queue, first_slot: slot, count: 1, options }),
-            }
-        }
+        self.cost += self.open_runs.add(&mut self.enqueue.runs, slot, part, asks);
     }
 
     /// Returns what is to be submitted.

@@ -5,8 +5,11 @@ use queue::{Delay, EnqueueOptions};
 use routing::{QueueRef, Routes};
 use types::{GroupId, QueueId};
 
+/// With up to this many queues, a message costs about as much as the frames of the smallest publish weigh.
+const NARROW_QUEUES_MAX: usize = 2;
+
 /// Where messages with one exchange and routing key go.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Route {
     /// One per group.
     pub(crate) parts: Vec<RoutePart>,
@@ -58,6 +61,11 @@ impl Route {
         for (target, is_delayed, is_history) in delayed.chain(histories) {
             route.part(target.group).special.push(Special { queue: target.queue, is_delayed, is_history });
         }
+        for part in &mut route.parts {
+            // In this order the queues of consecutive messages are matched in one pass, to extend their runs.
+            part.queues.sort_unstable();
+            part.special.sort_unstable_by_key(|special| special.queue);
+        }
         route
     }
 
@@ -80,6 +88,11 @@ impl Route {
     /// Returns how many queues get the message, histories included.
     pub(crate) fn queue_count(&self) -> usize {
         self.parts.iter().map(|part| part.queues.len() + part.special.len()).sum()
+    }
+
+    /// Returns whether a message costs much more in its queues than on the wire.
+    pub(crate) fn is_wide(&self) -> bool {
+        self.queue_count() > NARROW_QUEUES_MAX
     }
 
     /// Returns whether that queue is a destination.

@@ -15,6 +15,7 @@ mod ended_queues;
 mod events;
 mod failover;
 mod fake;
+mod fan_out;
 mod firehose;
 mod get;
 mod history;

@@ -137,17 +137,16 @@ impl Publishing {
         check_destinations(shared, publish, more_keys)?;
         let mut route = Route::of(&shared.routes);
         let has_replies = publish.exchange.is_empty() && add_replies(shared, &mut route, publish, more_keys);
-        if !cacheable || has_replies {
-            return Ok(Some(self.uncached(route)));
+        let route = self.shared_with_last(route);
+        if cacheable && !has_replies {
+            self.routes.put(&publish.exchange, &publish.routing_key, &route);
         }
-        let route = Arc::new(route);
-        self.routes.put(&publish.exchange, &publish.routing_key, &route);
         Ok(Some(route))
     }
 
-    /// A route that depends on more than exchange and key is not cached, but often it is that of the message before,
-    /// whose runs it can join.
-    fn uncached(&mut self, route: Route) -> Arc<Route> {
+    /// Returns the route that was looked up last if it is equal, as it is for all keys of a fanout exchange. The messages
+    /// then share its memory, and one record of confirms.
+    fn shared_with_last(&mut self, route: Route) -> Arc<Route> {
         match &self.last_route {
             Some(last) if **last == route => Arc::clone(last),
             _ => {

@@ -18,8 +18,17 @@ use crate::{failure::Failure, statistics::Count, turn::ROUTING_STEPS};
 pub(crate) enum Taken {
     /// It is done with it.
     Whole,
-    /// Routing has paused. The message is to be handed in again, before any other.
-    Paused,
+    /// The message is to be handed in again, before any other.
+    Paused(Until),
+}
+
+/// What a message that was not taken waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Until {
+    /// Other clients have had the thread.
+    NextTurn,
+    /// The connection has less in flight than it may have.
+    Room,
 }
 
 impl Publishing {
@@ -31,6 +40,9 @@ impl Publishing {
         publish: &Publish,
     ) -> Result<Taken, Failure> {
         cx.note_publisher();
+        if take(&mut self.was_wide) && cx.shared.turns.current.is_over() {
+            return Ok(Taken::Paused(Until::NextTurn));
+        }
         let paused = self.paused.take();
         let was_in_doubt = paused.as_ref().map(|paused| paused.is_in_doubt);
         let now = cx.shared.tables_version();
@@ -42,11 +54,15 @@ impl Publishing {
         let Some(routed) = routed else {
             let is_in_doubt = is_in_doubt();
             self.paused = Some(Box::new(Paused { routes: take(&mut cx.shared.routes), version, is_in_doubt }));
-            return Ok(Taken::Paused);
+            return Ok(Taken::Paused(Until::NextTurn));
         };
         if !routed.route.is_routed && is_in_doubt() {
             // Nobody is told: it is looked for again.
             return Err(Failure::not_found("queue for the message"));
+        }
+        self.was_wide = routed.route.is_wide();
+        if self.was_wide && !publish.transactional && !cx.shared.has_room() {
+            return Ok(Taken::Paused(Until::Room));
         }
         count_publish(cx, endpoint, publish, &routed);
         if publish.transactional {
@@ -121,7 +137,9 @@ impl Publishing {
         cx.shared.stamp_next();
         for part in &route.parts {
             let chunk = endpoint.chunk(cx.shared, part.group);
-            let (slot, bytes) = chunk.publish(route, part, &record, &cx.shared.stamps.bytes, *asks);
+            let cost_before = chunk.publish_cost;
+            let (slot, bytes) = chunk.publish(part, &record, &cx.shared.stamps.bytes, *asks);
+            cx.shared.flow.gathered_cost += chunk.publish_cost - cost_before;
             match (publish.confirm_seq, shared) {
                 (Some(number), Some(id)) => chunk.pending.number_shared(id, slot, number),
                 (Some(number), None) => chunk.pending.number(slot, number),
@@ -132,6 +150,11 @@ impl Publishing {
             }
             chunk.pending.is_final |= properties.is_some() || route.queue_count() > 1;
             cx.shared.tally.published_bytes += u64::from(bytes);
+        }
+        // A commit submits its chunks itself, since it counts their answers.
+        if !publish.transactional && endpoint.outbox.is_full() {
+            self.seal();
+            endpoint.submit(cx.shared);
         }
     }
 }

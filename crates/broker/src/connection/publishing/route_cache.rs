@@ -8,6 +8,8 @@ use crate::message::route::Route;
 
 /// Most routes that a channel remembers. Publishers use few keys, or so many that remembering them is in vain.
 const ROUTES_MAX: usize = 512;
+/// Most queues in the routes that a channel remembers, 256 KiB, unless a single route has more.
+const QUEUES_MAX: usize = 32 * 1024;
 
 /// The state of the node's tables that a cached route was made from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,6 +26,8 @@ pub(crate) struct RouteCache {
     version: TablesVersion,
     last: Option<(RouteKey, Arc<Route>)>,
     routes: HashMap<RouteKey, Arc<Route>>,
+    /// The number of queues in all routes; consecutive routes that share their memory count once.
+    queues: usize,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -59,8 +63,12 @@ impl RouteCache {
 
     /// Remembers a route of the version that was last asked for.
     pub(crate) fn put(&mut self, exchange: &ShortStr, routing_key: &ShortStr, route: &Arc<Route>) {
-        if self.routes.len() >= ROUTES_MAX {
+        if !self.last.as_ref().is_some_and(|(_, last)| Arc::ptr_eq(last, route)) {
+            self.queues += route.queue_count();
+        }
+        if self.routes.len() >= ROUTES_MAX || self.queues > QUEUES_MAX.max(route.queue_count()) {
             self.clear();
+            self.queues = route.queue_count();
         }
         let key = RouteKey { exchange: exchange.compact(), routing_key: routing_key.compact() };
         self.last = Some((key.clone(), Arc::clone(route)));
@@ -71,5 +79,6 @@ impl RouteCache {
     pub(crate) fn clear(&mut self) {
         self.last = None;
         self.routes = HashMap::new();
+        self.queues = 0;
     }
 }

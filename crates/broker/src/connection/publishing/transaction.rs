@@ -8,10 +8,15 @@
 //! as the answers to those before it come, and what was settled goes with the last one: when a part fails, nothing is
 //! settled whose results may be missing.
 
-use std::{collections::VecDeque, mem};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    mem,
+    sync::Arc,
+};
 
 use amqp_connection::{Body, Publish, SettledList, Verb};
 use bytes::Bytes;
+use types::QueueId;
 
 use super::{
     super::{
@@ -29,7 +34,10 @@ const CHUNK_BYTES: usize = 512 * 1024;
 /// What a transaction has gathered, or what is left of it to be committed.
 #[derive(Debug, Default)]
 pub(crate) struct Transaction {
-    publishes: VecDeque<(Publish, Routed)>,
+    /// Each with what it weighs. Unit: bytes.
+    publishes: VecDeque<(Publish, Routed, usize)>,
+    /// The addresses of the wide routes that the publishes keep in memory. Each weighs once.
+    wide_routes: BTreeSet<usize>,
     settlements: Vec<(Verb, SettledList)>,
     /// What the publishes weigh, in the connection's `transaction_bytes` too. Unit: bytes.
     bytes: usize,
@@ -42,14 +50,17 @@ pub(crate) struct Transaction {
 impl Publishing {
     /// Keeps a message until the commit.
     pub(super) fn keep(&mut self, shared: &mut Shared, publish: &Publish, routed: Routed) -> Result<(), Failure> {
-        let bytes = publish_bytes(publish);
+        let mut bytes = publish_bytes(publish);
+        if routed.route.is_wide() && self.transaction.wide_routes.insert(Arc::as_ptr(&routed.route).addr()) {
+            bytes += routed.route.queue_count() * size_of::<QueueId>();
+        }
         let most = shared.services.config().transaction_bytes_max;
         if shared.transaction_bytes + bytes > most {
             return Err(Failure::precondition(format!("transaction holds more than {most} bytes of messages")));
         }
         shared.transaction_bytes += bytes;
         self.transaction.bytes += bytes;
-        self.transaction.publishes.push_back((compacted(publish), routed));
+        self.transaction.publishes.push_back((compacted(publish), routed, bytes));
         Ok(())
     }
 
@@ -63,13 +74,14 @@ impl Publishing {
         let most = cx.shared.services.config().in_flight_bytes_max;
         let mut gathered = 0;
         while cx.shared.in_flight_bytes < most || self.transaction.chunks_due == 0 {
-            let Some((publish, routed)) = self.transaction.publishes.pop_front() else { break };
-            let bytes = publish_bytes(&publish);
+            let Some((publish, routed, bytes)) = self.transaction.publishes.pop_front() else { break };
             self.transaction.bytes -= bytes;
             cx.shared.transaction_bytes -= bytes;
             self.send_on(cx, endpoint, &publish, &routed);
             gathered += bytes;
-            if gathered >= CHUNK_BYTES {
+            // Beyond the limit, each channel that commits may add no more than one message with a wide route.
+            if gathered >= CHUNK_BYTES || endpoint.outbox.is_full() || (routed.route.is_wide() && !cx.shared.has_room())
+            {
                 gathered = 0;
                 self.transaction.expect_answers(endpoint);
                 self.seal();
@@ -96,6 +108,7 @@ impl Transaction {
     pub(crate) fn forget(&mut self, shared: &mut Shared) {
         shared.transaction_bytes -= mem::take(&mut self.bytes);
         self.publishes = VecDeque::new();
+        self.wide_routes.clear();
         self.settlements = Vec::new();
     }
 
@@ -127,6 +140,7 @@ impl Transaction {
 
     /// Ends a commit that is answered; returns whether part of it was not done.
     pub(crate) fn end(&mut self) -> bool {
+        self.wide_routes.clear();
         mem::take(&mut self.has_failed)
     }
 }

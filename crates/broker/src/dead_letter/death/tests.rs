@@ -151,13 +151,13 @@ fn deliveries_that_failed_are_told() {
 fn only_a_rejection_breaks_a_circle() {
     let one = message(&[]);
     let first = rewrite(&one, false, &short("q"), &letter(DeathReason::Expired), None).unwrap();
-    assert!(first.is_cycle(&short("q")));
-    assert!(!first.is_cycle(&short("other")));
+    assert!(first.cycle_queues().any(|queue| queue == b"q"));
+    assert!(!first.cycle_queues().any(|queue| queue == b"other"));
     let two = again(&one, &first);
     let refused = rewrite(&two, true, &short("other"), &letter(DeathReason::Rejected), None).unwrap();
-    assert!(!refused.is_cycle(&short("q")));
+    assert!(!refused.cycle_queues().any(|queue| queue == b"q"));
     let expired = rewrite(&two, true, &short("other"), &letter(DeathReason::Expired), None).unwrap();
-    assert!(expired.is_cycle(&short("q")));
+    assert!(expired.cycle_queues().any(|queue| queue == b"q"));
 }
 
 #[test]

@@ -1,0 +1,53 @@
+//! What a command costs the nodes that apply it.
+//!
+//! The size of a message says little about that: 16 bytes to 5,000 queues change 5,000 queues on every replica. Flow
+//! control and batching therefore count this cost beside the bytes of messages. Its unit is bytes, since it is about the
+//! memory that the machine takes for the command, and CPU time grows in step with that.
+
+use crate::{Command, Delay, EnqueueOptions, EnqueueRun, number};
+
+/// The cost of any command. Unit: bytes.
+const COMMAND_COST: usize = 64;
+/// The cost of a range of delivery numbers. Unit: bytes.
+const RANGE_COST: usize = 16;
+/// The cost of a message in one queue: its size is noted. Unit: bytes.
+const MESSAGE_COST: usize = 4;
+/// The cost of a message with a TTL or a delay in one queue, which may have to keep it apart from its run. Unit: bytes.
+const TIMED_MESSAGE_COST: usize = 32;
+
+impl Command {
+    /// The cost at which a chunk or a log entry takes no more commands. Applying that much takes a few milliseconds, and
+    /// some ten if every message is also delivered. Unit: bytes.
+    pub const BATCH_COST_MAX: usize = 1024 * 1024;
+
+    /// Returns what the command costs, beside the records of its messages. Unit: bytes.
+    pub fn cost(&self) -> usize {
+        let variable = match self {
+            Command::Enqueue(enqueue) => enqueue.runs.iter().map(EnqueueRun::cost).fold(0, usize::saturating_add),
+            Command::Settle { ranges, .. }
+            | Command::Return { ranges, .. }
+            | Command::Discard { ranges, .. }
+            | Command::SettleDead { ranges, .. }
+            | Command::RetryDead { ranges, .. } => ranges.len() * RANGE_COST,
+            _ => 0,
+        };
+        variable.saturating_add(COMMAND_COST)
+    }
+}
+
+impl EnqueueRun {
+    /// The cost of a run, without that of its messages. Unit: bytes.
+    pub const COST: usize = 32;
+
+    fn cost(&self) -> usize {
+        number::index(self.count).saturating_mul(self.options.message_cost()).saturating_add(Self::COST)
+    }
+}
+
+impl EnqueueOptions {
+    /// Returns what a message with these options costs in each of its queues. Unit: bytes.
+    #[inline]
+    pub fn message_cost(&self) -> usize {
+        if self.ttl_ms.is_none() && self.delay == Delay::None { MESSAGE_COST } else { TIMED_MESSAGE_COST }
+    }
+}
