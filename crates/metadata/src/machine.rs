@@ -39,6 +39,7 @@ pub struct Machine {
     last_queue_id: u64,
     pub(crate) cluster: Cluster,
     pub(crate) zones: Zones,
+    pub(crate) feature_level: u32,
     vhosts: BTreeMap<ShortStr, VhostState>,
     users: BTreeMap<ShortStr, User>,
     /// user -> vhost -> permissions

@@ -1,6 +1,7 @@
 //! Encodes and decodes chunks of queue commands.
 
 mod config;
+mod fan_out;
 
 use bytes::Bytes;
 use prost::Message;
@@ -8,10 +9,34 @@ use queue::{Chunk, Command, ConsumerOptions, DeadLetterSource, Delay, Enqueue, E
 use types::{NodeId, QueueId, SeqRange, SessionId, Timestamp};
 
 use self::config::{config_from_wire, config_to_wire};
+pub use self::fan_out::has_fan_out;
 use crate::{DecodeError, generated::shard as wire};
 
-/// Encodes a chunk.
+/// A chunk does not note a cost below this: hundreds of such chunks fit into one log entry. Unit: bytes.
+const NOTED_COST_MIN: usize = 2048;
+
+/// Encodes a chunk so that every version can read it.
 pub fn encode(chunk: &Chunk) -> Bytes {
+    encode_with(chunk, command_to_wire)
+}
+
+/// Encodes a chunk so that queues that get the same messages are named once. Versions below feature level 8 cannot read
+/// the result. Decoding gives each queue the same runs in the same order, but the queues may come in another order.
+pub fn encode_with_target_sets(chunk: &Chunk) -> Bytes {
+    if !has_fan_out(&chunk.commands) {
+        return encode(chunk);
+    }
+    encode_with(chunk, |command| fan_out::to_wire(command).unwrap_or_else(|| command_to_wire(command)))
+}
+
+/// Returns what applying an encoded chunk costs ([`Command::cost`]), without decoding its commands. It is zero for a
+/// chunk that costs little, that an older version has encoded, or that is damaged. Unit: bytes.
+pub fn cost(chunk: &[u8]) -> usize {
+    wire::ChunkCost::decode(chunk).map_or(0, |chunk| usize::try_from(chunk.cost).unwrap_or(usize::MAX))
+}
+
+fn encode_with(chunk: &Chunk, to_wire: impl Fn(&Command) -> wire::Command) -> Bytes {
+    let cost = chunk.commands.iter().map(Command::cost).fold(0, usize::saturating_add);
     let message = wire::Chunk {
         producer_node: chunk.producer.node.0,
         producer_boot: chunk.producer.boot,
@@ -19,7 +44,8 @@ pub fn encode(chunk: &Chunk) -> Bytes {
         session_node: chunk.session.node.0,
         session_serial: chunk.session.serial,
         slots: chunk.slots,
-        commands: chunk.commands.iter().map(command_to_wire).collect(),
+        commands: chunk.commands.iter().map(to_wire).collect(),
+        cost: if cost < NOTED_COST_MIN { 0 } else { u64::try_from(cost).unwrap_or(u64::MAX) },
     };
     message.encode_to_vec().into()
 }
@@ -27,14 +53,15 @@ pub fn encode(chunk: &Chunk) -> Bytes {
 /// Decodes a chunk.
 ///
 /// # Errors
-/// When the bytes are not a chunk, one of its commands is not known to this version, or it has more messages than any
-/// chunk can have.
+/// When the bytes are not a chunk, one of its commands is not known to this version, or it has more messages or runs
+/// than any chunk can have.
 pub fn decode(bytes: Bytes) -> Result<Chunk, DecodeError> {
     let message = wire::Chunk::decode(bytes).map_err(|_| DecodeError::new("chunk"))?;
     let enqueued: u64 = message.commands.iter().map(enqueue_count).sum();
     if enqueued > ENQUEUE_COUNT_MAX {
         return Err(DecodeError::new("enqueue count"));
     }
+    fan_out::check_size(&message.commands)?;
     Ok(Chunk {
         producer: Producer { node: NodeId(message.producer_node), boot: message.producer_boot },
         seq: message.seq,
@@ -56,7 +83,7 @@ fn command_to_wire(command: &Command) -> wire::Command {
         Command::DeleteQueue { queue, if_unused, if_empty } => {
             W::DeleteQueue(wire::DeleteQueue { queue: queue.0, if_unused: *if_unused, if_empty: *if_empty })
         }
-        Command::Enqueue(enqueue) => W::Enqueue(enqueue_to_wire(enqueue)),
+        Command::Enqueue(enqueue) => W::Enqueue(enqueue_to_wire(enqueue, &enqueue.runs)),
         Command::Attach { queue, number, options } => W::Attach(wire::Attach {
             queue: queue.0,
             number: *number,
@@ -95,15 +122,14 @@ fn command_to_wire(command: &Command) -> wire::Command {
     wire::Command { command: Some(command) }
 }
 
-fn enqueue_to_wire(enqueue: &Enqueue) -> wire::Enqueue {
+fn enqueue_to_wire(enqueue: &Enqueue, runs: &[EnqueueRun]) -> wire::Enqueue {
     let uniform = enqueue.sizes.windows(2).all(|pair| pair[0] == pair[1]);
     let sizes = if uniform { enqueue.sizes.iter().take(1).copied().collect() } else { enqueue.sizes.clone() };
-    let runs = enqueue.runs.iter();
     wire::Enqueue {
         first_slot: enqueue.first_slot,
         sizes,
         count: u32::try_from(enqueue.sizes.len()).unwrap_or(u32::MAX),
-        runs: runs.map(run_to_wire).collect(),
+        runs: runs.iter().map(run_to_wire).collect(),
         source: enqueue
             .source
             .as_ref()
@@ -147,6 +173,7 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
             Command::DeleteQueue { queue: QueueId(c.queue), if_unused: c.if_unused, if_empty: c.if_empty }
         }
         W::Enqueue(c) => Command::Enqueue(enqueue_from_wire(c)?),
+        W::FanOut(c) => Command::Enqueue(fan_out::from_wire(c)?),
         W::Attach(c) => Command::Attach {
             queue: QueueId(c.queue),
             number: c.number,
@@ -200,6 +227,7 @@ const ENQUEUE_COUNT_MAX: u64 = 1 << 20;
 fn enqueue_count(command: &wire::Command) -> u64 {
     match &command.command {
         Some(wire::command::Command::Enqueue(enqueue)) => u64::from(enqueue.count),
+        Some(wire::command::Command::FanOut(fan_out)) => fan_out.messages.as_ref().map_or(0, |all| all.count.into()),
         _ => 0,
     }
 }

@@ -208,16 +208,19 @@ fn password_hashes_of_argon2id_are_written_and_read_as_ever() {
     assert_eq!(meta::decode_snapshot(snapshot).unwrap(), machine);
 }
 
-#[test]
-fn zones_of_members_are_written_and_read_as_ever() {
-    let member = |node: u64| metadata::Member {
+fn member(node: u64) -> metadata::Member {
+    metadata::Member {
         node: NodeId(node),
         name: ShortStr::truncated(&format!("n{node}")),
         uuid: Bytes::from(format!("disk {node}")),
         address: format!("host-{node}:1"),
         state: metadata::MemberState::Up,
         replaces: None,
-    };
+    }
+}
+
+#[test]
+fn zones_of_members_are_written_and_read_as_ever() {
     let zone = |node, zone| metadata::ClusterCommand::SetZone { node: NodeId(node), zone: ShortStr::from_static(zone) };
     let commands = [
         metadata::ClusterCommand::Record(metadata::Cluster::founded((1..=3).map(member), 2)),
@@ -236,6 +239,39 @@ fn zones_of_members_are_written_and_read_as_ever() {
     let written = commands.iter().map(meta::encode_command).chain(snapshot.iter().map(|(_, segment)| segment.clone()));
     let kept = golden("metadata-zones.bin", &written.collect::<Vec<_>>());
     for (bytes, command) in kept.iter().zip(&commands) {
+        assert_eq!(meta::decode_command(bytes.clone()).as_ref(), Ok(command));
+    }
+    assert_eq!(meta::decode_snapshot(snapshot).unwrap(), machine);
+}
+
+#[test]
+fn target_sets_and_the_feature_level_that_allows_them_are_written_and_read_as_ever() {
+    let run = |queue: u64, first_slot: u32| {
+        let options = EnqueueOptions { priority: Some(3), ttl_ms: Some(u64::from(first_slot)), delay: Delay::For(9) };
+        EnqueueRun { queue: QueueId(queue * 5), first_slot, count: 1, options }
+    };
+    // The first 300 queues get both messages, the others the second.
+    let runs = (1..=300).flat_map(|queue| [run(queue, 0), run(queue, 1)]).chain((301..400).map(|queue| run(queue, 1)));
+    let source = Some(DeadLetterSource { queue: QueueId(2), numbers: vec![7, 8] });
+    let enqueue = Enqueue { first_slot: 0, sizes: vec![10, 20], runs: runs.collect(), source };
+    let wide = Chunk { seq: 4, slots: 2, commands: vec![Command::Enqueue(enqueue)], ..Chunk::default() };
+    let commands = [
+        metadata::ClusterCommand::Record(metadata::Cluster::founded([member(1)], 2)),
+        metadata::ClusterCommand::UseFeatureLevel { level: 8 },
+        metadata::ClusterCommand::UseFeatureLevel { level: 3 },
+    ]
+    .map(metadata::Command::Cluster);
+    let mut machine = metadata::Machine::new();
+    for command in &commands {
+        machine.apply(command, Timestamp(1));
+    }
+    assert_eq!(machine.feature_level(), 8, "the level never falls");
+    let snapshot = meta::encode_snapshot(&machine);
+    let mut written = vec![chunk::encode_with_target_sets(&wide)];
+    written.extend(commands.iter().map(meta::encode_command).chain(snapshot.iter().map(|(_, part)| part.clone())));
+    let kept = golden("format-3.bin", &written);
+    assert_eq!(chunk::decode(kept[0].clone()), Ok(wide));
+    for (bytes, command) in kept[1..].iter().zip(&commands) {
         assert_eq!(meta::decode_command(bytes.clone()).as_ref(), Ok(command));
     }
     assert_eq!(meta::decode_snapshot(snapshot).unwrap(), machine);

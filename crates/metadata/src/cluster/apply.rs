@@ -35,7 +35,8 @@ impl Cluster {
                 }
                 self.set_placement(*group, |placement| placement.leader = *leader)
             }
-            // The machine keeps the zones, beside the cluster.
+            // The machine keeps the feature level and the zones, beside the cluster.
+            ClusterCommand::UseFeatureLevel { .. } => Ok(Reply::Done(Change::Unchanged)),
             ClusterCommand::SetZone { node, zone: _ } => {
                 self.need_members(std::iter::once(node))?;
                 Ok(Reply::Done(Change::Unchanged))

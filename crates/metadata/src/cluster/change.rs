@@ -69,6 +69,12 @@ pub enum ClusterCommand {
         /// Its zone; empty: none.
         zone: ShortStr,
     },
+    /// Allows what is new up to a feature level in all logs: see [`Machine::feature_level`](crate::Machine::feature_level).
+    /// Changes nothing when the cluster uses that level or a higher one.
+    UseFeatureLevel {
+        /// The level, which all members must understand.
+        level: u32,
+    },
 }
 
 /// A node that asks to be a member, for [`ClusterCommand::Admit`].

@@ -17,6 +17,13 @@ pub(crate) fn apply(
         machine.zones.set(*node, zone);
         reply = Reply::Done(if machine.zones == before.1 { Change::Unchanged } else { Change::Updated });
     }
+    if let ClusterCommand::UseFeatureLevel { level } = *command
+        && level > machine.feature_level
+    {
+        machine.feature_level = level;
+        reply = Reply::Done(Change::Updated);
+        events.push(Event::ClusterChanged);
+    }
     machine.zones.keep_members(&machine.cluster);
     let heir = if let ClusterCommand::Remove { heir, .. } = command { *heir } else { None };
     for node in before.0.members.keys().filter(|node| machine.cluster.is_gone(**node)).copied().collect::<Vec<_>>() {

@@ -43,6 +43,10 @@ fn put_record(out: &mut BytesMut, record: &Record) {
                 put_bytes(out, zone.as_bytes());
             }
         }
+        Record::FeatureLevel(level) => {
+            out.put_u8(13);
+            out.put_u32_le(*level);
+        }
         Record::Vhost(vhost) => put_vhost(out, vhost),
         Record::User(user) => put_user(out, user),
         Record::Permissions { user, vhost, permissions } => {

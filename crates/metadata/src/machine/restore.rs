@@ -21,6 +21,8 @@ pub enum Record {
     Cluster(Cluster),
     /// The zones of members; missing when no member has one. Nodes of feature levels below 4 do not know it.
     Zones(Zones),
+    /// The feature level that the cluster uses; missing until one is enabled. Nodes of levels below 8 do not know it.
+    FeatureLevel(u32),
     /// A vhost.
     Vhost(Vhost),
     /// A user.
@@ -104,6 +106,7 @@ impl Machine {
         std::iter::once(head)
             .chain(cluster.map(Record::Cluster))
             .chain(zones.map(Record::Zones))
+            .chain((self.feature_level > 0).then_some(Record::FeatureLevel(self.feature_level)))
             .chain(self.vhosts().cloned().map(Record::Vhost))
             .chain(self.users().cloned().map(Record::User))
             .chain(permissions)
@@ -163,6 +166,7 @@ impl Machine {
             }
             Record::Cluster(cluster) => self.cluster = cluster,
             Record::Zones(zones) => self.zones = zones,
+            Record::FeatureLevel(level) => self.feature_level = level,
             Record::Vhost(vhost) => {
                 let (name, tags) = (vhost.name.compact(), vhost.tags.iter().map(|tag| tag.compact()).collect());
                 self.insert_vhost(Vhost { name, tags, ..vhost }, events);
@@ -233,6 +237,7 @@ impl Machine {
             Record::Head { .. }
             | Record::Cluster(_)
             | Record::Zones(_)
+            | Record::FeatureLevel(_)
             | Record::Vhost(_)
             | Record::User(_)
             | Record::Permissions { .. }

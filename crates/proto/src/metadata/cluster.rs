@@ -32,6 +32,7 @@ pub(super) fn command_to_wire(command: &ClusterCommand) -> wire::ClusterCommand 
             W::Prefer(wire::PreferLeader { group: group.0, leader: number(*leader) })
         }
         ClusterCommand::SetZone { node, zone } => W::SetZone(zone_to_wire(*node, zone)),
+        ClusterCommand::UseFeatureLevel { level } => W::UseFeatureLevel(*level),
     };
     wire::ClusterCommand { command: Some(command) }
 }
@@ -55,6 +56,7 @@ pub(super) fn command_from_wire(command: wire::ClusterCommand) -> Option<Cluster
         }
         W::Prefer(c) => ClusterCommand::Prefer { group: GroupId(c.group), leader: some_node(c.leader) },
         W::SetZone(c) => ClusterCommand::SetZone { node: NodeId(c.node), zone: name(c.zone)? },
+        W::UseFeatureLevel(level) => ClusterCommand::UseFeatureLevel { level },
     })
 }
 

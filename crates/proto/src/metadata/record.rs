@@ -23,6 +23,7 @@ pub(super) fn to_wire(record: &Record) -> wire::Record {
         }
         Record::Cluster(cluster) => W::Cluster(cluster::to_wire(cluster)),
         Record::Zones(zones) => W::Zones(cluster::zones_to_wire(zones)),
+        Record::FeatureLevel(level) => W::FeatureLevel(*level),
         Record::Vhost(vhost) => W::Vhost(vhost_to_wire(vhost)),
         Record::User(user) => W::User(wire::PutUser {
             user: user.name.bytes(),
@@ -151,6 +152,7 @@ pub(super) fn from_wire(record: wire::Record) -> Option<Record> {
         W::Head(head) => Record::Head { bootstrapped: head.bootstrapped, last_queue_id: QueueId(head.last_queue_id) },
         W::Cluster(cluster) => Record::Cluster(cluster::from_wire(cluster)?),
         W::Zones(zones) => Record::Zones(cluster::zones_from_wire(zones)?),
+        W::FeatureLevel(level) => Record::FeatureLevel(level),
         W::Vhost(vhost) => Record::Vhost(vhost_from_wire(vhost)?),
         W::User(user) => Record::User(User {
             name: name(user.user)?,

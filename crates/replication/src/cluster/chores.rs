@@ -143,6 +143,7 @@ pub(crate) fn in_words(cluster: &Cluster, command: &ClusterCommand) -> String {
         | ClusterCommand::Admit(_)
         | ClusterCommand::Moved { .. }
         | ClusterCommand::Prefer { .. }
-        | ClusterCommand::SetZone { .. } => "members change".to_owned(),
+        | ClusterCommand::SetZone { .. }
+        | ClusterCommand::UseFeatureLevel { .. } => "members change".to_owned(),
     }
 }
