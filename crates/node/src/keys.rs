@@ -117,7 +117,10 @@ pub(crate) const KEYS: &[Key] = &[
     key("peer_tls.key", "PEM file with that certificate's private key; empty: tls.key"),
     key("peer_tls.ca", "PEM file with the authorities that sign the certificates of nodes; empty: tls.ca"),
     key("peer_tls.revoked", "Files with lists of revoked certificates of nodes; empty: tls.revoked"),
-    key("storage.memory_mb", "Memory for data that is not in table files yet, in MiB"),
+    key(
+        "storage.memory_mb",
+        "Memory for data that is not in table files yet, in MiB; at most half of the memory high watermark is used",
+    ),
     key(
         "storage.disk_free_limit_mb",
         "The node blocks publishers when less disk space is free than this and what its store needs, in MiB",

@@ -1,4 +1,4 @@
-//! How much memory the process uses and may use, as the operating system counts it.
+//! How much memory the process uses and may use, as the operating system counts it, and the return of freed memory.
 
 mod control_groups;
 
@@ -17,6 +17,16 @@ pub(crate) fn resident_bytes() -> Option<u64> {
 pub(crate) fn limit_bytes() -> Option<u64> {
     let machine = field_kib(&fs::read_to_string("/proc/meminfo").ok()?, "MemTotal:").map(|kib| kib * KIB);
     machine.into_iter().chain(control_groups::limit(Path::new("/"))).min()
+}
+
+/// Has a thread of the allocator return freed memory to the operating system, within about ten seconds. Without it, a
+/// thread returns memory only while it allocates more: a node that an alarm has made idle would stay above its limit.
+pub(crate) fn return_freed_memory() {
+    let started = tikv_jemalloc_ctl::max_background_threads::write(1)
+        .and_then(|()| tikv_jemalloc_ctl::background_thread::write(true));
+    if let Err(error) = started {
+        tracing::warn!(%error, "cannot start the allocator's background thread, an idle node may keep freed memory");
+    }
 }
 
 /// The value of a line such as `VmRSS:     1234 kB`.

@@ -50,6 +50,7 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
     let config = Config::load(flags)?;
     logging::start_node(&config.log)?;
     config.tell_notes();
+    memory::return_freed_memory();
     // HTTP ends first: its requests use the other runtime.
     let messages = threads::for_messages(config.node.threads)?;
     let http = threads::for_http()?;
@@ -271,7 +272,7 @@ fn open_store(config: &Config, open_files: usize, root: &Shutdown) -> anyhow::Re
         root.fail(format!("storage failed: {error}"));
         end_soon();
     }));
-    options.memory_bytes = config.storage.memory_mb * 1024 * 1024;
+    options.memory_bytes = store_memory_bytes(config);
     options.open_files = open_files;
     let store = RocksStore::open(damage::store(dir), options);
     if let Err(error) = &store
@@ -280,6 +281,23 @@ fn open_store(config: &Config, open_files: usize, root: &Shutdown) -> anyhow::Re
         damage::note(dir, error);
     }
     store.with_context(|| format!("cannot open the store in {}", dir.display()))
+}
+
+/// The store's write buffers get what is set, but no more than half of the memory limit: with more, steady publishing
+/// alone would raise the memory alarm.
+fn store_memory_bytes(config: &Config) -> usize {
+    let wanted_bytes = config.storage.memory_mb * 1024 * 1024;
+    let limit = Resources::new(config.resource_limits(), memory::limit_bytes(), memory::resident_bytes).limits().memory;
+    let memory_bytes =
+        limit.and_then(|limit| usize::try_from(limit / 2).ok()).map_or(wanted_bytes, |half| half.min(wanted_bytes));
+    if memory_bytes < wanted_bytes {
+        tracing::warn!(
+            memory_bytes,
+            wanted_bytes,
+            "storage.memory_mb is more than half of the memory high watermark, the store uses less"
+        );
+    }
+    memory_bytes
 }
 
 /// The process ends, whatever else still waits for a disk that has failed.

@@ -25,7 +25,9 @@ impl Features {
     pub(crate) const SENDERS: Features = Features(6);
     /// Streams have marks. Older versions keep them, but cannot read a checkpoint with one above 2^60.
     pub(crate) const MARKS: Features = Features(7);
+    /// Chunks may name the queues of their messages in target sets. The metadata says when the cluster uses this level.
+    pub(crate) const TARGET_SETS: Features = Features(8);
     /// The level of this version. Whatever is new in a log gets the next level, and is proposed only when all nodes
     /// have reached it.
-    pub(crate) const OWN: Features = Features::MARKS;
+    pub(crate) const OWN: Features = Features::TARGET_SETS;
 }

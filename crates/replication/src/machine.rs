@@ -51,6 +51,11 @@ pub(crate) trait Machine: Send + 'static {
         None
     }
 
+    /// Returns whether the entries since this last returned true have cost so much that other tasks should get the thread.
+    fn is_time_to_yield(&mut self) -> bool {
+        false
+    }
+
     /// Returns `None` when more entries may be applied. When too many effects wait, returns a notification after which
     /// to ask again.
     fn congested(&self) -> Option<Arc<Notify>> {

@@ -17,6 +17,8 @@ const FAILED: &str = "quorate_replication_groups_failed";
 const WITHOUT_MAJORITY: &str = "quorate_replication_groups_without_majority";
 const NODE_UP: &str = "quorate_replication_node_up";
 const CLOCK_OFF: &str = "quorate_replication_clock_off_ms";
+const CACHE: &str = "quorate_replication_cache_bytes";
+const CACHE_BUDGET: &str = "quorate_replication_cache_budget_bytes";
 
 /// All metrics of this crate.
 pub const METRICS: &[Metric] = &[
@@ -42,6 +44,12 @@ pub const METRICS: &[Metric] = &[
         REPLAY_PAUSED,
         Unit::Milliseconds,
         "Milliseconds for which such reads paused to leave room for publishers",
+    ),
+    Metric::gauge(CACHE, Unit::Bytes, "Memory used by the caches of log entries and of table file blocks"),
+    Metric::gauge(
+        CACHE_BUDGET,
+        Unit::Bytes,
+        "Memory that the caches may use; it shrinks as the node approaches its memory high watermark",
     ),
     Metric::gauge(LED, Unit::Count, "Groups of queues that this node leads"),
     Metric::gauge(
@@ -100,6 +108,13 @@ pub(crate) fn snapshot_installed() {
 #[expect(clippy::as_conversions, clippy::cast_precision_loss, reason = "a gauge is a float")]
 pub(crate) fn clock_off(ms: u64) {
     gauge!(CLOCK_OFF).set(ms as f64);
+}
+
+#[cfg(feature = "rocks")]
+#[expect(clippy::as_conversions, clippy::cast_precision_loss, reason = "a gauge is a float")]
+pub(crate) fn caches(used_bytes: usize, budget_bytes: usize) {
+    gauge!(CACHE).set(used_bytes as f64);
+    gauge!(CACHE_BUDGET).set(budget_bytes as f64);
 }
 
 pub(crate) fn groups_failed(count: usize) {

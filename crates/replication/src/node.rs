@@ -20,6 +20,7 @@ mod stall;
 mod start;
 mod stored;
 mod streams;
+mod target_sets;
 mod zones;
 
 use std::{
@@ -69,7 +70,7 @@ use crate::{
     metrics,
     peers::{Peers, alarms::Alarms, ask::Asking, counts::Counts, health::Health, liveness::Liveness},
     queues::{client::GroupClient, effects::EffectQueue, shard::ShardMachine},
-    raft::{batcher::Route, group::Group, network::Asked},
+    raft::{batcher::Route, cache_budget::CacheBudget, group::Group, network::Asked},
     rounds::Rounds,
 };
 
@@ -122,6 +123,8 @@ struct Inner {
     forwarded: AtomicU64,
     looks: Looks,
     streams: streams::Streams,
+    target_sets: target_sets::TargetSets,
+    caches: Arc<CacheBudget>,
     rounds: Rounds,
     /// Peers that lead groups and were told of the pace of this node's sessions since the link to them came up.
     paced: Mutex<BTreeSet<NodeId>>,
@@ -246,7 +249,8 @@ impl Groups for Replication {
             self.0.look(Request { group, session, token, commands })
         };
         if let Err(Request { commands, .. }) = looked {
-            self.0.client(group).submit(session, token, commands, blob);
+            let encoding = self.0.encoding(&commands);
+            self.0.client(group).submit(encoding, session, token, commands, blob);
         }
         if group.local_node().is_some_and(|node| !self.is_node_up(node)) {
             self.0.memories.look();

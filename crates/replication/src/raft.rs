@@ -4,6 +4,7 @@
 //! must not know whether the replicated [`Machine`](crate::machine::Machine) has queues or metadata in it.
 
 pub(crate) mod batcher;
+pub(crate) mod cache_budget;
 pub(crate) mod checkpoints;
 pub(crate) mod entry_cache;
 pub(crate) mod group;

@@ -202,6 +202,15 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
     /// When the disk fails.
     fn write_node_value(&self, name: &str, value: Bytes) -> Result<(), Error>;
 
+    /// Raises the store's format to 3: its log entries may have target sets, and versions that cannot read these do not
+    /// open it. Blocks until that is durable. A store that no other version opens has nothing to do.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    fn mark_target_sets(&self) -> Result<(), Error> {
+        Ok(())
+    }
+
     /// Whether the store is in memory, so that no call ever waits for a disk.
     fn is_in_memory(&self) -> bool {
         false

@@ -18,6 +18,8 @@ use crate::Error;
 pub(crate) const FORMAT: u32 = 1;
 /// The same layouts, with message records that may have stamps.
 pub(crate) const FORMAT_STAMPED: u32 = 2;
+/// The same layouts, with log entries that may have target sets.
+pub(crate) const FORMAT_TARGET_SETS: u32 = 3;
 /// Key of [`FORMAT`] in the default family.
 pub(crate) const FORMAT_KEY: &[u8] = b"format";
 

@@ -21,6 +21,9 @@ use std::{
     thread::{self, JoinHandle},
 };
 
+use parking_lot::Mutex;
+use rocksdb::Cache;
+
 pub(crate) use self::disk::{Disk, Families};
 use self::{compactor::Compactor, space::Pace};
 pub use self::{space::Space, statistics::StorageStatistics};
@@ -39,6 +42,11 @@ pub struct RocksStore {
     watch: Arc<Watch>,
     path: PathBuf,
     pace: Pace,
+    /// The folder's format, which never falls.
+    format: Mutex<u32>,
+    /// Blocks of table files.
+    cache: Cache,
+    cache_bytes_max: usize,
     /// The way to the writer. Present until the store is dropped.
     operations: Option<Sender<Queued>>,
     /// Ends the compactor when it is dropped.
@@ -53,7 +61,9 @@ impl RocksStore {
     /// When another process holds the folder, when it was written by another version, or when the disk fails.
     pub fn open(path: impl AsRef<Path>, options: Options) -> Result<Arc<Self>, Error> {
         let path = path.as_ref().to_path_buf();
-        let disk = Arc::new(open::open(&path, &options)?);
+        let cache = Cache::new_lru_cache(options.cache_bytes);
+        let (disk, format) = open::open(&path, &options, &cache)?;
+        let disk = Arc::new(disk);
         let watch = Arc::new(Watch::new(options.on_fatal));
         // No call may wait for the disk: it may come from a thread that everything else runs on. What is large is held back by who
         // queues it, as `LogStore::queued_bytes` says; what is small follows from it.
@@ -64,6 +74,9 @@ impl RocksStore {
             watch: Arc::clone(&watch),
             path,
             pace: Pace::new(),
+            format: Mutex::new(format),
+            cache,
+            cache_bytes_max: options.cache_bytes,
             operations: Some(operations),
             compacting: None,
             threads: Vec::with_capacity(3),
@@ -85,7 +98,26 @@ impl RocksStore {
     /// # Errors
     /// When the disk fails.
     pub fn mark_stamped(&self) -> Result<(), Error> {
-        open::write_format(&self.disk.db, crate::keys::FORMAT_STAMPED)
+        self.raise_format(crate::keys::FORMAT_STAMPED)
+    }
+
+    /// Sets how much memory the blocks of table files may take, at most [`Options::cache_bytes`]. Unit: bytes.
+    pub fn limit_cache(&self, bytes: usize) {
+        self.cache.clone().set_capacity(bytes.min(self.cache_bytes_max));
+    }
+
+    /// Returns how much memory the blocks of table files take. Unit: bytes.
+    pub fn cache_bytes(&self) -> usize {
+        self.cache.get_usage()
+    }
+
+    fn raise_format(&self, to: u32) -> Result<(), Error> {
+        let mut format = self.format.lock();
+        if *format < to {
+            open::write_format(&self.disk.db, to)?;
+            *format = to;
+        }
+        Ok(())
     }
 
     fn start(&mut self, name: &'static str, body: impl FnOnce() + Send + 'static) -> Result<(), Error> {

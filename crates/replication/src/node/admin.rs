@@ -369,6 +369,9 @@ impl Inner {
     /// Returns the lowest level at which a node understands what the metadata has.
     fn used_features(&self) -> Features {
         let machine = self.meta.read();
+        if machine.feature_level() > 0 {
+            return Features(machine.feature_level());
+        }
         if machine.uses_senders() {
             return Features::SENDERS;
         }

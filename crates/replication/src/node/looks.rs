@@ -21,6 +21,7 @@ use crate::{
     api::{Answer, ChunkReplies},
     features::Features,
     peers::wire,
+    queues::client::Encoding,
 };
 
 /// Most queues that are asked for at once.
@@ -106,7 +107,7 @@ impl Inner {
     }
 
     fn submit(&self, Request { group, session, token, commands }: Request) {
-        self.client(group).submit(session, token, commands, Blob::default());
+        self.client(group).submit(Encoding::Plain, session, token, commands, Blob::default());
     }
 
     fn tell(&self, Request { group, session, token, commands }: Request, depths: &[(u64, u32)]) {

@@ -1,6 +1,8 @@
 //! How much memory and disk this node uses, and the limits at which it blocks publishers on all nodes.
 
 #[cfg(feature = "rocks")]
+mod caches;
+#[cfg(feature = "rocks")]
 mod watch;
 
 use parking_lot::Mutex;

@@ -26,7 +26,8 @@ impl Route for Routes {
         } else if group == GroupId::local(self.node) {
             self.local.push(submission);
         } else if let Some(batcher) = self.batchers.read().get(&group) {
-            batcher.push(submission);
+            let cost = if group == GroupId::META { 0 } else { proto::chunk::cost(&submission.chunk) };
+            batcher.push_with_cost(submission, cost);
         }
     }
 }

@@ -190,6 +190,8 @@ impl Inner {
             forwarded: AtomicU64::new(0),
             looks: Looks::default(),
             streams: super::streams::Streams::default(),
+            target_sets: super::target_sets::TargetSets::default(),
+            caches: Arc::default(),
             rounds: Rounds::begin(),
             paced: Mutex::default(),
         }
@@ -264,7 +266,7 @@ impl Inner {
         let batcher = Arc::new(Batcher::default());
         self.routes.batchers.write().insert(GroupId::META, Arc::clone(&batcher));
         let machine = MetaMachine::new(Arc::clone(&self.meta), Arc::clone(&batcher));
-        let group = Group::open(context, GroupId::META, machine, batcher, Arc::default(), founding).await?;
+        let group = Group::open(context, GroupId::META, machine, batcher, self.caches.new_cache(), founding).await?;
         drop(self.meta_group.set(Arc::clone(&group)));
         let supervisor = self.supervisor(context, group);
         telemetry::task::spawn(TaskKind::Critical(context.shutdown.clone()), "metadata supervisor", supervisor.run());
@@ -281,7 +283,7 @@ impl Inner {
         let batcher = Arc::new(Batcher::default());
         self.routes.batchers.write().insert(id, Arc::clone(&batcher));
         let queue = Arc::new(EffectQueue::default());
-        let cache = Arc::new(EntryCache::default());
+        let cache = self.caches.new_cache();
         let deadlines: Arc<Deadlines> = Arc::default();
         let machine = ShardMachine::new(
             id,

@@ -17,7 +17,10 @@ use types::{Blob, GroupId, NodeId, SessionId};
 
 use crate::{
     api::{ChunkReplies, Sessions},
-    peers::answers::{AnswerResult, Answered},
+    peers::{
+        MESSAGE_BYTES_MAX,
+        answers::{AnswerResult, Answered},
+    },
     raft::batcher::{Route, Submission},
 };
 
@@ -32,6 +35,19 @@ const TICKS_OF_GRACE: u32 = 3;
 /// Most bytes of messages that are kept for a group that does not answer, when nobody waits for them any more. This
 /// suffices for the messages of one moment: each client that is refused sends its next one. Unit: bytes.
 const KEPT_BYTES_MAX: usize = 1024 * 1024;
+
+/// The largest chunk with its messages. It has to fit into one message between nodes, with what is wrapped around it on
+/// the way to the leader and from there to the followers. Unit: bytes.
+const SUBMISSION_BYTES_MAX: usize = MESSAGE_BYTES_MAX - 4 * 1024 * 1024;
+
+/// How a chunk names the queues of its messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Encoding {
+    /// With each run, which every version can read.
+    Plain,
+    /// In [target sets](proto::chunk::encode_with_target_sets).
+    TargetSets,
+}
 
 pub(crate) struct GroupClient {
     group: GroupId,
@@ -110,7 +126,15 @@ impl GroupClient {
         GroupClient { group, node, route, sessions, inner: Mutex::new(inner) }
     }
 
-    pub(crate) fn submit(&self, session: SessionId, token: u64, commands: Vec<Command>, blob: Blob) {
+    /// Sends commands to the group. The session gets an answer with its token in any case.
+    pub(crate) fn submit(
+        &self,
+        encoding: Encoding,
+        session: SessionId,
+        token: u64,
+        commands: Vec<Command>,
+        blob: Blob,
+    ) {
         let mut inner = self.inner.lock();
         if inner.is_given_up && inner.kept_bytes >= KEPT_BYTES_MAX && blob.slot_count() > 0 {
             // More would fill the memory. Commands alone are small, and some must not be lost: that a session is over.
@@ -118,28 +142,41 @@ impl GroupClient {
             self.sessions.replied(session, self.group, token, ChunkReplies::Unavailable);
             return;
         }
-        let submission = self.enqueue(&mut inner, session, token, commands, blob);
+        let Some(submission) = self.enqueue(&mut inner, encoding, (session, token), commands, blob) else {
+            drop(inner);
+            tracing::warn!(group_id = %self.group, %session, bytes_max = SUBMISSION_BYTES_MAX, "refused a request that is too large to replicate");
+            self.sessions.replied(session, self.group, token, ChunkReplies::Unavailable);
+            return;
+        };
         if let Some((leader, _)) = inner.leader {
             self.route.submit(leader, self.group, submission);
         }
     }
 
+    /// Numbers a chunk and keeps it. Returns `None` for one that no link would carry: with a number it would be sent again
+    /// and again, and hold up all later chunks of this node.
     fn enqueue(
         &self,
         inner: &mut Inner,
-        session: SessionId,
-        token: u64,
+        encoding: Encoding,
+        (session, token): (SessionId, u64),
         commands: Vec<Command>,
         blob: Blob,
-    ) -> Submission {
+    ) -> Option<Submission> {
         let seq = inner.next_seq;
-        inner.next_seq += 1;
         let producer = Producer { node: self.node, boot: inner.boot };
         let chunk = Chunk { producer, seq, session, commands, slots: blob.slot_count() };
-        let chunk = proto::chunk::encode(&chunk);
+        let chunk = match encoding {
+            Encoding::Plain => proto::chunk::encode(&chunk),
+            Encoding::TargetSets => proto::chunk::encode_with_target_sets(&chunk),
+        };
+        if chunk.len() + blob.as_bytes().len() > SUBMISSION_BYTES_MAX {
+            return None;
+        }
+        inner.next_seq += 1;
         let submission = Submission { chunk: chunk.clone(), blob: blob.clone() };
         inner.in_flight.push_back(Some(Pending { session, token, is_awaited: true, chunk, blob }));
-        submission
+        Some(submission)
     }
 
     /// Notes that a node leads the group, and sends it everything that is unanswered. A leader of an older term is
@@ -157,7 +194,8 @@ impl GroupClient {
         inner.gap_resent = 0;
         if inner.in_flight.is_empty() && inner.next_seq > 1 {
             // Idle consumers hear nothing when the group has given this node up meanwhile: an empty chunk asks.
-            self.enqueue(&mut inner, SessionId { node: self.node, serial: 0 }, 0, Vec::new(), Blob::default());
+            let nobody = SessionId { node: self.node, serial: 0 };
+            self.enqueue(&mut inner, Encoding::Plain, (nobody, 0), Vec::new(), Blob::default());
         }
         self.resend(&inner);
     }

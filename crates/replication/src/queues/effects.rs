@@ -52,6 +52,7 @@ impl Effects {
         loop {
             let effects = self.queue.take();
             if effects.is_empty() {
+                self.bodies.rest();
                 self.queue.woken().await;
                 continue;
             }

@@ -63,10 +63,19 @@ impl LocalGroup {
     pub(crate) async fn run(self) {
         let mut index = 0;
         let mut pace = Pace::default();
+        // What was applied since other tasks last had the thread.
+        let mut cost = 0_usize;
         loop {
             let mut batch: Vec<Submission> = {
                 let mut waiting = self.queue.waiting.lock();
-                let count = waiting.len().min(BATCH_MAX);
+                let is_in_batch = |submission: &&Submission| {
+                    let has_room = cost < Command::BATCH_COST_MAX;
+                    if has_room {
+                        cost = cost.saturating_add(proto::chunk::cost(&submission.chunk));
+                    }
+                    has_room
+                };
+                let count = waiting.iter().take(BATCH_MAX).take_while(is_in_batch).count();
                 waiting.drain(..count).collect()
             };
             let due = deadlines::due(&self.machine.lock());
@@ -90,6 +99,10 @@ impl LocalGroup {
             }
             index += 1;
             self.apply(index, batch);
+            if cost >= Command::BATCH_COST_MAX {
+                cost = 0;
+                tokio::task::yield_now().await;
+            }
             while let Some(drained) = self.effects.congested() {
                 drained.notified().await;
             }

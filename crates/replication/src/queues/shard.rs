@@ -32,6 +32,8 @@ pub(crate) struct ShardMachine {
     awaited: BTreeMap<QueueId, watch::Sender<()>>,
     /// The streams whose consumers are watched, in the same way.
     watched: BTreeMap<QueueId, watch::Sender<()>>,
+    /// What the commands have cost since other tasks were last given the thread. Unit: bytes.
+    cost: usize,
 }
 
 impl std::fmt::Debug for ShardMachine {
@@ -57,6 +59,7 @@ impl ShardMachine {
             store,
             awaited: BTreeMap::new(),
             watched: BTreeMap::new(),
+            cost: 0,
         }
     }
 
@@ -150,6 +153,8 @@ impl Machine for ShardMachine {
         if !self.awaited.is_empty() || !self.watched.is_empty() {
             self.wake_readers(&chunks);
         }
+        let costs = chunks.iter().flat_map(|chunk| &chunk.commands).map(Command::cost);
+        self.cost = costs.fold(self.cost, usize::saturating_add);
         metrics::applied(batch.blob.slot_count());
         if at.leading {
             self.effects.push(Effect::Outcome(outcome));
@@ -204,6 +209,14 @@ impl Machine for ShardMachine {
 
     fn unsettled(&self) -> Option<Arc<Notify>> {
         self.effects.unsettled()
+    }
+
+    fn is_time_to_yield(&mut self) -> bool {
+        let is_time = self.cost >= Command::BATCH_COST_MAX;
+        if is_time {
+            self.cost = 0;
+        }
+        is_time
     }
 
     fn congested(&self) -> Option<Arc<Notify>> {

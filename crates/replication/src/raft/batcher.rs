@@ -9,6 +9,7 @@ use std::collections::VecDeque;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use parking_lot::Mutex;
+use queue::Command;
 use tokio::sync::Notify;
 use types::{Blob, GroupId, NodeId, Timestamp};
 
@@ -58,7 +59,8 @@ pub(crate) struct Batcher {
 
 #[derive(Debug, Default)]
 struct State {
-    queue: VecDeque<Submission>,
+    /// The chunks that wait, each with what applying it costs. Unit: bytes.
+    queue: VecDeque<(Submission, usize)>,
     leading: Option<u64>,
     /// Size of the chunks in the queue. Unit: bytes.
     queued_bytes: usize,
@@ -81,14 +83,19 @@ impl State {
 }
 
 impl Batcher {
-    /// Queues a chunk; drops it when this node does not lead.
+    /// Queues a chunk that costs little to apply; drops it when this node does not lead.
     pub(crate) fn push(&self, submission: Submission) {
+        self.push_with_cost(submission, 0);
+    }
+
+    /// Queues a chunk of that [cost](Command::cost); drops it when this node does not lead.
+    pub(crate) fn push_with_cost(&self, submission: Submission, cost: usize) {
         let mut state = self.state.lock();
         if state.leading.is_none() {
             return;
         }
         state.queued_bytes += submission.bytes();
-        state.queue.push_back(submission);
+        state.queue.push_back((submission, cost));
         let wake = state.may_propose();
         drop(state);
         if wake {
@@ -135,15 +142,17 @@ impl Batcher {
         if !state.may_propose() {
             return None;
         }
-        let mut bytes = 0;
+        let (mut bytes, mut cost) = (0, 0_usize);
         let mut chunks: Vec<Submission> = Vec::new();
-        while let Some(next) = state.queue.front() {
+        while let Some((next, next_cost)) = state.queue.front() {
             let size = next.bytes();
-            if chunks.len() >= CHUNKS_MAX || (!chunks.is_empty() && bytes + size > ENTRY_BYTES_MAX) {
+            cost = cost.saturating_add(*next_cost);
+            let is_too_much = bytes + size > ENTRY_BYTES_MAX || cost > Command::BATCH_COST_MAX;
+            if chunks.len() >= CHUNKS_MAX || (!chunks.is_empty() && is_too_much) {
                 break;
             }
             bytes += size;
-            chunks.extend(state.queue.pop_front());
+            chunks.extend(state.queue.pop_front().map(|(submission, _)| submission));
         }
         state.queued_bytes -= bytes;
         state.in_flight.push_back(bytes);
@@ -246,6 +255,18 @@ mod tests {
         };
         let sizes = [100, WORTH_BYTES, IN_FLIGHT_BYTES_MAX / 2, IN_FLIGHT_BYTES_MAX + 1];
         assert_eq!(sizes.map(in_flight), [SMALL_IN_FLIGHT_MAX, IN_FLIGHT_MAX, 2, 1]);
+    }
+
+    #[test]
+    fn an_entry_closes_at_the_cost_of_its_chunks_however_small_they_are() {
+        let batcher = Batcher::default();
+        batcher.lead(1, Timestamp(0));
+        for quarters in [2, 2, 1, 9, 0] {
+            batcher.push_with_cost(chunk("x"), quarters * Command::BATCH_COST_MAX / 4);
+        }
+        let propose = || batcher.next(|| Timestamp(1)).inspect(|_| batcher.applied());
+        let chunks = std::iter::from_fn(propose).map(|batch| disassemble(batch.head).unwrap().1.len());
+        assert_eq!(chunks.collect::<Vec<_>>(), [2, 1, 1, 1]);
     }
 
     #[test]

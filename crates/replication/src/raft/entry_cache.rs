@@ -1,70 +1,104 @@
 //! The latest entries of one group's log, in memory: those that were appended and are not durable yet, and those that
-//! are soon read to be applied, replicated or delivered.
+//! are soon read to be applied, replicated or delivered. Between two deliveries it also keeps the blobs of a backlog that
+//! were read ahead.
 //!
 //! Entries that the store has not completed are never evicted, so a read that misses here finds its entry in the store.
+//! The caches of all groups share [one budget](CacheBudget).
 
-use std::{collections::VecDeque, ops::Range};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    ops::Range,
+    sync::Arc,
+};
 
 use openraft::EntryPayload;
 use parking_lot::Mutex;
 use types::Blob;
 
+use super::cache_budget::CacheBudget;
 use crate::raft_types::Entry;
 
-/// Most bytes of durable entries that one group keeps. With 12 groups on a node 384 MiB at the very most, and only for groups
-/// whose traffic fills it.
+/// Most bytes of durable entries that one group keeps, however large the budget is. Unit: bytes.
 pub(crate) const CACHE_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// The list of entries keeps memory for this many, however few it has.
+const CAPACITY_MIN: usize = 64;
+
+/// Blobs by the index of their entry; `None` for one that is missing or damaged.
+pub(crate) type LoadedBlobs = BTreeMap<u64, Option<Blob>>;
 
 #[derive(Debug, Default)]
 pub(crate) struct EntryCache {
     inner: Mutex<Inner>,
+    budget: Arc<CacheBudget>,
 }
 
 #[derive(Debug, Default)]
 struct Inner {
-    entries: VecDeque<Entry>,
+    /// Each with its position among the additions to all caches.
+    entries: VecDeque<(u64, Entry)>,
+    /// The size of the entries. Unit: bytes.
     bytes: usize,
     durable: u64,
+    loaded: Option<Loaded>,
+}
+
+/// Blobs that were read ahead.
+#[derive(Debug)]
+struct Loaded {
+    blobs: LoadedBlobs,
+    /// The position among the additions to all caches.
+    addition: u64,
+    /// Unit: bytes.
+    bytes: usize,
 }
 
 impl EntryCache {
+    pub(super) fn within(budget: Arc<CacheBudget>) -> Self {
+        EntryCache { inner: Mutex::default(), budget }
+    }
+
     /// Adds appended entries; they follow each other without a gap.
     pub(crate) fn append(&self, entries: &[Entry]) {
         let mut inner = self.inner.lock();
         for entry in entries {
-            let follows = inner.entries.back().is_none_or(|last| last.log_id.index + 1 == entry.log_id.index);
+            let follows = inner.entries.back().is_none_or(|(_, last)| last.log_id.index + 1 == entry.log_id.index);
             if !follows {
-                inner.clear();
+                inner.clear(&self.budget);
             }
             inner.bytes += size(entry);
-            inner.entries.push_back(entry.clone());
+            inner.entries.push_back((self.budget.add(size(entry)), entry.clone()));
         }
-        inner.evict();
+        inner.keep_own_limit(&self.budget);
+        drop(inner);
+        self.budget.enforce();
     }
 
     /// Notes that everything up to `index` is in the store.
     pub(crate) fn durable(&self, index: u64) {
         let mut inner = self.inner.lock();
         inner.durable = inner.durable.max(index);
-        inner.evict();
+        inner.keep_own_limit(&self.budget);
+        drop(inner);
+        self.budget.enforce();
     }
 
     /// Forgets entries above `last_kept`.
     pub(crate) fn truncate_after(&self, last_kept: Option<u64>) {
         let mut inner = self.inner.lock();
-        while inner.entries.back().is_some_and(|entry| last_kept.is_none_or(|kept| entry.log_id.index > kept)) {
-            if let Some(entry) = inner.entries.pop_back() {
+        while inner.entries.back().is_some_and(|(_, entry)| last_kept.is_none_or(|kept| entry.log_id.index > kept)) {
+            if let Some((_, entry)) = inner.entries.pop_back() {
                 inner.bytes -= size(&entry);
+                self.budget.release(size(&entry));
             }
         }
         let last = last_kept.unwrap_or(0);
         inner.durable = inner.durable.min(last);
     }
 
-    /// Forgets everything, because the log up to `index` was read from the store or replaced by a snapshot.
+    /// Forgets all entries, because the log up to `index` was read from the store or replaced by a snapshot.
     pub(crate) fn reset(&self, index: u64) {
         let mut inner = self.inner.lock();
-        inner.clear();
+        inner.clear(&self.budget);
         inner.durable = index;
     }
 
@@ -72,14 +106,14 @@ impl EntryCache {
     /// entries before it are in the store. Returns at most about `bytes_max` bytes, but at least one entry.
     pub(crate) fn range(&self, range: Range<u64>, bytes_max: usize) -> (u64, Vec<Entry>) {
         let inner = self.inner.lock();
-        let Some(first) = inner.entries.front().map(|entry| entry.log_id.index) else {
+        let Some(first) = inner.entries.front().map(|(_, entry)| entry.log_id.index) else {
             return (range.end, Vec::new());
         };
         let from = range.start.max(first);
         let Ok(skip) = usize::try_from(from - first) else { return (range.end, Vec::new()) };
         let mut bytes = 0;
         let mut found = Vec::new();
-        for entry in inner.entries.iter().skip(skip).take_while(|entry| entry.log_id.index < range.end) {
+        for (_, entry) in inner.entries.iter().skip(skip).take_while(|(_, entry)| entry.log_id.index < range.end) {
             bytes += size(entry);
             if bytes > bytes_max && !found.is_empty() {
                 break;
@@ -92,31 +126,87 @@ impl EntryCache {
     /// The blob of an entry, when it is here.
     pub(crate) fn blob(&self, index: u64) -> Option<Blob> {
         let inner = self.inner.lock();
-        let first = inner.entries.front()?.log_id.index;
+        let first = inner.entries.front()?.1.log_id.index;
         let at = usize::try_from(index.checked_sub(first)?).ok()?;
-        match &inner.entries.get(at)?.payload {
+        match &inner.entries.get(at)?.1.payload {
             EntryPayload::Normal(batch) if !batch.blob.as_bytes().is_empty() => Some(batch.blob.clone()),
             EntryPayload::Normal(_) | EntryPayload::Blank | EntryPayload::Membership(_) => None,
         }
     }
+
+    /// Keeps blobs that the next delivery may need, in place of those that were kept before.
+    pub(crate) fn keep_loaded(&self, blobs: LoadedBlobs) {
+        let bytes = blobs.values().flatten().map(|blob| blob.as_bytes().len()).sum();
+        let mut inner = self.inner.lock();
+        inner.take_loaded(&self.budget);
+        inner.loaded = Some(Loaded { blobs, addition: self.budget.add(bytes), bytes });
+        drop(inner);
+        self.budget.enforce();
+    }
+
+    /// Takes the blobs that were kept, unless they have been evicted.
+    pub(crate) fn take_loaded(&self) -> LoadedBlobs {
+        self.inner.lock().take_loaded(&self.budget)
+    }
+
+    /// Returns the position of the oldest addition that can be evicted.
+    pub(super) fn oldest_addition(&self) -> Option<u64> {
+        self.inner.lock().oldest_addition()
+    }
+
+    /// Evicts that addition.
+    pub(super) fn evict_oldest(&self) {
+        let mut inner = self.inner.lock();
+        if inner.loaded.as_ref().map(|loaded| loaded.addition) == inner.oldest_addition() {
+            inner.take_loaded(&self.budget);
+        } else {
+            inner.evict_entry(&self.budget);
+        }
+    }
+}
+
+impl Drop for EntryCache {
+    fn drop(&mut self) {
+        let inner = self.inner.get_mut();
+        inner.clear(&self.budget);
+        inner.take_loaded(&self.budget);
+    }
 }
 
 impl Inner {
-    fn clear(&mut self) {
-        self.entries.clear();
-        self.bytes = 0;
+    fn clear(&mut self, budget: &CacheBudget) {
+        self.entries = VecDeque::new();
+        budget.release(std::mem::take(&mut self.bytes));
     }
 
-    fn evict(&mut self) {
-        while self.bytes > CACHE_BYTES_MAX {
-            match self.entries.front() {
-                Some(entry) if entry.log_id.index <= self.durable => {
-                    self.bytes -= size(entry);
-                    self.entries.pop_front();
-                }
-                _ => break,
-            }
+    fn take_loaded(&mut self, budget: &CacheBudget) -> LoadedBlobs {
+        let Some(loaded) = self.loaded.take() else { return LoadedBlobs::new() };
+        budget.release(loaded.bytes);
+        loaded.blobs
+    }
+
+    fn oldest_addition(&self) -> Option<u64> {
+        let entry = self.entries.front().filter(|(_, entry)| entry.log_id.index <= self.durable);
+        let loaded = self.loaded.iter().map(|loaded| loaded.addition);
+        loaded.chain(entry.map(|(addition, _)| *addition)).min()
+    }
+
+    fn keep_own_limit(&mut self, budget: &CacheBudget) {
+        while self.bytes > CACHE_BYTES_MAX && self.evict_entry(budget) {}
+    }
+
+    /// Evicts the first entry if it is durable; returns whether it was.
+    fn evict_entry(&mut self, budget: &CacheBudget) -> bool {
+        let Some((_, entry)) = self.entries.front().filter(|(_, entry)| entry.log_id.index <= self.durable) else {
+            return false;
+        };
+        self.bytes -= size(entry);
+        budget.release(size(entry));
+        self.entries.pop_front();
+        if self.entries.capacity() > 4 * self.entries.len().max(CAPACITY_MIN) {
+            self.entries.shrink_to(2 * self.entries.len().max(CAPACITY_MIN));
         }
+        true
     }
 }
 

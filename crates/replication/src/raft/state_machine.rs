@@ -168,6 +168,9 @@ impl<M: Machine> RaftStateMachine<C> for StateMachine<M> {
             if let Some(responder) = responder {
                 responder.send(());
             }
+            if self.machine.lock().is_time_to_yield() {
+                tokio::task::yield_now().await;
+            }
         }
         Ok(())
     }

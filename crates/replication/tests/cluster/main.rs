@@ -6,6 +6,7 @@ mod cluster;
 mod consumers;
 mod dead_letters;
 mod failover;
+mod fan_out;
 mod gate;
 mod joining_snapshots;
 mod large;

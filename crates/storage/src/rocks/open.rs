@@ -14,7 +14,7 @@ use crate::{Error, Options, keys};
 
 const OPEN: &str = "opening the data folder";
 
-pub(super) fn open(path: &Path, options: &Options) -> Result<Disk, Error> {
+pub(super) fn open(path: &Path, options: &Options, cache: &rocksdb::Cache) -> Result<(Disk, u32), Error> {
     std::fs::create_dir_all(path).map_err(|e| Error::disk(OPEN, e))?;
     let sizes = Sizes::new(options, space::disk_bytes(path)?);
     if sizes.memory < options.memory_bytes {
@@ -30,13 +30,13 @@ pub(super) fn open(path: &Path, options: &Options) -> Result<Disk, Error> {
     }
     refuse_other_families(path, &rocks)?;
     let db =
-        DB::open_cf_descriptors(&rocks, path, tuning::families(options, &sizes)).map_err(|e| open_error(path, &e))?;
+        DB::open_cf_descriptors(&rocks, path, tuning::families(cache, &sizes)).map_err(|e| open_error(path, &e))?;
     let found = db.latest_sequence_number();
     if let Some(synced) = synced.filter(|synced| *synced > found) {
         return Err(damaged(path, format!("write {synced} was synced, but its log ends at write {found}")));
     }
-    check_format(path, &db)?;
-    Ok(Disk::new(db, rocks, mark, sizes, options.fault.clone()))
+    let format = read_format(path, &db)?;
+    Ok((Disk::new(db, rocks, mark, sizes, options.fault.clone()), format))
 }
 
 fn damaged(path: &Path, what: String) -> Error {
@@ -56,16 +56,13 @@ fn refuse_other_families(path: &Path, rocks: &rocksdb::Options) -> Result<(), Er
     }
 }
 
-fn check_format(path: &Path, db: &DB) -> Result<(), Error> {
-    match db.get(keys::FORMAT_KEY).map_err(|e| Error::disk(OPEN, e))? {
-        Some(found)
-            if [keys::FORMAT, keys::FORMAT_STAMPED].iter().any(|known| found == known.to_string().as_bytes()) =>
-        {
-            Ok(())
-        }
-        Some(found) => Err(other_format(path, String::from_utf8_lossy(&found).into_owned())),
-        None => write_format(db, keys::FORMAT),
-    }
+/// Returns the format of the database, if this version knows it. A new database gets the first.
+fn read_format(path: &Path, db: &DB) -> Result<u32, Error> {
+    let Some(found) = db.get(keys::FORMAT_KEY).map_err(|e| Error::disk(OPEN, e))? else {
+        return write_format(db, keys::FORMAT).map(|()| keys::FORMAT);
+    };
+    let known = (keys::FORMAT..=keys::FORMAT_TARGET_SETS).find(|known| found == known.to_string().as_bytes());
+    known.ok_or_else(|| other_format(path, String::from_utf8_lossy(&found).into_owned()))
 }
 
 /// Writes the version, durably. A new database gets it before anything else.
@@ -76,7 +73,7 @@ pub(super) fn write_format(db: &DB, format: u32) -> Result<(), Error> {
 }
 
 fn other_format(path: &Path, found: String) -> Error {
-    Error::Format { path: path.to_path_buf(), found, known: keys::FORMAT_STAMPED }
+    Error::Format { path: path.to_path_buf(), found, known: keys::FORMAT_TARGET_SETS }
 }
 
 fn open_error(path: &Path, error: &rocksdb::Error) -> Error {

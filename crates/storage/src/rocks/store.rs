@@ -53,6 +53,10 @@ impl LogStore for RocksStore {
         result.recv().map_err(|_| Error::Closed)?
     }
 
+    fn mark_target_sets(&self) -> Result<(), Error> {
+        self.raise_format(keys::FORMAT_TARGET_SETS)
+    }
+
     fn queued_bytes(&self) -> usize {
         self.watch.queued_bytes()
     }

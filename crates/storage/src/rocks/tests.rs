@@ -43,11 +43,17 @@ fn a_folder_of_another_format_is_refused_with_both_versions() {
     {
         let store = open(folder.path()).unwrap();
         assert_eq!(store.disk.db.get(keys::FORMAT_KEY).unwrap().unwrap(), b"2");
-        store.disk.db.put(keys::FORMAT_KEY, b"3").unwrap();
+        store.mark_target_sets().unwrap();
+    }
+    {
+        let store = open(folder.path()).unwrap();
+        store.mark_stamped().unwrap();
+        assert_eq!(store.disk.db.get(keys::FORMAT_KEY).unwrap().unwrap(), b"3", "the format never falls");
+        store.disk.db.put(keys::FORMAT_KEY, b"4").unwrap();
     }
     let error = open(folder.path()).unwrap_err();
-    assert!(matches!(&error, Error::Format { found, known: 2, .. } if found == "3"));
-    assert!(error.to_string().contains("format 2") && error.to_string().contains("format 3"), "{error}");
+    assert!(matches!(&error, Error::Format { found, known: 3, .. } if found == "4"));
+    assert!(error.to_string().contains("format 3") && error.to_string().contains("format 4"), "{error}");
 }
 
 #[test]

@@ -55,16 +55,15 @@ pub(super) fn database(options: &Options, sizes: &Sizes) -> RocksOptions {
     db
 }
 
-pub(super) fn families(options: &Options, sizes: &Sizes) -> Vec<ColumnFamilyDescriptor> {
+pub(super) fn families(cache: &Cache, sizes: &Sizes) -> Vec<ColumnFamilyDescriptor> {
     let share = sizes.memory / SHARES;
-    let cache = Cache::new_lru_cache(options.cache_bytes);
     let small = (share / 4).min(16 * MIB);
     vec![
-        ColumnFamilyDescriptor::new(keys::CF_DEFAULT, family(&cache, MIB)),
-        ColumnFamilyDescriptor::new(keys::CF_LOG, queue_family(&cache, share, sizes)),
-        ColumnFamilyDescriptor::new(keys::CF_BODY, body_family(&cache, BODY_SHARES * share, sizes)),
-        ColumnFamilyDescriptor::new(keys::CF_META, family(&cache, small)),
-        ColumnFamilyDescriptor::new(keys::CF_CHECKPOINT, checkpoint_family(&cache, small)),
+        ColumnFamilyDescriptor::new(keys::CF_DEFAULT, family(cache, MIB)),
+        ColumnFamilyDescriptor::new(keys::CF_LOG, queue_family(cache, share, sizes)),
+        ColumnFamilyDescriptor::new(keys::CF_BODY, body_family(cache, BODY_SHARES * share, sizes)),
+        ColumnFamilyDescriptor::new(keys::CF_META, family(cache, small)),
+        ColumnFamilyDescriptor::new(keys::CF_CHECKPOINT, checkpoint_family(cache, small)),
     ]
 }
 

@@ -12,8 +12,8 @@ use storage::{RocksStore, Space};
 use telemetry::Shutdown;
 use tokio::task::JoinHandle;
 
-use super::{LimitBytes, Resources};
-use crate::{api::AlarmKind, node::Replication, rounds};
+use super::{LimitBytes, Resources, caches};
+use crate::{api::AlarmKind, metrics, node::Replication, rounds};
 
 /// How often the disk is looked at: a fast disk fills half a gigabyte in a second.
 const ROUND: Duration = Duration::from_millis(100);
@@ -60,6 +60,15 @@ fn is_low(space: Space, limit: u64, since: Option<Instant>) -> bool {
 }
 
 impl Replication {
+    /// Gives the caches the budget that the memory limit leaves them. Unit: bytes.
+    fn size_caches(&self, store: &RocksStore, limit: Option<u64>, resident: Option<u64>) {
+        let entries = &self.0.caches;
+        let budget = caches::budget(limit, resident, entries.used() + store.cache_bytes());
+        store.limit_cache(caches::for_blocks(budget));
+        entries.set_limit(budget.saturating_sub(store.cache_bytes()));
+        metrics::caches(entries.used() + store.cache_bytes(), budget);
+    }
+
     /// Watches memory and the disk of the store until the node stops. While a limit is exceeded, an alarm of this node
     /// stands.
     pub async fn watch_resources(self, store: Arc<RocksStore>, resources: Arc<Resources>, shutdown: Shutdown) {
@@ -92,6 +101,7 @@ impl Replication {
             if is_due {
                 memory_seen = Some(Instant::now());
                 let resident = resources.memory_used();
+                self.size_caches(&store, limit.memory, resident);
                 alarms.memory = resident.zip(limit.memory).is_some_and(|(resident, limit)| resident > limit);
             }
             if alarms != before {

@@ -92,7 +92,13 @@ impl Bench {
 
     fn submit(&self, tokens: std::ops::RangeInclusive<u64>) {
         for token in tokens {
-            self.client.submit(SESSION, token, vec![Command::Purge { queue: QueueId(token) }], Blob::default());
+            self.client.submit(
+                Encoding::Plain,
+                SESSION,
+                token,
+                vec![Command::Purge { queue: QueueId(token) }],
+                Blob::default(),
+            );
         }
     }
 
@@ -140,7 +146,7 @@ fn a_chunk_carries_its_producer_its_session_and_its_blob_each_time() {
     for key in [b"a", b"b"] {
         blob.push(&RecordParts { exchange: b"", routing_key: key, properties: b"", body: &[] });
     }
-    bench.client.submit(SESSION, 9, vec![Command::Tick], blob.finish());
+    bench.client.submit(Encoding::Plain, SESSION, 9, vec![Command::Tick], blob.finish());
     bench.client.leader(NodeId(3), 2);
     let expected = Chunk {
         producer: Producer { node: NODE, boot: BOOT },
@@ -306,7 +312,7 @@ impl Bench {
         let mut blob = BlobBuilder::default();
         let body = [Bytes::from(vec![0; bytes])];
         blob.push(&RecordParts { exchange: b"", routing_key: b"", properties: b"", body: &body });
-        self.client.submit(SESSION, token, vec![Command::Tick], blob.finish());
+        self.client.submit(Encoding::Plain, SESSION, token, vec![Command::Tick], blob.finish());
     }
 }
 
@@ -561,4 +567,19 @@ proptest! {
         answered.sort_unstable();
         prop_assert_eq!(answered, all);
     }
+}
+
+#[test]
+fn a_chunk_that_no_link_would_carry_is_refused_at_once_and_holds_up_no_other() {
+    let bench = Bench::led_by(2);
+    let mut blob = BlobBuilder::default();
+    let body = [Bytes::from(vec![0; SUBMISSION_BYTES_MAX])];
+    blob.push(&RecordParts { exchange: b"", routing_key: b"", properties: b"", body: &body });
+    bench.client.submit(Encoding::Plain, SESSION, 7, Vec::new(), blob.finish());
+    assert_eq!(bench.told(), [Told::Replied(7, ChunkReplies::Unavailable)]);
+    bench.submit(8..=8);
+    assert_eq!(bench.sent(), to(2, 1..=1));
+    bench.answer(1, done());
+    assert_eq!(bench.told(), [replied(8)]);
+    assert!(!bench.client.is_waiting());
 }

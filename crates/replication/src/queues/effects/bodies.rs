@@ -1,16 +1,16 @@
 //! Loads the message bodies that a group's task sends out: from the entry cache, or else from the store, some entries
 //! ahead. The bytes in memory are bounded.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
 use storage::LogStore;
 use types::{Blob, GroupId, MessageRef};
 
-use crate::{blocking, raft::entry_cache::EntryCache};
+use crate::{
+    blocking,
+    raft::entry_cache::{EntryCache, LoadedBlobs},
+};
 
 /// Most bytes of bodies that are loaded together, though always those of one entry. An entry has about 1 MiB, or one
 /// message that is larger. Unit: bytes.
@@ -51,7 +51,7 @@ pub(crate) struct Bodies {
     cache: Arc<EntryCache>,
     /// The bodies that were loaded last, by log entry; `None` when they are missing or damaged. A backlog is drained
     /// entry by entry, so the next delivery may need the same ones again.
-    at_hand: BTreeMap<u64, Option<Blob>>,
+    at_hand: LoadedBlobs,
     /// The entry that was asked for last.
     last: Option<(u64, Blob)>,
     /// Entries in the order in which they will be asked for.
@@ -60,7 +60,7 @@ pub(crate) struct Bodies {
 
 impl Bodies {
     pub(crate) fn new(group: GroupId, blobs: Arc<dyn Blobs>, cache: Arc<EntryCache>) -> Self {
-        Bodies { group, blobs, cache, at_hand: BTreeMap::new(), last: None, ahead: Vec::new() }
+        Bodies { group, blobs, cache, at_hand: LoadedBlobs::new(), last: None, ahead: Vec::new() }
     }
 
     /// Announces the entries whose messages will be asked for, in that order.
@@ -76,6 +76,9 @@ impl Bodies {
     /// Returns the record of a message; `None` when it is missing or damaged.
     pub(crate) async fn record(&mut self, message: &MessageRef) -> Option<Bytes> {
         if self.last.as_ref().is_none_or(|(index, _)| *index != message.index) {
+            if self.at_hand.is_empty() {
+                self.at_hand = self.cache.take_loaded();
+            }
             if !self.at_hand.contains_key(&message.index) {
                 self.load(message.index).await;
             }
@@ -83,6 +86,16 @@ impl Bodies {
             self.last = Some((message.index, blob));
         }
         self.last.as_ref()?.1.record(message.slot).ok()
+    }
+
+    /// Hands the loaded bodies over to the cache, whose budget then covers them. To be called when nothing is left to
+    /// send: that may be so for a long time.
+    pub(crate) fn rest(&mut self) {
+        self.last = None;
+        let blobs = std::mem::take(&mut self.at_hand);
+        if !blobs.is_empty() && !self.blobs.is_in_memory() {
+            self.cache.keep_loaded(blobs);
+        }
     }
 
     /// Deletes the bodies of entries that nobody needs any more.

@@ -1,0 +1,180 @@
+//! The one budget of memory that the [entry caches](EntryCache) of all groups of a node share.
+//!
+//! When the caches together exceed it, what was added longest ago is evicted, whichever group it belongs to. So a busy
+//! group takes the memory over from groups that have become quiet.
+
+use std::sync::{
+    Arc, Weak,
+    atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed},
+};
+
+use parking_lot::Mutex;
+
+use super::entry_cache::EntryCache;
+
+/// The budget until the node has set one that follows from its memory limit. Unit: bytes.
+const LIMIT_DEFAULT: usize = 256 * 1024 * 1024;
+/// An eviction frees this part of the budget beyond what it must, so that not every new entry looks at all caches.
+const SLACK_DIVISOR: usize = 16;
+
+/// The limit and the use of memory of all entry caches of a node.
+#[derive(Debug)]
+pub(crate) struct CacheBudget {
+    /// Unit: bytes.
+    limit: AtomicUsize,
+    /// What the caches hold, including entries that are not durable and cannot be evicted. Unit: bytes.
+    used: AtomicUsize,
+    /// Counts the additions to all caches, which gives them an order.
+    additions: AtomicU64,
+    /// Locked before any of the caches.
+    caches: Mutex<Vec<Weak<EntryCache>>>,
+}
+
+impl Default for CacheBudget {
+    fn default() -> Self {
+        let (used, additions, caches) = Default::default();
+        CacheBudget { limit: AtomicUsize::new(LIMIT_DEFAULT), used, additions, caches }
+    }
+}
+
+impl CacheBudget {
+    /// Makes an empty cache that shares this budget.
+    pub(crate) fn new_cache(self: &Arc<Self>) -> Arc<EntryCache> {
+        let cache = Arc::new(EntryCache::within(Arc::clone(self)));
+        let mut caches = self.caches.lock();
+        caches.retain(|cache| cache.strong_count() > 0);
+        caches.push(Arc::downgrade(&cache));
+        cache
+    }
+
+    /// Sets the limit, and evicts what exceeds it. Unit: bytes.
+    #[cfg(any(test, feature = "rocks"))]
+    pub(crate) fn set_limit(&self, bytes: usize) {
+        self.limit.store(bytes, Relaxed);
+        self.enforce();
+    }
+
+    /// Returns what the caches hold. Unit: bytes.
+    pub(crate) fn used(&self) -> usize {
+        self.used.load(Relaxed)
+    }
+
+    /// Counts what a cache has added; returns the position of this addition among all. Unit: bytes.
+    pub(super) fn add(&self, bytes: usize) -> u64 {
+        self.used.fetch_add(bytes, Relaxed);
+        self.additions.fetch_add(1, Relaxed)
+    }
+
+    /// Counts what a cache has dropped. Unit: bytes.
+    pub(super) fn release(&self, bytes: usize) {
+        self.used.fetch_sub(bytes, Relaxed);
+    }
+
+    /// Evicts from all caches if they exceed the limit. The caller must not hold the lock of a cache.
+    pub(super) fn enforce(&self) {
+        let limit = self.limit.load(Relaxed);
+        if self.used() <= limit {
+            return;
+        }
+        // Another thread that is at it does the work.
+        let Some(caches) = self.caches.try_lock() else { return };
+        let with_age = |cache: Arc<EntryCache>| Some((cache.oldest_addition()?, cache));
+        let mut caches: Vec<_> = caches.iter().filter_map(Weak::upgrade).filter_map(with_age).collect();
+        while self.used() > limit - limit / SLACK_DIVISOR
+            && let Some(oldest) = (0..caches.len()).min_by_key(|at| caches[*at].0)
+        {
+            let (_, cache) = caches.swap_remove(oldest);
+            cache.evict_oldest();
+            caches.extend(with_age(cache));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use openraft::EntryPayload;
+    use types::{Blob, BlobBuilder, RecordParts};
+
+    use super::*;
+    use crate::{
+        log_codec::log_id,
+        raft_types::{Batch, Entry},
+    };
+
+    const KIB: usize = 1024;
+
+    fn budget(limit: usize) -> Arc<CacheBudget> {
+        let budget = Arc::new(CacheBudget::default());
+        budget.set_limit(limit);
+        budget
+    }
+
+    /// Appends entries that count as 1 KiB each.
+    fn append(cache: &EntryCache, indexes: std::ops::Range<u64>) {
+        let batch = Batch { head: Bytes::from(vec![0; KIB - 128]), blob: Blob::default() };
+        for index in indexes {
+            cache.append(&[Entry { log_id: log_id(1, 1, index), payload: EntryPayload::Normal(batch.clone()) }]);
+        }
+    }
+
+    fn fill(cache: &EntryCache, count: u64) {
+        append(cache, 1..count + 1);
+        cache.durable(count);
+    }
+
+    fn kept(cache: &EntryCache) -> usize {
+        cache.range(0..u64::MAX, usize::MAX).1.len()
+    }
+
+    #[test]
+    fn any_number_of_groups_stays_within_the_budget_and_the_latest_keep_their_entries() {
+        let budget = budget(160 * KIB);
+        let caches: Vec<_> = (0..24).map(|_| budget.new_cache()).collect();
+        for cache in &caches {
+            fill(cache, 100);
+            assert!(budget.used() <= 160 * KIB);
+        }
+        assert_eq!((kept(&caches[0]), kept(&caches[21]), kept(&caches[23])), (0, 0, 100));
+        assert_eq!(budget.used(), caches.iter().map(|cache| kept(cache) * KIB).sum::<usize>());
+    }
+
+    #[test]
+    fn a_lower_limit_empties_quiet_caches_but_for_entries_that_are_not_durable() {
+        let budget = budget(1000 * KIB);
+        let (one, other) = (budget.new_cache(), budget.new_cache());
+        fill(&one, 100);
+        append(&one, 101..104);
+        fill(&other, 100);
+        budget.set_limit(0);
+        assert_eq!((kept(&one), kept(&other), budget.used()), (3, 0, 3 * KIB));
+        assert_eq!(one.range(0..200, usize::MAX).0, 101);
+    }
+
+    #[test]
+    fn what_is_truncated_reset_or_dropped_counts_no_more() {
+        let budget = budget(1000 * KIB);
+        let caches = [(); 3].map(|()| budget.new_cache());
+        caches.iter().for_each(|cache| fill(cache, 10));
+        let [truncated, reset, dropped] = caches;
+        truncated.truncate_after(Some(4));
+        reset.reset(50);
+        drop(dropped);
+        assert_eq!(budget.used(), 4 * KIB);
+    }
+
+    #[test]
+    fn blobs_that_were_read_ahead_count_and_are_evicted() {
+        let mut blob = BlobBuilder::default();
+        blob.push(&RecordParts { exchange: b"", routing_key: b"", properties: b"", body: &[vec![0; KIB].into()] });
+        let blobs = std::collections::BTreeMap::from([(7, Some(blob.finish()))]);
+        let budget = budget(1000 * KIB);
+        let cache = budget.new_cache();
+        cache.keep_loaded(blobs.clone());
+        assert!(budget.used() > KIB);
+        assert_eq!((cache.take_loaded(), budget.used()), (blobs.clone(), 0));
+        cache.keep_loaded(blobs);
+        budget.set_limit(KIB);
+        assert_eq!((cache.take_loaded().len(), budget.used()), (0, 0));
+    }
+}

@@ -1,0 +1,59 @@
+//! Messages to many queues: the cluster enables target sets when it first has a use for them.
+
+use bytes::Bytes;
+use metadata::{PutGlobalParameter, senders::KEY_PREFIX};
+use queue::{Command, Enqueue, EnqueueOptions, EnqueueRun, QueueConfig};
+use replication::{Groups, Metadata};
+use types::{BlobBuilder, GroupId, QueueId, RecordParts, ShortStr};
+
+use crate::{
+    cluster::{Cluster, Node},
+    recorder::until,
+};
+
+const GROUP: GroupId = GroupId(1);
+const QUEUES: u64 = 600;
+const MESSAGES: u32 = 4;
+
+/// Publishes messages of different priorities to all queues, as the chunk with that number of its session.
+fn publish(node: &Node, number: usize) {
+    let (mut blob, mut enqueue) = (BlobBuilder::default(), Enqueue::default());
+    for first_slot in 0..MESSAGES {
+        blob.push(&RecordParts { exchange: b"", routing_key: b"", properties: b"", body: &[] });
+        enqueue.sizes.push(0);
+        let options = EnqueueOptions { priority: u8::try_from(first_slot).ok(), ..EnqueueOptions::default() };
+        enqueue.runs.extend((1..=QUEUES).map(|id| EnqueueRun { queue: QueueId(id), first_slot, count: 1, options }));
+    }
+    let session = node.session(2);
+    node.replication.submit(GROUP, session, 0, vec![Command::Enqueue(enqueue)], blob.finish());
+    node.recorder.answers(session, GROUP, number);
+}
+
+#[test]
+fn target_sets_are_enabled_by_the_first_wide_chunk_and_take_less_of_the_log() {
+    let cluster = Cluster::in_memory();
+    cluster.settle();
+    let leader = cluster.leader(GROUP);
+    let node = cluster.node((leader + 1) % 3);
+    let create = |id| Command::CreateQueue { queue: QueueId(id), config: QueueConfig::default() };
+    node.submit(GROUP, node.session(1), 0, (1..=QUEUES).map(create).collect());
+    node.recorder.answers(node.session(1), GROUP, 1);
+    let name = ShortStr::from_bytes(Bytes::from([KEY_PREFIX, b"1"].concat())).unwrap();
+    node.propose(metadata::Command::PutGlobalParameter(PutGlobalParameter { name, value: "{}".to_owned() }));
+    assert_eq!(node.replication.read().feature_level(), 0);
+
+    let mut chunks = 1;
+    publish(node, chunks);
+    let last_head_bytes =
+        || cluster.on_disk_of(leader, GROUP).last.map_or(0, |entry| u64::try_from(entry.head.len()).unwrap());
+    until("the first chunk is written with a run for each message and queue", || last_head_bytes() > 30 * QUEUES);
+    until("all nodes know the level", || cluster.nodes().all(|node| node.replication.read().feature_level() == 8));
+    until("chunks are written with target sets", || {
+        chunks += 1;
+        publish(node, chunks);
+        (QUEUES..2 * QUEUES).contains(&last_head_bytes())
+    });
+    let expected = u64::from(MESSAGES) * u64::try_from(chunks).unwrap();
+    let has_all = |node: &Node| (1..=QUEUES).all(|id| node.stats(GROUP, QueueId(id)).ready == expected);
+    until("every replica has every message in every queue", || cluster.nodes().all(has_all));
+}
