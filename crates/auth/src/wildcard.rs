@@ -1,4 +1,4 @@
-//! Patterns in which `*` stands for any text, as in scopes of tokens and in lists of users.
+//! Patterns in which `*` stands for any text, as in Keystone rules and in lists of users.
 
 /// Returns whether a name is these literal parts in their order, with any text between each two.
 pub fn matches_parts<P: AsRef<[u8]>>(parts: &[P], name: &[u8]) -> bool {

@@ -136,7 +136,7 @@ impl Verify for OAuth2 {
         let name = name.ok_or_else(|| refused("the token names no user: it has neither 'sub' nor 'client_id'"))?;
         let name = user_name(&format!("{}{name}", self.settings.username_prefix))?;
         let expires = claims["exp"].as_f64().and_then(|at| std::time::Duration::try_from_secs_f64(at).ok());
-        let (scopes, tags) = Scopes::of(&self.settings, &claims);
+        let (scopes, tags) = Scopes::of(&self.settings, &claims)?;
         Ok(Identity {
             tags,
             expires_s: Some(expires.unwrap_or_default().as_secs()),

@@ -20,6 +20,9 @@ use crate::{
 /// The shortest time between two fetches, which any client can cause with the id of a key that does not exist.
 const FETCH_EACH: Duration = Duration::from_secs(10);
 
+/// Most keys with which one token is tried. Any client can send a token without a key id, which fits all keys of its kind.
+const CANDIDATES_MAX: usize = 32;
+
 /// A key and its id.
 type Key = (Option<String>, DecodingKey);
 
@@ -90,7 +93,7 @@ impl Keys {
         let fits = |(id, key): &&Key| {
             (header.kid.is_none() || header.kid == *id) && key.family().algorithms().contains(&header.alg)
         };
-        self.from_files.iter().chain(fetched).filter(fits).map(|(_, key)| key.clone()).collect()
+        self.from_files.iter().chain(fetched).filter(fits).take(CANDIDATES_MAX).map(|(_, key)| key.clone()).collect()
     }
 
     fn fetch(&self, source: &Source) -> Result<Vec<Key>, Error> {
