@@ -20,6 +20,7 @@ mod permission;
 mod scram;
 pub mod text;
 mod topic;
+pub mod url;
 mod variables;
 pub mod wildcard;
 

@@ -1,5 +1,9 @@
 //! Remembers the answers of one back end. Those who ask the same at the same time share one request, and an earlier
 //! yes stands in while the back end is slow or down.
+//!
+//! After a notice of a change, the answers that it concerns are cached only briefly (`changes`).
+
+mod changes;
 
 use std::{collections::HashMap, num::NonZeroUsize, sync::Arc, time::Duration};
 
@@ -12,6 +16,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
+use self::changes::Changes;
 use crate::{Error, service::Service, settings::Times};
 
 /// Most answers of yes: as many as a node has connections by default. Refusals are kept apart, so that guessing pushes
@@ -40,18 +45,22 @@ struct State<V> {
     under_way: HashMap<Fingerprint, watch::Receiver<Outcome<V>>>,
     /// Grows when answers are forgotten: those to earlier questions may be outdated, and are not kept.
     epoch: u64,
+    changes: Changes<V>,
 }
 
 struct Allowed<V> {
     value: V,
     confirmed_at: Instant,
     counts_until: Instant,
+    /// Whether the back end may have given this answer before it had stored a change that it had announced.
+    is_provisional: bool,
 }
 
 impl<V: Clone + Send + Sync + 'static> Cache<V> {
     pub(crate) fn new(service: Arc<Service>, times: Times) -> Arc<Self> {
         let (allowed, refused) = (LruCache::unbounded(), LruCache::new(REFUSED_MAX));
-        let state = Mutex::new(State { allowed, refused, under_way: HashMap::new(), epoch: 0 });
+        let state =
+            Mutex::new(State { allowed, refused, under_way: HashMap::new(), epoch: 0, changes: Changes::new() });
         Arc::new(Cache { service, times, key: FingerprintKey::random(), state })
     }
 
@@ -83,12 +92,34 @@ impl<V: Clone + Send + Sync + 'static> Cache<V> {
         if let Some(known) = self.known(key) {
             return known;
         }
+        self.ask(key, work).await
+    }
+
+    /// Does as [`Cache::get`], but asks again if the cached answer is provisional. This is for new logins.
+    pub(crate) async fn get_confirmed(
+        self: &Arc<Self>,
+        key: Fingerprint,
+        work: impl FnOnce() -> Result<V, Error> + Send + 'static,
+    ) -> Result<V, Error> {
+        if self.is_provisional(key) { self.ask(key, work).await } else { self.get(key, work).await }
+    }
+
+    async fn ask(
+        self: &Arc<Self>,
+        key: Fingerprint,
+        work: impl FnOnce() -> Result<V, Error> + Send + 'static,
+    ) -> Result<V, Error> {
         let request = self.request(key, work);
         let mut answer = std::pin::pin!(async move {
             let outcome = request?.wait_for(Option::is_some).await.ok().and_then(|outcome| outcome.clone());
             outcome.unwrap_or_else(|| Err(Error::Unavailable("the node stops".to_owned())))
         });
-        let patience = if self.service.is_down() { Duration::ZERO } else { PATIENCE };
+        let patience = match (self.service.is_down(), self.is_provisional(key)) {
+            (true, _) => Duration::ZERO,
+            // A back end that is slow to store a change is likely to be slow to answer, too.
+            (false, true) => self.times.timeout,
+            (false, false) => PATIENCE,
+        };
         match timeout(patience, &mut answer).await {
             Ok(Err(failed @ Error::Unavailable(_))) => self.earlier(key).ok_or(failed),
             Ok(answer) => answer,
@@ -99,14 +130,22 @@ impl<V: Clone + Send + Sync + 'static> Cache<V> {
         }
     }
 
-    /// Forgets these answers, so that they count in an outage neither.
-    pub(crate) fn forget(&self, is_meant: impl Fn(&V) -> bool) {
+    /// Forgets these answers, so that they count in an outage neither, and caches those that replace them only briefly.
+    pub(crate) fn forget(&self, is_meant: impl Fn(&V) -> bool + Send + 'static) {
         let mut state = self.state.lock();
         let meant = state.allowed.iter().filter(|(_, allowed)| is_meant(&allowed.value));
-        for key in meant.map(|(key, _)| *key).collect::<Vec<_>>() {
-            state.allowed.pop(&key);
+        let keys: Vec<_> = meant.map(|(key, _)| *key).collect();
+        for key in &keys {
+            state.allowed.pop(key);
         }
         state.epoch += 1;
+        // Answers that an earlier change has removed may still be in flight.
+        let count = keys.len() + state.under_way.len();
+        state.changes.add(Instant::now(), count, Box::new(is_meant));
+    }
+
+    fn is_provisional(&self, key: Fingerprint) -> bool {
+        self.state.lock().allowed.peek(&key).is_some_and(|allowed| allowed.is_provisional)
     }
 
     /// Returns the last yes, and lets it count a little longer, unless it is too old.
@@ -151,7 +190,11 @@ impl<V: Clone + Send + Sync + 'static> Cache<V> {
             Ok(_) if epoch != state.epoch => {}
             Ok(value) => {
                 state.refused.pop(&key);
-                state.allowed.put(key, Allowed { value, confirmed_at: now, counts_until: now + self.times.fresh });
+                let limit = state.changes.limit(now, &value);
+                let counts_until = now + limit.map_or(self.times.fresh, |limit| limit.min(self.times.fresh));
+                state
+                    .allowed
+                    .put(key, Allowed { value, confirmed_at: now, counts_until, is_provisional: limit.is_some() });
                 if state.allowed.len() > ALLOWED_MAX {
                     state.allowed.pop_lru();
                 }

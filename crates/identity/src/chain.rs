@@ -2,8 +2,10 @@
 
 use std::{fmt, sync::Arc};
 
-use auth::Credentials;
+use auth::{Credentials, url::redacted};
+use jsonwebtoken::dangerous::insecure_decode_claims;
 use origin::Authority;
+use serde_json::Value;
 use tokio::sync::watch;
 use types::ShortStr;
 
@@ -18,6 +20,7 @@ use crate::{
     rights::Rights,
     service::Service,
     settings::{Settings, Times},
+    token::contains_token,
 };
 
 /// The name of the cluster's own users in the settings.
@@ -43,7 +46,9 @@ impl Chain {
         let settings = Settings::parse(text)?;
         let (client, times, mut chain) = (Client::new(&settings)?, settings.times(), Chain::default());
         let service = |name: &str| Arc::new(Service::new(name, times.timeout));
-        for own in settings.http {
+        let has_token_backend = !settings.oauth2.is_empty() || !settings.keystone.is_empty();
+        for mut own in settings.http {
+            own.accept_tokens.get_or_insert(!has_token_backend);
             let service = service(&own.name);
             chain.authorizers.push(Arc::new(Http::new(own, &client, &service, times).map_err(of(&service))?));
         }
@@ -71,9 +76,11 @@ impl Chain {
         self.backends.is_empty()
     }
 
-    /// Returns whether a back end may take these credentials, by their form.
+    /// Returns whether these credentials are for [`Chain::log_in`], by their form: a back end may take them, or they are
+    /// a token, for which it reports why none does.
     pub fn takes(&self, credentials: &Credentials) -> bool {
         self.backends.iter().any(|backend| backend.verifier.takes(credentials))
+            || (!self.is_empty() && contains_token(&credentials.password))
     }
 
     /// Asks the back ends that take such credentials, in turn. The secret of one kind of back end is never shown to
@@ -93,7 +100,7 @@ impl Chain {
                 Err(error) => reasons.push(backend.describe(&error)),
             }
         }
-        Err(if reasons.is_empty() { "no back end takes such credentials".to_owned() } else { reasons.join("; ") })
+        Err(if reasons.is_empty() { not_taken(credentials) } else { reasons.join("; ") })
     }
 
     /// Returns a login for one of the cluster's own users, if another service decides what they may do.
@@ -112,7 +119,8 @@ impl Chain {
     /// Has Keystone asked again about these logins, now.
     pub fn doubt(&self, doubts: &Doubts) {
         for backend in self.backends.iter().filter(|backend| backend.verifier.authority() == Authority::Keystone) {
-            backend.logins.forget(|identity| doubts.concern(&identity.depends_on));
+            let doubts = doubts.clone();
+            backend.logins.forget(move |identity| doubts.concern(&identity.depends_on));
             backend.doubted.send_replace(());
         }
     }
@@ -151,13 +159,96 @@ impl fmt::Debug for Chain {
     }
 }
 
+/// Describes credentials for which there is no back end.
+fn not_taken(credentials: &Credentials) -> String {
+    let claims: Value = insecure_decode_claims(&credentials.password).unwrap_or_default();
+    let issuer = claims["iss"].as_str().map(|issuer| ShortStr::truncated(&redacted(issuer)));
+    let detail = issuer.map(|issuer| format!(": the token's issuer is '{issuer}'")).unwrap_or_default();
+    format!("no back end takes such credentials{detail}")
+}
+
 fn of(service: &Service) -> impl Fn(String) -> String {
     move |why| format!("back end '{}': {why}", service.name)
 }
 
 #[cfg(test)]
 mod tests {
+    use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+
     use super::*;
+
+    const WEB: &str = "[[http]]\nname = 'web'\nuser_path = 'https://h.example'\nauthorize_by = 'internal'\n";
+    const CORP: &str = "[[oauth2]]\nname = 'corp'\nresource_server_id = 'r'\nissuer = 'https://corp.example'\n";
+    const CLOUD: &str = "[[keystone]]\nname = 'cloud'\nurl = 'https://k.example'\nauthorize_by = 'internal'\n";
+
+    fn jwt(claims: &str) -> String {
+        [r#"{"alg":"RS256"}"#, claims, "signature"].map(|part| URL_SAFE_NO_PAD.encode(part)).join(".")
+    }
+
+    fn credentials(user: &str, password: &str) -> Credentials {
+        Credentials { user: ShortStr::truncated(user), password: password.to_owned().into() }
+    }
+
+    /// Returns the name of the first back end that would get these credentials.
+    fn taker<'a>(chain: &'a Chain, user: &str, password: &str) -> Option<&'a str> {
+        let taker = chain.backends.iter().find(|backend| backend.verifier.takes(&credentials(user, password)));
+        taker.map(|backend| backend.logins.service.name.as_str())
+    }
+
+    #[tokio::test]
+    async fn a_token_goes_only_to_a_back_end_that_it_is_for() {
+        let chain = Chain::parse(&format!("{WEB}{CORP}{CLOUD}")).unwrap();
+        let (own, foreign) = (jwt(r#"{"iss":"https://corp.example"}"#), jwt(r#"{"iss":"https://other.example"}"#));
+        for (user, password, expected) in [
+            ("bob", "a.plain.password", Some("web")),
+            ("bob", &own, Some("corp")),
+            ("bob", &jwt(r#"{"openstack_methods":[]}"#), Some("cloud")),
+            ("bob", "gAAAAAfernet", Some("cloud")),
+            ("appcred-1", "secret", Some("cloud")),
+            ("bob", &foreign, None),
+            ("appcred-1", &foreign, None),
+            ("bob", &jwt("encrypted"), None),
+            ("bob", &format!("Bearer {foreign}"), None),
+            ("bob", &format!("\"{foreign}\"\n"), None),
+            ("bob", "gAAAAAfernet\n", None),
+        ] {
+            assert_eq!(taker(&chain, user, password), expected, "{user} with {password}");
+        }
+        assert!(chain.takes(&credentials("bob", &foreign)));
+        let reason = chain.log_in(&credentials("bob", &foreign)).await.unwrap_err();
+        assert!(reason.ends_with("the token's issuer is 'https://other.example'"), "{reason}");
+    }
+
+    #[test]
+    fn an_http_back_end_gets_tokens_if_it_is_alone_or_asks_for_them() {
+        for (text, expected) in [
+            (WEB.to_owned(), Some("web")),
+            (format!("{WEB}accept_tokens = false"), None),
+            (format!("{WEB}accept_tokens = true\n{CORP}"), Some("web")),
+        ] {
+            assert_eq!(taker(&Chain::parse(&text).unwrap(), "bob", &jwt("{}")), expected, "{text}");
+        }
+    }
+
+    #[tokio::test]
+    async fn no_error_shows_a_secret_of_the_settings() {
+        for text in [
+            WEB.replace("https://", "http://u:12345@"),
+            WEB.replace("https://h.example", "ftp://h.example?key=12345"),
+            WEB.replace("https://", "https://u:12345 @"),
+            format!("{CORP}introspection = 'https://u:12345@corp.example'"),
+            format!("{CORP}introspection.client_secret = 12345"),
+        ] {
+            let error = Chain::parse(&text).unwrap_err();
+            assert!(!error.contains("12345"), "{error}");
+        }
+        // The port is closed again at once, so the request fails.
+        let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let chain =
+            Chain::parse(&WEB.replace("https://h.example", &format!("http://u:secret@{address}/?secret"))).unwrap();
+        let reason = chain.log_in(&credentials("bob", "secret")).await.unwrap_err();
+        assert!(reason.contains(&format!("http://{address}/")) && !reason.contains("secret"), "{reason}");
+    }
 
     #[test]
     fn wrong_settings_are_refused_with_their_place() {

@@ -3,6 +3,7 @@
 
 use std::{fs, net::IpAddr, path::Path, sync::Arc};
 
+use auth::url::redacted;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use serde_json::Value;
@@ -28,7 +29,7 @@ pub(crate) struct Client {
 
 /// An answer of any status.
 pub(crate) struct Answer {
-    /// The address that was asked, without the query, which may hold a password.
+    /// The address that was asked, without the parts that may hold a password.
     place: String,
     pub status: u16,
     body: Vec<u8>,
@@ -58,21 +59,26 @@ impl Client {
 
     /// Checks that an address may be asked.
     pub(crate) fn check(&self, url: &str) -> Result<(), String> {
-        let uri: Uri = url.parse().map_err(|_| format!("'{url}' is not a URL"))?;
+        let shown = redacted(url);
+        let uri: Uri = url.parse().map_err(|_| format!("'{shown}' is not a URL"))?;
         let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
         let is_local = host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback());
         match uri.scheme_str() {
             Some("https") => Ok(()),
             Some("http") if is_local || self.allows_plain => Ok(()),
-            Some("http") => Err(format!("{url} has no TLS: use https://, or set allow_plain_http = true")),
-            _ => Err(format!("'{url}' is not a URL that begins with https://")),
+            Some("http") => Err(format!("{shown} has no TLS: use https://, or set allow_plain_http = true")),
+            _ => Err(format!("'{shown}' is not a URL that begins with https://")),
         }
     }
 
     /// Sends a POST if there is a body, else a GET.
     pub(crate) fn ask(&self, url: &str, headers: &[(&str, &str)], body: Option<&str>) -> Result<Answer, Error> {
-        let place = url.split('?').next().unwrap_or_default().to_owned();
-        let failed = |error: ureq::Error| Error::Unavailable(format!("{place}: {error}"));
+        let place = redacted(url);
+        let failed = |error: ureq::Error| match error {
+            // Its text quotes the URL.
+            ureq::Error::BadUri(_) => Error::Unavailable(format!("{place} is not a valid URL")),
+            error => Error::Unavailable(format!("{place}: {error}")),
+        };
         let headers = headers.iter().copied();
         let sent = match body {
             Some(body) => headers.fold(self.agent.post(url), |post, (name, value)| post.header(name, value)).send(body),

@@ -16,6 +16,7 @@ use crate::{
     rights::Rights,
     service::Service,
     settings::Times,
+    token::contains_token,
 };
 
 /// Most tags of a user, and most characters of a refusal's reason. Both are kept in the cache.
@@ -28,6 +29,8 @@ const REASON_MAX: usize = 200;
 pub(crate) struct Settings {
     pub name: String,
     authorize_by: Option<String>,
+    /// Whether passwords that are tokens are sent to it. By default they are not if any back end checks tokens.
+    pub accept_tokens: Option<bool>,
     #[serde(default)]
     http_method: Method,
     user_path: Option<String>,
@@ -134,7 +137,9 @@ impl Verify for Arc<Http> {
     }
 
     fn takes(&self, credentials: &Credentials) -> bool {
-        self.settings.user_path.is_some() && !credentials.user.is_empty()
+        self.settings.user_path.is_some()
+            && !credentials.user.is_empty()
+            && (self.settings.accept_tokens == Some(true) || !contains_token(&credentials.password))
     }
 
     fn verify(&self, Credentials { user, password }: &Credentials) -> Result<Identity, Error> {

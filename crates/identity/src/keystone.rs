@@ -21,12 +21,11 @@ use crate::{
     login::{Verify, user_name},
     refused,
     rights::Rights,
+    token::{FERNET, contains_jwt},
 };
 
 /// A user name begins with one of these before the id of an application credential. The first needs no escape in a URL.
 const CREDENTIAL_PREFIXES: [&str; 2] = ["appcred-", "appcred/"];
-/// Every fernet token begins so: its version, and the high bytes of its time.
-const FERNET: &[u8] = b"gAAAAA";
 /// The parts of a token whose change or end may end the login.
 const DEPENDS_ON: [&str; 6] =
     ["/user", "/user/domain", "/project", "/project/domain", "/application_credential", "/OS-TRUST:trust"];
@@ -103,7 +102,7 @@ impl Verify for Keystone {
         let secret = &credentials.password;
         let is_jws =
             || insecure_decode_claims(secret).is_ok_and(|claims: Value| claims["openstack_methods"].is_array());
-        credential_id(credentials).is_some()
+        (credential_id(credentials).is_some() && !contains_jwt(secret))
             || (secret.iter().all(u8::is_ascii_graphic) && (secret.starts_with(FERNET) || is_jws()))
     }
 

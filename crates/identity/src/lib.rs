@@ -17,6 +17,7 @@ mod oauth2;
 mod rights;
 mod service;
 mod settings;
+mod token;
 
 pub use chain::Chain;
 pub use keystone::notifications::Doubts;

@@ -102,7 +102,7 @@ impl Backend {
         let credentials =
             Credentials { user: credentials.user.compact(), password: credentials.password.to_vec().into() };
         let doubted = self.doubted.subscribe();
-        let identity = self.check(&credentials).await?;
+        let identity = self.logins.get_confirmed(self.key(&credentials), self.verification(&credentials)).await?;
         if identity.time_left().is_zero() {
             return Err(refused("the token has expired"));
         }
@@ -117,15 +117,18 @@ impl Backend {
         self.logins.key(credentials.user.as_bytes(), &credentials.password)
     }
 
-    async fn check(self: &Arc<Self>, credentials: &Credentials) -> Result<Arc<Identity>, Error> {
+    /// Returns the work of asking the back end about these credentials.
+    fn verification(
+        self: &Arc<Self>,
+        credentials: &Credentials,
+    ) -> impl FnOnce() -> Result<Arc<Identity>, Error> + use<> {
         let (backend, asked) = (Arc::clone(self), credentials.clone());
-        let verify = move || {
+        move || {
             let mut identity = backend.verifier.verify(&asked)?;
             identity.backend.clone_from(&backend.logins.service.name);
             identity.rights = backend.rights.clone().unwrap_or(identity.rights);
             Ok(Arc::new(identity))
-        };
-        self.logins.get(self.key(credentials), verify).await
+        }
     }
 }
 
@@ -172,7 +175,7 @@ impl Source {
                     () = sleep_until(backend.logins.due(backend.key(credentials))) => {}
                     _ = doubted.changed() => {}
                 }
-                match backend.check(credentials).await {
+                match backend.logins.get(backend.key(credentials), backend.verification(credentials)).await {
                     Ok(identity) => Ok(Some(identity)),
                     Err(Error::Unavailable(_)) => Ok(None),
                     Err(error) => Err(backend.describe(&error)),

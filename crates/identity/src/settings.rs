@@ -60,7 +60,7 @@ impl Settings {
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let settings: Settings = toml::from_str(text).map_err(|error| {
             let before = text.bytes().take(error.span().map_or(0, |span| span.start));
-            format!("line {}: {}", before.filter(|byte| *byte == b'\n').count() + 1, error.message())
+            format!("line {}: {}", before.filter(|byte| *byte == b'\n').count() + 1, without_value(error.message()))
         })?;
         if settings.timeout_s == 0 || settings.cache_s == 0 {
             return Err("timeout_s and cache_s have to be at least 1".to_owned());
@@ -72,5 +72,13 @@ impl Settings {
         let [timeout, fresh, stale] =
             [self.timeout_s, self.cache_s, self.stale_s].map(|seconds| Duration::from_secs(seconds.into()));
         Times { timeout, fresh, stale }
+    }
+}
+
+/// Removes the value from serde's `invalid type: VALUE, expected TYPE`.
+fn without_value(message: &str) -> String {
+    match message.rsplit_once(", expected ") {
+        Some((found, expected)) if found.starts_with("invalid ") => format!("invalid value, expected {expected}"),
+        _ => message.to_owned(),
     }
 }

@@ -74,3 +74,33 @@ async fn guesses_push_out_no_yes() {
     assert_eq!(cache.known(key), Some(Ok(1)));
     assert_eq!(cache.state.lock().refused.len(), REFUSED_MAX.get());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_yes_between_a_notification_and_the_revocation_is_checked_again_soon() {
+    for stored_after_s in [0, 6, 30] {
+        let (cache, key) = filled().await;
+        let bystander = cache.key(b"other", b"secret");
+        cache.forget(|value| *value == 1);
+        assert_eq!(cache.get(bystander, || Ok(2)).await, Ok(2));
+        let stored = Instant::now() + Duration::from_secs(stored_after_s);
+        while Instant::now() <= stored {
+            assert_eq!(cache.get(key, || Ok(1)).await, Ok(1));
+            advance(cache.due(key) - Instant::now()).await;
+        }
+        assert!(stored.elapsed() <= Duration::from_secs(2), "{:?} after {stored_after_s} s", stored.elapsed());
+        assert_eq!(cache.get(key, || Err(refused("no"))).await, Err(refused("no")));
+        assert_eq!(cache.get_confirmed(bystander, down).await, Ok(2));
+        assert!(!cache.service.is_down(), "nobody has asked about the bystander");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_login_takes_a_provisional_yes_only_in_an_outage() {
+    let (cache, key) = filled().await;
+    cache.forget(|_| true);
+    assert_eq!(cache.get(key, || Ok(1)).await, Ok(1));
+    assert_eq!(cache.get_confirmed(key, || Err(refused("no"))).await, Err(refused("no")));
+    advance(RETRY).await;
+    assert_eq!(cache.get(key, || Ok(2)).await, Ok(2));
+    assert_eq!(cache.get_confirmed(key, down).await, Ok(2));
+}
