@@ -17,10 +17,15 @@ mod login;
 pub mod metrics;
 mod pem;
 mod purpose;
+mod revocation;
 mod roots;
 mod server_keys;
 mod settings;
+mod signed;
 mod stream;
+mod trust;
+mod verifiers;
+mod version1;
 mod words;
 
 pub use certificate::{Certificate, Name};

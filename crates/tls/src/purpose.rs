@@ -16,6 +16,8 @@ use crate::{
     lenient::Lenient,
     roots,
     server_keys::{ByName, Own},
+    trust::Trust,
+    verifiers::{ClientVerifier, ServerVerifier},
 };
 
 const CLIENTS_NEED_CA: &str =
@@ -80,13 +82,11 @@ fn clients_verifier(
     if asked == ClientCertificates::Off {
         return Ok(None);
     }
-    let roots = roots::authorities(settings, files, CLIENTS_NEED_CA)?;
-    let lists = roots::revocations(settings, files)?;
-    let builder = WebPkiClientVerifier::builder_with_provider(roots, Arc::clone(provider)).with_crls(lists);
-    // An authority without a list has revoked nothing.
-    let builder = builder.only_check_end_entity_revocation().allow_unknown_revocation_status();
+    let trust = Trust::read(settings, files, provider, CLIENTS_NEED_CA)?;
+    let builder = WebPkiClientVerifier::builder_with_provider(trust.store(), Arc::clone(provider));
     let builder = if asked == ClientCertificates::Requested { builder.allow_unauthenticated() } else { builder };
-    Ok(Some(builder.build().map_err(|error| refused(settings, &error))?))
+    let inner = builder.build().map_err(|error| refused(settings, &error))?;
+    Ok(Some(Arc::new(ClientVerifier { inner, trust, version1: Some(provider.signature_verification_algorithms) })))
 }
 
 /// Verifies other nodes, both those that connect and those that are connected to.
@@ -97,14 +97,14 @@ fn peers(
     own: &Own,
     provider: &Arc<CryptoProvider>,
 ) -> Result<(Arc<dyn ClientCertVerifier>, ClientConfig), Error> {
-    let roots = roots::authorities(settings, files, PEERS_NEED_CA)?;
-    let lists = roots::revocations(settings, files)?;
-    let server = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(provider));
-    let server = server.with_crls(lists.clone()).only_check_end_entity_revocation().allow_unknown_revocation_status();
-    let client = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(provider)).with_crls(lists);
-    let client = client.only_check_end_entity_revocation().allow_unknown_revocation_status();
-    let mut server: Arc<dyn ClientCertVerifier> = server.build().map_err(|error| refused(settings, &error))?;
-    let mut client: Arc<dyn ServerCertVerifier> = client.build().map_err(|error| refused(settings, &error))?;
+    let trust = Trust::read(settings, files, provider, PEERS_NEED_CA)?;
+    let inner = WebPkiClientVerifier::builder_with_provider(trust.store(), Arc::clone(provider)).build();
+    let inner = inner.map_err(|error| refused(settings, &error))?;
+    let mut server: Arc<dyn ClientCertVerifier> =
+        Arc::new(ClientVerifier { inner, trust: Arc::clone(&trust), version1: None });
+    let inner = WebPkiServerVerifier::builder_with_provider(trust.store(), Arc::clone(provider)).build();
+    let inner = inner.map_err(|error| refused(settings, &error))?;
+    let mut client: Arc<dyn ServerCertVerifier> = Arc::new(ServerVerifier { inner, trust });
     if is_lenient {
         server = Arc::new(Lenient(server));
         client = Arc::new(Lenient(client));
@@ -116,10 +116,6 @@ fn peers(
 }
 
 fn refused(settings: &Settings, error: &VerifierBuilderError) -> Error {
-    let (path, what) = match (error, settings.revoked.first(), &settings.authorities) {
-        (VerifierBuilderError::InvalidCrl(_), Some(path), _) => (path, "a revocation list"),
-        (_, _, Some(path)) => (path, "an authority's certificate"),
-        _ => (&settings.certificate, "the certificate"),
-    };
-    Error::Unusable { path: path.clone(), what, why: error.to_string() }
+    let path = settings.authorities.clone().unwrap_or_default();
+    Error::Unusable { path, what: "an authority's certificate", why: error.to_string() }
 }

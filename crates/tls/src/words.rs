@@ -2,7 +2,7 @@
 
 use std::{error::Error as _, io};
 
-use rustls::{AlertDescription, CertificateError, Error, PeerIncompatible};
+use rustls::{AlertDescription, CertRevocationListError, CertificateError, Error, PeerIncompatible};
 
 /// Says why a handshake or a TLS connection failed.
 pub fn why(error: &io::Error) -> String {
@@ -19,6 +19,9 @@ pub fn why(error: &io::Error) -> String {
 pub(crate) fn of(error: &Error) -> String {
     match error {
         Error::InvalidCertificate(certificate) => format!("its certificate {}", wrong(certificate)),
+        Error::InvalidCertRevocationList(CertRevocationListError::BadSignature) => {
+            "the revocation list with the name of its CA is not signed by that CA: replace the list".to_owned()
+        }
         Error::NoCertificatesPresented => "it shows no certificate, and one is required".to_owned(),
         Error::InvalidMessage(_) => "it does not speak TLS".to_owned(),
         Error::PeerIncompatible(PeerIncompatible::SupportedVersionsExtensionRequired)

@@ -5,4 +5,5 @@
 mod files;
 mod handshake;
 mod refresh;
+mod revocation;
 mod site;
