@@ -54,6 +54,9 @@ pub(crate) fn is_address(word: &str) -> bool {
 
 fn with_port(text: &str, usual: u16) -> Result<String, String> {
     let wrong = || Err("it has to be an address such as 10.0.0.1, node1:15672 or [::1]:15672".to_owned());
+    if text.contains('@') {
+        return wrong();
+    }
     let (text, path) = text.split_once('/').unwrap_or((text, ""));
     if text.parse::<Ipv6Addr>().is_ok() {
         return Ok(format!("[{text}]:{usual}"));
@@ -69,7 +72,7 @@ fn with_port(text: &str, usual: u16) -> Result<String, String> {
         None => {
             let at = text.find(':').unwrap_or(text.len());
             let (host, port) = text.split_at(at);
-            let is_name = !host.is_empty() && !host.contains(|c: char| c.is_whitespace() || "@?#[]%\\".contains(c));
+            let is_name = !host.is_empty() && !host.contains(|c: char| c.is_whitespace() || "?#[]%\\".contains(c));
             if !is_name {
                 return wrong();
             }

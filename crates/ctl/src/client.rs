@@ -1,11 +1,12 @@
 //! The HTTP client: one request after another to one node.
 
-use std::{io, time::Duration};
+use std::{env, fmt, io, time::Duration};
 
+use auth::url::redacted;
 use serde_json::Value;
-use ureq::{Agent, Body, http::Response};
+use ureq::{Agent, Body, Proxy, http::Response};
 
-use crate::{address, target::Target, terminal};
+use crate::{address, proxy, target::Target, terminal};
 
 /// How long a request may take unless the caller sets a time; an import of definitions may need long.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(600);
@@ -16,6 +17,9 @@ const ANSWER_BYTES_MAX: u64 = 512 * 1024 * 1024;
 
 /// The reasons with which RabbitMQ's API, and so ours, calls it a bad request that somebody or something is not there.
 const NOT_THERE: [&str; 3] = ["vhost_or_user_not_found", "vhost_not_found", "no_such_user"];
+
+/// The cause in [`Error::Unreachable`] when no process listens at the address.
+const CONNECTION_REFUSED: &str = "io: Connection refused";
 
 /// Why a request to the node failed.
 #[derive(Debug, thiserror::Error)]
@@ -55,12 +59,22 @@ pub enum Error {
     },
 }
 
+impl Error {
+    /// Returns whether the connection was refused, which means that no process listens at the node's address.
+    pub fn is_connection_refused(&self) -> bool {
+        matches!(self, Error::Unreachable { why, .. } if why == CONNECTION_REFUSED)
+    }
+}
+
 type Result<T> = std::result::Result<T, Error>;
 
 /// A client of one node's HTTP API. Requests wait for their answers.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Client {
     agent: Agent,
+    /// The URL that is requested, which may have a password.
+    base: String,
+    /// The URL as it is shown.
     node: String,
     authorization: Option<String>,
     data_dir: String,
@@ -68,12 +82,28 @@ pub struct Client {
 
 impl Client {
     /// Makes a client for the node and the credentials in `target`; each request may take as long as `timeout`.
+    /// A node on another machine is reached through the proxy that the environment names.
     ///
     /// # Errors
     /// [`Error::Setting`], when a file for TLS is missing or wrong.
     pub fn new(target: &Target, timeout: Duration) -> Result<Self> {
-        let node = address::url(&target.node, target.tls.authority().is_some()).map_err(Error::Setting)?;
+        Self::with_proxy(target, timeout, |url| proxy::for_url(url, |name| env::var(name).ok()))
+    }
+
+    /// Does as [`Client::new`], but never uses a proxy. This is for probes and hooks, which run beside the nodes.
+    ///
+    /// # Errors
+    /// As [`Client::new`].
+    pub fn direct(target: &Target, timeout: Duration) -> Result<Self> {
+        Self::with_proxy(target, timeout, |_| None)
+    }
+
+    fn with_proxy(target: &Target, timeout: Duration, proxy: fn(&str) -> Option<Proxy>) -> Result<Self> {
+        let url = address::url(&target.node, target.tls.authority().is_some()).map_err(Error::Setting)?;
+        let node = redacted(&url);
         let config = Agent::config_builder()
+            // Without a user the client sends the token of a node on this machine, whichever of its names the URL has.
+            .proxy(target.user.as_ref().and_then(|_| proxy(&url)))
             .timeout_global(Some(timeout))
             .timeout_connect(Some(CONNECT_TIMEOUT.min(timeout)))
             .http_status_as_error(false)
@@ -81,6 +111,7 @@ impl Client {
             .build();
         Ok(Client {
             agent: config.into(),
+            base: url.trim_end_matches('/').to_owned(),
             node: node.trim_end_matches('/').to_owned(),
             authorization: target.authorization(),
             data_dir: target.data_dir.display().to_string(),
@@ -108,7 +139,7 @@ impl Client {
     pub fn health(&self, what: &str) -> Result<()> {
         // Older nodes know the first two by these paths only.
         let path = format!("/{}/{what}", if what == "startup" { "healthz" } else { "health" });
-        self.document(&path, self.agent.get(format!("{}{path}", self.node)).call()).map(drop)
+        self.document(&path, self.agent.get(format!("{}{path}", self.base)).call()).map(drop)
     }
 
     /// Sends `body` with PUT.
@@ -157,7 +188,7 @@ impl Client {
     }
 
     fn url(&self, path: &str) -> String {
-        format!("{}/api/{path}", self.node)
+        format!("{}/api/{path}", self.base)
     }
 
     fn document(&self, path: &str, answer: std::result::Result<Response<Body>, ureq::Error>) -> Result<Value> {
@@ -168,6 +199,8 @@ impl Client {
             ureq::Error::Timeout(_) => Error::Timeout(self.node.clone()),
             ureq::Error::Io(error) => unreachable(reason(&error)),
             ureq::Error::Rustls(error) => unreachable(tls::why(&io::Error::other(error))),
+            // Its text quotes the URL.
+            ureq::Error::BadUri(_) => unreachable("the URL is not valid".to_owned()),
             other => unreachable(other.to_string()),
         })?;
         for warning in answer.headers().get_all("warning") {
@@ -196,8 +229,18 @@ impl Client {
     }
 }
 
+impl fmt::Debug for Client {
+    /// Leaves out the credentials.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Client").field("node", &self.node).finish_non_exhaustive()
+    }
+}
+
 /// Why a connection failed: what is wrong with a certificate is said as the node says it.
 fn reason(error: &io::Error) -> String {
+    if error.kind() == io::ErrorKind::ConnectionRefused {
+        return CONNECTION_REFUSED.to_owned();
+    }
     let is_tls = error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>());
     if is_tls { tls::why(error) } else { format!("io: {error}") }
 }

@@ -12,6 +12,8 @@ mod commands;
 pub mod compat;
 mod missing;
 mod output;
+mod private_file;
+mod proxy;
 mod secure;
 mod target;
 mod terminal;

@@ -1,10 +1,11 @@
 //! The node that commands are sent to, and the credentials that they log in with.
 
 use std::{
-    env, fs,
+    env, fmt, fs,
     path::{Path, PathBuf},
 };
 
+use auth::url::redacted;
 use base64::{Engine, engine::general_purpose::STANDARD};
 
 use crate::{address, secure::Certificates};
@@ -22,7 +23,7 @@ const TOKEN_FILE: &str = "admin.token";
 //
 // The ids of these options are their own: clap takes what a command calls `user` or `password` for the same as a global option of that
 // id, and would ask as the user that is spoken of. No text of the help, hence no documentation.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, clap::Args)]
 pub struct Target {
     /// The node's HTTP address: host, host:port or a URL; with --ca it is asked with TLS unless a URL says http://
     #[arg(
@@ -32,6 +33,7 @@ pub struct Target {
         value_name = "ADDRESS",
         env = "QUORATE_CTL_NODE",
         default_value = NODE,
+        hide_env_values = true,
         value_parser = address::checked
     )]
     pub(crate) node: String,
@@ -72,7 +74,8 @@ impl Target {
         let read = |name: &str, default: &str| env::var(name).unwrap_or_else(|_| default.to_owned());
         let node = node.map_or_else(|| read("QUORATE_CTL_NODE", NODE), str::to_owned);
         Ok(Target {
-            node: address::checked(&node).map_err(|why| format!("'{node}' is not the address of a node: {why}"))?,
+            node: address::checked(&node)
+                .map_err(|why| format!("'{}' is not the address of a node: {why}", redacted(&node)))?,
             user: env::var("QUORATE_CTL_USER").ok(),
             password: read("QUORATE_CTL_PASSWORD", ""),
             data_dir: PathBuf::from(read("QUORATE_NODE_DATA_DIR", DATA_DIR)),
@@ -86,6 +89,13 @@ impl Target {
             Some(user) => Some(format!("Basic {}", STANDARD.encode(format!("{user}:{}", self.password)))),
             None => Some(format!("Bearer {}", token(&self.data_dir)?)),
         }
+    }
+}
+
+impl fmt::Debug for Target {
+    /// Leaves out the passwords.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Target").field("node", &redacted(&self.node)).field("user", &self.user).finish_non_exhaustive()
     }
 }
 
@@ -116,5 +126,25 @@ mod tests {
         target.user = None;
         target.data_dir = folder.path().join("elsewhere");
         assert_eq!(target.authorization(), None);
+    }
+
+    #[test]
+    fn no_password_is_shown() {
+        // The port is closed again at once.
+        let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let target = Target {
+            node: format!("http://u:secret@{address}"),
+            user: Some("u".to_owned()),
+            password: "secret".to_owned(),
+            data_dir: PathBuf::new(),
+            tls: Certificates::default(),
+        };
+        let mut shown = vec![Target::from_env(Some("u:secret@host")).unwrap_err()];
+        let client = crate::Client::direct(&target, crate::client::TIMEOUT).unwrap();
+        let error = client.get("overview").unwrap_err();
+        assert!(error.is_connection_refused(), "{error}");
+        shown.extend([format!("{target:?}"), format!("{client:?}"), client.node().to_owned(), error.to_string()]);
+        let encoded = STANDARD.encode("u:secret");
+        assert!(!shown.iter().any(|text| text.contains("secret") || text.contains(&encoded)), "{shown:?}");
     }
 }

@@ -16,6 +16,7 @@ use super::{
 use crate::{
     client::{Client, part},
     output::{self, Format, columns},
+    private_file,
 };
 
 /// Carries out one command through the API; returns the text to print.
@@ -365,7 +366,7 @@ fn definitions(client: &Client, command: &Definitions) -> Result<String> {
                 None => Ok(text),
                 Some(file) if file == Path::new("-") => Ok(text),
                 Some(file) => {
-                    fs::write(file, text).with_context(|| format!("cannot write {}", file.display()))?;
+                    private_file::write(file, &text).with_context(|| format!("cannot write {}", file.display()))?;
                     done()
                 }
             }

@@ -3,6 +3,7 @@
 use std::{
     fs,
     io::{self, Read},
+    path::Path,
     thread,
     time::Duration,
 };
@@ -13,6 +14,7 @@ use super::{Context, Failure, Output, Result};
 use crate::{
     client::{Error, part},
     compat::failure::{DATA, USAGE},
+    private_file,
 };
 
 /// The file name that means standard input or output.
@@ -94,7 +96,8 @@ pub(crate) fn export(context: &Context<'_>) -> Result<Output> {
     match context.call.argument(0) {
         "" | STANDARD => Ok(Output::Document(text, document)),
         file => {
-            fs::write(file, text).map_err(|why| Failure::new(DATA, format!("cannot write {file}: {why}")))?;
+            private_file::write(Path::new(file), &text)
+                .map_err(|why| Failure::new(DATA, format!("cannot write {file}: {why}")))?;
             Ok(Output::Nothing)
         }
     }
