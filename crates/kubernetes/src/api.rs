@@ -71,8 +71,14 @@ impl Api {
             .unversioned_rustls_crypto_provider(Arc::new(default_provider()))
             .root_certs(RootCerts::new_with_certs(&authorities))
             .build();
-        let agent =
-            Agent::config_builder().timeout_global(Some(TIMEOUT)).http_status_as_error(false).tls_config(tls).build();
+        let agent = Agent::config_builder()
+            .timeout_global(Some(TIMEOUT))
+            .http_status_as_error(false)
+            .max_redirects(0)
+            // The API has an address within the cluster. A proxy in the environment is meant for the way out.
+            .proxy(None)
+            .tls_config(tls)
+            .build();
         let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
         let namespace = read("namespace")?;
         let url = format!("https://{host}:{port}/{{group}}/namespaces/{}", namespace.trim());
@@ -104,14 +110,18 @@ impl Api {
 
     fn answer(&self, name: &str, answer: Result<Response<Body>, ureq::Error>) -> Result<Value, Error> {
         let mut answer = answer.map_err(|error| Error::Unavailable(error.to_string()))?;
-        match answer.status().as_u16() {
-            200..=299 => {}
-            status @ (401 | 403 | 404) => return Err(Error::Refused { path: name.to_owned(), status }),
-            status => return Err(Error::Unavailable(format!("{name}: status {status}"))),
-        }
         let text = answer.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_string();
-        let text = text.map_err(|error| Error::Unavailable(error.to_string()))?;
-        serde_json::from_str(&text).map_err(|error| Error::Unavailable(error.to_string()))
+        document(name, answer.status().as_u16(), &text.map_err(|error| Error::Unavailable(error.to_string()))?)
+    }
+}
+
+/// Reads an answer about the object `name`.
+pub(crate) fn document(name: &str, status: u16, text: &str) -> Result<Value, Error> {
+    match (status, serde_json::from_str::<Value>(text)) {
+        (200..=299, parsed) => parsed.map_err(|error| Error::Unavailable(format!("{name}: {error}"))),
+        // A 404 that is not JSON comes from something in front of the API, and says nothing about the object.
+        (401 | 403, _) | (404, Ok(Value::Object(_))) => Err(Error::Refused { path: name.to_owned(), status }),
+        _ => Err(Error::Unavailable(format!("{name}: status {status}"))),
     }
 }
 

@@ -35,7 +35,7 @@ impl Healthcheck {
     /// # Errors
     /// When the address of the node cannot be used.
     pub fn run(&self) -> anyhow::Result<ExitCode> {
-        let client = Client::new(&self.target, TIMEOUT)?;
+        let client = Client::direct(&self.target, TIMEOUT)?;
         let question = match self.question {
             Question::Startup => "startup",
             Question::Ready => "ready",

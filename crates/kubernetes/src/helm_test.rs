@@ -24,7 +24,13 @@ const MESSAGES: &str = "1000";
 #[derive(Clone, Debug, clap::Args)]
 pub struct HelmTest {
     /// Where AMQP clients connect: amqp://HOST:PORT or amqps://HOST:PORT; the user is the one that administers
-    #[arg(long, value_name = "URI", env = "QUORATE_TEST_AMQP", default_value = "amqp://127.0.0.1:5672")]
+    #[arg(
+        long,
+        value_name = "URI",
+        env = "QUORATE_TEST_AMQP",
+        hide_env_values = true,
+        default_value = "amqp://127.0.0.1:5672"
+    )]
     amqp: String,
     #[command(flatten)]
     target: Target,
@@ -43,9 +49,9 @@ impl HelmTest {
     /// # Errors
     /// When one fails; the message says which.
     pub async fn run(&self) -> Result<ExitCode> {
-        let client = Client::new(&self.target, TIMEOUT)?;
+        let client = Client::direct(&self.target, TIMEOUT)?;
         let ready = wait(Instant::now() + READY_WITHIN, || client.health("ready").ok());
-        ensure!(ready.is_some(), "the nodes at {} are not ready", self.amqp);
+        ensure!(ready.is_some(), "the nodes at {} are not ready", auth::url::redacted(&self.amqp));
         println!("the nodes are ready");
         let variable = |name: &str| env::var(name).unwrap_or_default();
         let (user, password) = (variable("QUORATE_CTL_USER"), variable("QUORATE_CTL_PASSWORD"));

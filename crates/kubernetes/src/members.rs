@@ -12,14 +12,15 @@ pub(crate) struct Member {
     pub(crate) state: String,
 }
 
-/// Reads the members from the answer to `/api/cluster`.
-pub(crate) fn members(cluster: &Value) -> Vec<Member> {
-    let nodes = cluster["nodes"].as_array().into_iter().flatten();
+/// Reads the members from the answer to `/api/cluster`. A cluster has at least one, so `None` means that the answer is
+/// something else, from which nothing follows.
+pub(crate) fn members(cluster: &Value) -> Option<Vec<Member>> {
+    let nodes = cluster["nodes"].as_array().filter(|nodes| !nodes.is_empty())?;
     let member = |node: &Value| {
         let text = |key: &str| node[key].as_str().unwrap_or_default().to_owned();
         Member { name: text("name"), is_live: node["live"] == true, state: text("state") }
     };
-    nodes.map(member).collect()
+    Some(nodes.iter().map(member).collect())
 }
 
 /// Returns the number at the end of a pod's name, if the rest of it is `prefix`: 2 for `mq-quorate-2` and `mq-quorate-`.
@@ -45,8 +46,8 @@ mod tests {
     #[test]
     fn members_are_read_from_the_cluster_s_state() {
         let cluster = json!({"nodes": [{"name": "a", "live": true, "state": "up"}, {"name": "b", "live": false, "state": "leaving"}]});
-        let read = members(&cluster);
+        let read = members(&cluster).unwrap();
         assert!(read[0].is_live && read[0].name == "a" && !read[1].is_live && read[1].state == "leaving");
-        assert!(members(&Value::Null).is_empty());
+        assert_eq!((members(&Value::Null), members(&json!({"nodes": []}))), (None, None));
     }
 }

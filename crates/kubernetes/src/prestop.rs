@@ -21,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The node's health check that fails while a group needs the node for its majority.
 const CRITICAL: &str = "health/checks/node-is-quorum-critical";
 
-/// After so many requests in vain the node is taken for one that serves nobody: it still starts, or hangs.
+/// After so many signs in a row that the node has not started, it is taken for one that serves nobody.
 const FAILURES_MAX: u32 = 5;
 
 /// What the command takes.
@@ -53,7 +53,7 @@ impl Prestop {
     /// When the address of the node cannot be used.
     pub fn run(&self) -> anyhow::Result<ExitCode> {
         let end = Instant::now() + self.within;
-        let client = Client::new(&self.target, TIMEOUT)?;
+        let client = Client::direct(&self.target, TIMEOUT)?;
         let is_in_time = match fate() {
             Fate::AllStop => {
                 println!("all pods stop, there is nothing to wait for");
@@ -104,9 +104,9 @@ fn leave(client: &Client, end: Instant) -> bool {
         }
         // Whoever made the release smaller accepts that queues have fewer replicas.
         let answer = client.post_for(&order, &json!({ "force": true }));
-        let is_member = || client.get("cluster").map(|cluster| members(&cluster).iter().any(|one| one.name == name));
-        match (answer, is_member()) {
-            (_, Ok(false)) | (Err(ctl::Error::NotFound(_)), _) => Some(()),
+        let members = client.get("cluster").ok().as_ref().and_then(members);
+        match (answer, members.map(|members| members.iter().any(|one| one.name == name))) {
+            (_, Some(false)) | (Err(ctl::Error::NotFound(_)), _) => Some(()),
             _ => None,
         }
     });
@@ -125,11 +125,18 @@ fn is_removed(startup: Result<(), ctl::Error>) -> bool {
 /// Waits until every group has a majority without this node, as long as somebody is on the way back. Returns whether the
 /// wait has ended in time.
 fn wait_for_others(client: &Client, end: Instant) -> bool {
-    let mut failures = 0;
+    let (mut failures, mut reported) = (0, String::new());
     let done = wait(end, || match (client.get(CRITICAL), client.get("cluster")) {
-        (Ok(check), Ok(cluster)) => why_not_to_wait(&check, &cluster),
-        _ => {
-            failures += 1;
+        (Ok(check), Ok(cluster)) => {
+            failures = 0;
+            why_not_to_wait(&check, &cluster)
+        }
+        (Err(error), _) | (_, Err(error)) => {
+            if error.to_string() != reported {
+                reported = error.to_string();
+                println!("cannot see whether the cluster needs this node: {reported}");
+            }
+            failures = if has_not_started(client.health("startup")) { failures + 1 } else { 0 };
             (failures >= FAILURES_MAX).then_some("this node does not answer: nobody can need it")
         }
     });
@@ -137,16 +144,21 @@ fn wait_for_others(client: &Client, end: Instant) -> bool {
     done.is_some()
 }
 
+/// Whether the node is certain to serve nobody. One that is slow, or refuses the hook's token, may still be needed.
+fn has_not_started(startup: Result<(), ctl::Error>) -> bool {
+    startup.is_err_and(|error| error.is_connection_refused() || matches!(error, ctl::Error::Failed { status: 503, .. }))
+}
+
 /// Returns why the node can stop now; `None` while waiting helps.
 fn why_not_to_wait(check: &Value, cluster: &Value) -> Option<&'static str> {
-    if check["status"] != "failed" {
+    if check["status"] == "ok" {
         return Some("the other nodes have a majority of every group");
     }
-    // Others still copy what they have missed.
-    if check["temporary"] == true {
+    // Others still copy what they have missed, or the answer is not that of the check.
+    if check["temporary"] == true || check["status"] != "failed" {
         return None;
     }
-    let is_back = members(cluster).iter().all(|member| member.is_live && member.state != "joining");
+    let is_back = members(cluster)?.iter().all(|member| member.is_live && member.state != "joining");
     // Two nodes, for example: no group has a majority without one of them, however long it waits.
     (is_back && cluster["waiting"].is_null()).then_some("all nodes are up, waiting for more would change nothing")
 }
@@ -181,5 +193,16 @@ mod tests {
         assert!(why_not_to_wait(&failed, &cluster(false, "up", Value::Null)).is_none());
         assert!(why_not_to_wait(&failed, &cluster(true, "joining", Value::Null)).is_none());
         assert!(why_not_to_wait(&failed, &cluster(true, "up", json!("group 1 moves"))).is_none());
+        assert!(why_not_to_wait(&Value::Null, &up).is_none() && why_not_to_wait(&failed, &Value::Null).is_none());
+    }
+
+    #[test]
+    fn a_node_that_cannot_be_asked_may_still_be_needed() {
+        let unreachable = |why: &str| Err(ctl::Error::Unreachable { node: String::new(), why: why.to_owned() });
+        assert!(has_not_started(unreachable("io: Connection refused")));
+        assert!(has_not_started(Err(ctl::Error::Failed { status: 503, reason: String::new() })));
+        for doubtful in [Ok(()), unreachable("its certificate has expired"), Err(ctl::Error::Timeout(String::new()))] {
+            assert!(!has_not_started(doubtful));
+        }
     }
 }

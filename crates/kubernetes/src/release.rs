@@ -51,14 +51,9 @@ impl Release {
     /// Asks how many pods the release is to have.
     ///
     /// # Errors
-    /// When the API does not answer.
+    /// When the API does not answer, refuses the service account, or gives an answer that leaves the size in doubt.
     pub fn size(&self) -> Result<Size, Error> {
-        match self.api.get("apis/apps/v1", &format!("statefulsets/{}", self.stateful_set)) {
-            Ok(set) => Ok(size(&set)),
-            // The rights are deleted together with the release, and may be gone first.
-            Err(Error::Refused { .. }) => Ok(Size::None),
-            Err(error) => Err(error),
-        }
+        size(self.api.get("apis/apps/v1", &format!("statefulsets/{}", self.stateful_set)))
     }
 
     /// Writes down which cluster the release founded, so that nodes with empty disks found no other. Returns whether
@@ -75,26 +70,53 @@ impl Release {
     }
 }
 
-/// Reads how many pods a StatefulSet is to have.
-fn size(set: &Value) -> Size {
-    let is_deleted = !set["metadata"]["deletionTimestamp"].is_null();
+/// Reads how many pods a StatefulSet is to have. Nodes stop without waiting, or leave the cluster, because of the result,
+/// so nothing is assumed: an expired token or a missing permission does not mean that the release is deleted.
+fn size(answer: Result<Value, Error>) -> Result<Size, Error> {
+    let set = match answer {
+        Err(Error::Refused { status: 404, .. }) => return Ok(Size::None),
+        other => other?,
+    };
+    let unusable = |what: &str| Err(Error::Unavailable(format!("the StatefulSet {what}")));
     match set["spec"]["replicas"].as_u64() {
-        Some(0) => Size::None,
-        _ if is_deleted => Size::None,
-        // Kubernetes fills in one where none is given.
-        replicas => Size::Pods(replicas.unwrap_or(1)),
+        _ if set["metadata"]["deletionTimestamp"].is_string() => Ok(Size::None),
+        Some(0) => Ok(Size::None),
+        Some(_) if set["spec"]["ordinals"]["start"].as_u64().is_some_and(|start| start > 0) => {
+            unusable("does not number its pods from 0")
+        }
+        Some(replicas) => Ok(Size::Pods(replicas)),
+        None => unusable("in its answer has no number of replicas"),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::document;
 
     #[test]
-    fn a_set_that_is_deleted_or_stopped_has_no_pods() {
-        assert_eq!(size(&json!({"metadata": {}, "spec": {"replicas": 3}})), Size::Pods(3));
-        assert_eq!(size(&json!({"metadata": {}, "spec": {"replicas": 0}})), Size::None);
-        let deleted = json!({"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z"}, "spec": {"replicas": 3}});
-        assert_eq!(size(&deleted), Size::None);
+    fn only_a_clear_answer_gives_a_size() {
+        let status = r#"{"kind": "Status", "status": "Failure"}"#;
+        for (code, text, expected) in [
+            (200, r#"{"metadata": {}, "spec": {"replicas": 3}}"#, Some(Size::Pods(3))),
+            (200, r#"{"metadata": {}, "spec": {"replicas": 0}}"#, Some(Size::None)),
+            (
+                200,
+                r#"{"metadata": {"deletionTimestamp": "2026-01-01T00:00:00Z"}, "spec": {"replicas": 3}}"#,
+                Some(Size::None),
+            ),
+            (404, status, Some(Size::None)),
+            (404, "404 page not found", None),
+            (401, status, None),
+            (403, status, None),
+            (429, status, None),
+            (503, status, None),
+            (200, "{}", None),
+            (200, r#"{"spec": {"replicas": -1}}"#, None),
+            (200, r#"{"spec": {"replicas": 3, "ordinals": {"start": 5}}}"#, None),
+            (200, &"[".repeat(1_000_000), None),
+        ] {
+            assert_eq!(size(document("set", code, text)).ok(), expected, "{code} {text:.100}");
+        }
     }
 }

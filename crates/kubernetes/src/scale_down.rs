@@ -39,7 +39,7 @@ impl ScaleDown {
     /// When the address of the node cannot be used.
     pub fn run(&self) -> anyhow::Result<ExitCode> {
         let end = Instant::now() + self.within;
-        let client = Client::new(&self.target, TIMEOUT)?;
+        let client = Client::direct(&self.target, TIMEOUT)?;
         let mut told = String::new();
         let mut tell = |text: String| {
             if text != told {
@@ -55,7 +55,11 @@ impl ScaleDown {
                     return None;
                 }
             };
-            let surplus = surplus(members(&cluster), &self.name_prefix, self.to);
+            let Some(members) = members(&cluster) else {
+                tell("the node's answer lists no members".to_owned());
+                return None;
+            };
+            let surplus = surplus(members, &self.name_prefix, self.to);
             for member in &surplus {
                 // A node that is dead has nothing to give away.
                 let order = if member.is_live { "decommission" } else { "forget" };

@@ -1,7 +1,17 @@
+{{/*
+These objects outlive the release, because its pods do: their preStop hook has to see that the StatefulSet is deleted. A hook
+that the API refuses cannot know that, and waits for the other nodes until its time is up.
+*/}}
+{{- define "quorate.kept" -}}
+helm.sh/resource-policy: keep
+{{- end }}
+
 {{- define "quorate.serviceAccount" -}}
+{{- $annotations := deepCopy (default dict .Values.serviceAccount.annotations) -}}
+{{- if .Values.rbac.create }}{{ $annotations = merge $annotations (include "quorate.kept" . | fromYaml) }}{{ end -}}
 apiVersion: v1
 kind: ServiceAccount
-metadata: {{- include "quorate.metadata" (list . (include "quorate.serviceAccountName" .) dict .Values.serviceAccount.annotations) | nindent 2 }}
+metadata: {{- include "quorate.metadata" (list . (include "quorate.serviceAccountName" .) dict $annotations) | nindent 2 }}
 automountServiceAccountToken: false
 {{- end }}
 {{- if .Values.serviceAccount.create }}
@@ -11,7 +21,7 @@ automountServiceAccountToken: false
 {{- define "quorate.role" -}}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
-metadata: {{- include "quorate.metadata" (list . (include "quorate.fullname" .)) | nindent 2 }}
+metadata: {{- include "quorate.metadata" (list . (include "quorate.fullname" .) dict (include "quorate.kept" . | fromYaml)) | nindent 2 }}
 rules:
   - apiGroups: [""]
     resources: [configmaps]
@@ -25,7 +35,7 @@ rules:
 {{- define "quorate.roleBinding" -}}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
-metadata: {{- include "quorate.metadata" (list . (include "quorate.fullname" .)) | nindent 2 }}
+metadata: {{- include "quorate.metadata" (list . (include "quorate.fullname" .) dict (include "quorate.kept" . | fromYaml)) | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role

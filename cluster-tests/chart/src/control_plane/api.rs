@@ -40,7 +40,11 @@ impl Api {
             .root_certs(RootCerts::new_with_certs(&[authority]))
             .client_cert(Some(ClientCert::new_with_certs(&[own], key)))
             .build();
-        let config = Agent::config_builder().timeout_global(Some(TIMEOUT)).http_status_as_error(false).tls_config(tls);
+        let config = Agent::config_builder()
+            .proxy(None)
+            .timeout_global(Some(TIMEOUT))
+            .http_status_as_error(false)
+            .tls_config(tls);
         Ok(Api { agent: Agent::from(config.build()), server })
     }
 

@@ -18,7 +18,7 @@ pub(super) struct Broker {
 
 impl Broker {
     pub(super) fn new(user: &str, password: &str) -> Self {
-        let agent = Agent::config_builder().timeout_global(Some(TIMEOUT)).build().into();
+        let agent = Agent::config_builder().proxy(None).timeout_global(Some(TIMEOUT)).build().into();
         Broker { agent, authorization: format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{password}"))) }
     }
 

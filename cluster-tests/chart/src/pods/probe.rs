@@ -82,7 +82,8 @@ pub(super) fn ask(action: &Value, container: &Value, address: Ipv4Addr, timeout:
     // As the kubelet, it does not look at the certificate.
     let tls = TlsConfig::builder().disable_verification(true);
     let tls = tls.unversioned_rustls_crypto_provider(Arc::new(default_provider())).build();
-    let agent = Agent::config_builder().tls_config(tls).timeout_global(Some(timeout)).http_status_as_error(false);
+    let agent =
+        Agent::config_builder().proxy(None).tls_config(tls).timeout_global(Some(timeout)).http_status_as_error(false);
     let agent: Agent = agent.build().into();
     let mut request = agent.get(format!("{scheme}://{target}{}", http["path"].as_str().unwrap_or("/")));
     for header in http["httpHeaders"].as_array().into_iter().flatten() {
