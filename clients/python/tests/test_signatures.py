@@ -1,5 +1,6 @@
 """The package against three nodes: what it takes, and what it refuses."""
 
+import contextlib
 import copy
 import json
 from datetime import datetime
@@ -148,6 +149,41 @@ def test_kombu_gets_verified_messages_only(cluster, vhost, channel):
         with connection.Consumer([kombu.Queue("q")], on_message=got.append):
             until(lambda: connection.drain_events(timeout=DEADLINE_S) or len(got) >= 2)
     assert [(message.payload, message.sender.user) for message in got] == [(["ü"], "conductor")] * 2
+
+
+@pytest.mark.parametrize(("kind", "no_ack"), [("quorum", False), ("quorum", True), ("stream", False)])
+def test_kombu_loses_nothing_while_keys_are_unavailable(cluster, vhost, channel, tmp_path, monkeypatch, kind, no_ack):
+    for constant in ("kombu.HOLD_S", "kombu.PAUSE_S", "_keys.PAUSE_S"):
+        monkeypatch.setattr(f"quorate_sender.{constant}", 0.01)
+    arguments = {"x-queue-type": kind} | ({"x-delivery-limit": 1} if kind == "quorum" else {})
+    channel.queue_declare("work", durable=True, arguments=arguments)
+    for body in (b"1", b"2", b"3"):
+        channel.basic_publish("", "work", body)
+    keys, got = tmp_path / "keys.json", []
+    url = f"amqp://conductor:conductor@127.0.0.1:{cluster.ports[1]['amqp']}/{vhost}"
+    with kombu.Connection(url, transport=Transport, transport_options={"verifier": Verifier(str(keys))}) as connection:
+        consuming = connection.channel()
+        consuming.basic_qos(0, 10, False)
+        start = {"x-stream-offset": "first"} if kind == "stream" else {}
+        consuming.basic_consume("work", callback=got.append, no_ack=no_ack, arguments=start)
+        connection.drain_events(timeout=DEADLINE_S)
+        for answer in ("", "null", "[]", '{"keys": [1]}', "[" * 100_000) * 4:
+            keys.write_text(answer)
+            with contextlib.suppress(TimeoutError):
+                connection.drain_events(timeout=0.05)
+        assert not got
+        keys.write_text(web.get(cluster.keys[0]).text)
+        until(lambda: connection.drain_events(timeout=DEADLINE_S) or len(got) >= 3)
+    assert sorted(message.raw_body for message in got) == [b"1", b"2", b"3"]
+
+
+def test_no_secret_of_a_url_is_logged(cluster, vhost, channel, caplog):
+    channel.basic_publish("", "q", b"")
+    [delivery] = take(channel, "q")
+    verifier = Verifier("http://user:secret@127.0.0.1/keys", f"{cluster.address()}/api/overview?token=secret")
+    with pytest.raises(KeysUnavailable, match="/api/overview") as raised:
+        sender_of(verifier, *delivery, vhost=vhost, queue="q")
+    assert "secret" not in caplog.text + str(raised.value)
 
 
 def test_operators_see_the_sender(cluster, vhost, channel):

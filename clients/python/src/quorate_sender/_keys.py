@@ -3,6 +3,7 @@
 import http.client
 import logging
 import math
+import re
 import ssl
 import threading
 import time
@@ -23,7 +24,7 @@ BYTES_MAX = 1024 * 1024
 
 
 class KeysUnavailable(Exception):
-    """The key of a signature cannot be had now. The message may be good: give it back to its queue."""
+    """The key of a signature cannot be had now. The message may be good: keep it and try again."""
 
 
 class Keys:
@@ -58,10 +59,13 @@ class Keys:
                 self._keys = {key.key_id: key for key in jwt.PyJWKSet.from_json(self._read(source)).keys}
                 if kid in self._keys:
                     break
-                reasons.append(f"{source} does not have it")
-            except (OSError, ValueError, http.client.HTTPException, jwt.PyJWTError) as error:
-                LOG.warning("cannot read keys from %s: %s", source, error)
-                reasons.append(f"{source}: {error}")
+                reasons.append(f"{_redacted(source)} does not have it")
+            # Whatever a source answers, it is not the fault of the message.
+            except Exception as error:
+                # The text of InvalidURL quotes the URL.
+                why = "the URL is not valid" if isinstance(error, http.client.InvalidURL) else str(error)
+                LOG.warning("cannot read keys from %s: %s", _redacted(source), why)
+                reasons.append(f"{_redacted(source)}: {why}")
             # The next fetch begins with another node.
             self._sources.append(self._sources.pop(0))
         return reasons
@@ -71,3 +75,11 @@ class Keys:
             return Path(source).read_text("utf-8-sig")
         with self._opener.open(source, timeout=TIMEOUT_S) as answer:
             return str(answer.read(BYTES_MAX), "utf-8")
+
+
+def _redacted(source: str) -> str:
+    """Returns a URL without its user information and its query, which may hold secrets."""
+    scheme, separator, rest = source.partition("://")
+    place, *query = re.split("[?#]", rest, maxsplit=1)
+    # Either the query has an `@` or the password has a `?`, so any part may be secret.
+    return scheme + separator + ("***" if "@" in "".join(query) else place.rpartition("@")[2])
