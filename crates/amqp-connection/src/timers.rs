@@ -2,6 +2,10 @@
 
 use types::Timestamp;
 
+/// The number of heartbeat intervals without a byte after which a peer is dead. The specification says two, but RabbitMQ
+/// checks once per interval and so closes after two to three. Clients rely on that: some are silent for a little more
+/// than two.
+const SILENT_INTERVALS: u64 = 3;
 /// A timer that is looked at so much too late shows that the process stood still; a busy process is late by
 /// milliseconds. Even with the shortest heartbeats, of a second, a shorter standstill cannot make a healthy client seem
 /// silent.
@@ -14,7 +18,7 @@ const CATCH_UP_MS: u64 = 1000;
 pub(crate) enum Due {
     /// The handshake took too long.
     Handshake,
-    /// The peer sent nothing for two heartbeat intervals.
+    /// The peer sent nothing for [`SILENT_INTERVALS`] heartbeat intervals.
     PeerSilent,
     /// Close-ok took too long.
     Close,
@@ -172,7 +176,7 @@ impl Timers {
     }
 
     fn silent_at(&self) -> Option<Timestamp> {
-        (self.interval_ms > 0 && self.reading).then(|| self.received.plus_ms(2 * self.interval_ms))
+        (self.interval_ms > 0 && self.reading).then(|| self.received.plus_ms(SILENT_INTERVALS * self.interval_ms))
     }
 
     fn heartbeat_at(&self) -> Option<Timestamp> {

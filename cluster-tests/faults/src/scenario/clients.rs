@@ -30,8 +30,8 @@ fn clients(stage: &mut Stage) -> Result<()> {
         })?;
         stage.fault("consumers that fall silent", bounds::FOLLOWER, |stage| {
             let held = consumers(&nodes, &queues, 100)?;
-            // Longer than the broker waits for heartbeats.
-            stage.work_for(Duration::from_secs(14));
+            // Longer than the broker waits for heartbeats: three intervals of 4 s.
+            stage.work_for(Duration::from_secs(18));
             drop(held);
             Ok(())
         })?;

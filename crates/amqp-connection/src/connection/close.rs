@@ -36,7 +36,7 @@ pub enum CloseReason {
     Lost,
     /// The handshake took too long.
     HandshakeTimeout,
-    /// The client sent nothing for two heartbeat intervals.
+    /// The client sent nothing for three heartbeat intervals.
     HeartbeatTimeout,
     /// The client does not speak AMQP 0-9-1. Holds the protocol that it seems to speak.
     Protocol(Guess),
@@ -49,7 +49,7 @@ impl fmt::Display for CloseReason {
             CloseReason::Server { text, .. } => write!(f, "{text}"),
             CloseReason::Lost => f.write_str("the client's socket ended without connection.close"),
             CloseReason::HandshakeTimeout => f.write_str("the client did not log in in time"),
-            CloseReason::HeartbeatTimeout => f.write_str("nothing came from the client for two heartbeat intervals"),
+            CloseReason::HeartbeatTimeout => f.write_str("nothing came from the client for three heartbeat intervals"),
             CloseReason::Protocol(guess) => write!(f, "the client speaks {}, not AMQP 0-9-1", guess.description()),
         }
     }

@@ -61,16 +61,16 @@ fn heartbeats_do_not_pile_up_when_the_socket_is_full() {
 }
 
 #[test]
-fn a_peer_that_is_silent_for_two_intervals_is_dead() {
+fn a_peer_that_is_silent_for_three_intervals_is_dead() {
     let mut peer = beating();
     peer.send(1, &amqp_codec::methods::channel::Open {});
     peer.got();
     // Any byte is a sign of life, even of a frame in part.
-    assert_eq!(peer.live_ms(19_000), []);
+    assert_eq!(peer.live_ms(29_000), []);
     assert_eq!(peer.send_bytes(&heartbeat()[..3]), []);
-    assert_eq!(peer.live_ms(19_000), []);
+    assert_eq!(peer.live_ms(29_000), []);
     assert_eq!(peer.send_bytes(&heartbeat()[3..]), []);
-    assert_eq!(peer.live_ms(19_999), []);
+    assert_eq!(peer.live_ms(29_999), []);
     assert_eq!(peer.live_ms(1), [Event::ChannelClosed { channel: 1 }, Event::Closed]);
     assert!(peer.server.is_closed());
     assert_eq!(peer.server.close_reason(), Some(&CloseReason::HeartbeatTimeout));
@@ -86,11 +86,11 @@ fn after_a_standstill_of_the_server_its_clients_are_not_taken_for_silent() {
     assert_eq!(peer.timeout(), []);
     assert_eq!(peer.got(), [Got::Heartbeat], "the client has waited for it");
     peer.send_bytes(&heartbeat());
-    assert_eq!(peer.live_ms(19_999), []);
+    assert_eq!(peer.live_ms(29_999), []);
     assert!(!peer.server.is_closed());
     // One that is gone is found out all the same.
     peer.pass_ms(100_000);
-    assert_eq!(peer.live_ms(21_000), [Event::Closed]);
+    assert_eq!(peer.live_ms(31_000), [Event::Closed]);
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn a_peer_that_is_not_read_from_is_not_taken_for_dead() {
     assert_eq!(peer.live_ms(100_000), []);
     assert!(peer.got().iter().all(|got| *got == Got::Heartbeat));
     peer.server.set_reading(peer.now, true);
-    assert_eq!(peer.live_ms(19_999), []);
+    assert_eq!(peer.live_ms(29_999), []);
     assert_eq!(peer.live_ms(1), [Event::Closed]);
 }
 

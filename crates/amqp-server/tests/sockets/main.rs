@@ -223,8 +223,8 @@ async fn clients_whose_heartbeats_lie_unread_after_a_standstill_are_kept() {
         client.raw(&heartbeat);
         client.flush().await;
     }
-    // Not a wait for something: this is the fault. Longer than two heartbeat intervals.
-    std::thread::sleep(Duration::from_millis(2500));
+    // Not a wait for something: this is the fault. Longer than three heartbeat intervals.
+    std::thread::sleep(Duration::from_millis(3500));
     for client in &mut clients {
         client.declare("q").await;
     }
