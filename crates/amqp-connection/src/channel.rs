@@ -18,7 +18,8 @@
 //!                  tx.rollback └──┘ └──── commit-ok ─────┘
 //! ```
 //!
-//! The end of the connection removes all channels. The broker has a session for each channel that is `Open`.
+//! An open channel may drain before it is closed. The end of the connection removes all channels. The broker has a
+//! session for each channel that is `Open`.
 
 use std::mem;
 

@@ -2,11 +2,12 @@
 //!
 //! Frames are taken one by one when an event is polled, so that the broker has acted on one frame before the next is
 //! looked at. From here the reader goes to [`input`] (frames), [`handshake`] (channel zero), [`channels`],
-//! [`transaction`] (tx), [`answers`] (what the broker says), [`close`] (how it ends).
+//! [`transaction`] (tx), [`answers`] (what the broker says), [`draining`] and [`close`] (how it ends).
 
 mod answers;
 mod channels;
 mod close;
+mod draining;
 mod handshake;
 mod input;
 mod transaction;
@@ -18,6 +19,7 @@ use amqp_codec::segments::Segments;
 use bytes::{Bytes, BytesMut};
 use types::{ShortStr, Timestamp};
 
+use self::draining::Draining;
 pub use self::{answers::Tuning, channels::ChannelStats, close::CloseReason};
 use crate::{
     Config, Event,
@@ -59,6 +61,12 @@ pub struct Connection {
     /// What the client is told when the broker has released what belonged to the connection; none when it is the client
     /// that closes.
     farewell: Option<Box<Close>>,
+    /// Whether channels drain before they are closed.
+    drains: bool,
+    /// The open channels that do so now.
+    draining: BTreeMap<u16, Draining>,
+    /// The client's `connection.close`, while it waits for channels to drain or for the server's own close to be sent.
+    client_close: Option<Box<Close>>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -105,6 +113,9 @@ impl Connection {
             blocked: Blocked::default(),
             close_reason: None,
             farewell: None,
+            drains: false,
+            draining: BTreeMap::new(),
+            client_close: None,
         }
     }
 
@@ -151,16 +162,16 @@ impl Connection {
     }
 
     /// Returns the next event, if there is one. To be called until there is none after each of the `handle_` calls, and
-    /// also after `login_ok`, `challenge`, `open_ok`, `update_secret_ok` and `release`, since frames may have waited
-    /// for them. The caller may also put this off, to process no more input for a while; it should pass in no bytes
-    /// then.
+    /// also after `login_ok`, `challenge`, `open_ok`, `update_secret_ok`, `channel_drained` and `release`, since frames
+    /// may have waited for them. The caller may also put this off, to process no more input for a while; it should pass
+    /// in no bytes then.
     pub fn poll_event(&mut self) -> Option<Event> {
         while !self.events.is_ready() || self.next_frame_settles_too() {
             if self.read_frame() {
                 continue;
             }
-            // What waits behind a new secret came before the end.
-            if self.eof && !matches!(self.phase, Phase::Closed | Phase::SecretUpdating) {
+            // What waits behind a new secret or a draining channel came before the end.
+            if self.eof && !matches!(self.phase, Phase::Closed | Phase::SecretUpdating) && !self.waits_for_drain() {
                 self.close_at_once(CloseReason::Lost);
                 continue;
             }
@@ -202,7 +213,7 @@ impl Connection {
     /// Whether the connection can use more bytes from the client. While it cannot, because the broker has to answer
     /// first or the connection is over, the caller may leave them in the socket.
     pub fn wants_input(&self) -> bool {
-        !self.phase.holds_input() && self.phase != Phase::Closed && !self.eof
+        !self.phase.holds_input() && self.phase != Phase::Closed && !self.eof && !self.waits_for_drain()
     }
 
     /// Whether the connection is closed or being closed. Whatever the client still sends is then ignored at once, but a

@@ -56,7 +56,8 @@ pub enum Event {
     },
     /// The client sends a method that the broker carries out: `exchange.*`, `queue.*`, `basic.qos`, `basic.consume`,
     /// `basic.cancel`, `basic.get`, `tx.commit` or `tx.rollback`. The broker answers with `send`, `get_ok`,
-    /// `soft_error` or `hard_error`, unless the method says no-wait.
+    /// `soft_error` or `hard_error`, unless the method says no-wait. After
+    /// [`Connection::drain_before_closing`](crate::Connection::drain_before_closing) it also gets `channel.close`.
     ///
     /// `tx.select` is answered by the connection. From then on publishes and settlements say that they are
     /// transactional. The broker gathers them, carries them out at `tx.commit` (until then the client still holds the

@@ -3,7 +3,11 @@
 //! Codes and texts are RabbitMQ's to the letter, where it has any. Where it just drops the connection (an unknown
 //! method, a damaged table) the client is told.
 
-use amqp_codec::{DecodeError, ReplyCode, frame::FRAME_OVERHEAD_BYTES, methods::MethodInfo};
+use amqp_codec::{
+    DecodeError, ReplyCode,
+    frame::FRAME_OVERHEAD_BYTES,
+    methods::{MethodInfo, channel},
+};
 
 use crate::{octets, phase::Phase};
 
@@ -31,6 +35,16 @@ impl Fault {
     /// Says by its ids which method caused the fault.
     pub(crate) fn of_ids(self, class_id: u16, method_id: u16) -> Self {
         Fault { class_id, method_id, ..self }
+    }
+
+    /// The method that reports the fault on a channel.
+    pub(crate) fn channel_close(&self) -> channel::Close {
+        channel::Close {
+            reply_code: self.code.code(),
+            reply_text: self.code.reply_text(&self.text),
+            class_id: self.class_id,
+            method_id: self.method_id,
+        }
     }
 
     // Frames (501, 505).

@@ -59,7 +59,7 @@ use crate::{
 pub struct ConnectionHandler {
     pub(crate) shared: Shared,
     channels: BTreeMap<u16, Channel>,
-    /// Channels that the client has closed while something that it sent before was still to be done.
+    /// Channels that ended with their connection while something that the client had sent was still to be done.
     lingering: Vec<Channel>,
     mails: Vec<Mail>,
     is_closed: bool,
@@ -257,6 +257,7 @@ impl ConnectionHandler {
             conn.hard_error(failure.code, &failure.text, 0, 0);
             return;
         }
+        conn.drain_before_closing();
         self.shared.services.channel_opened(self.shared.id, &self.shared.user_name());
         let session = self.shared.services.registry().open(Arc::clone(&self.shared.mailbox), number);
         let mut channel = Channel::new(number, session);

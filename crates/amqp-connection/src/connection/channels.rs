@@ -82,7 +82,7 @@ impl Connection {
             }
         };
         if let Err(fault) = outcome {
-            self.fail_channel(number, fault);
+            self.channel_fault(number, fault);
         }
     }
 
@@ -166,7 +166,7 @@ impl Connection {
     fn own_method(&mut self, number: u16, method: &Method) -> Outcome {
         match method {
             Method::ChannelOpen(_) => return Err(Fault::channel_open_twice()),
-            Method::ChannelClose(_) => self.close_channel(number),
+            Method::ChannelClose(close) => self.client_closes_channel(number, close),
             Method::ChannelFlow(channel::Flow { active: true }) => {
                 self.write(number, &channel::FlowOk { active: true });
             }
@@ -246,7 +246,7 @@ impl Connection {
     }
 
     /// Ends a channel because the client closes it.
-    fn close_channel(&mut self, number: u16) {
+    pub(super) fn close_channel(&mut self, number: u16) {
         self.flush_confirms();
         if let Some(Channel::Open(open)) = self.channels.remove(&number) {
             self.end_channel(number, &open);
@@ -266,13 +266,8 @@ impl Connection {
         if let Channel::Open(open) = &ended {
             self.end_channel(number, open);
         }
-        let close = channel::Close {
-            reply_code: fault.code.code(),
-            reply_text: fault.code.reply_text(&fault.text),
-            class_id: fault.class_id,
-            method_id: fault.method_id,
-        };
-        self.write(number, &close);
+        self.write(number, &fault.channel_close());
+        self.stop_draining(number);
     }
 
     /// Tells the broker that a channel is over, for whatever reason.

@@ -87,6 +87,9 @@ impl Connection {
         match self.farewell.take() {
             Some(close) => {
                 self.write(0, &*close);
+                if self.client_close.take().is_some() {
+                    self.write(0, &connection::CloseOk {});
+                }
                 self.phase = Phase::Closing;
                 self.timers.start_close(self.config.close_timeout_ms);
             }
@@ -125,7 +128,7 @@ impl Connection {
 
     /// Ends the connection because the client closes it.
     pub(super) fn leave(&mut self, close: &connection::Close) {
-        self.close_reason = Some(CloseReason::Client { code: close.reply_code, text: close.reply_text.compact() });
+        self.close_reason = Some(CloseReason::Client { code: close.reply_code, text: close.reply_text.clone() });
         self.end_channels();
         self.phase = Phase::Leaving;
         self.timers.start_close(self.config.close_timeout_ms);
@@ -137,6 +140,10 @@ impl Connection {
             return;
         }
         match Method::decode(frame.payload) {
+            // The server's close is not sent yet, and the answer to the client's must not hide it.
+            Ok(Method::ConnectionClose(close)) if self.drains && self.farewell.is_some() => {
+                self.client_close = Some(Box::new(close));
+            }
             // Both sides closed at once: each answers the other, and the answer to ours is still to come.
             Ok(Method::ConnectionClose(_)) => self.write(0, &connection::CloseOk {}),
             Ok(Method::ConnectionCloseOk(_)) => self.finish(),
@@ -174,6 +181,7 @@ impl Connection {
             return;
         }
         self.flush_confirms();
+        self.draining.clear();
         for (number, channel) in std::mem::take(&mut self.channels) {
             if let Channel::Open(open) = channel {
                 self.end_channel(number, &open);

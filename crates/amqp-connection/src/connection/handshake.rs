@@ -58,7 +58,7 @@ impl Connection {
                 self.phase = Phase::VhostOpening;
                 self.events.push(Event::Open { vhost: open.virtual_host });
             }
-            (_, Method::ConnectionClose(close)) => self.leave(&close),
+            (_, Method::ConnectionClose(close)) => self.client_closes(close),
             (Phase::Running, Method::ConnectionUpdateSecret(update)) => {
                 self.phase = Phase::SecretUpdating;
                 let connection::UpdateSecret { new_secret, reason } = update;

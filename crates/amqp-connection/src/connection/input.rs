@@ -119,6 +119,11 @@ impl Connection {
         self.tuning.frame_max
     }
 
+    /// The channel of the next frame, if its header has arrived.
+    pub(super) fn next_frame_channel(&self) -> Option<u16> {
+        FrameHeader::peek(&self.input).map(|header| header.channel)
+    }
+
     /// Whether the last event is a settlement and the next frame one of the same channel: they may become one event.
     pub(super) fn next_frame_settles_too(&self) -> bool {
         let Some(channel) = self.events.settling() else { return false };
@@ -137,7 +142,7 @@ impl Connection {
             self.input.clear();
             return false;
         }
-        if self.phase.holds_input() {
+        if self.phase.holds_input() || self.waits_for_drain() {
             return false;
         }
         let Some(header) = FrameHeader::peek(&self.input) else { return false };

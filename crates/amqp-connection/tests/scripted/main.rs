@@ -8,6 +8,7 @@ mod closing;
 mod confirms;
 mod content;
 mod deliveries;
+mod draining;
 mod frame_errors;
 mod handshake;
 mod hostile;

@@ -82,7 +82,10 @@ impl Channel {
         if self.endpoint.has_failed {
             return;
         }
-        if self.is_idle() {
+        if matches!(event, Event::Method { method: Method::ChannelClose(_), .. }) {
+            self.endpoint.is_draining = true;
+            self.close_if_drained(cx);
+        } else if self.is_idle() {
             self.act(cx, event);
         } else if !self.backlog.is_empty() || !self.declaring.begin_ahead(cx, &mut self.endpoint, &event) {
             self.wait_with(cx.shared, event_bytes(&event));

@@ -6,13 +6,36 @@ use std::sync::Arc;
 use amqp_connection::Connection;
 use queue::Command;
 
-use super::{ConnectionHandler, channel::Channel, shared::Shared};
+use super::{
+    ConnectionHandler,
+    channel::Channel,
+    pending::PendingChunk,
+    shared::{Context, Shared},
+};
 use crate::{
     changes, metrics,
     services::{Mailbox, Turnover, mailbox::Mail},
 };
 
 impl Channel {
+    /// Closes a draining channel if it owes its client no answer, error or returned message any more.
+    ///
+    /// It does not wait for confirms, as in RabbitMQ: without one a publisher knows that the outcome is unknown. But a
+    /// mandatory message without a confirm counts as routed unless it is returned.
+    pub(super) fn close_if_drained(&mut self, cx: &mut Context<'_>) {
+        if !self.endpoint.is_draining || !self.endpoint.is_open || !self.is_idle() {
+            return;
+        }
+        if self.endpoint.outbox.has_publishes() {
+            self.flush(cx.shared);
+        }
+        let may_return = |chunk: &PendingChunk| chunk.mandatory().next().is_some() && !chunk.has_confirms();
+        let missing = self.publishing.missing_queues.values().map(|missing| &missing.chunk);
+        if !self.endpoint.pending.values().chain(missing).any(may_return) {
+            cx.conn.channel_drained(self.endpoint.number);
+        }
+    }
+
     /// Notes that the client hears nothing more. What it has sent before is still done.
     pub(crate) fn hang_up(&mut self) {
         self.endpoint.is_open = false;
@@ -50,7 +73,7 @@ impl Channel {
 }
 
 impl ConnectionHandler {
-    /// Ends the channels that the client has closed, and that have nothing left to do.
+    /// Ends the channels that are closed and have nothing left to do.
     pub(super) fn end_lingering(&mut self) {
         for mut channel in self.lingering.extract_if(.., |channel| channel.is_idle()) {
             channel.end(&mut self.shared);

@@ -22,6 +22,8 @@ pub(crate) struct Endpoint {
     pub(crate) session: SessionId,
     /// Whether the client still hears what is sent.
     pub(crate) is_open: bool,
+    /// The channel is closed as soon as all that the client has sent is answered.
+    pub(crate) is_draining: bool,
     /// The client was told of an error; nothing that it sends counts any more.
     pub(crate) has_failed: bool,
     /// The name of its direct reply-to queue, which goes with its consumer.
@@ -46,6 +48,7 @@ impl Endpoint {
             number,
             session,
             is_open: true,
+            is_draining: false,
             has_failed: false,
             reply_name: None,
             outbox: Outbox::default(),
@@ -69,7 +72,7 @@ impl Endpoint {
 
     /// Returns whether the client may be sent deliveries.
     pub(crate) fn takes_deliveries(&self) -> bool {
-        self.is_open && !self.has_failed
+        self.is_open && !self.is_draining && !self.has_failed
     }
 
     /// Answers the client, if it still listens.

@@ -73,7 +73,9 @@ impl ConnectionHandler {
         let channel = open.or_else(|| self.lingering.iter_mut().find(|channel| channel.endpoint.session == to.session));
         if let Some(channel) = channel {
             channel.touch(&mut self.shared.touched);
-            act(channel, &mut Context::new(&mut self.shared, conn));
+            let cx = &mut Context::new(&mut self.shared, conn);
+            act(channel, cx);
+            channel.close_if_drained(cx);
         }
     }
 

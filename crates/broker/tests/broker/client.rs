@@ -27,7 +27,8 @@ const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 /// A client and the server side of its connection.
 pub(crate) struct Client {
     pub(crate) connection: Connection,
-    pub(crate) handler: ConnectionHandler,
+    /// Boxed, so that the futures of tests with several clients stay small.
+    pub(crate) handler: Box<ConnectionHandler>,
     input: BytesMut,
     inbox: Inbox,
     heard: VecDeque<Heard>,
@@ -91,7 +92,7 @@ impl Client {
         let config = Arc::new(amqp_connection::Config { mechanisms, ..amqp_connection::Config::default() });
         Client {
             connection: Connection::new(config, Timestamp(0)),
-            handler: ConnectionHandler::new(broker, from),
+            handler: Box::new(ConnectionHandler::new(broker, from)),
             input: BytesMut::new(),
             inbox: Inbox::new(0),
             heard: VecDeque::new(),

@@ -7,6 +7,7 @@ mod admin;
 mod alarms;
 mod audit;
 mod client;
+mod closing;
 mod confirms;
 mod consume;
 mod dead_letter;

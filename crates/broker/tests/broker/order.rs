@@ -49,9 +49,9 @@ async fn what_was_sent_before_a_close_is_done_although_it_waited() {
     client.batch_publish("", "q", "m");
     client.batch(1, channel::Close { reply_code: 200, ..channel::Close::default() });
     client.work();
-    client.expect::<channel::CloseOk>().await;
+    assert!(client.heard_so_far().await.is_empty());
     fake.release();
-    client.mail().await;
+    client.expect::<channel::CloseOk>().await;
     client.open_channel(1).await;
     assert_eq!(client.declare("q").await.message_count, 1);
 }

@@ -1,0 +1,163 @@
+//! The close of a channel or of a connection does not overtake the errors, returns and answers that are due before it.
+
+use amqp_codec::{
+    BasicProperties, ReplyCode,
+    methods::{basic, channel, connection, exchange, queue, tx},
+};
+
+use crate::{
+    client::{Client, consume, short},
+    fake::Fake,
+};
+
+#[derive(Clone, Copy)]
+enum Closes {
+    Channel,
+    Connection,
+}
+
+impl Closes {
+    const BOTH: [Closes; 2] = [Closes::Channel, Closes::Connection];
+
+    /// Sends the close together with what was batched.
+    fn send(self, client: &mut Client) {
+        match self {
+            Closes::Channel => client.send(1, channel::Close { reply_code: 200, ..channel::Close::default() }),
+            Closes::Connection => client.send(0, connection::Close { reply_code: 200, ..connection::Close::default() }),
+        }
+    }
+
+    async fn expect_ok(self, client: &mut Client) {
+        match self {
+            Closes::Channel => _ = client.expect::<channel::CloseOk>().await,
+            Closes::Connection => _ = client.expect::<connection::CloseOk>().await,
+        }
+    }
+}
+
+fn batch_mandatory(client: &mut Client, key: &str) {
+    client.publish_with("", key, true, &BasicProperties::default(), "m");
+}
+
+#[tokio::test]
+async fn a_missing_exchange_is_reported_and_nothing_behind_it_is_stored() {
+    for closes in Closes::BOTH {
+        let (_fake, broker) = Fake::start();
+        let mut client = Client::connect(&broker).await;
+        client.declare("q").await;
+        for exchange in ["", "missing", ""] {
+            client.batch_publish(exchange, "q", "m");
+        }
+        closes.send(&mut client);
+        client.expect_channel_error(ReplyCode::NotFound, "no exchange 'missing' in vhost '/'").await;
+        closes.expect_ok(&mut client).await;
+        assert_eq!(Client::connect(&broker).await.declare("q").await.message_count, 1);
+    }
+}
+
+#[tokio::test]
+async fn a_mandatory_message_is_returned() {
+    for closes in Closes::BOTH {
+        let (_fake, broker) = Fake::start();
+        let mut client = Client::connect(&broker).await;
+        batch_mandatory(&mut client, "missing");
+        closes.send(&mut client);
+        client.expect::<basic::Return>().await;
+        closes.expect_ok(&mut client).await;
+    }
+}
+
+#[tokio::test]
+async fn a_mandatory_message_is_returned_before_a_later_error() {
+    let (_fake, broker) = Fake::start();
+    let mut client = Client::connect(&broker).await;
+    batch_mandatory(&mut client, "missing");
+    client.ack(9, false);
+    client.expect::<basic::Return>().await;
+    client.expect_channel_error(ReplyCode::PreconditionFailed, "unknown delivery tag 9").await;
+}
+
+#[tokio::test]
+async fn a_close_waits_for_a_mandatory_message_in_flight_unless_it_is_to_be_confirmed() {
+    for confirms in [false, true] {
+        let (fake, broker) = Fake::start();
+        let mut client = Client::connect(&broker).await;
+        client.declare("q").await;
+        if confirms {
+            client.select_confirms().await;
+        }
+        fake.hold();
+        batch_mandatory(&mut client, "q");
+        Closes::Channel.send(&mut client);
+        if !confirms {
+            assert!(client.heard_so_far().await.is_empty());
+            fake.release();
+        }
+        Closes::Channel.expect_ok(&mut client).await;
+    }
+}
+
+#[tokio::test]
+async fn methods_are_answered_and_the_error_of_one_without_an_answer_is_reported() {
+    for closes in Closes::BOTH {
+        let (_fake, broker) = Fake::start();
+        let mut client = Client::connect(&broker).await;
+        client.batch(1, queue::Declare { queue: short("q"), durable: true, ..queue::Declare::default() });
+        let (queue, exchange) = (short("q"), short("missing"));
+        client.batch(1, queue::Bind { queue, exchange, no_wait: true, ..queue::Bind::default() });
+        closes.send(&mut client);
+        client.expect::<queue::DeclareOk>().await;
+        client.expect_channel_error(ReplyCode::NotFound, "no exchange 'missing' in vhost '/'").await;
+        closes.expect_ok(&mut client).await;
+    }
+}
+
+#[tokio::test]
+async fn a_commit_is_answered() {
+    for closes in Closes::BOTH {
+        let (_fake, broker) = Fake::start();
+        let mut client = Client::connect(&broker).await;
+        client.declare("q").await;
+        client.send(1, tx::Select {});
+        client.expect::<tx::SelectOk>().await;
+        client.batch_publish("", "q", "m");
+        client.batch(1, tx::Commit {});
+        closes.send(&mut client);
+        client.expect::<tx::CommitOk>().await;
+        closes.expect_ok(&mut client).await;
+    }
+}
+
+#[tokio::test]
+async fn an_error_of_the_connection_is_reported() {
+    let (_fake, broker) = Fake::start();
+    let mut client = Client::connect(&broker).await;
+    client.batch(1, queue::Declare { queue: short("q"), exclusive: true, no_wait: true, ..queue::Declare::default() });
+    client.batch(1, basic::Qos::default());
+    client.batch(1, exchange::Declare { exchange: short("x"), type_: short("direct"), ..exchange::Declare::default() });
+    client.batch(1, consume("q", "twice"));
+    client.batch(1, consume("q", "twice"));
+    Closes::Connection.send(&mut client);
+    client.expect::<basic::QosOk>().await;
+    client.expect::<exchange::DeclareOk>().await;
+    client.expect::<basic::ConsumeOk>().await;
+    assert_eq!(client.expect::<connection::Close>().await.reply_code, ReplyCode::NotAllowed.code());
+    Closes::Connection.expect_ok(&mut client).await;
+}
+
+#[tokio::test]
+async fn a_draining_channel_gets_no_deliveries() {
+    let (fake, broker) = Fake::start();
+    let (mut client, mut other) = (Client::connect(&broker).await, Client::connect(&broker).await);
+    client.declare("q").await;
+    client.send(1, basic::Consume { no_ack: true, ..consume("q", "c") });
+    client.expect::<basic::ConsumeOk>().await;
+    fake.hold_metadata();
+    client.batch(1, queue::Declare { queue: short("slow"), no_wait: true, ..queue::Declare::default() });
+    Closes::Channel.send(&mut client);
+    other.publish("", "q", "m");
+    assert!(client.heard_so_far().await.is_empty());
+    fake.release_metadata();
+    Closes::Channel.expect_ok(&mut client).await;
+    assert_eq!(other.declare("q").await.message_count, 1);
+}
