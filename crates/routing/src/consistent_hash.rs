@@ -12,10 +12,13 @@
 //!
 //! The price is time in the number of destinations, paid once per key by publishers that remember their routes.
 
+use std::{collections::BTreeMap, iter};
+
 use types::ShortStr;
 
 use crate::{
     hash::{StableHash, exponential, mix},
+    sorted_list::SortedList,
     targets::Target,
 };
 
@@ -50,75 +53,65 @@ pub fn check_weight(key: &ShortStr) -> Result<u64, WeightError> {
 
 /// The destinations of a consistent hash exchange, sorted.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ConsistentHash(Vec<Entry>);
+pub(crate) struct ConsistentHash(BTreeMap<Target, Entry>);
 
 #[derive(Clone, Debug)]
 struct Entry {
-    target: Target,
     hash: u64,
     /// The weights of all bindings to the destination, sorted. Only the greatest counts. RabbitMQ accepts further
     /// bindings of a destination, too, but uses only the weight of the first. Which one came first cannot be told from
     /// the bindings that are there. (In RabbitMQ, removing any of them ends the routing to the destination; here it
     /// goes on with those that are left.)
-    weights: Vec<u64>,
+    weights: SortedList<u64>,
 }
 
 impl ConsistentHash {
     pub(crate) fn bind(&mut self, key: &ShortStr, target: &Target) {
-        let weight = weight(key);
-        match self.place(target) {
-            Ok(at) => {
-                let weights = &mut self.0[at].weights;
-                let place = weights.partition_point(|there| *there <= weight);
-                weights.insert(place, weight);
-            }
-            Err(at) => {
-                self.0.insert(at, Entry { target: target.clone(), hash: hash(target), weights: vec![weight] });
-            }
-        }
+        let new = || Entry { hash: hash(target), weights: SortedList::default() };
+        self.0.entry(target.clone()).or_insert_with(new).weights.insert(weight(key));
     }
 
     pub(crate) fn unbind(&mut self, key: &ShortStr, target: &Target) -> bool {
-        let Ok(at) = self.place(target) else { return false };
-        let weights = &mut self.0[at].weights;
-        let Ok(place) = weights.binary_search(&weight(key)) else { return false };
-        weights.remove(place);
-        if weights.is_empty() {
-            self.0.remove(at);
+        let Some(entry) = self.0.get_mut(target) else { return false };
+        let was_there = entry.weights.remove(&weight(key));
+        if entry.weights.is_empty() {
+            self.0.remove(target);
         }
-        true
+        was_there
     }
 
     /// Removes all bindings that lead to `target`.
     pub(crate) fn forget(&mut self, target: &Target) {
-        self.0.retain(|entry| entry.target != *target);
+        self.0.remove(target);
     }
 
     /// The destinations of all bindings, one for each binding.
     pub(crate) fn targets(&self) -> impl Iterator<Item = Target> {
-        self.0.iter().flat_map(|entry| entry.weights.iter().map(|_| entry.target.clone()))
+        self.0.iter().flat_map(|(target, entry)| iter::repeat_n(target.clone(), entry.weights.len()))
+    }
+
+    /// How many destinations there are.
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
     }
 
     /// Returns the destination of the key with this hash. `key_hash` is called only when there are several
     /// destinations.
     pub(crate) fn find(&self, key_hash: impl FnOnce() -> u64) -> Option<&Target> {
-        let [first, second @ ..] = &self.0[..] else { return None };
-        if second.is_empty() {
-            return Some(&first.target);
+        let mut entries = self.0.iter();
+        let (mut best, first) = entries.next()?;
+        if self.0.len() == 1 {
+            return Some(best);
         }
         let key_hash = key_hash();
-        let (mut best, mut most) = (first, first.score(key_hash));
-        for entry in second {
+        let mut most = first.score(key_hash);
+        for (target, entry) in entries {
             let score = entry.score(key_hash);
             if score > most {
-                (best, most) = (entry, score);
+                (best, most) = (target, score);
             }
         }
-        Some(&best.target)
-    }
-
-    fn place(&self, target: &Target) -> Result<usize, usize> {
-        self.0.binary_search_by(|entry| entry.target.cmp(target))
+        Some(best)
     }
 }
 

@@ -171,6 +171,7 @@ impl Exchange {
                     }
                     hash_on.hash(walk.message)
                 };
+                routes.count(hash.len());
                 if let Some(target) = hash.find(key_hash) {
                     routes.push_target(target);
                 }

@@ -1,10 +1,15 @@
 //! Headers exchanges, whose bindings name the headers that a message must have.
 
+use std::{
+    collections::{BTreeMap, btree_map},
+    iter,
+};
+
 use types::{FieldTable, FieldValue, ShortStr};
 
 use crate::{
     routes::Routes,
-    same::{header_matches, same_arguments},
+    same::{Arguments, header_matches},
     targets::Target,
     walk::{LOOKUP_STEPS, Walk},
 };
@@ -13,7 +18,7 @@ use crate::{
 const MATCH: &str = "x-match";
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Headers(Vec<Entry>);
+pub(crate) struct Headers(BTreeMap<Key, Entry>);
 
 /// What the arguments of a binding ask of a message's headers.
 #[derive(Clone, Debug)]
@@ -23,14 +28,26 @@ pub(crate) struct Wanted {
     pub(crate) headers: Vec<(ShortStr, FieldValue)>,
 }
 
+/// A binding as it was bound, by which an unbind finds it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    target: Target,
+    key: ShortStr,
+    arguments: Arguments,
+}
+
 #[derive(Clone, Debug)]
 struct Entry {
-    /// Key and arguments as they were bound, by which an unbind finds the binding.
-    key: ShortStr,
-    arguments: FieldTable,
-    target: Target,
     /// Follows from the arguments.
     wanted: Wanted,
+    /// How often the binding was added.
+    count: usize,
+}
+
+impl Key {
+    fn new(key: &ShortStr, arguments: &FieldTable, target: &Target) -> Self {
+        Key { target: target.clone(), key: key.clone(), arguments: Arguments::new(arguments) }
+    }
 }
 
 impl Wanted {
@@ -48,26 +65,29 @@ impl Wanted {
 
 impl Headers {
     pub(crate) fn bind(&mut self, key: &ShortStr, arguments: &FieldTable, target: &Target) {
-        let wanted = Wanted::of(arguments);
-        self.0.push(Entry { key: key.clone(), arguments: arguments.clone(), target: target.clone(), wanted });
+        let new = || Entry { wanted: Wanted::of(arguments), count: 0 };
+        self.0.entry(Key::new(key, arguments, target)).or_insert_with(new).count += 1;
     }
 
     pub(crate) fn unbind(&mut self, key: &ShortStr, arguments: &FieldTable, target: &Target) -> bool {
-        let is_it =
-            |entry: &Entry| entry.key == *key && entry.target == *target && same_arguments(&entry.arguments, arguments);
-        let Some(at) = self.0.iter().position(is_it) else { return false };
-        self.0.remove(at);
+        let btree_map::Entry::Occupied(mut entry) = self.0.entry(Key::new(key, arguments, target)) else {
+            return false;
+        };
+        entry.get_mut().count -= 1;
+        if entry.get().count == 0 {
+            entry.remove();
+        }
         true
     }
 
     /// Removes all bindings that lead to `target`.
     pub(crate) fn forget(&mut self, target: &Target) {
-        self.0.retain(|entry| entry.target != *target);
+        self.0.retain(|key, _| key.target != *target);
     }
 
     /// The destinations of all bindings, one for each binding.
     pub(crate) fn targets(&self) -> impl Iterator<Item = Target> {
-        self.0.iter().map(|entry| entry.target.clone())
+        self.0.iter().flat_map(|(key, entry)| iter::repeat_n(key.target.clone(), entry.count))
     }
 
     /// Adds the destinations of all bindings that match. A message without headers counts as one with an empty table of
@@ -80,10 +100,10 @@ impl Headers {
         let mut by_name: Vec<&(ShortStr, FieldValue)> = headers.iter().collect();
         by_name.sort_by(|a, b| a.0.cmp(&b.0));
         routes.count(LOOKUP_STEPS * by_name.len());
-        for entry in &self.0 {
+        for (key, entry) in &self.0 {
             routes.count(1 + LOOKUP_STEPS * entry.wanted.headers.len());
             if entry.matches(&by_name) {
-                routes.push_target(&entry.target);
+                routes.push_target(&key.target);
             }
         }
     }

@@ -22,6 +22,7 @@ mod message;
 mod route;
 mod routes;
 mod same;
+mod sorted_list;
 mod table;
 mod targets;
 mod topic;

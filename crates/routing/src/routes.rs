@@ -4,6 +4,7 @@
 use types::ShortStr;
 
 use crate::{
+    sorted_list::SortedList,
     targets::{QueueRef, Target, Targets},
     topic::Scratch,
     walk::Pause,
@@ -24,12 +25,14 @@ pub struct Routes {
     is_delayed: bool,
     /// Queues in which exchanges keep their history, each once, and whether they are to get the message with a delay.
     histories: Vec<(QueueRef, bool)>,
+    /// The same queues, sorted.
+    kept: SortedList<QueueRef>,
     /// Exchanges that were found, in order. Each is there once, or twice if it was found both with and without a delay.
     exchanges: Vec<(ShortStr, bool)>,
     /// How many of these exchanges were visited.
     taken: usize,
     /// The same exchanges, sorted.
-    seen: Vec<(ShortStr, bool)>,
+    seen: SortedList<(ShortStr, bool)>,
     /// How many destinations were found, repeats included.
     found: usize,
     /// The steps that were taken apart from finding destinations.
@@ -90,6 +93,7 @@ impl Routes {
         self.delayed.clear();
         self.is_delayed = false;
         self.histories.clear();
+        self.kept.clear();
         self.exchanges.clear();
         self.taken = 0;
         self.seen.clear();
@@ -126,7 +130,7 @@ impl Routes {
 
     /// Notes that an exchange keeps the message in the queue `history`.
     pub(crate) fn keep(&mut self, history: QueueRef) {
-        if !self.histories.iter().any(|(there, _)| *there == history) {
+        if self.kept.insert_new(history) {
             self.histories.push((history, self.is_delayed));
         }
     }
@@ -139,8 +143,7 @@ impl Routes {
     pub(crate) fn push_exchange(&mut self, name: &ShortStr) {
         self.found += 1;
         let exchange = (name.clone(), self.is_delayed);
-        if let Err(place) = self.seen.binary_search(&exchange) {
-            self.seen.insert(place, exchange.clone());
+        if self.seen.insert_new(exchange.clone()) {
             self.exchanges.push(exchange);
         }
     }
@@ -154,8 +157,10 @@ impl Routes {
 
     pub(crate) fn extend(&mut self, targets: &Targets) {
         self.found += targets.queues().len();
-        self.stops().push(targets.queues());
-        for name in targets.exchanges() {
+        for queues in targets.queues().chunks() {
+            self.stops().push(queues);
+        }
+        for name in targets.exchanges().iter() {
             self.push_exchange(name);
         }
     }

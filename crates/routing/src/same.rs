@@ -1,34 +1,81 @@
 //! Two ways to compare field values: exactly, to tell bindings apart, and as RabbitMQ compares headers.
 
-use types::{FieldTable, FieldValue};
+use std::cmp::Ordering;
 
-/// Whether two tables are the same binding arguments, in any order.
-pub(crate) fn same_arguments(a: &FieldTable, b: &FieldTable) -> bool {
-    if a.0.len() != b.0.len() {
-        return false;
+use types::{FieldTable, FieldValue, ShortStr};
+
+/// The arguments of a binding, in a total order in which the order of their names makes no difference.
+#[derive(Clone, Debug)]
+pub(crate) struct Arguments(Vec<(ShortStr, FieldValue)>);
+
+impl Arguments {
+    pub(crate) fn new(table: &FieldTable) -> Self {
+        let mut fields = table.0.clone();
+        // Fields with equal names stay in their order.
+        fields.sort_by(|a, b| a.0.cmp(&b.0));
+        Arguments(fields)
     }
-    let (a, b) = (sorted(a), sorted(b));
-    a.iter().zip(&b).all(|((name_a, value_a), (name_b, value_b))| name_a == name_b && same(value_a, value_b))
 }
 
-/// Compares like `==`, but a float that is not a number (NaN) is the same as itself.
-fn same(a: &FieldValue, b: &FieldValue) -> bool {
+impl Ord for Arguments {
+    fn cmp(&self, other: &Self) -> Ordering {
+        compare_fields(&self.0, &other.0)
+    }
+}
+
+impl PartialOrd for Arguments {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Arguments {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for Arguments {}
+
+/// Orders values by type, then by content. Floats are compared by their bits, so NaN is equal to itself.
+fn compare(a: &FieldValue, b: &FieldValue) -> Ordering {
     match (a, b) {
-        (FieldValue::F32(a), FieldValue::F32(b)) => a.to_bits() == b.to_bits(),
-        (FieldValue::F64(a), FieldValue::F64(b)) => a.to_bits() == b.to_bits(),
-        (FieldValue::Array(a), FieldValue::Array(b)) => a.len() == b.len() && a.iter().zip(b).all(|(a, b)| same(a, b)),
-        (FieldValue::Table(a), FieldValue::Table(b)) => {
-            a.0.len() == b.0.len() && a.0.iter().zip(&b.0).all(|(a, b)| a.0 == b.0 && same(&a.1, &b.1))
-        }
-        (a, b) => a == b,
+        (FieldValue::Array(a), FieldValue::Array(b)) => compare_lists(a, b, compare),
+        (FieldValue::Table(a), FieldValue::Table(b)) => compare_fields(&a.0, &b.0),
+        (a, b) => (type_and_number(a), text(a)).cmp(&(type_and_number(b), text(b))),
     }
 }
 
-/// Returns the fields of a table sorted by name. Fields with equal names stay in their order.
-pub(crate) fn sorted(table: &FieldTable) -> Vec<&(types::ShortStr, FieldValue)> {
-    let mut fields: Vec<_> = table.0.iter().collect();
-    fields.sort_by(|a, b| a.0.cmp(&b.0));
-    fields
+fn compare_fields(a: &[(ShortStr, FieldValue)], b: &[(ShortStr, FieldValue)]) -> Ordering {
+    compare_lists(a, b, |a, b| a.0.cmp(&b.0).then_with(|| compare(&a.1, &b.1)))
+}
+
+fn compare_lists<T>(a: &[T], b: &[T], compare: fn(&T, &T) -> Ordering) -> Ordering {
+    let first_difference = || a.iter().zip(b).map(|(a, b)| compare(a, b)).find(|order| order.is_ne());
+    a.len().cmp(&b.len()).then_with(|| first_difference().unwrap_or(Ordering::Equal))
+}
+
+/// Returns the tag of a value's type, and its content as a number if it has a fixed size.
+fn type_and_number(value: &FieldValue) -> (u8, i128) {
+    match *value {
+        FieldValue::Bool(value) => (b't', value.into()),
+        FieldValue::I8(value) => (b'b', value.into()),
+        FieldValue::U8(value) => (b'B', value.into()),
+        FieldValue::I16(value) => (b's', value.into()),
+        FieldValue::U16(value) => (b'u', value.into()),
+        FieldValue::I32(value) => (b'I', value.into()),
+        FieldValue::U32(value) => (b'i', value.into()),
+        FieldValue::I64(value) => (b'l', value.into()),
+        FieldValue::F32(value) => (b'f', value.to_bits().into()),
+        FieldValue::F64(value) => (b'd', value.to_bits().into()),
+        FieldValue::Decimal(scale, digits) => (b'D', i128::from(scale) << 32 | i128::from(digits)),
+        FieldValue::Timestamp(value) => (b'T', value.into()),
+        FieldValue::LongStr(_) => (b'S', 0),
+        FieldValue::Bytes(_) => (b'x', 0),
+        FieldValue::Array(_) => (b'A', 0),
+        FieldValue::Table(_) => (b'F', 0),
+        FieldValue::Void => (b'V', 0),
+    }
 }
 
 /// Whether a header has the value that a binding asks for. The types of whole numbers do not matter, nor whether a text
@@ -45,7 +92,7 @@ pub(crate) fn header_matches(wanted: &FieldValue, header: &FieldValue) -> bool {
     }
     match (float(wanted), float(header)) {
         (Some(a), Some(b)) => a.to_bits() == b.to_bits(),
-        (None, None) => same(wanted, header),
+        (None, None) => compare(wanted, header).is_eq(),
         (Some(_), None) | (None, Some(_)) => false,
     }
 }

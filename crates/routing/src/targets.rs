@@ -2,6 +2,8 @@
 
 use types::{GroupId, QueueId, ShortStr};
 
+use crate::sorted_list::SortedList;
+
 /// A queue, and the group that its messages are in.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct QueueRef {
@@ -13,10 +15,10 @@ pub struct QueueRef {
 
 /// A sorted list of destinations. A destination that was bound twice (with arguments that do not matter here) is there
 /// twice, and stays until it was unbound twice.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Targets {
-    queues: Vec<QueueRef>,
-    exchanges: Vec<ShortStr>,
+    queues: SortedList<QueueRef>,
+    exchanges: SortedList<ShortStr>,
 }
 
 /// A destination as the table keeps it: a queue with its group, or an exchange.
@@ -29,16 +31,16 @@ pub(crate) enum Target {
 impl Targets {
     pub(crate) fn add(&mut self, target: &Target) {
         match target {
-            Target::Queue(queue) => insert(&mut self.queues, *queue),
-            Target::Exchange(name) => insert(&mut self.exchanges, name.clone()),
+            Target::Queue(queue) => self.queues.insert(*queue),
+            Target::Exchange(name) => self.exchanges.insert(name.clone()),
         }
     }
 
     /// Removes a destination once. Returns whether it was there.
     pub(crate) fn remove(&mut self, target: &Target) -> bool {
         match target {
-            Target::Queue(queue) => take(&mut self.queues, queue),
-            Target::Exchange(name) => take(&mut self.exchanges, name),
+            Target::Queue(queue) => self.queues.remove(queue),
+            Target::Exchange(name) => self.exchanges.remove(name),
         }
     }
 
@@ -49,8 +51,8 @@ impl Targets {
 
     pub(crate) fn contains(&self, target: &Target) -> bool {
         match target {
-            Target::Queue(queue) => self.queues.binary_search(queue).is_ok(),
-            Target::Exchange(name) => self.exchanges.binary_search(name).is_ok(),
+            Target::Queue(queue) => self.queues.contains(queue),
+            Target::Exchange(name) => self.exchanges.contains(name),
         }
     }
 
@@ -78,34 +80,12 @@ impl Targets {
     }
 
     /// The queues, sorted, with repeats.
-    pub(crate) fn queues(&self) -> &[QueueRef] {
+    pub(crate) fn queues(&self) -> &SortedList<QueueRef> {
         &self.queues
     }
 
     /// The exchanges, sorted, with repeats.
-    pub(crate) fn exchanges(&self) -> &[ShortStr] {
+    pub(crate) fn exchanges(&self) -> &SortedList<ShortStr> {
         &self.exchanges
-    }
-}
-
-fn insert<T: Ord>(list: &mut Vec<T>, item: T) {
-    if list.is_empty() {
-        // Most keys have one destination: do not keep room for four.
-        list.reserve_exact(1);
-    }
-    let at = list.partition_point(|there| *there <= item);
-    list.insert(at, item);
-}
-
-fn take<T: Ord>(list: &mut Vec<T>, item: &T) -> bool {
-    match list.binary_search(item) {
-        Ok(at) => {
-            list.remove(at);
-            if list.is_empty() {
-                list.shrink_to_fit();
-            }
-            true
-        }
-        Err(_) => false,
     }
 }

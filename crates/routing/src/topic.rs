@@ -142,6 +142,10 @@ impl Topic {
                 Step::Hash => parent.hash = None,
             }
         }
+        if self.at(ROOT).is_useless() {
+            // The last binding is gone: free the unused nodes.
+            *self = Topic::default();
+        }
     }
 
     fn at(&self, id: u32) -> &Node {

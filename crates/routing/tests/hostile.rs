@@ -56,3 +56,35 @@ fn bindings_that_share_their_wildcards_are_matched_together() {
     assert!(!is_routed(&table, &format!("{}a", "a.".repeat(126))));
     assert!(is_routed(&table, &format!("{}b", "a.".repeat(126))));
 }
+
+#[test]
+fn the_deepest_trie_is_matched_and_freed() {
+    let (dots, stars) = (".".repeat(255), format!("#{}", ".*".repeat(127)));
+    let mut table = bound(&[dots.clone(), stars]);
+    assert!(is_routed(&table, &dots));
+    assert!(table.delete_queue(&VHOST, &ShortStr::from_static("q"), QUEUE));
+    assert!(!is_routed(&table, &dots));
+}
+
+#[test]
+fn a_long_cycle_of_bindings_and_alternate_exchanges_takes_no_stack() {
+    const LENGTH: usize = 20_000;
+    let mut table = bound(&["#".to_owned()]);
+    // Downwards, so that each exchange is the least of those visited so far.
+    let name = |number: usize| ShortStr::truncated(&format!("{:05}", LENGTH - number % LENGTH));
+    let (arguments, routing_key) = (&FieldTable::default(), &ShortStr::EMPTY);
+    for number in 0..LENGTH {
+        let (kind, alternate) = (ExchangeKind::Fanout, Some(name(number + 1)));
+        let new = NewExchange { kind, delayed: false, internal: false, history: None, alternate, arguments };
+        assert!(table.declare_exchange(&VHOST, &name(number), &new));
+    }
+    let links = (1..LENGTH).step_by(2).map(|number| (name(number), name(number + 1)));
+    for (source, next) in links.chain([(name(LENGTH - 1), EXCHANGE)]) {
+        let destination = Destination::Exchange(&next);
+        assert!(table.bind(&VHOST, &Binding { source: &source, destination, routing_key, arguments }));
+    }
+    let mut routes = Routes::new();
+    let outcome = table.route(VHOST.as_bytes(), name(0).as_bytes(), &Message::with_key(b"key"), &mut routes);
+    assert!(matches!(outcome, RouteOutcome::Routed(_)));
+    assert_eq!((routes.queues().len(), routes.further_exchanges().count()), (1, LENGTH + 1));
+}

@@ -51,7 +51,7 @@ fn keys_are_shared_out_in_the_proportion_of_the_weights() {
 fn a_huge_weight_takes_one_entry_and_nearly_all_keys() {
     let exchange = exchange(&[(0, "1"), (1, "100000000"), (2, "1")]);
     assert_eq!(exchange.0.len(), 3);
-    assert_eq!(exchange.0.iter().map(|entry| entry.weights.len()).sum::<usize>(), 3);
+    assert_eq!(exchange.0.values().map(|entry| entry.weights.len()).sum::<usize>(), 3);
     let [few, most, few_too] = counts(&exchange, 20_000);
     assert!(most > 19_990 && few + few_too < 10);
 }
