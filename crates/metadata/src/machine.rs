@@ -1,6 +1,9 @@
 //! The machine's state, and the one place that dispatches commands.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Bound,
+};
 
 use types::{FieldTable, GroupId, QueueId, ShortStr, Timestamp};
 
@@ -44,6 +47,10 @@ pub struct Machine {
     users: BTreeMap<ShortStr, User>,
     /// user -> vhost -> permissions
     permissions: BTreeMap<ShortStr, BTreeMap<ShortStr, Permissions>>,
+    /// Index of `permissions`: vhost and user.
+    users_by_vhost: BTreeSet<(ShortStr, ShortStr)>,
+    /// Index of the vhosts' topic permissions: user and vhost.
+    topic_vhosts_by_user: BTreeSet<(ShortStr, ShortStr)>,
     /// Values (JSON) by name.
     global_parameters: BTreeMap<ShortStr, Box<str>>,
     queues: BTreeMap<QueueId, Queue>,
@@ -202,4 +209,13 @@ impl Machine {
             | Command::Cluster(_) => None,
         }
     }
+}
+
+/// Returns the entries whose names begin with these bytes.
+fn with_prefix<'a, V>(
+    named: &'a BTreeMap<ShortStr, V>,
+    prefix: &'a [u8],
+) -> impl Iterator<Item = (&'a ShortStr, &'a V)> {
+    let from_prefix = named.range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded));
+    from_prefix.take_while(move |(name, _)| name.as_bytes().starts_with(prefix))
 }

@@ -24,13 +24,15 @@ pub struct Pattern {
     text: Box<str>,
     /// The compiled expression; `None` when the text could not be compiled.
     expression: Option<Expression>,
+    /// What all names begin with that it matches.
+    prefix: Box<[u8]>,
 }
 
 impl Pattern {
     /// Makes a pattern of any text. The empty pattern matches every name; a text that is not a regular expression, or
     /// too large a one, matches none.
     pub fn new(text: &str) -> Self {
-        Pattern { text: text.into(), expression: Self::compile(text).ok() }
+        Self::of(text, Self::compile(text).ok())
     }
 
     /// Makes a pattern of a text that this version can compile.
@@ -38,7 +40,12 @@ impl Pattern {
     /// # Errors
     /// When the text is not a regular expression, or too large a one.
     pub fn checked(text: &str) -> Result<Self, PatternError> {
-        Ok(Pattern { text: text.into(), expression: Some(Self::compile(text)?) })
+        Ok(Self::of(text, Some(Self::compile(text)?)))
+    }
+
+    fn of(text: &str, expression: Option<Expression>) -> Self {
+        let prefix = if expression.is_some() { patterns::literal_prefix(text) } else { Vec::new() };
+        Pattern { text: text.into(), expression, prefix: prefix.into() }
     }
 
     fn compile(text: &str) -> Result<Expression, PatternError> {
@@ -51,6 +58,11 @@ impl Pattern {
     /// Returns the text of the regular expression.
     pub fn text(&self) -> &str {
         &self.text
+    }
+
+    /// Returns the bytes that all names begin with which the pattern matches; often none.
+    pub(crate) fn prefix(&self) -> &[u8] {
+        &self.prefix
     }
 
     /// Returns whether the expression matches anywhere in the name.

@@ -3,18 +3,17 @@
 //! At most one policy and one operator policy apply to an exchange or queue: of those that match, the one with the
 //! highest priority, and among equals the first by name. `effective` merges the two with the declared arguments.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
 
 use types::{FieldTable, FieldValue, ShortStr};
 
 use crate::{Pattern, QueueType};
 
 mod definition;
+mod index;
 
 pub(crate) use definition::{check as check_definition, delivery_limit_of_two};
+pub(crate) use index::{Policies, common_prefix};
 
 /// A policy, or an operator policy.
 #[derive(Clone, Debug, PartialEq)]
@@ -68,17 +67,15 @@ pub struct AppliedPolicies {
     pub operator: Option<Arc<Policy>>,
 }
 
-/// The policies of a vhost. A clone shares them.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Policies {
-    ordinary: BTreeMap<ShortStr, Arc<Policy>>,
-    operator: BTreeMap<ShortStr, Arc<Policy>>,
-}
-
 impl Policy {
     /// Returns the value of a setting.
     pub fn value(&self, key: &str) -> Option<&FieldValue> {
         self.definition.get(key)
+    }
+
+    /// Of the policies that cover a name, the one with the least rank applies.
+    pub(crate) fn rank(&self) -> (Reverse<i64>, &ShortStr) {
+        (Reverse(self.priority), &self.name)
     }
 
     pub(crate) fn covers(&self, subject: Subject, name: &[u8]) -> bool {
@@ -125,6 +122,11 @@ impl ApplyTo {
 }
 
 impl AppliedPolicies {
+    /// Returns `None` when neither a policy nor an operator policy applies.
+    pub(crate) fn if_any(policy: Option<Arc<Policy>>, operator: Option<Arc<Policy>>) -> Option<Self> {
+        (policy.is_some() || operator.is_some()).then_some(AppliedPolicies { policy, operator })
+    }
+
     /// Returns the name of the policy, for listings.
     pub fn policy_name(&self) -> Option<&ShortStr> {
         self.policy.as_ref().map(|policy| &policy.name)
@@ -159,35 +161,4 @@ impl AppliedPolicies {
     pub(crate) fn of(&self, operator: bool) -> Option<&Arc<Policy>> {
         if operator { self.operator.as_ref() } else { self.policy.as_ref() }
     }
-}
-
-impl Policies {
-    pub(crate) fn of(&self, operator: bool) -> &BTreeMap<ShortStr, Arc<Policy>> {
-        if operator { &self.operator } else { &self.ordinary }
-    }
-
-    pub(crate) fn of_mut(&mut self, operator: bool) -> &mut BTreeMap<ShortStr, Arc<Policy>> {
-        if operator { &mut self.operator } else { &mut self.ordinary }
-    }
-
-    /// Returns the policies that apply to the exchange or queue of that name; `None` when neither a policy nor an
-    /// operator policy does.
-    pub(crate) fn applied(&self, subject: Subject, name: &[u8]) -> Option<AppliedPolicies> {
-        let applied = AppliedPolicies {
-            policy: best(&self.ordinary, subject, name),
-            operator: best(&self.operator, subject, name),
-        };
-        (applied.policy.is_some() || applied.operator.is_some()).then_some(applied)
-    }
-}
-
-fn best(policies: &BTreeMap<ShortStr, Arc<Policy>>, subject: Subject, name: &[u8]) -> Option<Arc<Policy>> {
-    let mut best: Option<&Arc<Policy>> = None;
-    for policy in policies.values() {
-        let wins = best.is_none_or(|best| policy.priority > best.priority);
-        if wins && policy.covers(subject, name) {
-            best = Some(policy);
-        }
-    }
-    best.map(Arc::clone)
 }

@@ -49,7 +49,7 @@ impl Command {
 impl Machine {
     /// Returns the signing keys, each as JSON.
     pub fn signing_keys(&self) -> impl Iterator<Item = &str> {
-        self.global_parameters().filter(|(name, _)| name.as_bytes().starts_with(KEY_PREFIX)).map(|(_, key)| key)
+        self.global_parameters_with_prefix(KEY_PREFIX)
     }
 
     /// Returns whether any policy has this setting.

@@ -7,11 +7,14 @@
 //! Architecture invariant: matching takes time linear in the length of the name, whatever the expression. Nothing
 //! backtracks, so no user can stall a node with a pattern, and no match is given up after too many steps.
 
+mod limits;
 mod look_around;
+mod prefix;
 
 use regex::bytes::{Regex, RegexBuilder};
 
 pub use look_around::LookAround;
+pub use prefix::literal_prefix;
 
 /// Largest compiled expression that the crate `regex` may make. Unit: bytes. An expression on names is short.
 const COMPILED_BYTES_MAX: usize = 256 * 1024;
@@ -37,6 +40,7 @@ impl Expression {
     /// # Errors
     /// When the text is no regular expression, is too large, or needs backtracking, as back-references do.
     pub fn new(text: &str) -> Result<Self, ExpressionError> {
+        limits::check(text)?;
         let plain = RegexBuilder::new(text)
             .unicode(false)
             .size_limit(COMPILED_BYTES_MAX)

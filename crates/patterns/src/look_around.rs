@@ -10,7 +10,7 @@ mod parse;
 
 use automaton::Automaton;
 
-use crate::ExpressionError;
+use crate::{ExpressionError, limits};
 
 /// A compiled expression with look-around.
 #[derive(Clone, Debug)]
@@ -23,6 +23,7 @@ impl LookAround {
     /// When the text is no regular expression or too large, or has something that is not supported together with
     /// look-around, such as classes of characters beyond ASCII.
     pub fn new(text: &str) -> Result<Self, ExpressionError> {
+        limits::check(text)?;
         let (tree, groups) = parse::parse(text)?;
         Automaton::new(&tree, &groups).map(LookAround)
     }

@@ -42,7 +42,10 @@ impl Machine {
             hold(!of_user.is_empty(), "an empty map of permissions was left")?;
             hold(of_user.keys().all(|vhost| self.vhosts.contains_key(vhost)), "permissions have no vhost")?;
         }
-        Ok(())
+        let pairs: BTreeSet<_> = self.all_permissions().map(|(user, vhost, _)| (vhost.clone(), user.clone())).collect();
+        hold(pairs == self.users_by_vhost, "the index of permissions is wrong")?;
+        let pairs: BTreeSet<_> = self.all_topic_permissions().map(|of| (of.user.clone(), of.vhost.clone())).collect();
+        hold(pairs == self.topic_vhosts_by_user, "the index of topic permissions is wrong")
     }
 
     fn check_queue(&self, queue: &Queue) -> Result<(), InvariantBroken> {

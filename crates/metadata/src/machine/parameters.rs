@@ -3,7 +3,7 @@
 
 use types::ShortStr;
 
-use super::Machine;
+use super::{Machine, with_prefix};
 use crate::{ClusterLimit, Event};
 
 /// A runtime parameter, borrowed from the machine.
@@ -46,6 +46,11 @@ impl Machine {
     /// Returns all global parameters: names, and values as JSON.
     pub fn global_parameters(&self) -> impl Iterator<Item = (&ShortStr, &str)> {
         self.global_parameters.iter().map(|(name, value)| (name, &**value))
+    }
+
+    /// Returns the values of the global parameters whose names begin with these bytes.
+    pub(crate) fn global_parameters_with_prefix(&self, prefix: &'static [u8]) -> impl Iterator<Item = &str> {
+        with_prefix(&self.global_parameters, prefix).map(|(_, value)| &**value)
     }
 
     /// Returns a limit of the whole cluster that is in force: the value of its global parameter, if that is a whole

@@ -1,16 +1,17 @@
 //! Policies in the machine: which apply to which exchanges and queues, and what changes when a policy does.
 //!
 //! The policies that apply to a queue or an exchange are kept beside it, so that they are known without matching names.
-//! A policy that changes is matched once with each name of its vhost; more is done only where it applied before or
-//! applies now.
+//! A policy that changes is matched once with each name of its vhost that begins with its pattern's literal prefix.
+//! Other policies are tried only for the names that it applied to and no longer wins.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use types::{QueueId, ShortStr};
 
-use super::{Machine, VhostState};
+use super::{Machine, VhostState, with_prefix};
 use crate::{
-    AppliedPolicies, Event, Exchange, ExchangeSettings, Policy, Queue, QueueSettings, effective, policy::Subject,
+    AppliedPolicies, Event, Exchange, ExchangeSettings, Policy, Queue, QueueSettings, effective,
+    policy::{Policies, Subject, common_prefix},
 };
 
 /// A policy that is created, replaced or deleted (`new` is `None`).
@@ -97,24 +98,22 @@ impl VhostState {
     }
 
     fn change_policy(&mut self, change: &PolicyChange, queues: &BTreeMap<QueueId, Queue>, events: &mut Vec<Event>) {
-        let policies = self.policies.of_mut(change.operator);
-        match &change.new {
-            Some(new) => drop(policies.insert(change.name.clone(), Arc::clone(new))),
-            None => drop(policies.remove(&change.name)),
-        }
+        let old = self.policies.set(change.operator, &change.name, change.new.clone());
+        let prefixes = old.iter().chain(&change.new).map(|policy| policy.pattern.prefix());
+        let prefix = prefixes.reduce(common_prefix).unwrap_or_default();
         let (vhost, name) = (self.vhost.name.clone(), change.name.clone());
         events.push(Event::PolicyChanged { vhost, name, operator: change.operator });
-        self.change_exchanges(change, events);
-        self.change_queues(change, queues, events);
+        self.change_exchanges(change, prefix, events);
+        self.change_queues(change, prefix, queues, events);
     }
 
-    fn change_exchanges(&mut self, change: &PolicyChange, events: &mut Vec<Event>) {
-        for (name, exchange) in &self.exchanges {
+    fn change_exchanges(&mut self, change: &PolicyChange, prefix: &[u8], events: &mut Vec<Event>) {
+        for (name, exchange) in with_prefix(&self.exchanges, prefix) {
             let before = self.exchange_policies.get(name);
             if !change.concerns(before, Subject::Exchange, name) {
                 continue;
             }
-            let after = self.policies.applied(Subject::Exchange, name.as_bytes());
+            let after = change.applied_after(before, &self.policies, Subject::Exchange, name);
             let old = effective::exchange_settings(exchange, before);
             let new = effective::exchange_settings(exchange, after.as_ref());
             set(&mut self.exchange_policies, name, after);
@@ -125,15 +124,21 @@ impl VhostState {
         }
     }
 
-    fn change_queues(&mut self, change: &PolicyChange, queues: &BTreeMap<QueueId, Queue>, events: &mut Vec<Event>) {
-        for (name, id) in &self.queues {
+    fn change_queues(
+        &mut self,
+        change: &PolicyChange,
+        prefix: &[u8],
+        queues: &BTreeMap<QueueId, Queue>,
+        events: &mut Vec<Event>,
+    ) {
+        for (name, id) in with_prefix(&self.queues, prefix) {
             let queue = queues.get(id).expect("a name of a queue has a queue");
             let subject = queue.subject();
             let before = self.queue_policies.get(id);
             if !change.concerns(before, subject, name) {
                 continue;
             }
-            let after = self.policies.applied(subject, name.as_bytes());
+            let after = change.applied_after(before, &self.policies, subject, name);
             let old = effective::queue_settings(queue, before);
             let new = effective::queue_settings(queue, after.as_ref());
             set(&mut self.queue_policies, id, after);
@@ -150,6 +155,27 @@ impl PolicyChange {
     fn concerns(&self, before: Option<&AppliedPolicies>, subject: Subject, name: &ShortStr) -> bool {
         let applied = before.and_then(|before| before.of(self.operator)).is_some_and(|policy| policy.name == self.name);
         applied || self.new.as_ref().is_some_and(|new| new.covers(subject, name.as_bytes()))
+    }
+
+    /// Returns the policies that apply to an exchange or queue which the change [concerns](Self::concerns). `policies`
+    /// are those after the change.
+    fn applied_after(
+        &self,
+        before: Option<&AppliedPolicies>,
+        policies: &Policies,
+        subject: Subject,
+        name: &ShortStr,
+    ) -> Option<AppliedPolicies> {
+        let of_kind = |operator| before.and_then(|before| before.of(operator));
+        let new = self.new.as_ref().filter(|new| new.covers(subject, name.as_bytes()));
+        let best = match (of_kind(self.operator), new) {
+            (None, new) => new.cloned(),
+            (Some(old), Some(new)) if new.rank() <= old.rank() => Some(Arc::clone(new)),
+            (Some(old), _) if old.name != self.name => Some(Arc::clone(old)),
+            (Some(_), _) => policies.best(self.operator, subject, name.as_bytes()),
+        };
+        let other = of_kind(!self.operator).cloned();
+        if self.operator { AppliedPolicies::if_any(other, best) } else { AppliedPolicies::if_any(best, other) }
     }
 }
 

@@ -64,7 +64,7 @@ impl Machine {
             definition: sorted(put),
         });
         let mut then = state.policies.clone();
-        then.of_mut(put.operator).insert(put.name.clone(), Arc::clone(&new));
+        then.set(put.operator, &put.name, Some(Arc::clone(&new)));
         let change = Change { state, new, operator: put.operator, then, shown_max };
         for (name, id) in &change.state.queues {
             let Some(queue) = self.queue_by_id(*id) else { continue };
@@ -92,8 +92,8 @@ impl Change<'_> {
         if !matches && now.is_none_or(|now| now.name != self.new.name) {
             return;
         }
-        let then = self.then.applied(subject, name.as_bytes());
-        let then = then.as_ref().and_then(|then| then.of(self.operator));
+        let then = self.then.best(self.operator, subject, name.as_bytes());
+        let then = then.as_ref();
         let settings =
             |policy: Option<&Arc<Policy>>| policy.map(|policy| (policy.name.clone(), policy.definition.clone()));
         if settings(now) == settings(then) {

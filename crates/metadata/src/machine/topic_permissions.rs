@@ -49,6 +49,7 @@ impl Machine {
         let state = self.vhosts.get_mut(vhost).expect("the vhost was looked up");
         let user = user.compact();
         events.push(Event::TopicPermissionsChanged { user: user.clone(), vhost: state.vhost.name.clone() });
+        self.topic_vhosts_by_user.insert((user.clone(), state.vhost.name.clone()));
         state.topic_permissions.entry(user).or_default().insert(exchange.compact(), permissions).is_some()
     }
 
@@ -73,6 +74,7 @@ impl Machine {
         }
         if of_user.is_empty() {
             state.topic_permissions.remove(user);
+            self.topic_vhosts_by_user.remove(&(user.clone(), vhost.clone()));
         }
         events.push(Event::TopicPermissionsChanged { user: user.compact(), vhost: state.vhost.name.clone() });
         true

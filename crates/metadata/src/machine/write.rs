@@ -1,6 +1,6 @@
 //! The few changes that commands are made of. Each keeps the indexes up to date and adds its events.
 
-use std::collections::{BTreeSet, btree_map::Entry};
+use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
 use types::{GroupId, QueueId, ShortStr};
 
@@ -34,7 +34,8 @@ impl Machine {
 
     /// Deletes a vhost that is empty, and the permissions in it.
     pub(crate) fn remove_vhost(&mut self, vhost: &ShortStr, events: &mut Vec<Event>) {
-        let users: Vec<_> = self.users.keys().cloned().collect();
+        let with_topics = self.vhosts.get(vhost).into_iter().flat_map(|state| state.topic_permissions.keys());
+        let users: BTreeSet<_> = paired_with(&self.users_by_vhost, vhost).chain(with_topics).cloned().collect();
         for user in users {
             self.remove_permissions(&user, vhost, events);
             self.remove_topic_permissions(&user, vhost, None, events);
@@ -52,7 +53,8 @@ impl Machine {
     }
 
     pub(crate) fn remove_user(&mut self, user: &ShortStr, events: &mut Vec<Event>) -> bool {
-        let vhosts: Vec<_> = self.vhosts.keys().cloned().collect();
+        let permitted = self.permissions.get(user).into_iter().flat_map(BTreeMap::keys);
+        let vhosts: BTreeSet<_> = paired_with(&self.topic_vhosts_by_user, user).chain(permitted).cloned().collect();
         for vhost in vhosts {
             self.remove_permissions(user, &vhost, events);
             self.remove_topic_permissions(user, &vhost, None, events);
@@ -72,6 +74,7 @@ impl Machine {
     ) -> bool {
         let (user, vhost) = (user.compact(), vhost.compact());
         events.push(Event::PermissionsChanged { user: user.clone(), vhost: vhost.clone() });
+        self.users_by_vhost.insert((vhost.clone(), user.clone()));
         self.permissions.entry(user).or_default().insert(vhost, permissions).is_some()
     }
 
@@ -83,6 +86,7 @@ impl Machine {
         if of_user.is_empty() {
             self.permissions.remove(user);
         }
+        self.users_by_vhost.remove(&(vhost.clone(), user.clone()));
         events.push(Event::PermissionsChanged { user: user.compact(), vhost: vhost.compact() });
         true
     }
@@ -259,6 +263,15 @@ impl Machine {
             }
         }
     }
+}
+
+/// Returns the second names of the pairs that begin with `first`.
+fn paired_with<'a>(
+    pairs: &'a BTreeSet<(ShortStr, ShortStr)>,
+    first: &'a ShortStr,
+) -> impl Iterator<Item = &'a ShortStr> {
+    let from_first = pairs.range((first.clone(), ShortStr::EMPTY)..);
+    from_first.take_while(move |(there, _)| there == first).map(|(_, second)| second)
 }
 
 impl VhostState {
