@@ -139,8 +139,14 @@ impl Held {
 
     /// Gives the deliveries that the transaction has settled back to the client, under the same tags.
     pub(crate) fn roll_back(&mut self) {
-        let Some(kept) = self.kept.as_mut().filter(|kept| !kept.is_empty()) else { return };
-        let mut places = mem::take(kept);
+        let mut places = self.kept.as_mut().map(mem::take).unwrap_or_default();
+        // In reverse order most find their holes, or the end of the ring that they were taken from.
+        while places.last().is_some_and(|place| self.put_back(*place)) {
+            places.pop();
+        }
+        if places.is_empty() {
+            return;
+        }
         places.extend(self.ring.drain(..).filter(|place| !place.settled));
         // Two or more sorted runs, which the stable sort merges.
         places.sort_by_key(|place| place.tag);
@@ -154,6 +160,20 @@ impl Held {
         if let Some(kept) = &mut self.kept {
             kept.shrink_to_fit();
         }
+    }
+
+    /// Puts a delivery back if that moves no other. Returns whether it did.
+    fn put_back(&mut self, place: Place) -> bool {
+        match self.ring.binary_search_by_key(&place.tag, |there| there.tag) {
+            Ok(at) => {
+                self.ring[at] = place;
+                self.holes -= 1;
+            }
+            Err(0) => self.ring.push_front(place),
+            Err(at) if at == self.ring.len() => self.ring.push_back(place),
+            Err(_) => return false,
+        }
+        true
     }
 
     fn find(&self, tag: u64) -> Option<usize> {

@@ -128,7 +128,10 @@ impl Broker {
     fn follow_senders(&self, machine: &Machine, events: &[Event]) {
         for event in events {
             match event {
-                Event::PolicyChanged { .. } => self.services.senders().follow_policies(machine),
+                Event::PolicyChanged { vhost, name, operator } => {
+                    self.services.senders().follow_policy(machine, vhost, name, *operator);
+                }
+                Event::VhostDeleted { vhost } => self.services.senders().forget_policies(vhost),
                 Event::GlobalParameterChanged { name } if name.as_bytes() == senders::DOUBTS => {
                     self.services.follow_doubts(machine);
                 }
@@ -231,8 +234,8 @@ impl MetadataObserver for Broker {
         }
         self.follow_local_queues(machine, events);
         self.close_orphans(events);
-        if events.iter().any(concerns_tracing) {
-            self.services.traced_vhosts().follow(machine);
+        for vhost in events.iter().filter_map(changed_vhost) {
+            self.services.traced_vhosts().follow_one(machine, vhost);
         }
         self.events.tell_changes(&self.services, machine, events);
         self.dead_letters.topology_changed();
@@ -256,8 +259,11 @@ impl Drop for Broker {
     }
 }
 
-fn concerns_tracing(event: &Event) -> bool {
-    matches!(event, Event::VhostCreated { .. } | Event::VhostChanged { .. } | Event::VhostDeleted { .. })
+fn changed_vhost(event: &Event) -> Option<&ShortStr> {
+    match event {
+        Event::VhostCreated { vhost } | Event::VhostChanged { vhost } | Event::VhostDeleted { vhost } => Some(vhost),
+        _ => None,
+    }
 }
 
 fn concerns_access(event: &Event) -> bool {

@@ -19,6 +19,8 @@ mod settle;
 mod supply;
 mod view;
 
+use std::collections::BTreeSet;
+
 use types::{GroupId, QueueId, ShortStr};
 
 pub(crate) use self::get::{get, purge};
@@ -43,8 +45,8 @@ pub(crate) struct Consuming {
     /// Shared by the consumers of the channel; zero: no limit.
     pub(crate) shared_prefetch: u16,
     gets: Gets,
-    /// Whether what was sent to consumers that need not settle it is about to be settled.
-    is_settling_soon: bool,
+    /// Consumers without acknowledgements whose deliveries the session is about to settle.
+    settling_soon: BTreeSet<u32>,
 }
 
 impl Consuming {

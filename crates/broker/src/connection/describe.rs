@@ -1,16 +1,8 @@
 //! What a connection notes of itself for operators, once per batch: of its channels, only those that have done something.
 
-use std::sync::Arc;
-
 use amqp_connection::Connection;
 
-use super::{
-    ConnectionHandler,
-    channel::Channel,
-    consuming::consumer::{Consumer, Consumers},
-    endpoint::Endpoint,
-    shared::Shared,
-};
+use super::{ConnectionHandler, channel::Channel, consuming::consumer::Consumer, endpoint::Endpoint, shared::Shared};
 use crate::listing::{LiveChannel, LiveConsumer, Login};
 
 impl ConnectionHandler {
@@ -69,17 +61,16 @@ impl Channel {
             live.pending_batches = self.endpoint.pending.len();
             live.activity = self.activity;
             live.is_busy = true;
-            let consumers = &self.consuming.consumers;
-            if live.consumers_version != consumers.version() {
-                live.consumers_version = consumers.version();
-                live.consumers = live_consumers(consumers, &self.endpoint);
+            for number in self.consuming.consumers.take_changed() {
+                let consumer = self.consuming.consumers.get(number);
+                live.note_consumer(number, consumer.map(|consumer| live_consumer(&self.endpoint, number, consumer)));
             }
         });
     }
 }
 
-fn live_consumers(consumers: &Consumers, endpoint: &Endpoint) -> Arc<[LiveConsumer]> {
-    let live = |(number, consumer): (u32, &Consumer)| LiveConsumer {
+fn live_consumer(endpoint: &Endpoint, number: u32, consumer: &Consumer) -> LiveConsumer {
+    LiveConsumer {
         key: endpoint.key(number),
         tag: consumer.tag.clone(),
         queue: consumer.queue,
@@ -90,6 +81,5 @@ fn live_consumers(consumers: &Consumers, endpoint: &Endpoint) -> Arc<[LiveConsum
         timeout_ms: consumer.timeout_ms,
         held: consumer.unacked.clone(),
         arguments: consumer.arguments.clone(),
-    };
-    consumers.iter().map(live).collect()
+    }
 }

@@ -116,6 +116,12 @@ impl PendingChunk {
         self.mandatory.iter().chain(&self.more_mandatory)
     }
 
+    /// Returns whether the message in a slot is to come back when no queue takes it.
+    pub(crate) fn is_mandatory(&self, slot: u32) -> bool {
+        let before = &self.more_mandatory[..self.more_mandatory.partition_point(|run| run.slots.first <= slot)];
+        before.last().or(self.mandatory.as_ref()).is_some_and(|run| run.has(slot))
+    }
+
     /// Returns whether somebody waits for what becomes of its messages.
     pub(crate) fn is_told(&self) -> bool {
         self.has_confirms() || self.mandatory.is_some() || self.is_commit
@@ -129,7 +135,8 @@ impl PendingChunk {
     /// Returns the confirm number of the message in a slot.
     pub(crate) fn number_of(&self, slot: u32) -> Option<u64> {
         let at = [SlotRange { first: slot, count: 1 }];
-        self.confirms.iter().find_map(|entry| entry.numbers_in(&at).next()).map(|range| range.first)
+        let entry = self.confirms[..self.confirms.partition_point(|entry| entry.first_slot <= slot)].last()?;
+        entry.numbers_in(&at).next().map(|range| range.first)
     }
 
     /// Returns whether somebody waits for confirms.
@@ -161,6 +168,13 @@ impl PendingChunk {
                 self.shared.push(SharedPart { id, publishes });
             }
         }
+    }
+}
+
+impl Mandatory {
+    /// Returns whether the message in that slot is one of them.
+    pub(crate) fn has(&self, slot: u32) -> bool {
+        slot >= self.slots.first && slot - self.slots.first < self.slots.count
     }
 }
 

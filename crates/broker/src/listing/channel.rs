@@ -1,8 +1,11 @@
 //! What is known of an open channel and its consumers at any moment.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU64, Ordering::Relaxed},
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
 };
 
 use bytes::Bytes;
@@ -40,8 +43,8 @@ pub struct LiveChannel {
     pub activity: Activity,
     /// Its consumers, in the order in which they came.
     pub consumers: Arc<[LiveConsumer]>,
-    /// Which state of the consumers that is.
-    pub(crate) consumers_version: u64,
+    /// Consumers that were added, changed or (`None`) removed since `consumers` was built, by number, the latest last.
+    changes: Vec<(u32, Option<LiveConsumer>)>,
     /// Whether something has happened since the last measurement.
     pub(crate) is_busy: bool,
     /// The measurement that last found that something had happened.
@@ -138,7 +141,7 @@ impl LiveChannel {
             pending_batches: 0,
             activity: Activity::default(),
             consumers: Arc::default(),
-            consumers_version: 0,
+            changes: Vec::new(),
             is_busy: true,
             busy_at: None,
             is_idle: false,
@@ -154,6 +157,26 @@ impl LiveChannel {
     /// Returns since when nothing has happened on it, to a few seconds; `None`: something does.
     pub fn idle_since(&self) -> Option<Timestamp> {
         self.busy_at.filter(|_| self.is_idle && !self.is_busy)
+    }
+
+    /// Notes that a consumer was added, changed or (`None`) removed. The list is built anew only when it is read, or when
+    /// the changes are half as many as the consumers, so that a change takes constant time on average.
+    pub(crate) fn note_consumer(&mut self, number: u32, consumer: Option<LiveConsumer>) {
+        self.changes.push((number, consumer));
+        if self.changes.len() > self.consumers.len() / 2 {
+            self.current();
+        }
+    }
+
+    /// Returns the channel with all changes of its consumers applied.
+    pub(super) fn current(&mut self) -> &Self {
+        if !self.changes.is_empty() {
+            let known = self.consumers.iter().map(|consumer| (consumer.key.number, Some(consumer.clone())));
+            let mut by_number: BTreeMap<_, _> = known.collect();
+            by_number.extend(std::mem::take(&mut self.changes));
+            self.consumers = by_number.into_values().flatten().collect();
+        }
+        self
     }
 
     pub(super) fn measure(&mut self, now: Timestamp, seconds: f64) {

@@ -198,12 +198,12 @@ impl Client {
 
     /// Returns the open channels, by number.
     pub fn channels(&self) -> Vec<LiveChannel> {
-        self.channels.lock().values().cloned().collect()
+        self.channels.lock().values_mut().map(|channel| channel.current().clone()).collect()
     }
 
     /// Returns the open channel with that number.
     pub fn channel(&self, number: u16) -> Option<LiveChannel> {
-        self.channels.lock().get(&number).cloned()
+        self.channels.lock().get_mut(&number).map(|channel| channel.current().clone())
     }
 
     /// Returns how many bytes had come from the client, and had been sent to it, at times of the past. They are kept from
@@ -245,7 +245,7 @@ impl Client {
             heartbeat_s,
             received_bytes: self.received().bytes,
             sent_bytes: self.sent().bytes,
-            channels: self.channels.lock().values().map(|channel| channel.describe(machine)).collect(),
+            channels: self.channels.lock().values_mut().map(|channel| channel.current().describe(machine)).collect(),
         }
     }
 }

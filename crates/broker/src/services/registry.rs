@@ -1,7 +1,7 @@
 //! Which sessions of this node are whose: a session is one AMQP channel, its mail goes to its connection.
 
 use std::{
-    collections::HashMap,
+    collections::{BTreeSet, HashMap},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -60,10 +60,12 @@ pub(crate) struct Registry {
     next_serial: AtomicU64,
     shards: [Mutex<HashMap<u64, Recipient>>; SHARDS],
     connections: RwLock<HashMap<u64, ConnectionEntry>>,
+    /// The sum of the open channels of `connections`.
+    channels: AtomicU64,
     /// When the rates of connections were last taken.
     measured_at: Mutex<Instant>,
     /// Consumers of queues in the memory of other nodes.
-    watchers: Mutex<HashMap<QueueId, Vec<ConsumerKey>>>,
+    watchers: Mutex<HashMap<QueueId, BTreeSet<ConsumerKey>>>,
 }
 
 impl Registry {
@@ -74,6 +76,7 @@ impl Registry {
             next_serial: AtomicU64::new(serial_base),
             shards: Default::default(),
             connections: RwLock::default(),
+            channels: AtomicU64::new(0),
             measured_at: Mutex::new(Instant::now()),
             watchers: Mutex::default(),
         }
@@ -154,14 +157,14 @@ impl Registry {
     /// Has the consumer told when metadata loses its queue. The group tells it, too, but only once: a leader that dies,
     /// or a link that is down at that moment, loses that.
     pub(crate) fn watch(&self, queue: QueueId, consumer: ConsumerKey) {
-        self.watchers.lock().entry(queue).or_default().push(consumer);
+        self.watchers.lock().entry(queue).or_default().insert(consumer);
     }
 
     /// Forgets a consumer that is over.
     pub(crate) fn unwatch(&self, queue: QueueId, consumer: ConsumerKey) {
         let mut watchers = self.watchers.lock();
         if let Some(of_queue) = watchers.get_mut(&queue) {
-            of_queue.retain(|there| *there != consumer);
+            of_queue.remove(&consumer);
             if of_queue.is_empty() {
                 watchers.remove(&queue);
             }
@@ -220,7 +223,9 @@ impl Registry {
 
     /// Removes a connection, and returns what was known of it.
     pub(crate) fn disconnect(&self, serial: u64) -> Option<ConnectionEntry> {
-        self.connections.write().remove(&serial)
+        let entry = self.connections.write().remove(&serial)?;
+        self.channels.fetch_sub(entry.channels.load(Ordering::Relaxed), Ordering::Relaxed);
+        Some(entry)
     }
 
     /// Gives a mail to every connection.
@@ -239,6 +244,7 @@ impl Registry {
     pub(crate) fn channel_opened(&self, serial: u64) {
         if let Some(entry) = self.connections.read().get(&serial) {
             entry.channels.fetch_add(1, Ordering::Relaxed);
+            self.channels.fetch_add(1, Ordering::Relaxed);
         }
     }
 
@@ -246,6 +252,7 @@ impl Registry {
     pub(crate) fn channel_closed(&self, serial: u64) {
         if let Some(entry) = self.connections.read().get(&serial) {
             entry.channels.fetch_sub(1, Ordering::Relaxed);
+            self.channels.fetch_sub(1, Ordering::Relaxed);
         }
     }
 
@@ -256,7 +263,7 @@ impl Registry {
 
     /// Returns how many channels the connections have.
     pub(crate) fn count_channels(&self) -> u64 {
-        self.connections.read().values().map(|entry| entry.channels.load(Ordering::Relaxed)).sum()
+        self.channels.load(Ordering::Relaxed)
     }
 
     /// Returns how many connections there are.

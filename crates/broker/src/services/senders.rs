@@ -1,14 +1,18 @@
 //! The state of senders on this node, which follows the metadata: whether they are recorded, and the key that signs.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
+use std::{
+    collections::BTreeSet,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use auth::{PatternCache, Variables};
 use metadata::{Machine, senders};
 use origin::{Authority, Hop, HopReason, Key, Sender, Signer};
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
+use types::ShortStr;
 
 use crate::message::guard::Guard;
 
@@ -17,6 +21,8 @@ pub(crate) struct Senders {
     is_wanted: bool,
     is_recording: AtomicBool,
     has_guards: AtomicBool,
+    /// The policies that require an origin: vhost, name, and whether it is an operator policy.
+    guards: Mutex<BTreeSet<(ShortStr, ShortStr, bool)>>,
     signer: RwLock<Option<Arc<Signer>>>,
     patterns: PatternCache,
 }
@@ -36,7 +42,39 @@ impl Senders {
 
     /// Notes whether any policy requires an origin: without one, no route is checked.
     pub(crate) fn follow_policies(&self, machine: &Machine) {
-        self.has_guards.store(machine.has_policy_with(senders::REQUIRED), Ordering::Release);
+        let mut found = BTreeSet::new();
+        for operator in [false, true] {
+            let policies = machine.vhosts().flat_map(|vhost| machine.policies(vhost.name.as_bytes(), operator));
+            let guards = policies.filter(|policy| policy.value(senders::REQUIRED).is_some());
+            found.extend(guards.map(|policy| (policy.vhost.clone(), policy.name.clone(), operator)));
+        }
+        self.change_guards(|guards| *guards = found);
+    }
+
+    /// Does the same after one policy was created, changed or deleted.
+    pub(crate) fn follow_policy(&self, machine: &Machine, vhost: &ShortStr, name: &ShortStr, operator: bool) {
+        let policy = machine.policy(vhost.as_bytes(), name.as_bytes(), operator);
+        let key = (vhost.clone(), name.clone(), operator);
+        self.change_guards(|guards| match policy.and_then(|policy| policy.value(senders::REQUIRED)) {
+            Some(_) => _ = guards.insert(key),
+            None => _ = guards.remove(&key),
+        });
+    }
+
+    /// Forgets the policies of a vhost that was deleted.
+    pub(crate) fn forget_policies(&self, vhost: &ShortStr) {
+        self.change_guards(|guards| {
+            let of_vhost = guards.range((vhost.clone(), ShortStr::EMPTY, false)..).take_while(|key| key.0 == *vhost);
+            for key in of_vhost.cloned().collect::<Vec<_>>() {
+                guards.remove(&key);
+            }
+        });
+    }
+
+    fn change_guards(&self, change: impl FnOnce(&mut BTreeSet<(ShortStr, ShortStr, bool)>)) {
+        let mut guards = self.guards.lock();
+        change(&mut guards);
+        self.has_guards.store(!guards.is_empty(), Ordering::Release);
     }
 
     pub(crate) fn has_guards(&self) -> bool {

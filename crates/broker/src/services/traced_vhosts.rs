@@ -30,6 +30,16 @@ impl TracedVhosts {
         *self.names.write() = traced;
     }
 
+    /// Reads anew whether one virtual host is traced, which was created, changed or deleted.
+    pub(crate) fn follow_one(&self, machine: &Machine, name: &ShortStr) {
+        let mut names = self.names.write();
+        match machine.vhost(name.as_bytes()).filter(|vhost| vhost.tracing) {
+            Some(vhost) => names.insert(vhost.name.clone()),
+            None => names.remove(name),
+        };
+        self.are_any.store(!names.is_empty(), Ordering::Relaxed);
+    }
+
     /// Returns whether that virtual host is traced.
     pub(crate) fn has(&self, vhost: &ShortStr) -> bool {
         self.names.read().contains(vhost)

@@ -36,6 +36,7 @@ mod publish;
 mod qos;
 mod reply_to;
 mod rights;
+mod scaling;
 mod secrets;
 mod settle;
 mod topics;

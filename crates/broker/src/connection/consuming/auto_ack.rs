@@ -46,11 +46,14 @@ impl Sent {
 impl Consuming {
     /// Has what a consumer was sent settled soon, if that is not its client's business.
     pub(crate) fn settles_soon(&mut self, shared: &Shared, endpoint: &Endpoint, number: u32) {
-        let has_sent = || self.consumers.get(number).is_some_and(|c| c.is_settled_here && c.sent.0.is_some());
-        if self.is_settling_soon || !has_sent() {
+        if !self.consumers.get(number).is_some_and(|c| c.is_settled_here && c.sent.0.is_some()) {
             return;
         }
-        self.is_settling_soon = true;
+        let is_timer_running = !self.settling_soon.is_empty();
+        self.settling_soon.insert(number);
+        if is_timer_running {
+            return;
+        }
         let (mailbox, to) = (Arc::clone(&shared.mailbox), endpoint.address());
         telemetry::spawn(TaskKind::Background, "automatic acks", async move {
             tokio::time::sleep(SETTLED_AFTER).await;
@@ -60,8 +63,7 @@ impl Consuming {
 
     /// Settles what was sent to all consumers that need not do so.
     pub(crate) fn settle_all_sent(&mut self, shared: &mut Shared, endpoint: &mut Endpoint) {
-        self.is_settling_soon = false;
-        for number in self.consumers.settled_here() {
+        for number in std::mem::take(&mut self.settling_soon) {
             self.settle_sent(shared, endpoint, number);
         }
     }

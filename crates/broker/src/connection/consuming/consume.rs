@@ -158,6 +158,7 @@ impl Consuming {
         }
         let consumer_tag = consumer.tag.clone();
         cx.shared.tell_consumer_created(endpoint.number, consumer);
+        self.consumers.update_ready(number);
         Ok(basic::ConsumeOk { consumer_tag })
     }
 }

@@ -83,6 +83,11 @@ impl Consumer {
         (is_channel_full && !is_reply()) || (!self.no_ack && self.is_full())
     }
 
+    /// Whether it has messages to be sent that its own prefetch allows.
+    fn is_ready(&self) -> bool {
+        !self.waiting.is_empty() && self.is_active && (self.no_ack || !self.is_full())
+    }
+
     /// Whether the client holds as much as it may.
     fn is_full(&self) -> bool {
         self.prefetch > 0 && self.unacked.get() >= u64::from(self.prefetch)
@@ -110,16 +115,18 @@ impl Consumer {
 #[derive(Debug, Default)]
 pub(crate) struct Consumers {
     last_number: u32,
-    /// Grows with each change that operators see.
-    version: u64,
+    /// Those that were added, changed or removed since operators' listing was last updated.
+    changed: Vec<u32>,
     by_number: BTreeMap<u32, Consumer>,
     by_tag: BTreeMap<ShortStr, u32>,
     /// The last deliveries that came for consumers that have ended.
     ended: BTreeMap<u32, u64>,
     /// Consumers that held a message for too long: what they held is in its queue again.
     timed_out: BTreeSet<u32>,
-    /// The consumer after which the next round of sending begins.
-    pub(crate) round_from: u32,
+    /// Those that have messages to be sent, as far as their own prefetch is concerned.
+    ready: BTreeSet<u32>,
+    /// The consumer after which sending goes on.
+    last_served: u32,
 }
 
 impl Consumers {
@@ -128,9 +135,9 @@ impl Consumers {
         self.by_number.len()
     }
 
-    /// Returns a number that grows with each change that operators see.
-    pub(crate) fn version(&self) -> u64 {
-        self.version
+    /// Returns the numbers of those that were added, changed or removed since the last call, possibly with repeats.
+    pub(crate) fn take_changed(&mut self) -> Vec<u32> {
+        std::mem::take(&mut self.changed)
     }
 
     /// Returns the number of the consumer with that tag.
@@ -150,14 +157,14 @@ impl Consumers {
 
     /// Returns the consumer with that number, to be changed in what operators see.
     pub(crate) fn change(&mut self, number: u32) -> Option<&mut Consumer> {
-        self.version += 1;
+        self.changed.push(number);
         self.by_number.get_mut(&number)
     }
 
     /// Adds a consumer; returns its number.
     pub(crate) fn add(&mut self, consumer: Consumer) -> u32 {
-        self.version += 1;
         self.last_number += 1;
+        self.changed.push(self.last_number);
         self.by_tag.insert(consumer.tag.clone(), self.last_number);
         self.by_number.insert(self.last_number, consumer);
         self.last_number
@@ -166,7 +173,8 @@ impl Consumers {
     /// Removes a consumer, and returns it.
     pub(crate) fn remove(&mut self, number: u32) -> Option<Consumer> {
         let consumer = self.by_number.remove(&number)?;
-        self.version += 1;
+        self.changed.push(number);
+        self.ready.remove(&number);
         self.by_tag.remove(&consumer.tag);
         self.ended.insert(number, consumer.last_seq);
         if self.ended.len() > ENDED_MAX {
@@ -199,16 +207,16 @@ impl Consumers {
         self.by_number.iter().map(|(number, consumer)| (*number, consumer))
     }
 
-    /// Returns the numbers of those whose deliveries the session settles.
-    pub(crate) fn settled_here(&self) -> Vec<u32> {
-        self.iter().filter(|(_, consumer)| consumer.is_settled_here).map(|(number, _)| number).collect()
-    }
-
     /// Changes the prefetch of all.
     pub(crate) fn set_prefetch(&mut self, prefetch: u16) {
-        self.version += 1;
-        for consumer in self.by_number.values_mut() {
+        self.changed.extend(self.by_number.keys());
+        self.changed.sort_unstable();
+        self.changed.dedup();
+        for (number, consumer) in &mut self.by_number {
             consumer.prefetch = prefetch.into();
+            if consumer.is_ready() {
+                self.ready.insert(*number);
+            }
         }
     }
 
@@ -217,11 +225,24 @@ impl Consumers {
         self.iter().filter(|(_, consumer)| consumer.credit.is_some()).map(|(number, _)| number).collect()
     }
 
-    /// Returns the numbers of the active consumers for which something waits, in the order of this round.
-    pub(crate) fn waiting(&self) -> Vec<u32> {
-        let after = self.by_number.range(self.round_from.saturating_add(1)..);
-        let before = self.by_number.range(..=self.round_from);
-        let waits = |(_, consumer): &(&u32, &Consumer)| consumer.is_active && !consumer.waiting.is_empty();
-        after.chain(before).filter(waits).map(|(number, _)| *number).collect()
+    /// Notes whether a consumer has messages to be sent. To be called when that may have changed.
+    pub(crate) fn update_ready(&mut self, number: u32) {
+        if self.by_number.get(&number).is_some_and(Consumer::is_ready) {
+            self.ready.insert(number);
+        } else {
+            self.ready.remove(&number);
+        }
+    }
+
+    /// Returns how many consumers have messages to be sent.
+    pub(crate) fn ready_count(&self) -> usize {
+        self.ready.len()
+    }
+
+    /// Returns the next of them, in round-robin order.
+    pub(crate) fn next_ready(&mut self) -> Option<u32> {
+        let next = self.ready.range(self.last_served.saturating_add(1)..).next().or_else(|| self.ready.first());
+        self.last_served = *next?;
+        Some(self.last_served)
     }
 }

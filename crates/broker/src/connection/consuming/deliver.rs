@@ -83,12 +83,14 @@ impl Consuming {
         if self.waiting == 0 {
             return Ok(());
         }
-        for number in self.consumers.waiting() {
-            if cx.conn.pending_output_bytes() >= OUTPUT_HIGH {
+        for _ in 0..self.consumers.ready_count() {
+            // Only direct replies are sent beyond the shared prefetch.
+            let is_full = self.shared_prefetch > 0 && self.unacked >= self.shared_prefetch.into();
+            if cx.conn.pending_output_bytes() >= OUTPUT_HIGH || (is_full && endpoint.reply_name.is_none()) {
                 break;
             }
+            let Some(number) = self.consumers.next_ready() else { break };
             self.send_waiting(cx, endpoint, number)?;
-            self.consumers.round_from = number;
         }
         Ok(())
     }
@@ -96,6 +98,7 @@ impl Consuming {
     /// Sends what waits for one consumer.
     fn send_waiting(&mut self, cx: &mut Context<'_>, endpoint: &Endpoint, number: u32) -> Result<(), Failure> {
         let sent = self.send_some(cx, endpoint, number);
+        self.consumers.update_ready(number);
         self.settles_soon(cx.shared, endpoint, number);
         self.ask_for_more(cx.shared, endpoint, number);
         sent

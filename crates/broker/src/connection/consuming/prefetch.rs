@@ -30,18 +30,22 @@ const PY_AMQP: &str = "py-amqp";
 impl Consuming {
     /// Sets the prefetch. (`prefetch_size` other than zero does not get here.)
     pub(crate) fn set_prefetch(&mut self, cx: &mut Context<'_>, endpoint: &mut Endpoint, qos: &basic::Qos) {
+        let (own_before, shared_before) = (self.prefetch, self.shared_prefetch);
         if qos.global {
             self.shared_prefetch = qos.prefetch_count;
         } else {
             self.prefetch = qos.prefetch_count;
             self.shared_prefetch = 0;
         }
-        if !qos.global && cx.shared.has_prefetch_of_spec {
+        let changes_consumers = cx.shared.has_prefetch_of_spec && self.prefetch != own_before;
+        if changes_consumers {
             self.consumers.set_prefetch(qos.prefetch_count);
         }
-        // What has waited may be sent now, and more may come.
-        self.credit_due = self.consumers.with_credit();
-        endpoint.has_work(cx.shared);
+        if changes_consumers || self.shared_prefetch != shared_before {
+            // What has waited may be sent now, and more may come.
+            self.credit_due = self.consumers.with_credit();
+            endpoint.has_work(cx.shared);
+        }
         endpoint.send(cx, basic::QosOk);
     }
 

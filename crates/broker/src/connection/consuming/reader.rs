@@ -91,6 +91,7 @@ impl Consuming {
         }
         self.waiting += reader.last_page;
         consumer.read_on(shared, endpoint, number);
+        self.consumers.update_ready(number);
         endpoint.has_work(shared);
     }
 }

@@ -33,13 +33,16 @@ impl Consuming {
                 self.unacked = self.unacked.saturating_sub(count);
                 if let Some(consumer) = self.consumers.get_mut(settled.consumer) {
                     consumer.unacked.remove(count);
-                    if consumer.reader.is_some() {
+                    let (is_reader, has_waiting) = (consumer.reader.is_some(), !consumer.waiting.is_empty());
+                    let is_granted = consumer.is_granted_by_settling(self.shared_prefetch);
+                    if has_waiting {
+                        self.consumers.update_ready(settled.consumer);
+                    }
+                    if is_reader {
                         // A stream holds nothing for its readers.
                         continue;
                     }
-                    if consumer.is_granted_by_settling(self.shared_prefetch)
-                        && self.credit_due.last() != Some(&settled.consumer)
-                    {
+                    if is_granted && self.credit_due.last() != Some(&settled.consumer) {
                         self.credit_due.push(settled.consumer);
                     }
                 }

@@ -172,11 +172,10 @@ fn slots_of(ranges: &[SlotRange]) -> impl Iterator<Item = u32> {
 fn publish_in(chunk: &PendingChunk, slot: u32) -> Option<Publish> {
     let MessageRecord { exchange, routing_key, properties, body } =
         MessageRecord::decode(chunk.blob.record(slot).ok()?).ok()?;
-    let is_here = |run: &Mandatory| slot >= run.slots.first && slot - run.slots.first < run.slots.count;
     Some(Publish {
         exchange,
         routing_key,
-        mandatory: chunk.mandatory().any(is_here),
+        mandatory: chunk.is_mandatory(slot),
         properties,
         body: Body::from(body),
         confirm_seq: chunk.number_of(slot),
@@ -189,7 +188,8 @@ fn untaken(services: &Services, chunk: &PendingChunk, missing: &[SlotRange], fou
     let machine = services.metadata().read();
     let runs = chunk.mandatory().filter(|run| is_untaken(&machine, run, chunk.group, found));
     let runs: Vec<&Mandatory> = runs.collect();
-    let is_in = |slot: u32| runs.iter().any(|run| slot >= run.slots.first && slot - run.slots.first < run.slots.count);
+    let is_in =
+        |slot: u32| runs[..runs.partition_point(|run| run.slots.first <= slot)].last().is_some_and(|run| run.has(slot));
     slots_of(missing).filter(|slot| is_in(*slot)).collect()
 }
 
