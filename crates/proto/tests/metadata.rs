@@ -105,7 +105,14 @@ fn floats_come_back_bit_by_bit() {
 }
 
 #[test]
-fn arguments_of_any_depth_come_back() {
+fn arguments_that_are_nested_deeper_than_any_node_writes_are_refused() {
+    let declare = |depth| decode_command(encode_command(&declare(nested(FieldValue::I64(7), depth))));
+    assert!(declare(512).is_ok());
+    assert!(declare(513).is_err());
+}
+
+#[test]
+fn nested_arguments_come_back() {
     for depth in [0, 1, 2, 64, 500] {
         let command = declare(nested(FieldValue::I64(7), depth));
         assert_eq!(decode_command(encode_command(&command)), Ok(command), "{depth}");

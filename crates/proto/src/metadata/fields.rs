@@ -1,10 +1,13 @@
-//! Converts field tables to flat lists and back, however deep they are nested. Nothing here recurses: a client's
-//! nesting must not decide how deep a node's stack grows when the node reads its log.
+//! Converts field tables to flat lists and back, without recursion.
 
 use types::{FieldTable, FieldValue, ShortStr};
 
 use super::names::name;
 use crate::generated::metadata::{self as wire, field::Value};
+
+/// The deepest nesting that is read from a peer or a disk: dropping, copying and comparing a table recurse. Clients may
+/// nest 64 levels, so no node has written more. Unit: arrays and tables within a table.
+const DEPTH_MAX: usize = 512;
 
 pub(super) fn to_wire(table: &FieldTable) -> Vec<wire::Field> {
     let mut flat = Vec::with_capacity(table.0.len());
@@ -64,6 +67,9 @@ pub(super) fn from_wire(flat: Vec<wire::Field>) -> Option<FieldTable> {
             Value::Array(missing) => open.push(Open::Array { name, missing, items: Vec::new() }),
             Value::Table(missing) => open.push(Open::Table { name, missing, fields: Vec::new() }),
             value => add(&mut open, &mut root, name, plain(value)?),
+        }
+        if open.len() > DEPTH_MAX {
+            return None;
         }
         close(&mut open, &mut root);
     }
