@@ -2,6 +2,9 @@
 //!
 //! When the caches together exceed it, what was added longest ago is evicted, whichever group it belongs to. So a busy
 //! group takes the memory over from groups that have become quiet.
+//!
+//! An entry is also evicted once a whole budget of entries has been appended after it, even if the caches have dropped
+//! those again. It may be a slice of a network buffer that it shares with them, and keeps all of that in memory.
 
 use std::sync::{
     Arc, Weak,
@@ -24,16 +27,19 @@ pub(crate) struct CacheBudget {
     limit: AtomicUsize,
     /// What the caches hold, including entries that are not durable and cannot be evicted. Unit: bytes.
     used: AtomicUsize,
-    /// Counts the additions to all caches, which gives them an order.
-    additions: AtomicU64,
+    /// The size of all entries that were ever appended to the caches. Its value at an addition is the position of that
+    /// addition. Unit: bytes.
+    appended: AtomicU64,
+    /// Durable entries before this position have been evicted.
+    evicted_up_to: AtomicU64,
     /// Locked before any of the caches.
     caches: Mutex<Vec<Weak<EntryCache>>>,
 }
 
 impl Default for CacheBudget {
     fn default() -> Self {
-        let (used, additions, caches) = Default::default();
-        CacheBudget { limit: AtomicUsize::new(LIMIT_DEFAULT), used, additions, caches }
+        let (used, appended, evicted_up_to, caches) = Default::default();
+        CacheBudget { limit: AtomicUsize::new(LIMIT_DEFAULT), used, appended, evicted_up_to, caches }
     }
 }
 
@@ -59,10 +65,16 @@ impl CacheBudget {
         self.used.load(Relaxed)
     }
 
-    /// Counts what a cache has added; returns the position of this addition among all. Unit: bytes.
-    pub(super) fn add(&self, bytes: usize) -> u64 {
+    /// Counts an entry that a cache has appended, and returns its position. Unit: bytes.
+    pub(super) fn add_entry(&self, bytes: usize) -> u64 {
         self.used.fetch_add(bytes, Relaxed);
-        self.additions.fetch_add(1, Relaxed)
+        self.appended.fetch_add(as_u64(bytes), Relaxed)
+    }
+
+    /// Counts blobs that a cache keeps, and returns their position. Unit: bytes.
+    pub(super) fn add_blobs(&self, bytes: usize) -> u64 {
+        self.used.fetch_add(bytes, Relaxed);
+        self.appended.load(Relaxed)
     }
 
     /// Counts what a cache has dropped. Unit: bytes.
@@ -72,22 +84,29 @@ impl CacheBudget {
 
     /// Evicts from all caches if they exceed the limit. The caller must not hold the lock of a cache.
     pub(super) fn enforce(&self) {
-        let limit = self.limit.load(Relaxed);
-        if self.used() <= limit {
+        let (limit, appended) = (self.limit.load(Relaxed), self.appended.load(Relaxed));
+        if self.used() <= limit && appended.saturating_sub(self.evicted_up_to.load(Relaxed)) <= as_u64(limit) {
             return;
         }
         // Another thread that is at it does the work.
         let Some(caches) = self.caches.try_lock() else { return };
         let with_age = |cache: Arc<EntryCache>| Some((cache.oldest_addition()?, cache));
         let mut caches: Vec<_> = caches.iter().filter_map(Weak::upgrade).filter_map(with_age).collect();
-        while self.used() > limit - limit / SLACK_DIVISOR
-            && let Some(oldest) = (0..caches.len()).min_by_key(|at| caches[*at].0)
+        let target = limit - limit / SLACK_DIVISOR;
+        let too_old = appended.saturating_sub(as_u64(target));
+        self.evicted_up_to.store(too_old, Relaxed);
+        while let Some(oldest) = (0..caches.len()).min_by_key(|at| caches[*at].0)
+            && (self.used() > target || caches[oldest].0 < too_old)
         {
             let (_, cache) = caches.swap_remove(oldest);
             cache.evict_oldest();
             caches.extend(with_age(cache));
         }
     }
+}
+
+fn as_u64(bytes: usize) -> u64 {
+    u64::try_from(bytes).expect("a size fits 64 bits")
 }
 
 #[cfg(test)]
@@ -149,6 +168,18 @@ mod tests {
         budget.set_limit(0);
         assert_eq!((kept(&one), kept(&other), budget.used()), (3, 0, 3 * KIB));
         assert_eq!(one.range(0..200, usize::MAX).0, 101);
+    }
+
+    #[test]
+    fn entries_of_a_quiet_group_are_evicted_after_a_budget_of_traffic_in_other_groups() {
+        let budget = budget(100 * KIB);
+        let (quiet, busy) = (budget.new_cache(), budget.new_cache());
+        fill(&quiet, 1);
+        for (entries, left) in [(60, 1), (60, 0)] {
+            fill(&busy, entries);
+            busy.reset(0);
+            assert_eq!(kept(&quiet), left);
+        }
     }
 
     #[test]

@@ -66,7 +66,7 @@ impl EntryCache {
                 inner.clear(&self.budget);
             }
             inner.bytes += size(entry);
-            inner.entries.push_back((self.budget.add(size(entry)), entry.clone()));
+            inner.entries.push_back((self.budget.add_entry(size(entry)), entry.clone()));
         }
         inner.keep_own_limit(&self.budget);
         drop(inner);
@@ -139,7 +139,7 @@ impl EntryCache {
         let bytes = blobs.values().flatten().map(|blob| blob.as_bytes().len()).sum();
         let mut inner = self.inner.lock();
         inner.take_loaded(&self.budget);
-        inner.loaded = Some(Loaded { blobs, addition: self.budget.add(bytes), bytes });
+        inner.loaded = Some(Loaded { blobs, addition: self.budget.add_blobs(bytes), bytes });
         drop(inner);
         self.budget.enforce();
     }
