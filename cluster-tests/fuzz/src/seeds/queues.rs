@@ -19,6 +19,9 @@ pub(super) fn seeds() -> Vec<Seed> {
         piece(&proto::chunk::encode(&Chunk { producer, seq, ..chunk(vec![plain(ONE, &[1; 2])]) }))
     });
     let mut seeds = vec![Seed::new("chunks", "numbered", numbered.concat())];
+    let runs = (1..=600).map(|id| EnqueueRun { queue: QueueId(id), count: 2, ..EnqueueRun::default() }).collect();
+    let wide = chunk(vec![Command::Enqueue(Enqueue { sizes: vec![1, 2], runs, ..Enqueue::default() })]);
+    seeds.push(Seed::new("chunks", "target-sets", piece(&proto::chunk::encode_with_target_sets(&wide))));
     for (name, commands) in histories {
         let chunks: Vec<Chunk> = commands.into_iter().map(chunk).collect();
         let pieces = chunks.iter().flat_map(|chunk| piece(&proto::chunk::encode(chunk)));

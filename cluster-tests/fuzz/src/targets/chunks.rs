@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use proto::chunk;
-use queue::{At, Chunk, Command, Machine, Outcome, QueueConfig};
+use queue::{At, Chunk, Command, EnqueueRun, Machine, Outcome, QueueConfig};
 use types::{QueueId, Timestamp};
 
 use crate::{input::Input, memory};
@@ -10,6 +10,8 @@ use crate::{input::Input, memory};
 /// The memory for the sizes of all messages that a chunk may enqueue, which a peer may write as one size. They are in a
 /// vector that may have to grow. Unit: bytes.
 const SIZES_BYTES: usize = 3 * 4 * (1 << 20);
+/// The memory for the runs that the target sets of a chunk may stand for. Unit: bytes.
+const RUNS_BYTES: usize = 2 * Command::BATCH_COST_MAX / EnqueueRun::COST * size_of::<EnqueueRun>();
 
 /// Decodes each piece of the input as a chunk of queue commands, and applies it to a machine. What decodes must survive
 /// a round trip and keep the machine's invariants, and the machine must survive its snapshot.
@@ -19,7 +21,9 @@ pub fn chunks(data: &[u8]) {
     apply(&mut machine, 1, &Chunk { commands: vec![create], ..Chunk::default() });
     for (at, piece) in (2..).zip(Input(data).pieces()) {
         let bytes = Bytes::copy_from_slice(piece);
-        let Ok(chunk) = memory::bounded(piece.len(), SIZES_BYTES, || chunk::decode(bytes)) else { continue };
+        let Ok(chunk) = memory::bounded(piece.len(), SIZES_BYTES + RUNS_BYTES, || chunk::decode(bytes)) else {
+            continue;
+        };
         assert_eq!(chunk::decode(chunk::encode(&chunk)).as_ref(), Ok(&chunk));
         apply(&mut machine, at, &chunk);
     }
