@@ -1,9 +1,12 @@
 //! `/api/policies` and `/api/operator-policies`
 
+use std::sync::Arc;
+
 use axum::extract::{Path, State};
-use metadata::{Command, DeletePolicy, PutPolicy};
+use metadata::{Command, DeletePolicy, Pattern, PutPolicy};
 use serde::Deserialize;
 use serde_json::Value;
+use types::ShortStr;
 
 use super::{
     audit::with_detail,
@@ -15,6 +18,7 @@ use super::{
 };
 use crate::{
     definitions, fields,
+    name_filter::NameFilter,
     route_table::{
         Access::{Administrator, Policymaker, User, Vhost},
         Routes,
@@ -129,10 +133,28 @@ async fn set(app: &App, Path((vhost, name)): Named, body: Wanted, operator: bool
         definition,
         operator,
     };
+    check_matching_time(app, &put).await?;
     let warnings = definitions::idle_policy(&put.definition);
     let detail = format!("pattern {:?}, priority {}, definition {}", put.pattern, put.priority, body.definition);
     let outcome = with_warnings(answer_put(&app.broker.change(Command::PutPolicy(put)).await?), &warnings);
     with_detail(outcome, detail)
+}
+
+/// Matches a policy's pattern with the names in its vhost, without the metadata lock. Previewing or applying the policy
+/// matches them again while every other client waits for that lock.
+///
+/// # Errors
+/// 400 when that takes too long.
+pub(super) async fn check_matching_time(app: &App, put: &PutPolicy) -> Result<(), Failure> {
+    let (broker, vhost, pattern) = (Arc::clone(&app.broker), put.vhost.clone(), put.pattern.clone());
+    let matching = app.budgets.searches.run(move || {
+        let pattern = Pattern::new(&pattern);
+        let mut filter = NameFilter::new(|name: &[u8]| pattern.matches(name));
+        let exchanges = broker.read_metadata().exchanges(vhost.as_bytes()).map(|one| one.name.clone()).collect();
+        filter.select(exchanges, ShortStr::as_bytes)?;
+        filter.queues(&broker, &[vhost]).map(drop)
+    });
+    Ok(matching.await.map_err(|_| Failure::unavailable("the search has failed"))??)
 }
 
 async fn remove(app: &App, Path((vhost, name)): Named, operator: bool) -> Outcome {

@@ -12,6 +12,7 @@ use super::{
     body::{Body, Truth, Whole},
     caller::Caller,
     outcome::{Failure, Outcome, found, short},
+    policies::check_matching_time,
 };
 use crate::{
     definitions, fields,
@@ -65,6 +66,7 @@ pub(crate) async fn preview(State(app): State<App>, caller: Caller, Body(asked):
         operator,
     };
     let (errors, warnings) = (put.problems(), definitions::idle_policy(&put.definition));
+    check_matching_time(&app, &put).await?;
     // Names are matched with a pattern, which takes a while when there are many.
     let broker = Arc::clone(&app.broker);
     let matched = app.budgets.searches.run(move || broker.read_metadata().preview_policy(&put, SHOWN_MAX));
