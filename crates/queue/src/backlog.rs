@@ -200,39 +200,32 @@ impl Backlog {
     }
 
     /// Calls `on_piece` with each run, in order.
-    pub(crate) fn for_each_run(&self, mut on_piece: impl FnMut(Piece<'_>)) {
-        let mut first = self.head_run;
-        let mut taken = self.head_taken;
-        for segment in &self.segments {
-            let mut run = first;
-            while let Some(count) = segment.count(run) {
-                on_piece(segment.piece(run, taken, count - taken, self.priority));
-                taken = 0;
-                run += 1;
-            }
-            first = 0;
-        }
+    pub(crate) fn for_each_run(&self, on_piece: impl FnMut(Piece<'_>)) {
+        self.runs().for_each(on_piece);
     }
 
-    /// Calls `on_piece` with each run from a position on, in order, until it returns false. Whole segments before that
-    /// position are skipped.
-    pub(crate) fn for_each_run_from(&self, from: u64, mut on_piece: impl FnMut(Piece<'_>) -> bool) {
-        for (at, segment) in self.segments.iter().enumerate() {
-            let is_before = self.segments.get(at + 1).and_then(|next| next.head(0));
-            if is_before.is_some_and(|(position, _)| position <= from) {
-                continue;
-            }
-            let (mut run, mut taken) = if at == 0 { (self.head_run, self.head_taken) } else { (0, 0) };
-            while let Some(count) = segment.count(run) {
-                let piece = segment.piece(run, taken, count - taken, self.priority);
-                let passed = u32::try_from(from.saturating_sub(piece.position)).unwrap_or(u32::MAX);
-                if passed < piece.count && !on_piece(piece.part(passed, piece.count - passed)) {
-                    return;
-                }
-                run += 1;
-                taken = 0;
-            }
-        }
+    /// All runs, in order.
+    pub(crate) fn runs(&self) -> impl Iterator<Item = Piece<'_>> {
+        self.runs_from_segment(0)
+    }
+
+    /// The messages from a position on, run by run. The segment with that position is found by binary search.
+    pub(crate) fn runs_from(&self, from: u64) -> impl Iterator<Item = Piece<'_>> {
+        let begun = self.segments.partition_point(|segment| segment.head(0).is_some_and(|(first, _)| first <= from));
+        self.runs_from_segment(begun.saturating_sub(1)).filter_map(move |piece| {
+            let passed = u32::try_from(from.saturating_sub(piece.position)).unwrap_or(u32::MAX);
+            (passed < piece.count).then(|| piece.part(passed, piece.count - passed))
+        })
+    }
+
+    fn runs_from_segment(&self, first: usize) -> impl Iterator<Item = Piece<'_>> {
+        (first..).zip(self.segments.range(first..)).flat_map(move |(at, segment)| {
+            let (head_run, head_taken) = if at == 0 { (self.head_run, self.head_taken) } else { (0, 0) };
+            (head_run..).map_while(move |run| {
+                let taken = if run == head_run { head_taken } else { 0 };
+                Some(segment.piece(run, taken, segment.count(run)? - taken, self.priority))
+            })
+        })
     }
 
     /// Checks the order of messages and the sums.

@@ -1,7 +1,10 @@
 //! The machine's invariants, checked from scratch: for tests after each entry, and for machines that come from a
 //! snapshot.
 
-use std::collections::BTreeMap;
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BinaryHeap, binary_heap::PeekMut},
+};
 
 use crate::{Machine, Overflow, queue::Queue, sessions::Sessions};
 
@@ -42,13 +45,10 @@ impl Machine {
     fn check_live(&self) -> Result<(), String> {
         let mut references: BTreeMap<u64, u64> = BTreeMap::new();
         let mut messages = 0;
-        for queue in self.queues.values() {
-            let mut refer = |index: u64, count: u32| {
-                *references.entry(index).or_default() += u64::from(count);
-                messages += u64::from(count);
-            };
-            queue.for_each_reference(&mut refer);
-        }
+        self.for_each_reference(|slots| {
+            *references.entry(slots.index).or_default() += u64::from(slots.count);
+            messages += u64::from(slots.count);
+        });
         let counted = self.live.iter().map(|(index, count)| (index, u64::from(count)));
         if !counted.eq(references.iter().map(|(index, count)| (*index, *count))) {
             return Err("live counts are not the references of queues".to_owned());
@@ -115,17 +115,26 @@ fn check_positions(queue: &Queue) -> Result<(), String> {
     let mut positions: Vec<(u64, u64)> = held.map(|position| (position, 1)).collect();
     let delayed = queue.delayed.iter().flat_map(|delayed| delayed.iter()).filter(|(_, _, is_new)| !is_new);
     positions.extend(delayed.map(|(_, message, _)| (message.position, 1)));
-    for lane in queue.lanes.descending() {
-        positions.extend(lane.loose.keys().map(|position| (*position, 1)));
-        lane.backlog.for_each_run(|piece| positions.push((piece.position, u64::from(piece.count))));
-    }
     positions.sort_unstable();
+    // The lanes are in order already, and may be long: they are merged, not copied.
+    let mut sources: Vec<Box<dyn Iterator<Item = (u64, u64)>>> = vec![Box::new(positions.into_iter())];
+    for lane in queue.lanes.descending() {
+        sources.push(Box::new(lane.loose.iter().map(|message| (message.position, 1))));
+        sources.push(Box::new(lane.backlog.runs().map(|piece| (piece.position, u64::from(piece.count)))));
+    }
+    let mut heads: BinaryHeap<_> =
+        sources.iter_mut().enumerate().filter_map(|(at, source)| Some(Reverse((source.next()?, at)))).collect();
     let mut end = 0;
-    for (position, count) in positions {
+    while let Some(mut head) = heads.peek_mut() {
+        let Reverse(((position, count), at)) = *head;
         if position < end {
             return Err("a message is in two places".to_owned());
         }
         end = position + count;
+        match sources[at].next() {
+            Some(next) => *head = Reverse((next, at)),
+            None => drop(PeekMut::pop(head)),
+        }
     }
     if end > queue.next_position {
         return Err("a message is at a position that is still to come".to_owned());

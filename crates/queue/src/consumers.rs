@@ -7,11 +7,12 @@ mod active;
 mod ring;
 mod times;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use types::{ConsumerKey, SessionId};
+use types::{ConsumerKey, SessionId, Timestamp};
 
-use crate::{ConsumerOptions, held::HeldMessages, number};
+use crate::{ConsumerOptions, held::HeldMessages, machine::NEVER, number, steps::step};
+use active::Rank;
 use ring::{Links, OtherRings, Ring};
 use times::Times;
 
@@ -58,8 +59,18 @@ pub(crate) struct Consumers {
     pub(crate) next_order: u64,
     attached: u32,
     exclusive: bool,
-    /// Whether any consumer may hold messages only for a time.
-    timed: bool,
+    /// `None` until a consumer needs one of them.
+    indexes: Option<Box<Indexes>>,
+}
+
+/// Indexes that spare a command the walk over all consumers.
+#[derive(Clone, Debug, Default)]
+struct Indexes {
+    /// The slots of attached consumers, the best last: of all with a single active consumer, else of those whose
+    /// priority is not zero.
+    ranks: BTreeMap<Rank, u32>,
+    /// The slot of each consumer that can time out, under a time that is not later than its timeout.
+    timeouts: BTreeSet<(Timestamp, u32)>,
 }
 
 impl Consumer {
@@ -142,12 +153,14 @@ impl Consumers {
 
     /// The consumer in a slot that [`Consumers::find`] or [`Consumers::insert`] returned.
     pub(crate) fn get(&self, slot: u32) -> &Consumer {
+        step();
         self.slots[number::index(slot)].as_ref().expect("the slot is in use")
     }
 
     /// The consumer in a slot, as [`Consumers::get`], to be changed. Whoever changes its capacity calls
     /// [`Consumers::settle_ring`] afterwards.
     pub(crate) fn get_mut(&mut self, slot: u32) -> &mut Consumer {
+        step();
         self.slots[number::index(slot)].as_mut().expect("the slot is in use")
     }
 
@@ -164,7 +177,6 @@ impl Consumers {
             self.attached += 1;
             self.exclusive |= consumer.options.exclusive;
         }
-        self.timed |= consumer.times.is_some();
         let key = consumer.key;
         let slot = match self.free.pop() {
             Some(slot) => slot,
@@ -176,6 +188,8 @@ impl Consumers {
         self.slots[number::index(slot)] = Some(consumer);
         let before = self.by_key.insert(key, slot);
         assert!(before.is_none(), "consumer numbers are used once");
+        self.rank(slot);
+        self.list_timeout(slot, self.get(slot).timeout_at());
         self.settle_ring(slot);
         slot
     }
@@ -191,6 +205,8 @@ impl Consumers {
         self.attached -= 1;
         // An exclusive consumer is alone.
         self.exclusive &= !was_exclusive;
+        self.unrank(slot);
+        self.list_timeout(slot, NEVER);
         self.settle_ring(slot);
     }
 
@@ -232,6 +248,8 @@ impl Consumers {
         if linked != with_capacity || in_ring != with_capacity || self.ring().count() != with_capacity {
             return Err(format!("{with_capacity} consumers have capacity, {linked} are linked, {in_ring} in the ring"));
         }
+        self.check_ranks()?;
+        self.check_timeouts()?;
         self.iter().try_for_each(check_consumer)
     }
 }

@@ -39,6 +39,32 @@ pub(crate) struct Taken {
 const _: () = assert!(size_of::<Option<Taken>>() == 40);
 
 impl Taken {
+    /// Number of columns in the row of a message.
+    pub(crate) const COLUMNS: usize = 7;
+
+    /// The message as a row: ordered by position, with the time of expiry plus one as its deadline.
+    pub(crate) fn to_row(self) -> [u64; Self::COLUMNS] {
+        let Taken { index, position, slot, size, expires_at, delivery_count, priority, redelivered } = self;
+        let count_and_flag = u64::from(delivery_count) * 2 + u64::from(redelivered);
+        [position, index, expires_at.0.wrapping_add(1), slot.into(), size.into(), count_and_flag, priority.into()]
+    }
+
+    /// Undoes [`Taken::to_row`].
+    pub(crate) fn from_row(
+        [position, index, expiry, slot, size, count_and_flag, priority]: [u64; Self::COLUMNS],
+    ) -> Self {
+        Taken {
+            index,
+            position,
+            slot: number::narrow(slot),
+            size: number::narrow(size),
+            expires_at: Timestamp(expiry.wrapping_sub(1)),
+            delivery_count: number::narrow(count_and_flag / 2),
+            priority: number::narrow(priority),
+            redelivered: count_and_flag % 2 == 1,
+        }
+    }
+
     /// The message of a piece that is `at` places after its first.
     pub(crate) fn of_piece(piece: &Piece<'_>, at: u32) -> Self {
         Taken {

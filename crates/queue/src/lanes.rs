@@ -3,47 +3,33 @@
 //! A lane is a backlog and, apart from it, loose messages: those that were delivered and came back, and those that
 //! expire before messages ahead of them. The lane that most queues have as their only one lies in the queue itself.
 
+mod loose;
 mod peek;
 
 pub use peek::PEEKED_MAX;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::Bound,
-};
+use std::{collections::BTreeMap, ops::Bound};
 
 use types::Timestamp;
 
 use crate::{
+    Reference,
     backlog::{Backlog, Piece},
     held::Taken,
     machine::NEVER,
-    number,
 };
-
-/// Loose messages that expire: time of expiry, position, priority.
-type Expiring = BTreeSet<(Timestamp, u64, u8)>;
+use loose::Loose;
 
 /// All ready messages of a queue.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Lanes {
     /// The lane of the first message that came while there were no others; may be empty.
     main: Lane,
-    /// What most queues do not need; `None` when it would be empty.
-    rest: Option<Box<Rest>>,
+    /// The lanes beside the main one, by priority; none of them is empty.
+    more: BTreeMap<u8, Lane>,
     messages: u64,
     bytes: u64,
 }
-
-/// What most queues do not need: further lanes, and loose messages that expire.
-#[derive(Clone, Debug, Default)]
-struct Rest {
-    /// The lanes beside the main one, by priority; none of them is empty.
-    more: BTreeMap<u8, Lane>,
-    expiring: Expiring,
-}
-
-static NO_LANES: BTreeMap<u8, Lane> = BTreeMap::new();
 
 /// The ready messages of one priority.
 #[derive(Clone, Debug, Default)]
@@ -51,7 +37,7 @@ pub(crate) struct Lane {
     /// Messages that were never delivered.
     pub(crate) backlog: Backlog,
     /// Messages apart from the backlog, by position.
-    pub(crate) loose: BTreeMap<u64, Taken>,
+    pub(crate) loose: Loose,
 }
 
 /// Messages that leave their lane together.
@@ -107,11 +93,11 @@ impl Lane {
     #[inline]
     fn take<R>(&mut self, most: u64, on_portion: impl FnOnce(Portion<'_>) -> R) -> Option<R> {
         let mut most = most;
-        if let Some((&loose_at, _)) = self.loose.first_key_value() {
+        if let Some(loose_at) = self.loose.first_position() {
             match self.backlog.head() {
                 Some((head, _)) if head < loose_at => most = most.min(loose_at - head),
                 Some(_) | None => {
-                    let (_, message) = self.loose.pop_first()?;
+                    let message = self.loose.pop_first()?;
                     return Some(on_portion(Portion::One(&message)));
                 }
             }
@@ -133,7 +119,7 @@ impl Lanes {
 
     /// Appends messages, whose positions must be greater than all others.
     pub(crate) fn push(&mut self, piece: Piece<'_>) {
-        let lane = lane_mut(&mut self.main, &mut self.rest, self.messages == 0, piece.priority);
+        let lane = lane_mut(&mut self.main, &mut self.more, self.messages == 0, piece.priority);
         self.messages += u64::from(piece.count);
         if lane.backlog.accepts(piece.expires_at) {
             let before = lane.backlog.bytes();
@@ -142,27 +128,23 @@ impl Lanes {
             return;
         }
         self.bytes += piece.bytes();
-        let messages = (0..piece.count).map(|at| Taken::of_piece(&piece, at));
-        lane.loose.extend(messages.clone().map(|message| (message.position, message)));
-        let rest = self.rest.get_or_insert_default();
-        rest.expiring.extend(messages.map(|message| (message.expires_at, message.position, message.priority)));
+        for at in 0..piece.count {
+            lane.loose.insert(&Taken::of_piece(&piece, at));
+        }
     }
 
     /// Whether [`Lanes::push`] would put messages into a backlog.
     pub(crate) fn accepts(&self, expires_at: Timestamp, priority: u8) -> bool {
-        self.iter().all(|lane| lane.backlog.priority() != priority || lane.backlog.accepts(expires_at))
+        let lane = if self.main.backlog.priority() == priority { Some(&self.main) } else { self.more.get(&priority) };
+        lane.is_none_or(|lane| lane.backlog.accepts(expires_at))
     }
 
-    /// Puts a message at its position. Returns false when another message is there.
+    /// Puts a message at its position. Returns false when it is there already.
     pub(crate) fn insert(&mut self, message: Taken) -> bool {
-        if message.expires_at != NEVER {
-            let rest = self.rest.get_or_insert_default();
-            rest.expiring.insert((message.expires_at, message.position, message.priority));
-        }
-        let lane = lane_mut(&mut self.main, &mut self.rest, self.messages == 0, message.priority);
+        let lane = lane_mut(&mut self.main, &mut self.more, self.messages == 0, message.priority);
         self.messages += 1;
         self.bytes += u64::from(message.size);
-        lane.loose.insert(message.position, message).is_none()
+        lane.loose.insert(&message)
     }
 
     /// Takes up to `most` messages from the head of one lane, as far as they lie together; `None` when there are none.
@@ -172,10 +154,7 @@ impl Lanes {
             return None;
         }
         let (messages, bytes) = (&mut self.messages, &mut self.bytes);
-        let (lane, expiring) = match &mut self.rest {
-            None => (&mut self.main, None),
-            Some(rest) => (outermost(&mut self.main, &mut rest.more, side), Some(&mut rest.expiring)),
-        };
+        let lane = if self.more.is_empty() { &mut self.main } else { outermost(&mut self.main, &mut self.more, side) };
         let lane_priority = lane.backlog.priority();
         // The backlog sums up what it gives; once is enough.
         let before = (lane.backlog.messages(), lane.backlog.bytes());
@@ -183,15 +162,12 @@ impl Lanes {
             if let Portion::One(message) = portion {
                 *messages -= 1;
                 *bytes -= u64::from(message.size);
-                if let Some(expiring) = expiring {
-                    forget_expiry(expiring, &portion);
-                }
             }
             on_portion(portion)
         });
         *messages -= before.0 - lane.backlog.messages();
         *bytes -= before.1 - lane.backlog.bytes();
-        if self.rest.is_some() {
+        if !self.more.is_empty() {
             self.tidy(lane_priority);
         }
         result
@@ -199,8 +175,7 @@ impl Lanes {
 
     /// When the first message expires.
     pub(crate) fn next_expiry(&self) -> Timestamp {
-        let heads = self.iter().filter_map(|lane| lane.backlog.head()).map(|(_, expires_at)| expires_at);
-        heads.chain(self.first_loose().map(|(expires_at, ..)| expires_at)).min().unwrap_or(NEVER)
+        self.first_to_expire().map_or(NEVER, |(expires_at, ..)| expires_at)
     }
 
     /// Takes messages whose time to live is over, by time of expiry and position; `None` when there are none.
@@ -210,23 +185,15 @@ impl Lanes {
         most: u64,
         on_portion: impl FnOnce(Portion<'_>) -> R,
     ) -> Option<R> {
-        let heads = self.iter().filter_map(|lane| {
-            let (position, expires_at) = lane.backlog.head()?;
-            Some((expires_at, position, lane.backlog.priority(), false))
-        });
-        let loose = self.first_loose().map(|(expires_at, position, priority)| (expires_at, position, priority, true));
-        let (expires_at, position, priority, is_loose) = heads.chain(loose).min()?;
+        let (expires_at, _, priority, is_loose) = self.first_to_expire()?;
         if expires_at > now || expires_at == NEVER {
             return None;
         }
-        let lane = lane_mut(&mut self.main, &mut self.rest, false, priority);
+        let lane = lane_mut(&mut self.main, &mut self.more, false, priority);
         let result = if is_loose {
-            let message = lane.loose.remove(&position).expect("loose messages that expire are listed");
+            let message = lane.loose.pop_first_to_expire().expect("it was just found");
             self.messages -= 1;
             self.bytes -= u64::from(message.size);
-            if let Some(rest) = &mut self.rest {
-                forget_expiry(&mut rest.expiring, &Portion::One(&message));
-            }
             Some(on_portion(Portion::One(&message)))
         } else {
             let (messages, bytes) = (&mut self.messages, &mut self.bytes);
@@ -240,17 +207,17 @@ impl Lanes {
         result
     }
 
-    /// Drops all messages, after calling `on_reference` with each log index that they refer to, and how many do.
-    pub(crate) fn clear(&mut self, on_reference: impl FnMut(u64, u32)) {
+    /// Drops all messages, after calling `on_reference` with the slots that they refer to.
+    pub(crate) fn clear(&mut self, on_reference: impl FnMut(Reference)) {
         self.for_each_reference(on_reference);
         *self = Lanes::default();
     }
 
-    /// Calls `on_reference` with each log index that messages refer to, and how many do.
-    pub(crate) fn for_each_reference(&self, mut on_reference: impl FnMut(u64, u32)) {
+    /// Calls `on_reference` with the slots that messages refer to.
+    pub(crate) fn for_each_reference(&self, mut on_reference: impl FnMut(Reference)) {
         for lane in self.iter() {
-            lane.backlog.for_each_run(|piece| on_reference(piece.index, piece.count));
-            lane.loose.values().for_each(|message| on_reference(message.index, 1));
+            lane.backlog.for_each_run(|piece| on_reference(Reference::of_piece(&piece)));
+            lane.loose.iter().for_each(|message| on_reference(Reference::of_message(&message)));
         }
     }
 
@@ -266,35 +233,30 @@ impl Lanes {
 
     /// Adds to the positions of all messages in backlogs, when a queue is restored from a snapshot without positions.
     pub(crate) fn shift_backlogs(&mut self, by: u64) {
-        assert!(self.more().is_empty(), "such a snapshot does not tell priorities either");
+        assert!(self.more.is_empty(), "such a snapshot does not tell priorities either");
         self.main.backlog.shift(by);
     }
 
     /// Checks the order of messages, the sums and the list of loose messages that expire.
     pub(crate) fn check(&self) -> Result<(), String> {
         let (mut messages, mut bytes) = (0, 0_u64);
-        let mut expiring = BTreeSet::new();
         for lane in self.iter() {
             lane.backlog.check()?;
-            messages += lane.backlog.messages() + number::count(lane.loose.len());
-            let loose: u64 = lane.loose.values().map(|message| u64::from(message.size)).sum();
-            bytes = bytes.saturating_add(lane.backlog.bytes()).saturating_add(loose);
-            for (position, message) in &lane.loose {
-                if *position != message.position || message.priority != lane.backlog.priority() {
-                    return Err("a loose message is at another's place".to_owned());
+            lane.loose.check()?;
+            messages += lane.backlog.messages();
+            bytes = bytes.saturating_add(lane.backlog.bytes());
+            for message in lane.loose.iter() {
+                if message.priority != lane.backlog.priority() {
+                    return Err("a loose message is in the lane of another priority".to_owned());
                 }
-                if message.expires_at != NEVER {
-                    expiring.insert((message.expires_at, *position, message.priority));
-                }
+                messages += 1;
+                bytes = bytes.saturating_add(u64::from(message.size));
             }
         }
         if (messages, bytes) != (self.messages, self.bytes) {
             return Err(format!("{} messages are counted as ready, {messages} are", self.messages));
         }
-        if self.rest.as_ref().map_or(!expiring.is_empty(), |rest| rest.expiring != expiring) {
-            return Err("loose messages that expire are not those that are listed".to_owned());
-        }
-        let more = self.more().iter();
+        let more = self.more.iter();
         if more.clone().any(|(priority, lane)| lane.is_empty() || lane.backlog.priority() != *priority)
             || more.clone().any(|(priority, _)| *priority == self.main.backlog.priority())
         {
@@ -306,42 +268,47 @@ impl Lanes {
     /// All lanes, by descending priority: never in an order that tells which one is the main lane.
     fn iter(&self) -> impl Iterator<Item = &Lane> {
         let main = self.main.backlog.priority();
-        let above = self.more().range((Bound::Excluded(main), Bound::Unbounded)).rev();
-        let below = self.more().range(..main).rev();
+        let above = self.more.range((Bound::Excluded(main), Bound::Unbounded)).rev();
+        let below = self.more.range(..main).rev();
         let lane = |(_, lane): (_, _)| lane;
         above.map(lane).chain(std::iter::once(&self.main)).chain(below.map(lane))
     }
 
-    fn first_loose(&self) -> Option<(Timestamp, u64, u8)> {
-        self.rest.as_ref()?.expiring.first().copied()
+    /// The message that expires first, and among those the one with the least position: its time of expiry, position
+    /// and priority, and whether it is loose.
+    fn first_to_expire(&self) -> Option<(Timestamp, u64, u8, bool)> {
+        let of_lane = |lane: &Lane| {
+            let priority = lane.backlog.priority();
+            let head = lane.backlog.head().map(|(position, expires_at)| (expires_at, position, priority, false));
+            let loose =
+                lane.loose.first_to_expire().map(|(expires_at, position)| (expires_at, position, priority, true));
+            head.into_iter().chain(loose).min()
+        };
+        self.more.values().chain([&self.main]).filter_map(of_lane).min()
     }
 
     /// Drops the lane if it has become empty and is not the main one.
     #[inline]
     fn tidy(&mut self, priority: u8) {
-        let Some(rest) = &mut self.rest else { return };
-        if rest.more.get(&priority).is_some_and(Lane::is_empty) {
-            rest.more.remove(&priority);
+        if self.more.get(&priority).is_some_and(Lane::is_empty) {
+            self.more.remove(&priority);
+            if self.more.is_empty() {
+                // An emptied map keeps its last node.
+                self.more = BTreeMap::new();
+            }
         }
-        if rest.more.is_empty() && rest.expiring.is_empty() {
-            self.rest = None;
-        }
-    }
-
-    fn more(&self) -> &BTreeMap<u8, Lane> {
-        self.rest.as_ref().map_or(&NO_LANES, |rest| &rest.more)
     }
 }
 
 /// The lane of a priority, made if there is none. If there are no messages at all, the main lane becomes that lane.
-fn lane_mut<'a>(main: &'a mut Lane, rest: &'a mut Option<Box<Rest>>, is_first: bool, priority: u8) -> &'a mut Lane {
+fn lane_mut<'a>(main: &'a mut Lane, more: &'a mut BTreeMap<u8, Lane>, is_first: bool, priority: u8) -> &'a mut Lane {
     if is_first && main.backlog.priority() != priority {
         main.backlog.set_priority(priority);
     }
     if main.backlog.priority() == priority {
         return main;
     }
-    rest.get_or_insert_default().more.entry(priority).or_insert_with(|| {
+    more.entry(priority).or_insert_with(|| {
         let mut lane = Lane::default();
         lane.backlog.set_priority(priority);
         lane
@@ -359,13 +326,4 @@ fn outermost<'a>(main: &'a mut Lane, more: &'a mut BTreeMap<u8, Lane>, side: Sid
         Side::Lowest => *other.key() < main.backlog.priority(),
     };
     if is_other_further || main.is_empty() { other.into_mut() } else { main }
-}
-
-/// Removes a loose message that has left its lane from the list of those that expire.
-#[inline]
-fn forget_expiry(expiring: &mut Expiring, portion: &Portion<'_>) {
-    let Portion::One(message) = portion else { return };
-    if message.expires_at != NEVER {
-        expiring.remove(&(message.expires_at, message.position, message.priority));
-    }
 }

@@ -1,11 +1,13 @@
 //! The dead letters of one queue: numbered as their messages die, sent to the leader's node within a window, and kept
 //! until they have reached all their target queues.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use types::{MessageRef, QueueId, SeqRange, Timestamp};
 
-use crate::{DeadLetter, DeadLetters, DeathReason, held::Taken, lanes::Portion, machine::NEVER, number};
+use crate::{
+    DeadLetter, DeadLetters, DeathReason, Reference, held::Taken, lanes::Portion, machine::NEVER, number, rows::Rows,
+};
 
 /// Most dead letters that may be on their way at once: more would keep no target queue busier.
 const WINDOW_LETTERS: u64 = 256;
@@ -15,14 +17,14 @@ const WINDOW_BYTES: u64 = 4 * 1024 * 1024;
 pub(crate) const RETRY_AFTER_MS: u64 = 1000;
 
 /// The dead letters of a queue.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub(crate) struct Letters {
     /// The number that the next letter gets.
     pub(crate) next_number: u64,
     /// The highest number of the letters that were sent to the leader's node.
     pub(crate) told_up_to: u64,
     /// Letters that are on their way or have yet to be sent, by number.
-    pub(crate) pending: BTreeMap<u64, Letter>,
+    pending: Rows<7>,
     /// Letters that could not be delivered, with the time at which they get a new number, ascending.
     pub(crate) retries: VecDeque<(Timestamp, Letter)>,
     /// How often each thing has happened to the queue's dead letters.
@@ -67,7 +69,7 @@ impl Default for Letters {
         Letters {
             next_number: 1,
             told_up_to: 0,
-            pending: BTreeMap::new(),
+            pending: Rows::default(),
             retries: VecDeque::new(),
             counters: LetterCounters::default(),
             bytes: 0,
@@ -80,12 +82,22 @@ impl Default for Letters {
 impl Letters {
     /// Number of letters, on their way or waiting.
     pub(crate) fn count(&self) -> u64 {
-        number::count(self.pending.len() + self.retries.len())
+        self.pending.len() + number::count(self.retries.len())
     }
 
     /// Sum of the letters' body sizes. Unit: bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes
+    }
+
+    /// The letters that are on their way or have yet to be sent, with their numbers, ascending.
+    pub(crate) fn pending(&self) -> impl Iterator<Item = (u64, Letter)> + '_ {
+        self.pending.iter().map(Letter::from_row)
+    }
+
+    /// Adds a letter from a snapshot. Returns false when its number is not above those of the others.
+    pub(crate) fn restore(&mut self, number: u64, letter: &Letter) -> bool {
+        self.pending.last_key().is_none_or(|(last, _)| last < number) && self.pending.insert(letter.to_row(number))
     }
 
     /// Makes dead letters of messages.
@@ -106,7 +118,7 @@ impl Letters {
         self.told_up_to + 1 < self.next_number
             && self.outstanding < WINDOW_LETTERS
             && self.outstanding_bytes < WINDOW_BYTES
-            && self.pending.last_key_value().is_some_and(|(last, _)| *last > self.told_up_to)
+            && self.pending.last_key().is_some_and(|(last, _)| last > self.told_up_to)
     }
 
     /// Adds to `out` the next letters to send to the leader's node, as far as the window goes.
@@ -115,21 +127,21 @@ impl Letters {
             return;
         }
         let mut messages = Vec::new();
-        for (number, letter) in self.pending.range(self.told_up_to + 1..) {
+        for (number, letter) in self.pending.iter_from(self.told_up_to + 1).map(Letter::from_row) {
             if self.outstanding >= WINDOW_LETTERS || self.outstanding_bytes >= WINDOW_BYTES {
                 break;
             }
-            messages.push(letter.as_told(*number));
+            messages.push(letter.as_told(number));
             self.outstanding += 1;
             self.outstanding_bytes += u64::from(letter.size);
-            self.told_up_to = *number;
+            self.told_up_to = number;
         }
         out.push(DeadLetters { queue, messages });
     }
 
     /// The letters that were sent to the leader's node and not answered yet.
     pub(crate) fn told(&self) -> Vec<DeadLetter> {
-        self.pending.range(..=self.told_up_to).map(|(number, letter)| letter.as_told(*number)).collect()
+        self.in_flight().map(|(number, letter)| letter.as_told(number)).collect()
     }
 
     /// Removes letters that have reached all their target queues, or that have none, and calls `on_letter` with each.
@@ -167,35 +179,31 @@ impl Letters {
         }
     }
 
-    /// Drops all letters, after calling `on_reference` with the log index of each.
-    pub(crate) fn clear(&mut self, on_reference: impl FnMut(u64, u32)) {
+    /// Drops all letters, after calling `on_reference` with the slot of each.
+    pub(crate) fn clear(&mut self, on_reference: impl FnMut(Reference)) {
         self.for_each_reference(on_reference);
         self.counters.dropped += self.count();
-        self.pending.clear();
+        self.pending = Rows::default();
         self.retries.clear();
         (self.bytes, self.outstanding, self.outstanding_bytes) = (0, 0, 0);
         self.told_up_to = self.next_number - 1;
     }
 
-    /// Calls `on_reference` with the log index of each letter, and 1.
-    pub(crate) fn for_each_reference(&self, mut on_reference: impl FnMut(u64, u32)) {
-        let retries = self.retries.iter().map(|(_, letter)| letter);
-        self.pending.values().chain(retries).for_each(|letter| on_reference(letter.index, 1));
+    /// Calls `on_reference` with the slot of each letter.
+    pub(crate) fn for_each_reference(&self, mut on_reference: impl FnMut(Reference)) {
+        self.all().for_each(|letter| on_reference(Reference::one(letter.index, letter.slot, letter.size)));
     }
 
     /// Computes the sums that a snapshot leaves out.
     pub(crate) fn restored(mut self) -> Self {
-        let sizes =
-            |letters: &mut dyn Iterator<Item = &Letter>| letters.map(|letter| u64::from(letter.size)).sum::<u64>();
-        self.bytes = sizes(&mut self.pending.values().chain(self.retries.iter().map(|(_, letter)| letter)));
-        self.outstanding = number::count(self.pending.range(..=self.told_up_to).count());
-        self.outstanding_bytes = sizes(&mut self.pending.range(..=self.told_up_to).map(|(_, letter)| letter));
+        (self.bytes, self.outstanding, self.outstanding_bytes) = self.sums();
         self
     }
 
     /// Checks the sums, the counters and the numbers.
     pub(crate) fn check(&self) -> Result<(), String> {
-        if *self != self.clone().restored() {
+        self.pending.check()?;
+        if (self.bytes, self.outstanding, self.outstanding_bytes) != self.sums() {
             return Err("sums of dead letters are wrong".to_owned());
         }
         let counters = &self.counters;
@@ -204,8 +212,9 @@ impl Letters {
         if made.is_none() || made != parts.into_iter().try_fold(0, u64::checked_add) {
             return Err(format!("{made:?} dead letters came, but there are {parts:?}"));
         }
-        let last = self.pending.last_key_value().map_or(0, |(last, _)| *last);
-        if last >= self.next_number || self.told_up_to >= self.next_number || self.pending.contains_key(&0) {
+        let last = self.pending.last_key().map_or(0, |(last, _)| last);
+        let has_zero = self.pending.first_key().is_some_and(|(first, _)| first == 0);
+        if last >= self.next_number || self.told_up_to >= self.next_number || has_zero {
             return Err("a dead letter has a number that is still to come".to_owned());
         }
         if !self.retries.iter().is_sorted_by_key(|(due, _)| *due) {
@@ -214,9 +223,24 @@ impl Letters {
         Ok(())
     }
 
+    fn all(&self) -> impl Iterator<Item = Letter> + '_ {
+        self.pending().map(|(_, letter)| letter).chain(self.retries.iter().map(|(_, letter)| *letter))
+    }
+
+    fn in_flight(&self) -> impl Iterator<Item = (u64, Letter)> + '_ {
+        self.pending().take_while(|(number, _)| *number <= self.told_up_to)
+    }
+
+    /// The body sizes of all letters, and the number and body sizes of those in flight.
+    fn sums(&self) -> (u64, u64, u64) {
+        let size = |letter: Letter| u64::from(letter.size);
+        let in_flight_bytes = self.in_flight().map(|(_, letter)| size(letter)).sum();
+        (self.all().map(size).sum(), number::count(self.in_flight().count()), in_flight_bytes)
+    }
+
     fn push(&mut self, letter: Letter) {
         self.bytes += u64::from(letter.size);
-        self.pending.insert(self.next_number, letter);
+        self.pending.insert(letter.to_row(self.next_number));
         self.next_number += 1;
     }
 
@@ -225,12 +249,13 @@ impl Letters {
         let mut answered = Vec::new();
         for range in ranges {
             let last = range.last.min(self.told_up_to);
-            while range.first <= last
-                && let Some((&number, _)) = self.pending.range(range.first..=last).next()
-            {
-                answered.extend(self.pending.remove(&number));
+            let (before, rows) = (answered.len(), self.pending.iter_from(range.first));
+            answered.extend(rows.map(Letter::from_row).take_while(|(number, _)| *number <= last));
+            for (number, letter) in &answered[before..] {
+                self.pending.remove((*number, letter.index));
             }
         }
+        let answered: Vec<Letter> = answered.into_iter().map(|(_, letter)| letter).collect();
         self.outstanding -= number::count(answered.len());
         self.outstanding_bytes -= answered.iter().map(|letter| u64::from(letter.size)).sum::<u64>();
         answered
@@ -238,6 +263,17 @@ impl Letters {
 }
 
 impl Letter {
+    fn to_row(self, number: u64) -> [u64; 7] {
+        let Letter { index, died_at, slot, size, delivery_count, reason } = self;
+        [number, index, died_at.0, slot.into(), size.into(), delivery_count.into(), number::count(reason_index(reason))]
+    }
+
+    fn from_row([number, index, died_at, slot, size, delivery_count, reason]: [u64; 7]) -> (u64, Self) {
+        let [slot, size, delivery_count] = [slot, size, delivery_count].map(number::narrow);
+        let reason = DeathReason::ALL[number::narrow::<usize>(reason)];
+        (number, Letter { index, died_at: Timestamp(died_at), slot, size, delivery_count, reason })
+    }
+
     fn as_told(&self, number: u64) -> DeadLetter {
         let Letter { index, died_at, slot, delivery_count, reason, .. } = *self;
         DeadLetter { number, message: MessageRef { index, slot }, reason, died_at, delivery_count }

@@ -24,10 +24,15 @@ mod number;
 mod outcome;
 mod producers;
 mod queue;
+mod references;
+mod rows;
+#[cfg(test)]
+mod scaling;
 mod sessions;
 mod snapshot;
 mod sources;
 mod stats;
+mod steps;
 mod stream;
 
 pub use command::{
@@ -40,6 +45,7 @@ pub use outcome::{
     CancelReason, Cancelled, ChunkReply, ChunkResult, DeadLetter, DeadLetters, DeathReason, Delivered, Delivery,
     EndReason, Got, Outcome, Peeked, QueueEnded, Refusal, Reply, SlotRange,
 };
+pub use references::{Reference, ReferenceCounts};
 pub use snapshot::RestoreError;
 pub use stats::{ConsumerInfo, DeadLetterStats, NodePresence, QueueStats};
 pub use stream::{GroupMember, Mark, Retention, StreamFacts, StreamPart, StreamQuestion, StreamStart};

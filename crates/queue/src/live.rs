@@ -117,6 +117,12 @@ impl LiveCounts {
         self.entries
     }
 
+    /// Number of references to an entry that is not open.
+    pub(crate) fn count(&self, index: u64) -> u32 {
+        let (number, at) = place(index);
+        self.blocks.get(&number).map_or(0, |block| block.counts[at])
+    }
+
     /// The log index of each live entry with its number of references, ascending.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, u32)> + '_ {
         self.blocks.iter().flat_map(|(number, block)| {

@@ -119,6 +119,11 @@ impl Machine {
         self.time
     }
 
+    /// The least log index that the next entry may have.
+    pub fn next_index(&self) -> u64 {
+        self.next_index
+    }
+
     /// The log indexes of entries whose blobs queues still need, ascending.
     pub fn live_indexes(&self) -> Vec<u64> {
         self.live.iter().map(|(index, _)| index).collect()

@@ -18,7 +18,7 @@ use types::{ConsumerKey, QueueId, SeqRange, SessionId, Timestamp};
 
 use crate::{
     CancelReason, Cancelled, ConsumerOptions, DeadLetterStats, DeadLetters, DeathReason, Delivery, EndReason,
-    QueueConfig, QueueStats,
+    QueueConfig, QueueStats, Reference,
     consumers::{Consumer, Consumers},
     held::Taken,
     lanes::{Lanes, Portion},
@@ -67,7 +67,7 @@ pub(crate) struct Queue {
 }
 
 // A hundred thousand idle queues are some fifty megabytes.
-const _: () = assert!(size_of::<Queue>() <= 408);
+const _: () = assert!(size_of::<Queue>() <= 416);
 
 /// How often each thing has happened to a queue's messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -166,7 +166,7 @@ impl Queue {
         if config.dead_letter.is_none()
             && let Some(letters) = &mut self.letters
         {
-            letters.clear(|index, count| work.releaser.release(index, count));
+            letters.clear(|slots| work.releaser.release(slots.index, slots.count));
         }
     }
 
@@ -203,9 +203,9 @@ impl Queue {
     /// Drops all ready messages and returns how many there were; drops waiting dead letters too.
     pub(crate) fn purge(&mut self, releaser: &mut Releaser<'_>) -> u64 {
         let purged = self.ready();
-        self.lanes.clear(|index, count| releaser.release(index, count));
+        self.lanes.clear(|slots| releaser.release(slots.index, slots.count));
         if let Some(letters) = &mut self.letters {
-            letters.clear(|index, count| releaser.release(index, count));
+            letters.clear(|slots| releaser.release(slots.index, slots.count));
         }
         self.counters.purged += purged;
         purged
@@ -243,7 +243,7 @@ impl Queue {
 
     /// Cancels the consumers that have held a message for too long, and returns all messages that they hold.
     fn time_out(&mut self, work: &mut Work<'_>) {
-        while let Some(slot) = self.consumers.timed_out(work.now) {
+        for slot in self.consumers.timed_out(work.now) {
             let consumer = self.consumers.get(slot);
             let (key, after_ms) = (consumer.key, consumer.options.timeout_ms.unwrap_or_default());
             self.detach_slot(slot, work.now);
@@ -298,18 +298,25 @@ impl Queue {
 
     /// Releases the references of all messages to their log entries, when the queue is removed.
     pub(crate) fn release_all(&self, releaser: &mut Releaser<'_>) {
-        self.for_each_reference(|index, count| releaser.release(index, count));
+        self.for_each_reference(|slots| releaser.release(slots.index, slots.count));
     }
 
-    /// Calls `on_reference` with each log index that messages refer to, and how many do.
-    pub(crate) fn for_each_reference(&self, mut on_reference: impl FnMut(u64, u32)) {
+    /// Calls `on_reference` with the slots that messages refer to.
+    pub(crate) fn for_each_reference(&self, mut on_reference: impl FnMut(Reference)) {
         self.lanes.for_each_reference(&mut on_reference);
-        self.stream.iter().flat_map(|stream| stream.runs()).for_each(|run| on_reference(run.index, run.count));
+        for run in self.stream.iter().flat_map(|stream| stream.runs()) {
+            on_reference(Reference {
+                index: run.index,
+                first_slot: run.first_slot,
+                count: run.count,
+                bytes: run.bytes,
+            });
+        }
         self.letters.iter().for_each(|letters| letters.for_each_reference(&mut on_reference));
         let delayed = self.delayed.iter().flat_map(|delayed| delayed.iter());
-        delayed.for_each(|(_, message, _)| on_reference(message.index, 1));
+        delayed.for_each(|(_, message, _)| on_reference(Reference::of_message(&message)));
         for consumer in self.consumers.iter() {
-            consumer.held.iter().for_each(|(_, message)| on_reference(message.index, 1));
+            consumer.held.iter().for_each(|(_, message)| on_reference(Reference::of_message(message)));
         }
     }
 

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use types::QueueId;
 
+use crate::{Mark, steps::step};
+
 /// How many refused numbers are remembered for each source: more than are on their way at once.
 const REFUSED_MAX: usize = 1024;
 
@@ -12,6 +14,8 @@ const REFUSED_MAX: usize = 1024;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Sources {
     queues: BTreeMap<QueueId, Source>,
+    /// The number of marks of each stream that has any, and under `None` of those that name no stream.
+    marks: BTreeMap<Option<QueueId>, u64>,
 }
 
 /// How far the group has taken in the dead letters of one queue.
@@ -36,29 +40,64 @@ impl Sources {
 
     /// Notes that a dead letter came; `refused` says that a full queue rejected it.
     pub(crate) fn note(&mut self, queue: QueueId, number: u64, refused: bool) {
-        let source = self.queues.entry(queue).or_default();
-        source.up_to = source.up_to.max(number);
-        if !refused {
-            source.refused.remove(&number);
-        } else if source.refused.insert(number) && source.refused.len() > REFUSED_MAX {
-            source.refused.pop_first();
-        }
+        self.change(queue, |queues| {
+            let source = queues.entry(queue).or_default();
+            source.up_to = source.up_to.max(number);
+            if !refused {
+                source.refused.remove(&number);
+            } else if source.refused.insert(number) && source.refused.len() > REFUSED_MAX {
+                source.refused.pop_first();
+            }
+        });
     }
 
     /// Drops what is known of a queue that is over.
     pub(crate) fn forget(&mut self, queue: QueueId) {
-        self.queues.remove(&queue);
+        self.change(queue, |queues| drop(queues.remove(&queue)));
+    }
+
+    /// Returns the number of a stream's marks.
+    pub(crate) fn marks_of(&self, stream: QueueId) -> u64 {
+        self.marks.get(&Some(stream)).copied().unwrap_or(0)
+    }
+
+    /// Returns the streams that have marks, and `None` if a mark names no stream.
+    pub(crate) fn owners(&self) -> impl Iterator<Item = Option<QueueId>> {
+        self.marks.keys().copied()
     }
 
     /// All sources with their queues, ascending.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (QueueId, &Source)> {
-        self.queues.iter().map(|(queue, source)| (*queue, source))
+        self.queues.iter().inspect(|_| step()).map(|(queue, source)| (*queue, source))
     }
 
     /// Adds a source from a snapshot. Returns false when it is out of order.
     pub(crate) fn restore(&mut self, queue: QueueId, source: Source) -> bool {
         let is_next = self.queues.last_key_value().is_none_or(|(last, _)| *last < queue);
-        self.queues.insert(queue, source);
+        self.change(queue, |queues| drop(queues.insert(queue, source)));
         is_next
+    }
+
+    /// Changes one row, and keeps the numbers of marks right.
+    fn change(&mut self, row: QueueId, change: impl FnOnce(&mut BTreeMap<QueueId, Source>)) {
+        let Some(mark) = Mark::of_row(row) else { return change(&mut self.queues) };
+        let before = self.counted_under(mark);
+        change(&mut self.queues);
+        if let Some(owner) = self.counted_under(mark) {
+            *self.marks.entry(owner).or_default() += 1;
+        }
+        if let Some(owner) = before {
+            let count = self.marks.get_mut(&owner).expect("the mark was counted");
+            *count -= 1;
+            if *count == 0 {
+                self.marks.remove(&owner);
+            }
+        }
+    }
+
+    /// Returns the key in `marks` under which a mark counts; `None` when it has no row.
+    fn counted_under(&self, mark: Mark) -> Option<Option<QueueId>> {
+        let owner = self.up_to(mark.owner()).map(QueueId);
+        (owner.is_some() || self.queues.contains_key(&mark.value())).then_some(owner)
     }
 }

@@ -3,7 +3,7 @@
 use types::Timestamp;
 
 use super::{Piece, SIZE_MAX, Sizes};
-use crate::{machine::NEVER, number};
+use crate::{machine::NEVER, number, steps::step};
 
 /// Most runs in a segment: 12 KiB.
 const RUNS_MAX: usize = 512;
@@ -144,6 +144,7 @@ impl Segment {
 
     #[inline]
     fn expiry(&self, run: usize) -> Timestamp {
+        step();
         self.expiries.get(run).copied().unwrap_or(NEVER)
     }
 

@@ -1,6 +1,6 @@
 //! How long consumers have held their messages, for those that may do so only for a time.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use types::Timestamp;
 
@@ -9,15 +9,24 @@ use crate::machine::NEVER;
 
 /// When a consumer was given its messages. Each mark is a delivery number and the time at which it and those after it
 /// were delivered, up to the next mark.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct Times {
     pub(crate) marks: VecDeque<(u64, Timestamp)>,
+    /// The time under which the consumer is in the index of timeouts; [`NEVER`] when it is not there. Settling only
+    /// postpones a timeout, so the index is corrected when it is read, and not with each acknowledgement.
+    listed_at: Timestamp,
+}
+
+impl Default for Times {
+    fn default() -> Self {
+        Times { marks: VecDeque::new(), listed_at: NEVER }
+    }
 }
 
 impl Consumer {
     /// Notes that the consumer is given messages from its next delivery number on. Returns when it will have held them
     /// for too long.
-    pub(crate) fn mark_time(&mut self, now: Timestamp) -> Timestamp {
+    fn mark_time(&mut self, now: Timestamp) -> Timestamp {
         let (Some(times), Some(timeout_ms)) = (&mut self.times, self.options.timeout_ms) else { return NEVER };
         let oldest = self.held.first().unwrap_or_else(|| self.held.next_seq());
         while times.marks.get(1).is_some_and(|(seq, _)| *seq <= oldest) {
@@ -30,28 +39,85 @@ impl Consumer {
     }
 
     /// When the consumer will have held its oldest message for too long.
-    fn timeout_at(&self) -> Timestamp {
+    pub(super) fn timeout_at(&self) -> Timestamp {
         let (Some(times), Some(timeout_ms)) = (&self.times, self.options.timeout_ms) else { return NEVER };
         let Some(oldest) = self.held.first().filter(|_| self.attached) else { return NEVER };
-        let since = times.marks.iter().take_while(|(seq, _)| *seq <= oldest).last();
+        let since = times.marks.range(..times.marks.partition_point(|(seq, _)| *seq <= oldest)).next_back();
         since.map_or(NEVER, |(_, at)| at.plus_ms(timeout_ms.max(1)))
+    }
+
+    fn listed_at(&self) -> Timestamp {
+        self.times.as_ref().map_or(NEVER, |times| times.listed_at)
     }
 }
 
 impl Consumers {
-    /// When the first of the consumers will have held a message for too long.
-    pub(crate) fn next_timeout(&self) -> Timestamp {
-        if !self.timed {
-            return NEVER;
+    /// Notes that a consumer is given messages from its next delivery number on. Returns when it will have held them
+    /// for too long.
+    pub(crate) fn mark_time(&mut self, slot: u32, now: Timestamp) -> Timestamp {
+        let consumer = self.get_mut(slot);
+        let timeout_at = consumer.mark_time(now);
+        if timeout_at < consumer.listed_at() {
+            self.list_timeout(slot, timeout_at);
         }
-        self.iter().map(Consumer::timeout_at).min().unwrap_or(NEVER)
+        timeout_at
     }
 
-    /// The slot of a consumer that has held a message for too long.
-    pub(crate) fn timed_out(&self, now: Timestamp) -> Option<u32> {
-        if !self.timed {
-            return None;
+    /// When the first of the consumers will have held a message for too long. After [`Consumers::refresh_timeouts`]
+    /// it looks at one consumer.
+    pub(crate) fn next_timeout(&self) -> Timestamp {
+        let mut first = NEVER;
+        for (listed_at, slot) in self.timeouts() {
+            if listed_at >= first {
+                break;
+            }
+            first = first.min(self.get(slot).timeout_at());
         }
-        self.by_key.values().copied().find(|slot| self.get(*slot).timeout_at() <= now)
+        first
+    }
+
+    /// The slots of the consumers that have held a message for too long, by key.
+    pub(crate) fn timed_out(&self, now: Timestamp) -> Vec<u32> {
+        let listed = self.timeouts().take_while(|(listed_at, _)| *listed_at <= now).map(|(_, slot)| slot);
+        let mut slots: Vec<u32> = listed.filter(|slot| self.get(*slot).timeout_at() <= now).collect();
+        slots.sort_unstable_by_key(|slot| self.get(*slot).key);
+        slots
+    }
+
+    /// Corrects the index of timeouts from its start, until its first time is a real timeout.
+    pub(crate) fn refresh_timeouts(&mut self) {
+        while let Some(&(listed_at, slot)) = self.indexes.as_ref().and_then(|indexes| indexes.timeouts.first())
+            && let timeout_at = self.get(slot).timeout_at()
+            && timeout_at != listed_at
+        {
+            self.list_timeout(slot, timeout_at);
+        }
+    }
+
+    /// Moves a consumer in the index of timeouts; [`NEVER`] takes it out.
+    pub(super) fn list_timeout(&mut self, slot: u32, at: Timestamp) {
+        let Some(times) = &mut self.get_mut(slot).times else { return };
+        let before = std::mem::replace(&mut times.listed_at, at);
+        if before != at {
+            let timeouts = &mut self.indexes.get_or_insert_default().timeouts;
+            timeouts.remove(&(before, slot));
+            timeouts.extend((at != NEVER).then_some((at, slot)));
+        }
+    }
+
+    /// Checks that the index of timeouts has each consumer early enough, and nothing else.
+    pub(super) fn check_timeouts(&self) -> Result<(), String> {
+        let listed = self.by_key.values().map(|slot| (self.get(*slot).listed_at(), *slot));
+        let listed: BTreeSet<_> = listed.filter(|(at, _)| *at != NEVER).collect();
+        let is_in_time = self.iter().all(|consumer| consumer.listed_at() <= consumer.timeout_at());
+        if is_in_time && self.timeouts().eq(listed) {
+            Ok(())
+        } else {
+            Err("a timeout is not listed in time".to_owned())
+        }
+    }
+
+    fn timeouts(&self) -> impl Iterator<Item = (Timestamp, u32)> + '_ {
+        self.indexes.iter().flat_map(|indexes| &indexes.timeouts).copied()
     }
 }

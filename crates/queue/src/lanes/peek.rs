@@ -31,13 +31,8 @@ impl Lane {
     /// The messages that the lane has from a position on, in no order. They include the first [`PEEKED_MAX`] and one
     /// more, if there are as many.
     fn first(&self, from: u64) -> Vec<Taken> {
-        let mut found = Vec::new();
-        self.backlog.for_each_run_from(from, |piece| {
-            let left = u32::try_from(PEEKED_MAX + 1 - found.len()).unwrap_or(u32::MAX);
-            found.extend((0..piece.count.min(left)).map(|at| Taken::of_piece(&piece, at)));
-            found.len() <= PEEKED_MAX
-        });
-        found.extend(self.loose.range(from..).take(PEEKED_MAX + 1).map(|(_, message)| *message));
-        found
+        let messages =
+            self.backlog.runs_from(from).flat_map(|piece| (0..piece.count).map(move |at| Taken::of_piece(&piece, at)));
+        messages.take(PEEKED_MAX + 1).chain(self.loose.iter_from(from).take(PEEKED_MAX + 1)).collect()
     }
 }

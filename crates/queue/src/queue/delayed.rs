@@ -1,7 +1,5 @@
 //! Messages that may not be delivered yet: published with a delay, or returned and to be tried again later.
 
-use std::collections::BTreeMap;
-
 use types::Timestamp;
 
 use super::{Queue, Work, death::bury};
@@ -11,13 +9,16 @@ use crate::{
     held::Taken,
     lanes::Portion,
     machine::NEVER,
-    number,
+    rows::Rows,
 };
+
+const COLUMNS: usize = 2 + Taken::COLUMNS;
 
 /// Delayed messages by the time at which they are due; those of one time in the order in which they came.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Delayed {
-    parked: BTreeMap<(Timestamp, u64), Taken>,
+    /// The time at which a message is due, the number of its arrival, then the message's own row.
+    parked: Rows<COLUMNS>,
     next_arrival: u64,
     bytes: u64,
 }
@@ -29,7 +30,7 @@ const TAIL: u64 = u64::MAX;
 impl Delayed {
     /// Number of delayed messages.
     pub(crate) fn count(&self) -> u64 {
-        number::count(self.parked.len())
+        self.parked.len()
     }
 
     /// Sum of the body sizes of the delayed messages. Unit: bytes.
@@ -39,20 +40,23 @@ impl Delayed {
 
     /// When the first delayed message is due.
     pub(crate) fn next_due(&self) -> Timestamp {
-        self.parked.first_key_value().map_or(NEVER, |((due, _), _)| *due)
+        self.parked.first_key().map_or(NEVER, |(due, _)| Timestamp(due))
     }
 
     /// All delayed messages by the time at which they are due, ascending: that time, the message, and whether it was
     /// never ready before.
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (Timestamp, &Taken, bool)> {
-        self.parked.iter().map(|((due, _), message)| (*due, message, message.position == TAIL))
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (Timestamp, Taken, bool)> + '_ {
+        self.parked.iter().map(from_row).map(|(due, message)| (due, message, message.position == TAIL))
     }
 
     /// Adds a message that is due at that time, after others that are due then too.
     pub(crate) fn park(&mut self, due: Timestamp, message: Taken, is_new: bool) {
         let position = if is_new { TAIL } else { message.position };
         self.bytes += u64::from(message.size);
-        self.parked.insert((due, self.next_arrival), Taken { position, ..message });
+        let mut row = [0; COLUMNS];
+        (row[0], row[1]) = (due.0, self.next_arrival);
+        row[2..].copy_from_slice(&Taken { position, ..message }.to_row());
+        self.parked.insert(row);
         self.next_arrival += 1;
     }
 
@@ -60,10 +64,14 @@ impl Delayed {
         if self.next_due() > now {
             return None;
         }
-        let ((due, _), message) = self.parked.pop_first()?;
+        let (due, message) = from_row(self.parked.pop_first()?);
         self.bytes -= u64::from(message.size);
         Some((due, message))
     }
+}
+
+fn from_row([due, _arrival, message @ ..]: [u64; COLUMNS]) -> (Timestamp, Taken) {
+    (Timestamp(due), Taken::from_row(message))
 }
 
 impl DelayedRetry {

@@ -18,6 +18,7 @@ impl Queue {
         if self.lease_end() <= work.now {
             self.end = Some(EndReason::Expired);
         }
+        self.consumers.refresh_timeouts();
         self.due_at = self.next_due();
     }
 

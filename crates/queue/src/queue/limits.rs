@@ -8,6 +8,7 @@ use crate::{
     backlog::{Piece, Sizes},
     lanes::{Portion, Side},
     number,
+    steps::step,
 };
 
 impl Queue {
@@ -90,11 +91,12 @@ impl Queue {
     fn room_for(&self, piece: &Piece<'_>) -> u32 {
         let (length, bytes) = self.length();
         let by_length = self.config.max_length.map_or(u64::MAX, |max| max.saturating_sub(length));
-        let by_bytes = match self.config.max_length_bytes {
-            Some(max) => max.checked_sub(bytes).map_or(0, |left| fitting(piece, left)),
-            None => piece.count,
-        };
-        by_bytes.min(u32::try_from(by_length).unwrap_or(u32::MAX))
+        let by_length = u32::try_from(by_length).unwrap_or(u32::MAX).min(piece.count);
+        match self.config.max_length_bytes {
+            // Only the sizes of messages that may come in are added up: the rest of the piece is offered again.
+            Some(max) => max.checked_sub(bytes).map_or(0, |left| fitting(&piece.part(0, by_length), left)),
+            None => by_length,
+        }
     }
 }
 
@@ -105,6 +107,7 @@ fn fitting(piece: &Piece<'_>, mut bytes: u64) -> u32 {
         Sizes::Uniform(size) => u32::try_from(bytes / u64::from(size)).unwrap_or(u32::MAX).min(piece.count),
         Sizes::Each(sizes) => {
             let fits = |size: &&u32| {
+                step();
                 let left = bytes.checked_sub(u64::from(**size));
                 bytes = left.unwrap_or(bytes);
                 left.is_some()

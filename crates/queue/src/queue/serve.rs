@@ -23,11 +23,12 @@ impl Queue {
             && let Some((slot, alone)) = self.consumers.next_in_ring()
         {
             let ready = self.ready();
-            let consumer = self.consumers.get_mut(slot);
+            let consumer = self.consumers.get(slot);
             let most = if alone { consumer.capacity().min(ready) } else { 1 };
             if consumer.delivery.is_none() {
-                self.due_at = self.due_at.min(consumer.mark_time(*now));
+                self.due_at = self.due_at.min(self.consumers.mark_time(slot, *now));
             }
+            let consumer = self.consumers.get_mut(slot);
             let at = *consumer.delivery.get_or_insert_with(|| {
                 served.push(slot);
                 let (first_seq, is_held) = (consumer.held.next_seq(), !consumer.options.no_ack);

@@ -282,8 +282,8 @@ impl Reader {
         let (number, letter) = letters::letter_from_values(values)?;
         let partial = self.queue.as_mut().ok_or("dead letters without a queue")?;
         let letters = partial.queue.letters.as_mut().ok_or("a dead letter without others")?;
-        if letters.pending.insert(number, letter).is_some() {
-            return Err("two dead letters have one number");
+        if !letters.restore(number, &letter) {
+            return Err("dead letters are out of order");
         }
         refer(&mut self.machine, letter.index, 1)
     }

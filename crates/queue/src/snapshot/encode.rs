@@ -49,6 +49,11 @@ impl Segments {
             self.current.reserve(SEGMENT_BYTES + 128);
         }
         self.current.push(tag);
+        self.values(values);
+    }
+
+    /// Adds values to the last item.
+    fn values(&mut self, values: &[u64]) {
         for value in values {
             varint::put(&mut self.current, *value);
         }
@@ -110,14 +115,13 @@ fn write_queue(segments: &mut Segments, id: QueueId, queue: &Queue) {
     write_lanes(segments, queue);
     for (due, message, is_new) in queue.delayed.iter().flat_map(|delayed| delayed.iter()) {
         let position = if is_new { 0 } else { message.position };
-        let mut values = vec![due.0, u64::from(is_new)];
-        values.extend(message_values(&Taken { position, ..*message }));
-        segments.item(TAG_PARKED, &values);
+        segments.item(TAG_PARKED, &[due.0, u64::from(is_new)]);
+        segments.values(&message_values(&Taken { position, ..message }));
     }
     if let Some(letters) = &queue.letters {
         segments.item(TAG_LETTERS, &letters::to_values(letters));
-        for (number, letter) in &letters.pending {
-            segments.item(TAG_LETTER, &letters::letter_to_values(*number, letter));
+        for (number, letter) in letters.pending() {
+            segments.item(TAG_LETTER, &letters::letter_to_values(number, &letter));
         }
         for (due, letter) in &letters.retries {
             segments.item(TAG_RETRY, &letters::letter_to_values(due.0, letter));
@@ -147,8 +151,8 @@ fn write_lanes(segments: &mut Segments, queue: &Queue) {
         });
     }
     for lane in queue.lanes.descending() {
-        for message in lane.loose.values() {
-            segments.item(TAG_LOOSE, &message_values(message));
+        for message in lane.loose.iter() {
+            segments.item(TAG_LOOSE, &message_values(&message));
         }
     }
 }
@@ -198,9 +202,8 @@ fn write_consumer(segments: &mut Segments, consumer: &Consumer, ring_place: u64,
     }
     let mut last_seq = 0;
     for (seq, message) in consumer.held.iter() {
-        let mut values = vec![seq - last_seq];
-        values.extend(message_values(message));
-        segments.item(TAG_HELD, &values);
+        segments.item(TAG_HELD, &[seq - last_seq]);
+        segments.values(&message_values(message));
         last_seq = seq;
     }
 }

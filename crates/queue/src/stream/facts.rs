@@ -3,7 +3,7 @@
 use types::{ConsumerKey, QueueId};
 
 use super::{Mark, Stream, StreamStart};
-use crate::{Machine, number};
+use crate::Machine;
 
 /// A question about a stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,11 +57,10 @@ impl Machine {
         match *question {
             StreamQuestion::Offset(start) => facts.value = Some(stream.offset_of(start.before(end)).max(first)),
             StreamQuestion::Mark(mark) => {
-                (facts.value, facts.other_marks) = (self.mark(mark), number::count(self.marks_beside(id, mark)));
+                (facts.value, facts.other_marks) = (self.mark(mark), self.marks_beside(id, mark));
             }
             StreamQuestion::Group(key, _) => {
-                let mut group: Vec<_> = queue.consumers.iter().filter(|one| one.options.priority == key).collect();
-                group.sort_by_key(|one| one.order);
+                let group = queue.consumers.with_priority(key);
                 facts.members.extend(group.iter().map(|one| GroupMember { consumer: one.key, claims: one.credit }));
             }
         }

@@ -41,22 +41,35 @@ impl Mark {
     }
 
     /// Returns whether a row is a mark's. Clients choose its value, and nothing counts on from it.
-    pub(crate) fn is_row(row: QueueId) -> bool {
+    pub fn is_row(row: QueueId) -> bool {
         row.0 >= FIRST_ID
     }
 
-    fn owner(self) -> QueueId {
+    /// Returns the mark to which a row belongs.
+    pub(crate) fn of_row(row: QueueId) -> Option<Self> {
+        Mark::is_row(row).then(|| Mark::new(row.0))
+    }
+
+    /// Returns the row with the mark's value.
+    pub(crate) fn value(self) -> QueueId {
+        QueueId(self.0)
+    }
+
+    /// Returns the row with the id of the mark's stream.
+    pub(crate) fn owner(self) -> QueueId {
         QueueId(self.0 | 1)
     }
 }
 
 impl Machine {
-    /// Returns the rows of the marks whose streams are gone, for [`Command::Forget`].
+    /// Returns the rows of the marks whose streams are gone, for [`Command::Forget`]. It walks the marks only when there
+    /// are such rows.
     pub fn orphaned_marks(&self) -> impl Iterator<Item = QueueId> + '_ {
-        let stream = |row: QueueId| self.sources.up_to(Mark::new(row.0).owner()).map(QueueId);
-        self.mark_rows()
-            .map(|(row, _)| row)
-            .filter(move |row| stream(*row).is_none_or(|id| !self.queues.contains_key(&id)))
+        let is_gone = |stream: Option<QueueId>| stream.is_none_or(|id| !self.queues.contains_key(&id));
+        let rows = self.sources.owners().any(is_gone).then(|| self.sources.iter().map(|(row, _)| row));
+        rows.into_iter().flatten().filter(move |row| {
+            Mark::of_row(*row).is_some_and(|mark| is_gone(self.sources.up_to(mark.owner()).map(QueueId)))
+        })
     }
 
     pub(super) fn mark(&self, mark: Mark) -> Option<u64> {
@@ -64,13 +77,8 @@ impl Machine {
     }
 
     /// Returns the number of a stream's marks if this one is not among them, else zero.
-    pub(super) fn marks_beside(&self, stream: QueueId, mark: Mark) -> usize {
-        let is_of_stream = |(row, value): &(QueueId, u64)| row.0 & 1 == 1 && *value == stream.0;
-        if self.sources.up_to(mark.owner()).is_some() { 0 } else { self.mark_rows().filter(is_of_stream).count() }
-    }
-
-    fn mark_rows(&self) -> impl Iterator<Item = (QueueId, u64)> + '_ {
-        self.sources.iter().filter(|(row, _)| Mark::is_row(*row)).map(|(row, source)| (row, source.up_to))
+    pub(super) fn marks_beside(&self, stream: QueueId, mark: Mark) -> u64 {
+        if self.sources.up_to(mark.owner()).is_some() { 0 } else { self.sources.marks_of(stream) }
     }
 }
 

@@ -1,0 +1,68 @@
+//! The loose messages of a lane, found by position and by time of expiry.
+
+use types::Timestamp;
+
+use crate::{
+    held::Taken,
+    rows::{Key, Rows},
+};
+
+/// Messages apart from the backlog. Takes no memory while there are none.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Loose(Option<Box<Rows<{ Taken::COLUMNS }, true>>>);
+
+impl Loose {
+    /// Whether there are no messages.
+    #[inline]
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
+    /// The position of the first message.
+    #[inline]
+    pub(super) fn first_position(&self) -> Option<u64> {
+        self.0.as_ref()?.first_key().map(|(position, _)| position)
+    }
+
+    /// Time of expiry and position of the message that expires first; `None` when none expires.
+    pub(super) fn first_to_expire(&self) -> Option<(Timestamp, u64)> {
+        let (expiry, (position, _)) = self.0.as_ref()?.earliest()?;
+        Some((Timestamp(expiry - 1), position))
+    }
+
+    /// The messages from a position on, ascending.
+    pub(crate) fn iter_from(&self, position: u64) -> impl Iterator<Item = Taken> + '_ {
+        self.0.iter().flat_map(move |rows| rows.iter_from(position)).map(Taken::from_row)
+    }
+
+    /// All messages by ascending position.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = Taken> + '_ {
+        self.0.iter().flat_map(|rows| rows.iter()).map(Taken::from_row)
+    }
+
+    /// Adds a message. Returns false when it is there already.
+    pub(super) fn insert(&mut self, message: &Taken) -> bool {
+        self.0.get_or_insert_default().insert(message.to_row())
+    }
+
+    /// Removes the message with the least position.
+    pub(super) fn pop_first(&mut self) -> Option<Taken> {
+        self.remove(self.0.as_ref()?.first_key()?)
+    }
+
+    /// Removes the message that [`Loose::first_to_expire`] names.
+    pub(super) fn pop_first_to_expire(&mut self) -> Option<Taken> {
+        self.remove(self.0.as_ref()?.earliest()?.1)
+    }
+
+    /// Checks the order of the messages and the index of their times of expiry.
+    pub(super) fn check(&self) -> Result<(), String> {
+        self.0.as_ref().map_or(Ok(()), |rows| rows.check())
+    }
+
+    fn remove(&mut self, key: Key) -> Option<Taken> {
+        let row = self.0.as_mut()?.remove(key)?;
+        self.0.take_if(|rows| rows.len() == 0);
+        Some(Taken::from_row(row))
+    }
+}

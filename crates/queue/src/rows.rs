@@ -1,0 +1,197 @@
+//! A sorted collection of rows of numbers, for messages that cannot be kept as runs: those with an expiry or a delay
+//! of their own, returned ones, and dead letters.
+//!
+//! Rows lie in packed blocks, where a message takes 8 to 20 bytes as a rule. Clones share the blocks. How rows are
+//! divided into blocks depends on the order of the changes, and cannot be observed.
+
+mod block;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use block::Block;
+
+/// The first two columns of a row. They order the rows, and are unique.
+pub(crate) type Key = (u64, u64);
+
+/// Most rows in a block. A change moves or scans up to that many, and a block costs about 200 bytes beside them.
+const BLOCK_ROWS: usize = 128;
+/// The column with a row's deadline, in collections that have deadlines. Zero stands for none.
+const DEADLINE: usize = 2;
+
+/// Rows of `N` numbers, ordered by their [`Key`]. With `HAS_DEADLINES` the row with the earliest deadline is found
+/// without a search.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Rows<const N: usize, const HAS_DEADLINES: bool = false> {
+    /// Blocks by a key that is not above that of their first row, and above all of the block before. None is empty.
+    blocks: BTreeMap<Key, Arc<Block<N>>>,
+    /// The [`Block::earliest`] of each block that has one.
+    deadlines: BTreeSet<(u64, Key)>,
+    len: u64,
+}
+
+impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
+    /// Number of rows.
+    pub(crate) fn len(&self) -> u64 {
+        self.len
+    }
+
+    /// The key of the first row.
+    pub(crate) fn first_key(&self) -> Option<Key> {
+        self.blocks.first_key_value().map(|(_, block)| block.key(0))
+    }
+
+    /// The key of the last row.
+    pub(crate) fn last_key(&self) -> Option<Key> {
+        self.blocks.last_key_value().map(|(_, block)| block.key(block.len() - 1))
+    }
+
+    /// The earliest deadline, with the least key that has it.
+    pub(crate) fn earliest(&self) -> Option<(u64, Key)> {
+        self.deadlines.first().copied()
+    }
+
+    /// All rows, ascending.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = [u64; N]> + '_ {
+        self.blocks.values().flat_map(|block| block.rows_from(0))
+    }
+
+    /// The rows whose first column is at least `first`, ascending.
+    pub(crate) fn iter_from(&self, first: u64) -> impl Iterator<Item = [u64; N]> + '_ {
+        let key = (first, 0);
+        let start = self.blocks.range(..=key).next_back().map_or(key, |(bound, _)| *bound);
+        self.blocks
+            .range(start..)
+            .flat_map(move |(_, block)| block.rows_from(block.search(key).unwrap_or_else(|at| at)))
+    }
+
+    /// Adds a row. Returns false, and changes nothing, when there is one with its key.
+    pub(crate) fn insert(&mut self, row: [u64; N]) -> bool {
+        let key = (row[0], row[1]);
+        if self.blocks.first_key_value().is_some_and(|(bound, _)| key < *bound)
+            && let Some((_, first)) = self.blocks.pop_first()
+        {
+            self.blocks.insert((0, 0), first);
+        }
+        let is_last = self.last_key().is_none_or(|last| last < key);
+        let found =
+            if is_last { self.blocks.values_mut().next_back() } else { block_of(&mut self.blocks, key).map(|it| it.1) };
+        // Rows that come in ascending order leave full blocks behind.
+        let Some(block) = found.filter(|block| !is_last || block.len() < BLOCK_ROWS) else {
+            self.add_block(key, &[row]);
+            self.len += 1;
+            return true;
+        };
+        let Err(at) = (if is_last { Err(block.len()) } else { block.search(key) }) else { return false };
+        let block = Arc::make_mut(block);
+        block.insert(at, &row);
+        self.len += 1;
+        if block.len() > BLOCK_ROWS {
+            self.split(key);
+        } else if let Some(deadline) = Self::deadline(&row)
+            && block.earliest.is_none_or(|earliest| deadline < earliest)
+        {
+            relist(&mut self.deadlines, block, Some(deadline));
+        }
+        true
+    }
+
+    /// Removes the row with that key, and returns it.
+    pub(crate) fn remove(&mut self, key: Key) -> Option<[u64; N]> {
+        let (bound, block) = block_of(&mut self.blocks, key)?;
+        let at = block.search(key).ok()?;
+        let block = Arc::make_mut(block);
+        let row = block.remove(at);
+        self.len -= 1;
+        if block.earliest.is_some_and(|(_, earliest)| earliest == key) {
+            let next = block.least(DEADLINE);
+            relist(&mut self.deadlines, block, next);
+        }
+        match block.len() {
+            0 => drop(self.blocks.remove(&bound)),
+            len if len <= BLOCK_ROWS / 4 && len.is_power_of_two() => self.merge(bound, len),
+            _ => {}
+        }
+        Some(row)
+    }
+
+    /// Removes the first row, and returns it.
+    pub(crate) fn pop_first(&mut self) -> Option<[u64; N]> {
+        self.remove(self.first_key()?)
+    }
+
+    /// Checks the order, the number of rows and the index of deadlines.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        let (mut last, mut len, mut listed) = (None, 0, 0);
+        for (bound, block) in &self.blocks {
+            let mut keys = (0..block.len()).map(|at| block.key(at));
+            let is_bounded = block.len() > 0 && last < Some(*bound) && *bound <= block.key(0);
+            if !is_bounded || !keys.all(|key| last.replace(key) < Some(key)) {
+                return Err("rows are out of order".to_owned());
+            }
+            let earliest = if HAS_DEADLINES { block.least(DEADLINE) } else { None };
+            if block.earliest != earliest || earliest.is_some_and(|earliest| !self.deadlines.contains(&earliest)) {
+                return Err("the earliest deadline of a block is not listed".to_owned());
+            }
+            len += crate::number::count(block.len());
+            listed += usize::from(earliest.is_some());
+        }
+        if (len, listed) == (self.len, self.deadlines.len()) { Ok(()) } else { Err("rows are miscounted".to_owned()) }
+    }
+
+    fn deadline(row: &[u64; N]) -> Option<(u64, Key)> {
+        (HAS_DEADLINES && row[DEADLINE] != 0).then(|| (row[DEADLINE], (row[0], row[1])))
+    }
+
+    /// Halves the block that has this key.
+    fn split(&mut self, key: Key) {
+        let (bound, _) = block_of(&mut self.blocks, key).expect("the key was just inserted");
+        let rows = self.take_block(bound);
+        let (lower, upper) = rows.split_at(rows.len() / 2);
+        self.add_block(bound, lower);
+        self.add_block((upper[0][0], upper[0][1]), upper);
+    }
+
+    /// Joins a block of `len` rows with a neighbour that has room, so that few rows do not keep many blocks.
+    fn merge(&mut self, bound: Key, len: usize) {
+        let has_room = |(_, block): &(&Key, &Arc<Block<N>>)| block.len() + len <= BLOCK_ROWS * 3 / 4;
+        let before = self.blocks.range(..bound).next_back().filter(has_room).map(|(before, _)| (*before, bound));
+        let after = || self.blocks.range(bound..).nth(1).filter(has_room).map(|(after, _)| (bound, *after));
+        let Some((lower, upper)) = before.or_else(after) else { return };
+        let mut rows = self.take_block(lower);
+        rows.append(&mut self.take_block(upper));
+        self.add_block(lower, &rows);
+    }
+
+    fn take_block(&mut self, bound: Key) -> Vec<[u64; N]> {
+        let block = self.blocks.remove(&bound).expect("there is a block with that bound");
+        if let Some(earliest) = block.earliest {
+            self.deadlines.remove(&earliest);
+        }
+        block.rows_from(0).collect()
+    }
+
+    fn add_block(&mut self, bound: Key, rows: &[[u64; N]]) {
+        let mut block = Block::pack(rows);
+        relist(&mut self.deadlines, &mut block, rows.iter().filter_map(Self::deadline).min());
+        self.blocks.insert(bound, Arc::new(block));
+    }
+}
+
+/// The block in which a key belongs, with its bound.
+fn block_of<const N: usize>(blocks: &mut BTreeMap<Key, Arc<Block<N>>>, key: Key) -> Option<(Key, &mut Arc<Block<N>>)> {
+    blocks.range_mut(..=key).next_back().map(|(bound, block)| (*bound, block))
+}
+
+/// Replaces the earliest deadline of a block, there and in the index.
+fn relist<const N: usize>(deadlines: &mut BTreeSet<(u64, Key)>, block: &mut Block<N>, earliest: Option<(u64, Key)>) {
+    if let Some(before) = std::mem::replace(&mut block.earliest, earliest) {
+        deadlines.remove(&before);
+    }
+    deadlines.extend(earliest);
+}
+
+#[cfg(test)]
+mod tests;

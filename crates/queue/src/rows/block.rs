@@ -1,0 +1,144 @@
+//! A block of rows in frame-of-reference encoding: each column has a base, and a row holds its distances from the
+//! bases, each in as few bytes as the column needs. A column whose values are all equal takes none.
+
+use super::Key;
+use crate::steps::step;
+
+/// Bytes behind the last row, so that any value can be read with one load of eight bytes.
+const PADDING: usize = 8;
+/// The memory of a block grows by this many rows at a time. Doubling would waste a quarter of it on average.
+const GROWTH_ROWS: usize = 16;
+
+/// Rows of `N` numbers, in ascending order of their keys.
+#[derive(Clone, Debug)]
+pub(super) struct Block<const N: usize> {
+    /// The earliest deadline of the rows, with the least key that has it. Maintained by the owner of the block.
+    pub(super) earliest: Option<(u64, Key)>,
+    bases: [u64; N],
+    /// Size of a value in each column. Unit: bytes.
+    widths: [u8; N],
+    /// Size of a row. Unit: bytes.
+    stride: u8,
+    len: usize,
+    bytes: Vec<u8>,
+}
+
+impl<const N: usize> Block<N> {
+    /// Packs rows. Each column gets room for as much again as its values span, half of it on either side, so that
+    /// further rows rarely make the block be packed again.
+    pub(super) fn pack(rows: &[[u64; N]]) -> Self {
+        let (mut bases, mut widths) = ([0; N], [0; N]);
+        for column in 0..N {
+            let (least, most) =
+                rows.iter().fold((u64::MAX, 0), |(least, most), row| (least.min(row[column]), most.max(row[column])));
+            let span = most.saturating_sub(least);
+            widths[column] = (0..8).find(|width| span <= mask(*width) / 2).unwrap_or(8);
+            bases[column] = least.wrapping_sub((mask(widths[column]) - span) / 2);
+        }
+        let stride = widths.iter().sum();
+        let bytes = vec![0; rows.len() * usize::from(stride) + PADDING];
+        let mut block = Block { earliest: None, bases, widths, stride, len: rows.len(), bytes };
+        rows.iter().enumerate().for_each(|(at, row)| block.write(at, row));
+        block
+    }
+
+    /// Number of rows.
+    pub(super) fn len(&self) -> usize {
+        self.len
+    }
+
+    /// The key of a row.
+    pub(super) fn key(&self, at: usize) -> Key {
+        let offset = self.offset(at);
+        (self.read(offset, 0), self.read(offset + usize::from(self.widths[0]), 1))
+    }
+
+    /// The rows from this one on.
+    pub(super) fn rows_from(&self, first: usize) -> impl Iterator<Item = [u64; N]> + '_ {
+        (first..self.len).map(|at| self.row(at))
+    }
+
+    /// Where the row with this key is, or else where it belongs.
+    pub(super) fn search(&self, key: Key) -> Result<usize, usize> {
+        let (mut low, mut high) = (0, self.len);
+        while low < high {
+            let middle = low.midpoint(high);
+            if self.key(middle) < key {
+                low = middle + 1;
+            } else {
+                high = middle;
+            }
+        }
+        if low < self.len && self.key(low) == key { Ok(low) } else { Err(low) }
+    }
+
+    /// The least value of a column that is not zero, with the key of the first row that has it.
+    pub(super) fn least(&self, column: usize) -> Option<(u64, Key)> {
+        let before: usize = self.widths[..column].iter().copied().map(usize::from).sum();
+        let values = (0..self.len).map(|at| (self.read(self.offset(at) + before, column), at));
+        values.filter(|(value, _)| *value != 0).min().map(|(value, at)| (value, self.key(at)))
+    }
+
+    /// Inserts a row before the one at `at`.
+    pub(super) fn insert(&mut self, at: usize, row: &[u64; N]) {
+        if (0..N).any(|column| row[column].wrapping_sub(self.bases[column]) > mask(self.widths[column])) {
+            let mut rows = Vec::with_capacity(self.len + 1);
+            rows.extend(self.rows_from(0));
+            rows.insert(at, *row);
+            *self = Block { earliest: self.earliest, ..Block::pack(&rows) };
+            return;
+        }
+        let (start, end, stride) = (self.offset(at), self.offset(self.len), usize::from(self.stride));
+        if self.bytes.capacity() < self.bytes.len() + stride {
+            self.bytes.reserve_exact(GROWTH_ROWS * stride);
+        }
+        self.bytes.resize(end + stride + PADDING, 0);
+        self.bytes.copy_within(start..end, start + stride);
+        self.len += 1;
+        self.write(at, row);
+    }
+
+    /// Removes a row, and returns it.
+    pub(super) fn remove(&mut self, at: usize) -> [u64; N] {
+        let row = self.row(at);
+        self.bytes.drain(self.offset(at)..self.offset(at + 1));
+        self.len -= 1;
+        if self.bytes.capacity() > self.offset(2 * self.len + GROWTH_ROWS) + PADDING {
+            self.bytes.shrink_to_fit();
+        }
+        row
+    }
+
+    fn offset(&self, at: usize) -> usize {
+        step();
+        at * usize::from(self.stride)
+    }
+
+    fn row(&self, at: usize) -> [u64; N] {
+        let mut offset = self.offset(at);
+        std::array::from_fn(|column| {
+            let value = self.read(offset, column);
+            offset += usize::from(self.widths[column]);
+            value
+        })
+    }
+
+    fn read(&self, offset: usize, column: usize) -> u64 {
+        let word = self.bytes[offset..].first_chunk().expect("padding follows the last row");
+        self.bases[column].wrapping_add(u64::from_le_bytes(*word) & mask(self.widths[column]))
+    }
+
+    fn write(&mut self, at: usize, row: &[u64; N]) {
+        let mut offset = self.offset(at);
+        for ((value, base), width) in row.iter().zip(self.bases).zip(self.widths) {
+            let word = self.bytes[offset..].first_chunk_mut().expect("padding follows the last row");
+            *word = (u64::from_le_bytes(*word) & !mask(width) | value.wrapping_sub(base)).to_le_bytes();
+            offset += usize::from(width);
+        }
+    }
+}
+
+/// The greatest number that fits in `width` bytes.
+fn mask(width: u8) -> u64 {
+    u64::MAX.checked_shr(64 - 8 * u32::from(width)).unwrap_or(0)
+}
