@@ -118,6 +118,13 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
         self.queue_change(Change(Op::DeleteBlobs { group, indexes }));
     }
 
+    /// Replaces blobs of committed entries with smaller ones. Not synced. The caller makes sure that none of them was
+    /// given to [`LogStore::delete_blobs`] before. `freed_bytes` is by how much they have shrunk together, which tells
+    /// the store when a compaction pays.
+    fn replace_blobs(&self, group: GroupId, blobs: Vec<(u64, Bytes)>, freed_bytes: u64) {
+        self.queue_change(Change(Op::ReplaceBlobs { group, blobs, freed_bytes }));
+    }
+
     /// Stores blobs of entries whose heads this node does not have, ahead of a snapshot that refers to them. Not
     /// synced. The blobs survive [`LogStore::truncate_after`], which openraft calls between the transfer and the
     /// installation; if the snapshot is never installed, the next [`LogStore::recover`] removes them.

@@ -28,7 +28,8 @@ impl Change {
             Op::Truncate { group, last_kept, done } => store.truncate_after(group, last_kept, done),
             Op::Purge { group, up_to, last_purged } => store.purge(group, up_to, last_purged),
             Op::DeleteBlobs { group, indexes } => store.delete_blobs(group, indexes),
-            Op::PutBlobs { group, blobs } => store.put_blobs(group, blobs),
+            // Such a store need not know of replacing: storing the blobs again has the same effect.
+            Op::PutBlobs { group, blobs } | Op::ReplaceBlobs { group, blobs, .. } => store.put_blobs(group, blobs),
             Op::Install(install) => {
                 let InstallOp { group, checkpoint, snapshot, done } = *install;
                 match snapshot {

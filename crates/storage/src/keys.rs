@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `default` | `format`; `node/` name | decimal format version; bytes |
 //! | `rlog` | group u32, index u64 | head |
-//! | `rbody` | group u32, index u64 | blob |
+//! | `rbody` | group u32, index u64 | blob; from format 3 on a replaced one may be [packed](crate::packed) |
 //! | `rmeta` | group u32, [`Tag`] u8 | vote; committed; purged index u64 + last purged; epoch u32, segment count u64, checkpoint meta |
 //! | `ckpt` | group u32, epoch u32, segment key u64 | segment |
 //!
@@ -22,6 +22,9 @@ pub(crate) const FORMAT_STAMPED: u32 = 2;
 pub(crate) const FORMAT_TARGET_SETS: u32 = 3;
 /// Key of [`FORMAT`] in the default family.
 pub(crate) const FORMAT_KEY: &[u8] = b"format";
+
+/// The first format in which blobs may be [packed](crate::packed).
+pub(crate) const FORMAT_PACKED: u32 = 3;
 
 pub(crate) const CF_DEFAULT: &str = "default";
 pub(crate) const CF_LOG: &str = "rlog";

@@ -17,6 +17,7 @@ mod error;
 mod keys;
 #[cfg_attr(not(feature = "rocks"), expect(dead_code, reason = "a part is for the store of a running node alone"))]
 mod op;
+pub mod packed;
 pub mod sim;
 
 // The store of a running node. A simulation is built without it, and so without RocksDB.

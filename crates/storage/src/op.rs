@@ -52,6 +52,11 @@ pub(crate) enum Op {
         group: GroupId,
         blobs: Vec<(u64, Bytes)>,
     },
+    ReplaceBlobs {
+        group: GroupId,
+        blobs: Vec<(u64, Bytes)>,
+        freed_bytes: u64,
+    },
     /// Removes blobs above the log's end.
     DropOrphans {
         group: GroupId,
@@ -106,7 +111,9 @@ impl Op {
         let payload = match self {
             Op::Append { records, .. } => records.iter().map(|r| r.head.len() + r.blob.len() + OVERHEAD_BYTES).sum(),
             Op::DeleteBlobs { indexes, .. } => indexes.len() * keys::ENTRY_KEY_BYTES,
-            Op::PutBlobs { blobs, .. } => blobs.iter().map(|(_, blob)| blob.len() + OVERHEAD_BYTES).sum(),
+            Op::PutBlobs { blobs, .. } | Op::ReplaceBlobs { blobs, .. } => {
+                blobs.iter().map(|(_, blob)| blob.len() + OVERHEAD_BYTES).sum()
+            }
             // A large checkpoint does not fill the queue: it is written in parts and does not hold back others.
             Op::Install(install) => install.bytes().min(CHECKPOINT_BYTES_MAX),
             Op::Value { value, .. } | Op::NodeValue { value, .. } => value.len(),
@@ -128,6 +135,7 @@ impl Op {
             | Op::Purge { group, .. }
             | Op::DeleteBlobs { group, .. }
             | Op::PutBlobs { group, .. }
+            | Op::ReplaceBlobs { group, .. }
             | Op::DropOrphans { group }
             | Op::Forget { group, .. } => Some(*group),
             Op::Install(install) => Some(install.group),
@@ -145,7 +153,11 @@ impl Op {
             | Op::Barrier { .. }
             | Op::NodeValue { .. } => true,
             Op::Value { done, .. } => done.is_some(),
-            Op::Purge { .. } | Op::DeleteBlobs { .. } | Op::PutBlobs { .. } | Op::DropOrphans { .. } => false,
+            Op::Purge { .. }
+            | Op::DeleteBlobs { .. }
+            | Op::PutBlobs { .. }
+            | Op::ReplaceBlobs { .. }
+            | Op::DropOrphans { .. } => false,
         }
     }
 
@@ -164,7 +176,11 @@ impl Op {
             }
             Op::Install(install) => Some(Done::Each(take(&mut install.done))),
             Op::Value { done, .. } => done.take().map(Done::Each),
-            Op::Purge { .. } | Op::DeleteBlobs { .. } | Op::PutBlobs { .. } | Op::DropOrphans { .. } => None,
+            Op::Purge { .. }
+            | Op::DeleteBlobs { .. }
+            | Op::PutBlobs { .. }
+            | Op::ReplaceBlobs { .. }
+            | Op::DropOrphans { .. } => None,
         }
     }
 }

@@ -19,6 +19,8 @@ pub(crate) struct Watch {
     queued_bytes: AtomicUsize,
     /// Bodies that were deleted since the store was opened.
     dead_bodies: AtomicU64,
+    /// An estimate of the bytes of bodies that were deleted or replaced since the store was opened.
+    freed_bytes: AtomicU64,
     /// Completions that were not called yet.
     waiting: AtomicU64,
     /// When work began to wait, or when the last sync since then ended. Unit: milliseconds after `epoch`.
@@ -40,6 +42,7 @@ impl Watch {
             failure: OnceLock::new(),
             queued_bytes: AtomicUsize::new(0),
             dead_bodies: AtomicU64::new(0),
+            freed_bytes: AtomicU64::new(0),
             waiting: AtomicU64::new(0),
             progress_ms: AtomicU64::new(0),
             part_unsynced: AtomicBool::new(false),
@@ -85,6 +88,16 @@ impl Watch {
 
     pub(crate) fn dead_bodies(&self) -> u64 {
         self.dead_bodies.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn bodies_freed(&self, bytes: u64) {
+        if bytes > 0 {
+            self.freed_bytes.fetch_add(bytes, Ordering::Relaxed);
+        }
+    }
+
+    pub(crate) fn freed_bytes(&self) -> u64 {
+        self.freed_bytes.load(Ordering::Relaxed)
     }
 
     /// Notes that a sync has succeeded, whoever waited for it.

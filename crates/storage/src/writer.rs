@@ -6,6 +6,7 @@
 mod batch;
 mod group_log;
 mod lane;
+mod size_samples;
 
 use std::{sync::Arc, time::Duration};
 
@@ -127,6 +128,7 @@ impl Writer {
             self.lane.offer(queued.op, &mut assembler);
         }
         let part = !self.watch.part_unsynced() && self.lane.advance(&mut assembler);
+        let freed_bytes = assembler.freed_bytes();
         let (batch, mut completions) = assembler.finish();
         if part {
             self.watch.set_part_unsynced(true);
@@ -136,6 +138,7 @@ impl Writer {
             completions.extend(self.lane.abandon());
             return Written { completions, sync: false, part: false };
         }
+        self.watch.bodies_freed(freed_bytes);
         let sync = part || completions.iter().any(|done| !matches!(done, Done::Refused(..)));
         Written { completions, sync, part }
     }

@@ -12,6 +12,8 @@
 //! The highest bit of the properties' length marks a dead letter: the broker has made its `x-death` headers itself. In
 //! all other records such headers come from a client, and mean nothing. The next bit says that there is a stamp, which
 //! names the sender; records of format 1 have none (ADR 0048).
+//!
+//! In a trimmed blob the records that no queue needs are empty, or missing at its end. The others keep their slots.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
@@ -309,6 +311,35 @@ impl Blob {
         }
         let start = if slot == 0 { 0 } else { self.end(slot - 1) };
         Ok(self.bytes.slice(offset(start)..offset(self.end(slot))))
+    }
+
+    /// Size of all records, without the table of their ends. Unit: bytes.
+    pub fn record_bytes(&self) -> usize {
+        self.table_at()
+    }
+
+    /// Returns a copy with only the records for which `is_kept` holds, each in its slot. The other slots are empty, and
+    /// those behind the last kept record are gone.
+    #[must_use]
+    pub fn trimmed(&self, is_kept: impl Fn(u32) -> bool) -> Blob {
+        let count = (0..self.count).rfind(|slot| is_kept(*slot)).map_or(0, |last| last + 1);
+        let kept = |slot: u32| {
+            let start = if slot == 0 { 0 } else { self.end(slot - 1) };
+            if is_kept(slot) { &self.bytes[offset(start)..offset(self.end(slot))] } else { &[] }
+        };
+        let bytes = (0..count).map(|slot| kept(slot).len() + 4).sum::<usize>() + 4;
+        let mut builder =
+            BlobBuilder { ends: Vec::with_capacity(offset(count)), records: BytesMut::with_capacity(bytes) };
+        for slot in 0..count {
+            builder.records.put_slice(kept(slot));
+            builder.end_slot();
+        }
+        builder.finish()
+    }
+
+    /// The bytes of the record in this slot, without a copy; `None` when there is none, or it was trimmed away.
+    pub fn kept_record(&self, slot: u32) -> Option<Bytes> {
+        self.record(slot).ok().filter(|record| !record.is_empty())
     }
 
     /// Where the records end and the table starts.

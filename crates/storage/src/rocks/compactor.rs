@@ -54,6 +54,8 @@ pub(super) struct Compactor {
     compacted_dead: Option<u64>,
     /// Number of bodies that had been deleted when the compactor last considered a flush for them.
     looked_dead: u64,
+    /// Bytes of bodies that had been deleted or replaced at the last compaction of their family.
+    compacted_freed: u64,
 }
 
 /// What RocksDB reports of a family's files.
@@ -78,6 +80,7 @@ impl Compactor {
             flushed_bytes: 0,
             compacted_dead: None,
             looked_dead: 0,
+            compacted_freed: 0,
         }
     }
 
@@ -109,7 +112,8 @@ impl Compactor {
         if self.disk.free_bytes()? < self.disk.unflushed_bytes() {
             return Ok(());
         }
-        if written - self.flushed_bytes >= FLUSH_BYTES || self.has_died_enough() {
+        let freed = self.watch.freed_bytes();
+        if written - self.flushed_bytes >= FLUSH_BYTES || self.has_died_enough() || self.has_freed_enough(freed) {
             self.flushed_bytes = written;
             self.disk.flush_all()?;
         }
@@ -121,7 +125,7 @@ impl Compactor {
                 self.disk.compact(name, family, tables);
             }
         }
-        self.tidy_bodies();
+        self.tidy_bodies(freed);
         Ok(())
     }
 
@@ -137,14 +141,24 @@ impl Compactor {
         self.disk.tables(family).is_worth_it(dead, || self.disk.is_empty(family))
     }
 
-    fn tidy_bodies(&mut self) {
+    /// Whether enough bytes of bodies were deleted or replaced to make a compaction worth it, however few bodies these
+    /// were. It rewrites table files only, so their size is its cost.
+    fn has_freed_enough(&self, freed: u64) -> bool {
+        let since = freed - self.compacted_freed;
+        since >= COMPACT_BYTES && since >= self.disk.tables(self.disk.families().body).bytes / DEAD_PARTS
+    }
+
+    /// `freed` is the number of bytes that had been deleted or replaced before the last flush.
+    fn tidy_bodies(&mut self, freed: u64) {
         let family = self.disk.families().body;
         let before = self.disk.tables(family);
         let died = self.watch.dead_bodies();
         let dead = self.compacted_dead.map(|counted| died - counted);
-        if before.has_tombstones() && before.is_worth_it(dead, || self.disk.is_empty(family)) {
+        if self.has_freed_enough(freed)
+            || (before.has_tombstones() && before.is_worth_it(dead, || self.disk.is_empty(family)))
+        {
             self.disk.compact("rbody", family, before);
-            self.compacted_dead = Some(died);
+            (self.compacted_dead, self.compacted_freed) = (Some(died), freed);
         }
         let (disk, watch, end) = (&self.disk, &self.watch, &self.end);
         let (begun, written) = (Instant::now(), disk.wal_bytes());

@@ -106,6 +106,12 @@ impl Disk {
         self.db.cancel_all_background_work(false);
     }
 
+    /// Whether the folder is known to have at least this format, so that no version opens it that cannot read that one.
+    pub(crate) fn has_format(&self, least: u32) -> bool {
+        let found = self.db.get(keys::FORMAT_KEY).ok().flatten();
+        found.and_then(|found| str::from_utf8(&found).ok()?.parse::<u32>().ok()).is_some_and(|found| found >= least)
+    }
+
     /// Index up to which the group's log was purged, with the log id that was given for it.
     pub(crate) fn purged(&self, group: GroupId) -> Result<Option<(u64, Vec<u8>)>, Error> {
         let Some(value) = self.meta(group, Tag::Purged)? else { return Ok(None) };

@@ -13,6 +13,7 @@ use crate::{
     Checkpoint, Error, GroupState, LogRecord,
     keys::{self, CurrentCheckpoint, Tag},
     options::MIB,
+    packed,
 };
 
 const READ_LOG: &str = "reading a log";
@@ -142,7 +143,7 @@ impl Disk {
 
     pub(super) fn read_blob(&self, group: GroupId, index: u64) -> Result<Option<Bytes>, Error> {
         let blob = self.db.get_pinned_cf(self.families().body, keys::entry(group, index));
-        Ok(blob.map_err(|e| Error::disk(READ_BLOB, e))?.map(|blob| Bytes::copy_from_slice(&blob)))
+        blob.map_err(|e| Error::disk(READ_BLOB, e))?.map(|blob| unpacked(group, &blob)).transpose()
     }
 
     pub(super) fn read_checkpoint(&self, group: GroupId) -> Result<Option<Checkpoint>, Error> {
@@ -186,10 +187,15 @@ fn blob_at(blobs: &mut DBRawIterator<'_>, group: GroupId, index: u64) -> Result<
     loop {
         match item(blobs, group, READ_BLOB)? {
             Some((found, _)) if found < index => blobs.next(),
-            Some((found, blob)) if found == index => return Ok(Bytes::copy_from_slice(blob)),
+            Some((found, blob)) if found == index => return unpacked(group, blob),
             Some(_) | None => return Ok(Bytes::new()),
         }
     }
+}
+
+/// The blob that a stored value stands for.
+fn unpacked(group: GroupId, value: &[u8]) -> Result<Bytes, Error> {
+    packed::unpack(Bytes::copy_from_slice(value)).ok_or(Error::Damaged { group, what: "a packed blob is cut short" })
 }
 
 /// The entry under the iterator, `None` at its end.

@@ -37,6 +37,25 @@ fn count(store: &RocksStore, family: &str) -> usize {
 }
 
 #[test]
+fn a_replaced_blob_is_packed_only_in_a_folder_that_older_versions_do_not_open() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = open(folder.path()).unwrap();
+    append(&store, 1..3, 8000);
+    let blob = Bytes::from([9, 0, 0, 0].repeat(1000));
+    let stored_bytes = |index| {
+        store.replace_blobs(GROUP, vec![(index, blob.clone())], 4000);
+        wait(|done| store.barrier(done));
+        assert_eq!(store.read_blob(GROUP, index).unwrap().unwrap(), blob);
+        assert_eq!(store.read_log(GROUP, index..index + 1, 1).unwrap()[0].blob, blob);
+        store.disk.db.get_cf(store.disk.families().body, keys::entry(GROUP, index)).unwrap().unwrap().len()
+    };
+    store.mark_stamped().unwrap();
+    assert_eq!(stored_bytes(1), 4000);
+    store.mark_target_sets().unwrap();
+    assert!(stored_bytes(2) < 50);
+}
+
+#[test]
 fn a_folder_of_another_format_is_refused_with_both_versions() {
     let folder = tempfile::tempdir().unwrap();
     open(folder.path()).unwrap().mark_stamped().unwrap();

@@ -56,6 +56,7 @@ impl State {
                     group.staged.insert(*index);
                 }
             }
+            Op::ReplaceBlobs { blobs, .. } => group.blobs.extend(blobs.iter().cloned()),
             Op::DropOrphans { .. } => {
                 let end = group.next().unwrap_or(0);
                 group.blobs.retain(|index, _| *index < end);

@@ -11,6 +11,7 @@ use crate::{
     index_runs::{Run, gaps, runs},
     keys::{self, CurrentCheckpoint, Tag},
     op::{InstallOp, Op, SnapshotOp},
+    packed,
     rocks::{Disk, Families},
 };
 
@@ -20,15 +21,22 @@ const RANGE_DELETE_MIN: u64 = 256;
 
 /// A batch in the making, with the completions of its operations.
 pub(super) struct Assembler<'a> {
+    disk: &'a Disk,
     families: Families<'a>,
     logs: &'a mut GroupLogs,
     batch: WriteBatch,
     completions: Vec<Done>,
+    freed_bytes: u64,
 }
 
 impl<'a> Assembler<'a> {
     pub(super) fn new(disk: &'a Disk, logs: &'a mut GroupLogs, batch: WriteBatch) -> Self {
-        Assembler { families: disk.families(), logs, batch, completions: Vec::new() }
+        Assembler { disk, families: disk.families(), logs, batch, completions: Vec::new(), freed_bytes: 0 }
+    }
+
+    /// An estimate of the bytes of blobs that the batch deletes or replaces.
+    pub(super) fn freed_bytes(&self) -> u64 {
+        self.freed_bytes
     }
 
     pub(super) fn finish(self) -> (WriteBatch, Vec<Done>) {
@@ -55,6 +63,7 @@ impl<'a> Assembler<'a> {
             Op::Purge { group, up_to, last_purged } => self.purge(group, up_to, &last_purged),
             Op::DeleteBlobs { group, indexes } => self.delete_blobs(group, indexes),
             Op::PutBlobs { group, blobs } => self.put_blobs(group, &blobs),
+            Op::ReplaceBlobs { group, blobs, freed_bytes } => self.replace_blobs(group, blobs, freed_bytes),
             Op::DropOrphans { group } => self.drop_orphans(group),
             Op::Install(install) => self.install(*install),
             Op::Forget { group, done } => {
@@ -80,6 +89,7 @@ impl<'a> Assembler<'a> {
             self.batch.put_cf(self.families.log, key, &record.head);
             if !record.blob.is_empty() {
                 self.batch.put_cf(self.families.body, key, &record.blob);
+                log.sizes.add(record.index, record.blob.len());
             } else if log.staged.contains(record.index) {
                 // A blob of a transfer that came to nothing is not this entry's.
                 self.batch.delete_cf(self.families.body, key);
@@ -99,6 +109,7 @@ impl<'a> Assembler<'a> {
             let gone = Run { first, last };
             let bodies = log.staged.gaps(gone);
             log.truncate(last_kept);
+            self.freed_bytes += log.sizes.remove(gone);
             delete_run(&mut self.batch, self.families.log, group, gone);
             for run in bodies {
                 delete_run(&mut self.batch, self.families.body, group, run);
@@ -125,7 +136,9 @@ impl<'a> Assembler<'a> {
         if !indexes.is_sorted() {
             indexes.sort_unstable();
         }
+        let log = self.logs.get(group);
         for run in runs(&indexes) {
+            self.freed_bytes += log.sizes.remove(run);
             delete_run(&mut self.batch, self.families.body, group, run);
         }
     }
@@ -136,6 +149,15 @@ impl<'a> Assembler<'a> {
             log.staged.insert(*index);
             self.batch.put_cf(self.families.body, keys::entry(group, *index), blob);
         }
+    }
+
+    fn replace_blobs(&mut self, group: GroupId, blobs: Vec<(u64, Bytes)>, freed_bytes: u64) {
+        let may_pack = self.disk.has_format(keys::FORMAT_PACKED);
+        for (index, blob) in blobs {
+            let value = if may_pack { packed::pack(blob) } else { blob };
+            self.batch.put_cf(self.families.body, keys::entry(group, index), value);
+        }
+        self.freed_bytes += freed_bytes;
     }
 
     fn drop_orphans(&mut self, group: GroupId) {
@@ -215,6 +237,7 @@ impl<'a> Assembler<'a> {
         let end = log.last.max(log.purged).max(log.staged.last()).map(|last| last.min(snapshot.up_to));
         if let Some(last) = end {
             for run in gaps(Run { first: 0, last }, runs(&snapshot.live)) {
+                self.freed_bytes += log.sizes.remove(run);
                 delete_run(&mut self.batch, self.families.body, group, run);
             }
         }

@@ -5,6 +5,7 @@ use std::collections::{HashMap, hash_map::Entry};
 
 use types::GroupId;
 
+use super::size_samples::SizeSamples;
 use crate::{Error, index_runs::IndexRuns, rocks::Disk};
 
 /// The writer's knowledge of one group, including what is in the batch that it assembles.
@@ -20,6 +21,8 @@ pub(crate) struct GroupLog {
     pub(crate) next_epoch_unclean: bool,
     /// Indexes of blobs that were stored without heads, and that no append or snapshot has taken over yet.
     pub(crate) staged: IndexRuns,
+    /// A sample of the sizes of its blobs.
+    pub(super) sizes: SizeSamples,
 }
 
 impl GroupLog {

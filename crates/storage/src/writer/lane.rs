@@ -123,6 +123,7 @@ fn relies_on_checkpoint(op: &Op) -> bool {
         | Op::Truncate { .. }
         | Op::DeleteBlobs { .. }
         | Op::PutBlobs { .. }
+        | Op::ReplaceBlobs { .. }
         | Op::DropOrphans { .. }
         | Op::Barrier { .. }
         | Op::NodeValue { .. } => false,
@@ -148,6 +149,7 @@ fn follows(earlier: &Op, op: &Op, next: Option<u64>) -> bool {
         | Op::Truncate { .. }
         | Op::DeleteBlobs { .. }
         | Op::PutBlobs { .. }
+        | Op::ReplaceBlobs { .. }
         | Op::DropOrphans { .. }
         | Op::Barrier { .. }
         | Op::NodeValue { .. } => true,

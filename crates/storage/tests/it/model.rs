@@ -35,6 +35,7 @@ enum Step {
         beyond: bool,
     },
     DeleteBlobs(Vec<u64>),
+    ReplaceBlobs(Vec<u64>),
     /// Stages blobs from an index on that lies so far before four above the log's end.
     PutBlobs {
         before: u64,
@@ -64,6 +65,7 @@ fn step() -> impl Strategy<Value = Step> {
         3 => (prop_oneof![0..5_u64, Just(300)], prop::bool::weighted(0.1))
             .prop_map(|(below, beyond)| Step::Purge { below, beyond }),
         3 => prop::collection::vec(0..60_u64, 0..20).prop_map(Step::DeleteBlobs),
+        2 => prop::collection::vec(0..60_u64, 0..5).prop_map(Step::ReplaceBlobs),
         1 => (0..300_u64, 256..300_u64).prop_map(|(from, count)| Step::DeleteBlobs((from..from + count).collect())),
         2 => (0..8_u64, 1..6_u64).prop_map(|(before, count)| Step::PutBlobs { before, count }),
         2 => (0..4_u64, prop::bool::weighted(0.2)).prop_map(|(segments, large)| Step::Checkpoint { segments, large }),
@@ -128,6 +130,11 @@ impl Pair {
                 self.ends[group].purge(up_to);
             }
             Step::DeleteBlobs(indexes) => self.both(|s| s.delete_blobs(id, indexes.clone())),
+            Step::ReplaceBlobs(indexes) => {
+                let there = indexes.iter().filter(|index| self.sim.read_blob(id, **index).unwrap().is_some());
+                let blobs: Vec<_> = there.map(|index| (*index, Bytes::from(format!("less {salt}")))).collect();
+                self.both(|s| s.replace_blobs(id, blobs.clone(), 1));
+            }
             Step::PutBlobs { before, count } => {
                 let from = (end.next() + 4).saturating_sub(*before);
                 let blobs: Vec<_> =

@@ -105,6 +105,36 @@ fn one_message_that_is_never_settled_holds_nothing_but_itself() {
 }
 
 #[test]
+fn space_comes_back_of_blobs_that_were_replaced_with_small_ones() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = open(folder.path());
+    fill(&store, 64 << 10);
+    until("the backlog is in files", || store.statistics().blob_files_bytes > 80 * MIB);
+    store.replace_blobs(A, (1..=ENTRIES).map(|index| (index, vec![1; 50].into())).collect(), ENTRIES << 16);
+    barrier(&*store);
+    shrinks(&store);
+    assert_eq!(store.read_blob(A, 7).unwrap().unwrap(), vec![1; 50]);
+}
+
+#[test]
+fn space_comes_back_of_a_few_large_messages_among_many_small_ones() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = open(folder.path());
+    // After its first compaction the store counts what is deleted, and no longer compacts in order to find out.
+    append(&*store, A, records(1..21, 1 << 20));
+    until("the first messages are in files", || store.statistics().blob_files_bytes >= 20 * MIB);
+    store.delete_blobs(A, (1..21).collect());
+    barrier(&*store);
+    until("the first messages are gone", || store.statistics().blob_files_bytes < MIB);
+    append(&*store, A, records(21..5000, 50));
+    append(&*store, A, records(5000..5020, 4 << 20));
+    until("the backlog is in files", || store.statistics().blob_files_bytes >= 80 * MIB);
+    store.delete_blobs(A, (5000..5020).collect());
+    barrier(&*store);
+    until("the large messages are gone", || store.statistics().blob_files_bytes < MIB);
+}
+
+#[test]
 fn what_lives_among_the_dead_is_moved_when_the_store_is_quiet() {
     let folder = tempfile::tempdir().unwrap();
     let store = open(folder.path());

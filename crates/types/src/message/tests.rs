@@ -24,6 +24,15 @@ fn messages() -> impl Strategy<Value = Vec<Parts>> {
 
 proptest! {
     #[test]
+    fn a_trimmed_blob_has_the_kept_records_in_their_slots_and_no_others(messages in messages(), kept in any::<u8>()) {
+        let (blob, is_kept) = (build(&messages), |slot: u32| u32::from(kept) >> slot & 1 == 1);
+        let trimmed = Blob::from_bytes(blob.trimmed(is_kept).as_bytes().clone()).expect("own blob");
+        let expected: Vec<_> = (0..9).map(|slot| blob.kept_record(slot).filter(|_| is_kept(slot))).collect();
+        prop_assert_eq!(trimmed.record_bytes(), expected.iter().flatten().map(Bytes::len).sum::<usize>());
+        prop_assert_eq!((0..9).map(|slot| trimmed.kept_record(slot)).collect::<Vec<_>>(), expected);
+    }
+
+    #[test]
     fn records_come_out_of_a_blob_as_they_went_in(messages in messages()) {
         let blob = Blob::from_bytes(build(&messages).as_bytes().clone()).expect("own blob");
         prop_assert_eq!(blob.slot_count(), u32::try_from(messages.len()).unwrap());
