@@ -126,14 +126,20 @@ pub(crate) fn snapshot_meta_bytes(meta: &SnapshotMeta) -> Bytes {
     bytes.freeze()
 }
 
-pub(crate) fn snapshot_meta(mut bytes: Bytes) -> Result<SnapshotMeta, DecodeError> {
+pub(crate) fn snapshot_meta(bytes: Bytes) -> Result<SnapshotMeta, DecodeError> {
+    checkpoint_meta(bytes).map(|(meta, _)| meta)
+}
+
+/// Decodes the description of a checkpoint, and returns the machine's notes that follow it. Versions without notes
+/// ignore these bytes.
+pub(crate) fn checkpoint_meta(mut bytes: Bytes) -> Result<(SnapshotMeta, Bytes), DecodeError> {
     if bytes.is_empty() || bytes.get_u8() != VERSION {
         return Err(DecodeError::new("snapshot meta"));
     }
     let last_log_id = take_log_id(&mut bytes)?;
     let at = take_log_id(&mut bytes)?;
     let membership = take_membership(&mut bytes)?;
-    Ok(SnapshotMeta { last_log_id, last_membership: StoredMembership::new(at, membership) })
+    Ok((SnapshotMeta { last_log_id, last_membership: StoredMembership::new(at, membership) }, bytes))
 }
 
 fn put_log_id(bytes: &mut BytesMut, id: Option<&LogId>) {

@@ -19,6 +19,17 @@ pub(crate) struct EntryAt {
     pub leading: bool,
 }
 
+/// A machine's state as it goes into a checkpoint.
+pub(crate) struct Encoded {
+    /// The state, as [`Machine::snapshot`] returns it.
+    pub segments: Vec<(u64, Bytes)>,
+    /// What only this replica needs after a restart. It is not part of a snapshot.
+    pub notes: Bytes,
+}
+
+/// A state that no later entry changes. Calling it encodes the state, which may take long.
+pub(crate) type Frozen = Box<dyn FnOnce() -> Encoded + Send + Sync>;
+
 /// A deterministic machine, together with the code that acts on its effects while this node leads.
 pub(crate) trait Machine: Send + 'static {
     /// Applies one batch.
@@ -38,6 +49,17 @@ pub(crate) trait Machine: Send + 'static {
     /// # Errors
     /// When the pieces are not a snapshot of this machine.
     fn restore(&mut self, segments: Vec<(u64, Bytes)>) -> Result<(), proto::DecodeError>;
+
+    /// Returns the state for a checkpoint. A machine whose state can be large leaves the encoding to the caller, so that
+    /// it does not hold up the entries that follow.
+    fn freeze(&self) -> Frozen {
+        let segments = self.snapshot();
+        Box::new(move || Encoded { segments, notes: Bytes::new() })
+    }
+
+    /// Called after [`Machine::restore`] with the [`Encoded::notes`] of the checkpoint. They are empty for a snapshot of
+    /// another replica, and for a checkpoint of a version without notes.
+    fn restore_notes(&mut self, _notes: &[u8]) {}
 
     /// Returns a hash of the whole state, by which replicas are compared.
     fn digest(&self) -> u64;

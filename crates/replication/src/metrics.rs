@@ -10,6 +10,7 @@ const APPLIED_MESSAGES: &str = "quorate_replication_applied_messages_total";
 const DELIVERED: &str = "quorate_replication_delivered_messages_total";
 const ELECTIONS: &str = "quorate_replication_leaderships_total";
 const SNAPSHOTS: &str = "quorate_replication_snapshots_installed_total";
+const TRIMMED: &str = "quorate_replication_trimmed_bytes_total";
 const REPLAYED: &str = "quorate_replication_replayed_messages_total";
 const REPLAY_PAUSED: &str = "quorate_replication_replay_paused_ms_total";
 const LED: &str = "quorate_replication_groups_led";
@@ -34,6 +35,11 @@ pub const METRICS: &[Metric] = &[
         SNAPSHOTS,
         Unit::Count,
         "Times that a replica on this node took over the state of another one, since the log it needed was gone",
+    ),
+    Metric::counter(
+        TRIMMED,
+        Unit::Bytes,
+        "Bytes of consumed messages that this node removed from log entries in which other messages still wait",
     ),
     Metric::counter(
         REPLAYED,
@@ -95,6 +101,10 @@ pub(crate) fn replayed(messages: usize) {
 
 pub(crate) fn replay_paused(time: Duration) {
     counter!(REPLAY_PAUSED).increment(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
+}
+
+pub(crate) fn trimmed(bytes: u64) {
+    counter!(TRIMMED).increment(bytes);
 }
 
 pub(crate) fn leadership() {

@@ -13,3 +13,4 @@ pub(crate) mod local;
 pub(crate) mod reconcile;
 pub(crate) mod settings;
 pub(crate) mod shard;
+pub(crate) mod trim;

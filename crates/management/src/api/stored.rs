@@ -1,4 +1,7 @@
 //! Finds stored messages that were altered: each node hashes what its own store holds, and the hashes are compared.
+//!
+//! Replicas trim the records of consumed messages from an entry at different times. So an entry whose copies differ is
+//! compared message by message, and a record that only some of them still have is no finding.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -69,7 +72,9 @@ pub(super) async fn verify(State(app): State<App>, Query(asked): Query<StoredQue
         let copies = copies(&answers, index);
         *(if copies.len() > 1 { &mut compared } else { &mut alone }) += 1;
         if let Some((nodes, _)) = dissent(&copies) {
-            altered = altered_messages(&app, StoredQuestion { from: index, messages: true, ..question }, &nodes).await;
+            let question = StoredQuestion { from: index, messages: true, ..question };
+            let is_lost = copies.iter().any(|(_, copy)| copy.hash == item(&[], Value::Null).hash);
+            altered = altered_messages(&ask_all(&app, question).await.0, question, is_lost.then_some(&nodes[..]));
             next = Some(index + 1);
             break;
         }
@@ -80,13 +85,13 @@ pub(super) async fn verify(State(app): State<App>, Query(asked): Query<StoredQue
     found(&json!({"compared": compared, "alone": alone, "altered": altered, "silent": silent, "next": next}))
 }
 
-/// Describes the messages of an entry that differs on these nodes, or the entry if they cannot be told apart.
-async fn altered_messages(app: &App, question: StoredQuestion, nodes: &[&str]) -> Vec<Value> {
-    let (answers, _) = ask_all(app, question).await;
+/// Describes the messages of an entry that differ. If none does, and a node lacks records that are needed (`lost` then
+/// names the nodes whose copies differ), describes the entry.
+fn altered_messages(answers: &Answers, question: StoredQuestion, lost: Option<&[&str]>) -> Vec<Value> {
     let finding = |nodes: &[&str], message: &Value| json!({"nodes": nodes, "group": question.group, "entry": question.from, "message": message});
-    let differing = numbers(&answers).into_iter().filter_map(|slot| dissent(&copies(&answers, slot)));
+    let differing = numbers(answers).into_iter().filter_map(|slot| dissent(&copies(answers, slot)));
     let findings: Vec<_> = differing.map(|(nodes, usual)| finding(&nodes, &usual.about)).collect();
-    if findings.is_empty() { vec![finding(nodes, &Value::Null)] } else { findings }
+    lost.filter(|_| findings.is_empty()).map_or(findings, |nodes| vec![finding(nodes, &Value::Null)])
 }
 
 /// Returns the answers, and the names of the nodes that gave none.
@@ -123,7 +128,7 @@ fn dissent<'a>(copies: &[(&'a str, &'a Item)]) -> Option<(Vec<&'a str>, &'a Item
 fn messages(blob: Bytes) -> BTreeMap<u64, Item> {
     let blob = Blob::from_bytes(blob).unwrap_or_default();
     let described = (0..blob.slot_count()).filter_map(|slot| {
-        let record = blob.record(slot).ok()?;
+        let record = blob.kept_record(slot)?;
         let about = Stamped::decode(record.clone()).ok().map(|Stamped { message, stamp }| {
             let [exchange, routing_key] = [message.exchange, message.routing_key].map(|name| name.to_string());
             json!({"exchange": exchange, "routing_key": routing_key, "sender": senders::of_stamp(&stamp)})
@@ -140,6 +145,30 @@ fn item(bytes: &[u8], about: Value) -> Item {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn blob(bodies: [&'static [u8]; 3]) -> Blob {
+        let mut builder = types::BlobBuilder::default();
+        for body in bodies {
+            let body = [Bytes::from_static(body)];
+            builder.push(&types::RecordParts { exchange: b"", routing_key: b"", properties: &[0, 0], body: &body });
+        }
+        builder.finish()
+    }
+
+    #[test]
+    fn a_trimmed_copy_is_no_finding_but_an_altered_or_lost_one_is() {
+        let whole = blob([b"job", b"note", b"job"]);
+        let named = |third: Blob, lost: Option<&[&str]>| {
+            let hashes = |blob: &Blob| Hashes { items: messages(blob.as_bytes().clone()), next: None };
+            let answers =
+                [("a", &whole), ("b", &whole), ("c", &third)].map(|(node, blob)| (node.to_owned(), hashes(blob)));
+            let findings = altered_messages(&answers.into(), StoredQuestion::default(), lost);
+            findings.iter().map(|finding| finding["nodes"].to_string()).collect::<String>()
+        };
+        assert_eq!(named(whole.trimmed(|slot| slot == 1), None), "");
+        assert_eq!(named(blob([b"job", b"nose", b"job"]).trimmed(|slot| slot == 1), None), r#"["c"]"#);
+        assert_eq!(named(Blob::default(), Some(&["c"])), r#"["c"]"#);
+    }
 
     #[test]
     fn the_minority_is_named_and_without_a_majority_all_are() {

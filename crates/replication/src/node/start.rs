@@ -41,13 +41,14 @@ use crate::{
         effects::{self, Blobs, EffectQueue, Effects, StoredBlobs},
         local::{Bodies, LocalGroup, LocalSupervisor},
         shard::ShardMachine,
+        trim::{self, Ledger, Replica, Trimmer},
     },
     raft::{
         batcher::{Batcher, Route},
         entry_cache::EntryCache,
         group::{Context, Group},
     },
-    rounds::Rounds,
+    rounds::{self, Rounds},
 };
 
 /// Key of the mark that all groups which this node founds were created. From then on, a group without data is one of
@@ -209,13 +210,14 @@ impl Inner {
 
     fn start_local(&self, context: &Context) {
         let group = GroupId::local(self.identity.node);
-        let bodies = Bodies::default();
+        let (bodies, ledger) = (Bodies::default(), Arc::<Ledger>::default());
         let effects = Arc::clone(&self.local_effects);
         let kind = || TaskKind::Critical(context.shutdown.clone());
         let local = LocalGroup {
             queue: Arc::clone(&self.routes.local),
             machine: Arc::clone(&self.local_machine),
             bodies: Arc::clone(&bodies),
+            ledger: Arc::clone(&ledger),
             effects: Arc::clone(&effects),
             health: Arc::clone(&self.health),
         };
@@ -234,6 +236,8 @@ impl Inner {
         };
         let supervising = until(supervisor.run(), context.shutdown.clone());
         telemetry::task::spawn(kind(), "supervisor of the memory group", supervising);
+        let replica = Replica::Memory { machine: Arc::clone(&self.local_machine), ledger, bodies: Arc::clone(&bodies) };
+        start_trimmer(context, group, replica, Arc::clone(&effects), trim::MEMORY_ROUND);
         let effects = self.effects(group, effects, Arc::new(bodies), Arc::default());
         telemetry::task::spawn(kind(), "effects of the memory group", until(effects.run(), context.shutdown.clone()));
     }
@@ -293,12 +297,15 @@ impl Inner {
             Arc::clone(&context.store),
         );
         let blobs = Arc::new(StoredBlobs { group: id, store: Arc::clone(&context.store) });
-        let effects = self.effects(id, queue, blobs, Arc::clone(&cache));
+        let effects = self.effects(id, Arc::clone(&queue), blobs, Arc::clone(&cache));
         let kind = || TaskKind::Critical(context.shutdown.clone());
         let run = until(effects.run(), context.shutdown.clone());
         telemetry::task::spawn(kind(), format!("effects of group {id}"), run);
         let group = Group::open(context, id, machine, batcher, cache, founding).await?;
         self.shards.write().insert(id, Arc::clone(&group));
+        let replica = Replica::Stored { machine: Arc::clone(&group.machine), store: Arc::clone(&context.store) };
+        // A node that is set to give back the space of its log sooner does the same with that of its blobs.
+        start_trimmer(context, id, replica, queue, trim::DISK_ROUND.min(context.config.checkpoints.age));
         let ticker = until(Ticker { group: Arc::clone(&group), deadlines }.run(), context.shutdown.clone());
         telemetry::task::spawn(kind(), format!("ticker of group {id}"), ticker);
         let supervisor = self.supervisor(context, group);
@@ -323,6 +330,12 @@ impl Inner {
             kept: K::default(),
         }
     }
+}
+
+fn start_trimmer(context: &Context, group: GroupId, replica: Replica, effects: Arc<EffectQueue>, period: Duration) {
+    let trimmer = Trimmer { group, replica, effects, is_inline: context.store.is_in_memory() };
+    let run = until(trimmer.run(context.rounds, period.max(rounds::SHORT)), context.shutdown.clone());
+    telemetry::task::spawn(TaskKind::Critical(context.shutdown.clone()), format!("trimmer of group {group}"), run);
 }
 
 /// Runs a task's loop until the node stops.

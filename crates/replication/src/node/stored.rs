@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
-use types::GroupId;
+use bytes::Bytes;
+use types::{Blob, GroupId};
 
 use crate::{
     api::{BoxFuture, StoredEntries},
     blocking,
     machine::Machine,
     node::Replication,
+    queues::trim::LiveSlots,
 };
 
 /// Most entries of a page, and the bytes after which it ends: a disk reads so much in well under a second.
@@ -32,8 +34,16 @@ impl Replication {
                 page.blobs.push((index, blob));
             }
             // Some were consumed meanwhile, and are rightly gone.
-            let still = live();
-            page.blobs.retain(|(index, _)| still.binary_search(index).is_ok());
+            let queues = group.as_ref().map(|group| group.machine.lock().queues().clone()).unwrap_or_default();
+            page.blobs.retain(|(index, _)| queues.reference_count(*index) > 0);
+            // A trimmed blob lacks records, too. One that lacks a record which is needed counts as lost.
+            let (needed, _) = LiveSlots::find(&queues, page.blobs.iter().map(|(index, _)| *index));
+            for ((_, bytes), needed) in page.blobs.iter_mut().zip(needed) {
+                let blob = Blob::from_bytes(bytes.clone()).unwrap_or_default();
+                if needed.iter().any(|slot| blob.kept_record(slot).is_none()) {
+                    *bytes = Bytes::new();
+                }
+            }
             Ok(page)
         };
         Box::pin(async move { blocking::read(is_in_memory, read).await.map_err(|error| error.to_string())? })

@@ -63,6 +63,7 @@ impl Effects {
                     Effect::Anew(node) => self.behind.forget(node),
                     Effect::Pause(consumer, queue) => self.behind.insert(consumer, queue),
                     Effect::More(consumer, queue, part) => self.go_on(consumer, queue, part).await,
+                    Effect::Barrier(done) => done.send(()).unwrap_or_default(),
                 }
             }
         }

@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use queue::{At, Command, Outcome};
 use tokio::sync::Notify;
@@ -24,16 +25,20 @@ use crate::{
         deadlines::{self, Pace},
         effects::{Blobs, Effect, EffectQueue},
         reconcile::Reconcile,
+        trim::Ledger,
     },
     raft::{batcher::Submission, group_time::GroupTime},
     rounds::Rounds,
 };
 
-/// Message bodies in this node's memory, by the number of their batch.
-pub(crate) type Bodies = Arc<Mutex<BTreeMap<u64, Blob>>>;
+/// Message bodies in this node's memory, by the number of their batch. A blob that was trimmed may be packed.
+pub(crate) type Bodies = Arc<Mutex<BTreeMap<u64, Bytes>>>;
 
 /// Most chunks of one batch.
 const BATCH_MAX: usize = 512;
+/// A blob below this size gets memory of its own. As it comes it may be a slice of a much larger buffer, which it would
+/// keep for as long as it waits. Unit: bytes.
+const SHARED_BYTES_MIN: usize = 32 * 1024;
 
 #[derive(Debug, Default)]
 pub(crate) struct LocalQueue {
@@ -54,6 +59,7 @@ pub(crate) struct LocalGroup {
     pub queue: Arc<LocalQueue>,
     pub machine: Arc<Mutex<queue::Machine>>,
     pub bodies: Bodies,
+    pub ledger: Arc<Ledger>,
     pub effects: Arc<EffectQueue>,
     pub health: Arc<Health>,
 }
@@ -131,17 +137,24 @@ impl LocalGroup {
         }
         let blob = Blob::concat(&blobs);
         if blob.slot_count() > 0 {
-            self.bodies.lock().insert(index, blob);
+            let bytes = blob.as_bytes();
+            let is_copied = blobs.len() == 1 && bytes.len() < SHARED_BYTES_MIN;
+            self.bodies.lock().insert(index, if is_copied { Bytes::copy_from_slice(bytes) } else { bytes.clone() });
         }
         let mut outcome = Outcome::default();
-        self.machine.lock().apply_entry(At { index, proposed_at: self.time() }, &chunks, &mut outcome);
+        let proposed_at = self.time();
+        // Whoever sees the new state finds its outcome in the queue of effects.
+        let mut machine = self.machine.lock();
+        machine.apply_entry(At { index, proposed_at }, &chunks, &mut outcome);
+        self.ledger.applied(index, blob.slot_count(), &blob);
         self.effects.push(Effect::Outcome(outcome));
     }
 }
 
 impl Blobs for Bodies {
-    fn read(&self, index: u64) -> Result<Option<bytes::Bytes>, storage::Error> {
-        Ok(self.lock().get(&index).map(|blob| blob.as_bytes().clone()))
+    fn read(&self, index: u64) -> Result<Option<Bytes>, storage::Error> {
+        let kept = self.lock().get(&index).cloned();
+        Ok(kept.and_then(storage::packed::unpack))
     }
 
     fn delete(&self, indexes: Vec<u64>) {

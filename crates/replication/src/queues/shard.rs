@@ -4,18 +4,19 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use queue::{At, Chunk, Command, Outcome, StreamFacts, StreamQuestion, StreamStart};
+use queue::{At, Chunk, Command, Mark, Outcome, StreamFacts, StreamQuestion, StreamStart};
 use storage::LogStore;
 use tokio::sync::{Notify, watch};
 use types::{ConsumerKey, GroupId, NodeId, QueueId, Timestamp};
 
 use crate::{
     api::Pace,
-    machine::{EntryAt, Machine},
+    machine::{Encoded, EntryAt, Frozen, Machine},
     metrics,
     queues::{
         deadlines::{self, Deadlines},
         effects::{Effect, EffectQueue, MESSAGE_OVERHEAD, PART_BYTES},
+        trim::Ledger,
     },
     raft::batcher::{self, Batcher},
     raft_types::Batch,
@@ -28,6 +29,8 @@ pub(crate) struct ShardMachine {
     effects: Arc<EffectQueue>,
     deadlines: Arc<Deadlines>,
     store: Arc<dyn LogStore>,
+    /// The entries whose blobs may need trimming.
+    ledger: Arc<Ledger>,
     /// The streams at whose ends readers wait. These wake when the sender is dropped.
     awaited: BTreeMap<QueueId, watch::Sender<()>>,
     /// The streams whose consumers are watched, in the same way.
@@ -57,6 +60,7 @@ impl ShardMachine {
             effects,
             deadlines,
             store,
+            ledger: Arc::default(),
             awaited: BTreeMap::new(),
             watched: BTreeMap::new(),
             cost: 0,
@@ -85,7 +89,10 @@ impl ShardMachine {
         for command in chunks.iter().flat_map(|chunk| &chunk.commands) {
             match command {
                 Command::Enqueue(enqueue) => enqueue.runs.iter().for_each(|run| drop(self.awaited.remove(&run.queue))),
-                Command::Forget { .. } => self.awaited.retain(|_, readers| !readers.is_closed()),
+                // Each stored offset forgets a mark, and must not cost a walk over all streams.
+                Command::Forget { queues } if !queues.iter().copied().all(Mark::is_row) => {
+                    self.awaited.retain(|_, readers| !readers.is_closed());
+                }
                 Command::Attach { queue, .. } | Command::Detach { queue, .. } | Command::Credit { queue, .. } => {
                     self.watched.remove(queue);
                 }
@@ -98,6 +105,11 @@ impl ShardMachine {
     /// Returns the queue machine, for reading.
     pub(crate) fn queues(&self) -> &queue::Machine {
         &self.queues
+    }
+
+    /// Returns what is known about the entries whose blobs may need trimming.
+    pub(crate) fn ledger(&self) -> &Arc<Ledger> {
+        &self.ledger
     }
 
     /// Sends everything that the sessions of `node` hold to that node again, because its link was down.
@@ -155,6 +167,8 @@ impl Machine for ShardMachine {
         }
         let costs = chunks.iter().flat_map(|chunk| &chunk.commands).map(Command::cost);
         self.cost = costs.fold(self.cost, usize::saturating_add);
+        let slots = chunks.iter().fold(0, |slots, chunk| chunk.slots.saturating_add(slots));
+        self.ledger.applied(at.index, slots, &batch.blob);
         metrics::applied(batch.blob.slot_count());
         if at.leading {
             self.effects.push(Effect::Outcome(outcome));
@@ -197,6 +211,15 @@ impl Machine for ShardMachine {
         })?;
         self.awaited.clear();
         Ok(())
+    }
+
+    fn freeze(&self) -> Frozen {
+        let (queues, ledger) = (self.queues.clone(), Arc::clone(&self.ledger));
+        Box::new(move || Encoded { segments: queues.snapshot(), notes: ledger.notes(&queues.reference_counts()) })
+    }
+
+    fn restore_notes(&mut self, notes: &[u8]) {
+        self.ledger = Arc::new(Ledger::restored(&self.queues.reference_counts(), notes));
     }
 
     fn digest(&self) -> u64 {

@@ -23,7 +23,7 @@ use types::{GroupId, NodeId};
 
 use crate::{
     blocking, log_codec,
-    machine::{EntryAt, Machine, leader_of},
+    machine::{Encoded, EntryAt, Frozen, Machine, leader_of},
     metrics,
     raft::log_store::GroupLog,
     raft_types::{C, LogId, SnapshotData, SnapshotMeta, StoredMembership},
@@ -93,8 +93,10 @@ impl<M: Machine> StateMachine<M> {
             guard: Guard::default(),
         };
         if let Some(checkpoint) = this.store.read_checkpoint(group).map_err(io::Error::other)? {
-            let meta = log_codec::snapshot_meta(checkpoint.meta).map_err(io::Error::other)?;
+            let (meta, notes) = log_codec::checkpoint_meta(checkpoint.meta).map_err(io::Error::other)?;
+            this.log.set_state_bytes(state_bytes(&checkpoint.segments));
             this.machine.lock().restore(checkpoint.segments).map_err(io::Error::other)?;
+            this.machine.lock().restore_notes(&notes);
             this.applied = meta.last_log_id;
             this.membership = meta.last_membership;
             this.tell_restored();
@@ -195,6 +197,7 @@ impl<M: Machine> RaftStateMachine<C> for StateMachine<M> {
                 machine.follow();
             }
             machine.restore(segments.clone()).map_err(io::Error::other)?;
+            machine.restore_notes(&[]);
         }
         let checkpoint = Checkpoint { meta: log_codec::snapshot_meta_bytes(meta), segments };
         let (sender, done) = oneshot::channel();
@@ -242,32 +245,38 @@ impl<M: Machine> StateMachine<M> {
         // What died before this state must be on its way out of the store before the state is: nobody remembers it later.
         self.held_back(|machine| machine.unsettled()).await;
         let meta = SnapshotMeta { last_log_id: self.applied, last_membership: self.membership.clone() };
-        let segments = self.machine.lock().snapshot();
-        let bytes: usize = segments.iter().map(|(_, segment)| segment.len()).sum();
-        self.log.set_state_bytes(u64::try_from(bytes).unwrap_or(u64::MAX));
-        Builder { group: self.group, store: Arc::clone(&self.store), meta, segments: Arc::new(segments) }
+        let frozen = Some(self.machine.lock().freeze());
+        Builder { group: self.group, store: Arc::clone(&self.store), log: self.log.clone(), meta, frozen }
     }
 }
 
+fn state_bytes(segments: &[(u64, Bytes)]) -> u64 {
+    u64::try_from(segments.iter().map(|(_, segment)| segment.len()).sum::<usize>()).unwrap_or(u64::MAX)
+}
+
 /// A frozen state on its way to the store.
-#[derive(Debug)]
 pub(crate) struct Builder {
     group: GroupId,
     store: Arc<dyn LogStore>,
+    log: GroupLog,
     meta: SnapshotMeta,
-    segments: Arc<Vec<(u64, Bytes)>>,
+    /// `None` once it is written.
+    frozen: Option<Frozen>,
 }
 
 impl RaftSnapshotBuilder<C> for Builder {
     type SnapshotData = SnapshotData;
 
     async fn build_snapshot(&mut self) -> Result<SnapshotOf<C, SnapshotData>, io::Error> {
-        let checkpoint =
-            Checkpoint { meta: log_codec::snapshot_meta_bytes(&self.meta), segments: self.segments.as_ref().clone() };
+        let frozen = self.frozen.take().ok_or_else(|| io::Error::other("the checkpoint was written before"))?;
+        let Encoded { segments, notes } = blocking::read(self.store.is_in_memory(), frozen).await?;
+        self.log.set_state_bytes(state_bytes(&segments));
+        let meta = [log_codec::snapshot_meta_bytes(&self.meta), notes].concat().into();
+        let checkpoint = Checkpoint { meta, segments: segments.clone() };
         let (sender, done) = oneshot::channel();
         self.store.write_checkpoint(self.group, checkpoint, Box::new(move |result| drop(sender.send(result))));
         done.await.map_err(io::Error::other)?.map_err(io::Error::other)?;
-        let snapshot = SnapshotData { segments: Arc::clone(&self.segments), live: Vec::new() };
+        let snapshot = SnapshotData { segments: Arc::new(segments), live: Vec::new() };
         Ok(Snapshot { meta: self.meta.clone(), snapshot })
     }
 }

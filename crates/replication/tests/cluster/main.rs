@@ -21,4 +21,5 @@ mod snapshots;
 mod stalls;
 mod submissions;
 mod time;
+mod trimming;
 mod zones;

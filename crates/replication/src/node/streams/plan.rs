@@ -74,8 +74,8 @@ impl Plan {
                 }
             };
             for slot in parts.iter().flat_map(|part| part.slots.clone()) {
-                match blob.record(slot) {
-                    Ok(record) if records.len() < wanted => records.push(own(record)),
+                match blob.kept_record(slot) {
+                    Some(record) if records.len() < wanted => records.push(own(record)),
                     _ => break 'entries,
                 }
             }
@@ -144,6 +144,7 @@ pub(super) mod tests {
         assert_eq!(gathered(&|index| (index != 1).then(|| blob(&[1, 1]))), Some((7, 2)));
         assert_eq!(gathered(&|_| Some(blob(&[1, 1, BYTES_MAX / 2]))), Some((7, 4)));
         assert_eq!(gathered(&|_| None), None);
+        assert_eq!(gathered(&|_| Some(blob(&[1, 1]).trimmed(|slot| slot == 1))), None);
         assert_eq!(plan.ends().collect::<Vec<_>>(), [(9, Timestamp(0)), (11, Timestamp(1)), (13, Timestamp(2))]);
     }
 

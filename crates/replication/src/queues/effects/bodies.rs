@@ -85,7 +85,7 @@ impl Bodies {
             let blob = self.at_hand.get(&message.index)?.clone()?;
             self.last = Some((message.index, blob));
         }
-        self.last.as_ref()?.1.record(message.slot).ok()
+        self.last.as_ref()?.1.kept_record(message.slot)
     }
 
     /// Hands the loaded bodies over to the cache, whose budget then covers them. To be called when nothing is left to

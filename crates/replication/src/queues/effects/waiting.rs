@@ -5,7 +5,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use parking_lot::Mutex;
 use queue::{HeldPart, Outcome};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot};
 use types::{ConsumerKey, NodeId, QueueId};
 
 /// Number of waiting outcomes from which on no more entries are applied. There is one per log entry, so together they
@@ -25,6 +25,8 @@ pub(crate) enum Effect {
     Pause(ConsumerKey, QueueId),
     /// A session asks for the next messages of this consumer. `None` when it holds no more.
     More(ConsumerKey, QueueId, Option<HeldPart>),
+    /// Reports that all effects before it were carried out.
+    Barrier(oneshot::Sender<()>),
 }
 
 /// Effects in the order of the log, on their way to the group's task.
@@ -61,7 +63,7 @@ impl EffectQueue {
         (!waiting.effects.is_empty() || waiting.busy).then(|| Arc::clone(&self.drained))
     }
 
-    pub(super) fn take(&self) -> VecDeque<Effect> {
+    pub(in crate::queues) fn take(&self) -> VecDeque<Effect> {
         let mut waiting = self.waiting.lock();
         waiting.busy = !waiting.effects.is_empty();
         let effects = std::mem::take(&mut waiting.effects);
