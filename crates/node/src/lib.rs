@@ -6,6 +6,7 @@ mod addresses;
 mod bootstrap;
 mod certificates;
 mod config;
+mod data_dir;
 mod front;
 mod keys;
 mod logging;
@@ -31,7 +32,10 @@ mod token;
 
 use std::{env, process::ExitCode};
 
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{
+    CommandFactory, Parser, Subcommand,
+    error::{ContextKind, ContextValue},
+};
 
 #[derive(Debug, Parser)]
 #[command(name = "quorate", version, about = "A clustered AMQP broker with Raft-replicated queues")]
@@ -74,10 +78,13 @@ pub fn main() -> ExitCode {
     if let Some((program, arguments)) = ctl::compat::called_as(env::args_os()) {
         return ctl::compat::run(program, &arguments);
     }
-    let command = Cli::parse().command;
+    let command = Cli::try_parse().unwrap_or_else(|error| without_secrets(error).exit()).command;
     if !matches!(command, Command::Server(_) | Command::Ctl(_)) {
         // They open stores, or thousands of connections. A node shares out what it gets.
         open_files::raise();
+    }
+    if matches!(command, Command::Server(_) | Command::SetAside(_) | Command::RecoverLostMajority(_)) {
+        data_dir::create_files_private();
     }
     let result = match command {
         Command::Server(flags) => server::main(&flags),
@@ -99,6 +106,39 @@ pub fn main() -> ExitCode {
     })
 }
 
+/// Removes passwords from the URLs that a usage error quotes, since such errors end up in logs.
+fn without_secrets(mut error: clap::Error) -> clap::Error {
+    for kind in [ContextKind::InvalidValue, ContextKind::InvalidArg, ContextKind::InvalidSubcommand] {
+        if let Some(ContextValue::String(text)) = error.get(kind)
+            && text.contains(':')
+            && text.contains(['@', '?'])
+        {
+            error.insert(kind, ContextValue::String(auth::url::redacted(text)));
+        }
+    }
+    error
+}
+
 fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
     Ok(tokio::runtime::Builder::new_multi_thread().enable_all().build()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_usage_error_does_not_quote_the_password_of_a_url() {
+        for line in [
+            "ctl --node amqp://user:secret@host queues list",
+            "ctl --node user:secret@host queues list",
+            "perf run --uri amqp://user:secret@host:port",
+            "perf run --uri user:secret@host",
+            "prestop http://user:secret@host",
+        ] {
+            let error = Cli::try_parse_from(["quorate"].into_iter().chain(line.split(' '))).unwrap_err();
+            let shown = without_secrets(error).to_string();
+            assert!(shown.contains("host") && !shown.contains("secret"), "{shown}");
+        }
+    }
 }

@@ -117,7 +117,9 @@ where
 
 fn parse(filter: &str) -> anyhow::Result<EnvFilter> {
     let understood = understood(filter).with_context(|| format!("invalid log filter '{filter}'"))?;
-    EnvFilter::try_new(understood).with_context(|| format!("invalid log filter '{filter}'"))
+    let parsed = EnvFilter::try_new(understood).with_context(|| format!("invalid log filter '{filter}'"))?;
+    // At its lower levels the HTTP client logs URLs and requests, with the passwords and tokens in them.
+    Ok(parsed.add_directive("ureq=off".parse()?))
 }
 
 /// The filter in the words of the library. It would take a word that it does not know for a part of the program that logs alone, so that
@@ -202,6 +204,14 @@ mod tests {
             let error = understood(written).unwrap_err().to_string();
             assert!(error.contains(said), "{written}: {error}");
         }
+    }
+
+    #[test]
+    fn the_http_client_is_silent_even_at_the_level_trace() {
+        tracing::subscriber::with_default(tracing_subscriber::registry().with(parse("trace").unwrap()), || {
+            assert!(tracing::enabled!(target: "identity", tracing::Level::TRACE));
+            assert!(!tracing::enabled!(target: "ureq_proto::util", tracing::Level::TRACE));
+        });
     }
 
     #[test]

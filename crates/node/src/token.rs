@@ -9,11 +9,13 @@ pub(crate) const FILE: &str = "admin.token";
 /// Unit: bytes, before they are written as hexadecimal digits.
 const TOKEN_BYTES: usize = 32;
 
-/// The token: that of the file, or a new one that is written there, for the owner's eyes only.
+/// The token: that of the file, or a new one that is written there, for the owner's eyes only. An existing
+/// file is made private first, as are the other secrets of the directory.
 ///
 /// # Errors
 /// When the file can be neither read nor written.
 pub(crate) fn read_or_make(data_dir: &Path) -> anyhow::Result<String> {
+    crate::data_dir::make_secrets_private(data_dir);
     let file = data_dir.join(FILE);
     if let Ok(text) = fs::read_to_string(&file)
         && text.trim().len() == TOKEN_BYTES * 2

@@ -156,7 +156,8 @@ pub(crate) fn decode(part: &str, whole: &str) -> Result<String, UriError> {
 pub(crate) fn redacted(text: &str) -> String {
     match (text.split_once("://"), text.rsplit_once('@')) {
         (Some((scheme, _)), Some((_, address))) => format!("{scheme}://...@{address}"),
-        _ => text.to_owned(),
+        (None, Some((_, address))) => format!("...@{address}"),
+        (_, None) => text.to_owned(),
     }
 }
 

@@ -1,0 +1,89 @@
+//! Keeps the data directory from other users of the machine: the store holds password hashes, signing keys and messages.
+
+use std::{
+    fs::{self, Permissions},
+    io,
+    os::unix::fs::PermissionsExt,
+    path::Path,
+};
+
+use rustix::{fs::Mode, process::umask};
+use storage::damage;
+
+use crate::token;
+
+const GROUP_AND_OTHERS: u32 = 0o077;
+
+/// Makes private all files and directories that the process creates from now on.
+pub(crate) fn create_files_private() {
+    umask(Mode::RWXG | Mode::RWXO);
+}
+
+/// Makes private the secrets that are in the data directory already. A failure is logged, and does not stop the node.
+pub(crate) fn make_secrets_private(dir: &Path) {
+    if let Err(error) = restrict_secrets(dir) {
+        let dir = dir.display();
+        tracing::warn!(%dir, %error, "other users may be able to read the data directory: make the node's user its owner");
+    }
+}
+
+/// Restricts the token, the store, and stores that were set aside. The directory itself may be shared, or a mount point.
+fn restrict_secrets(dir: &Path) -> io::Result<()> {
+    let store = damage::store(dir);
+    let mut result = Ok(());
+    for entry in fs::read_dir(dir)? {
+        let path = entry?.path();
+        if path.ends_with(token::FILE) || is_store(&path, &store) {
+            let restricted = restrict(&path);
+            result = result.and(restricted);
+        }
+    }
+    result
+}
+
+fn is_store(path: &Path, store: &Path) -> bool {
+    path.with_extension("") == store && path.is_dir()
+}
+
+/// Restricts a file, or a directory and the files in it.
+fn restrict(path: &Path) -> io::Result<()> {
+    let one = |path: &Path| match fs::metadata(path)?.permissions().mode() {
+        mode if mode & GROUP_AND_OTHERS == 0 => Ok(()),
+        mode => fs::set_permissions(path, Permissions::from_mode(mode & !GROUP_AND_OTHERS)),
+    };
+    one(path)?;
+    for entry in fs::read_dir(path).into_iter().flatten().flatten() {
+        match one(&entry.path()) {
+            // The process before this one may still be deleting files.
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secrets_that_others_could_read_become_private_and_nothing_else() {
+        let folder = tempfile::tempdir().unwrap();
+        let expected = [
+            ("store/", 0o700),
+            ("store/000001.log", 0o700),
+            ("store.damaged-1/", 0o700),
+            ("admin.token", 0o700),
+            ("other/", 0o755),
+        ];
+        for (name, _) in expected {
+            let path = folder.path().join(name);
+            if name.ends_with('/') { fs::create_dir(&path) } else { fs::write(&path, "") }.unwrap();
+            fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
+        }
+        restrict_secrets(folder.path()).unwrap();
+        for (name, mode) in expected {
+            assert_eq!(fs::metadata(folder.path().join(name)).unwrap().permissions().mode() & 0o777, mode, "{name}");
+        }
+    }
+}
