@@ -50,7 +50,8 @@ impl Api {
     /// Makes a client for the API at `host:port`.
     pub fn new(node: &str) -> Self {
         let (scheme, tls) = secure::http();
-        let config = |timeout| Agent::config_builder().timeout_global(Some(timeout)).tls_config(tls.clone()).build();
+        let config =
+            |timeout| Agent::config_builder().proxy(None).timeout_global(Some(timeout)).tls_config(tls.clone()).build();
         let agent = |timeout| Agent::from(config(timeout));
         Api { agent: agent(TIMEOUT), patient: agent(ORDER_TIMEOUT), node: format!("{scheme}://{node}") }
     }

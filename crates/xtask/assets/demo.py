@@ -52,8 +52,9 @@ def parameters(node):
 def leader_of(node, queue):
     base = f"https://{node['https']}" if TLS else f"http://{node['http']}"
     url = f"{base}/quorate/v1/queues/%2F/{queue}"
+    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=TLS))
     for _ in range(50):
-        with urllib.request.urlopen(url, timeout=5, context=TLS) as answer:
+        with direct.open(url, timeout=5) as answer:
             leader = json.load(answer)["leader"]
         if leader:  # none while one is being elected
             return leader

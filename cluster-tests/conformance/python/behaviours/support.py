@@ -11,6 +11,9 @@ import uuid
 import pika
 from pika.exceptions import AMQPConnectionError, ChannelClosedByBroker, ConnectionClosedByBroker, NackError, UnroutableError
 
+# The nodes are reached as for AMQP, whatever proxy the environment names.
+urllib.request.install_opener(urllib.request.build_opener(urllib.request.ProxyHandler({})))
+
 DEADLINE_S = 8
 # How long nothing may come before it counts as not coming.
 QUIET_S = 0.25
