@@ -18,7 +18,7 @@ use std::{
 };
 
 use metadata::{Event, Machine, senders};
-use queue::{Cancelled, Command, QueueEnded};
+use queue::{Cancelled, Command, DeathReason, QueueEnded};
 use replication::{
     AlarmKind, ChunkReplies, Counts, DeadLetterBatch, Groups, Metadata, MetadataObserver, SessionDelivery, Sessions,
 };
@@ -198,6 +198,11 @@ impl Sessions for Broker {
         if let Some(backend) = self.services.attached() {
             self.dead_letters.start(backend);
         }
+    }
+
+    fn messages_dropped(&self, queue: QueueId, reason: DeathReason, count: u64) {
+        let is_quorum = self.services.attached().is_some_and(|backend| backend.is_quorum(queue));
+        metrics::messages_dropped(reason, is_quorum, count);
     }
 
     fn queues_ended(&self, group: GroupId, queues: Vec<QueueEnded>) {

@@ -92,16 +92,24 @@ pub const METRICS: &[Metric] = &[
         Unit::Count,
         "Dead-lettered messages that went back to their queue, to be tried again",
     ),
-    Metric::counter(RABBITMQ_REJECTED, Unit::Count, "Messages that were dead-lettered since a consumer rejected them")
-        .by(ORIGIN_LABELS),
-    Metric::counter(RABBITMQ_EXPIRED, Unit::Count, "Messages that were dead-lettered when their time to live was over")
-        .by(ORIGIN_LABELS),
-    Metric::counter(RABBITMQ_MAX_LENGTH, Unit::Count, "Messages that were dead-lettered by full queues")
+    Metric::counter(
+        RABBITMQ_REJECTED,
+        Unit::Count,
+        "Messages that were dead-lettered or dropped since a consumer rejected them",
+    )
+    .by(ORIGIN_LABELS),
+    Metric::counter(
+        RABBITMQ_EXPIRED,
+        Unit::Count,
+        "Messages that were dead-lettered or dropped when their time to live was over",
+    )
+    .by(ORIGIN_LABELS),
+    Metric::counter(RABBITMQ_MAX_LENGTH, Unit::Count, "Messages that were dead-lettered or dropped by full queues")
         .by(ORIGIN_LABELS),
     Metric::counter(
         RABBITMQ_DELIVERY_LIMIT,
         Unit::Count,
-        "Messages that were dead-lettered after too many failed deliveries",
+        "Messages that were dead-lettered or dropped after too many failed deliveries",
     )
     .by(ORIGIN_LABELS),
     Metric::counter(RABBITMQ_CONFIRMED, Unit::Count, "Dead-lettered messages that the queues they went to have taken")
@@ -135,6 +143,9 @@ pub(crate) fn start() {
         let from = Origin { is_quorum, at_least_once };
         from.count(RABBITMQ_CONFIRMED, 0);
         DeathReason::ALL.into_iter().for_each(|reason| from.count(of_reason(reason), 0));
+    }
+    for is_quorum in [false, true] {
+        DeathReason::ALL.into_iter().for_each(|reason| messages_dropped(reason, is_quorum, 0));
     }
 }
 
@@ -246,6 +257,16 @@ pub(crate) fn dead_letter_dropped(reason: DeathReason, from: Origin) {
     from.count(of_reason(reason), 1);
 }
 
+/// Counts messages that died in a queue without a dead letter exchange, under the label that RabbitMQ has for them.
+pub(crate) fn messages_dropped(reason: DeathReason, is_quorum: bool, count: u64) {
+    count_by_origin(of_reason(reason), is_quorum, "disabled", count);
+}
+
+fn count_by_origin(name: &'static str, is_quorum: bool, strategy: &'static str, count: u64) {
+    let queue_type = if is_quorum { "rabbit_quorum_queue" } else { "rabbit_classic_queue" };
+    counter!(name, "queue_type" => queue_type, "dead_letter_strategy" => strategy).increment(count);
+}
+
 /// What kind of queue a dead letter comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Origin {
@@ -257,9 +278,8 @@ pub(crate) struct Origin {
 
 impl Origin {
     fn count(self, name: &'static str, times: u64) {
-        let queue_type = if self.is_quorum { "rabbit_quorum_queue" } else { "rabbit_classic_queue" };
         let strategy = if self.at_least_once { "at_least_once" } else { "at_most_once" };
-        counter!(name, "queue_type" => queue_type, "dead_letter_strategy" => strategy).increment(times);
+        count_by_origin(name, self.is_quorum, strategy, times);
     }
 }
 

@@ -221,6 +221,7 @@ impl Machine {
             deliveries: &mut out.deliveries,
             cancelled: &mut out.cancelled,
             dead_letters: &mut out.dead_letters,
+            dropped: &mut out.dropped,
         };
         if queue.due_at <= self.time {
             queue.due(&mut context, budget);

@@ -4,6 +4,8 @@
 //! Every replica computes the same outcome. Only the leader acts on it, but for the dead entries, whose blobs every
 //! replica may delete.
 
+use std::collections::BTreeMap;
+
 use types::{ConsumerKey, MessageRef, QueueId, SessionId, Timestamp};
 
 use crate::Producer;
@@ -20,6 +22,8 @@ pub struct Outcome {
     /// Dead messages to forward to dead letter exchanges. A new leader sends them again, so whoever takes them passes
     /// over those that it has.
     pub dead_letters: Vec<DeadLetters>,
+    /// The numbers of messages that died in queues without a dead letter exchange, and so are gone.
+    pub dropped: BTreeMap<(QueueId, DeathReason), u64>,
     /// Queues that the machine has ended by itself; they have to be removed from metadata.
     pub ended: Vec<QueueEnded>,
     /// Indexes of log entries whose blob no queue needs any more.

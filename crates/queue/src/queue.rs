@@ -12,7 +12,10 @@ mod serve;
 
 pub(crate) use enqueue::PRIORITY_DEFAULT;
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use types::{ConsumerKey, QueueId, SeqRange, SessionId, Timestamp};
 
@@ -111,6 +114,8 @@ pub(crate) struct Work<'a> {
     pub(crate) cancelled: &'a mut Vec<Cancelled>,
     /// Collects dead letters to forward.
     pub(crate) dead_letters: &'a mut Vec<DeadLetters>,
+    /// Counts messages that die without a dead letter exchange.
+    pub(crate) dropped: &'a mut BTreeMap<(QueueId, DeathReason), u64>,
 }
 
 /// Tells a queue what to do with messages that a consumer has given up.

@@ -85,6 +85,21 @@ fn without_a_dead_letter_exchange_the_dead_are_gone() {
 }
 
 #[test]
+fn messages_that_die_without_a_dead_letter_exchange_are_counted_by_reason() {
+    let limits = |config| QueueConfig { message_ttl_ms: Some(100), delivery_limit: Some(0), ..config };
+    for (config, is_counted) in [(QueueConfig::default(), true), (dead_letters(), false)] {
+        let expected =
+            |reason, count| std::collections::BTreeMap::from_iter(is_counted.then_some(((QUEUE, reason), count)));
+        let mut group = Group::with(limits(config));
+        group.publish(5);
+        group.run(attach(1, prefetch(1)));
+        assert_eq!(group.act(give_back(1, 1, 1, true)).1.dropped, expected(DeathReason::DeliveryLimit, 1));
+        assert_eq!(group.act(discard(1, 2, 2)).1.dropped, expected(DeathReason::Rejected, 1));
+        assert_eq!(group.wait(100).dropped, expected(DeathReason::Expired, 2));
+    }
+}
+
+#[test]
 fn a_queue_that_loses_its_dead_letter_exchange_drops_what_waits() {
     let mut group = Group::with(dead_letters());
     let index = group.publish(2);

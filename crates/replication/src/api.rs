@@ -7,7 +7,7 @@
 use std::{future::Future, pin::Pin, time::Duration};
 
 use bytes::Bytes;
-use queue::{Cancelled, Command, DeadLetter, QueueEnded};
+use queue::{Cancelled, Command, DeadLetter, DeathReason, QueueEnded};
 use types::{Blob, ConsumerKey, GroupId, NodeId, QueueId, SessionId};
 
 /// A boxed future, so that the traits here can be objects.
@@ -117,6 +117,9 @@ pub trait Sessions: Send + Sync + 'static {
     /// The broker reports what has become of them with [`Command::SettleDead`] or [`Command::RetryDead`], submitted to
     /// the same group. After a change of leader, the new leader's broker gets those that were not settled.
     fn dead_letters(&self, group: GroupId, letters: DeadLetterBatch);
+
+    /// Reports messages that died in a queue without a dead letter exchange, in a group that this node leads.
+    fn messages_dropped(&self, _queue: QueueId, _reason: DeathReason, _count: u64) {}
 
     /// Reports queues that have ended in a group that this node leads: the broker has metadata forget them.
     ///

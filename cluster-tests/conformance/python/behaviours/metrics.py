@@ -136,6 +136,19 @@ def true_figures(t):
     until(lambda: counts() == after, lambda: f"expected {after}, got {counts()}")
 
 
+@once("a message that the delivery limit drops is counted once", http=True, alone=True)
+def dropped(t):
+    def count():
+        name = "rabbitmq_global_messages_dead_lettered_delivery_limit_total"
+        return total(t, name, queue_type="rabbit_quorum_queue", dead_letter_strategy="disabled")
+
+    before = count()
+    queue = t.queue("limited", {"x-queue-type": "quorum", "x-delivery-limit": 0}, durable=True)
+    t.send(queue, b"x")
+    t.con.basic_reject(t.get(queue, ack=False).tag, requeue=True)
+    until(lambda: count() == before + 1, lambda: f"{before} became {count()}")
+
+
 @once("the levels of queues are those of their leaders", http=True, alone=True)
 def levels(t):
     def ready():

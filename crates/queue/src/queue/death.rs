@@ -15,7 +15,10 @@ pub(super) fn bury(
 ) {
     match config.dead_letter {
         Some(_) => letters.get_or_insert_default().add(messages, reason, work.now),
-        None => work.releaser.release(messages.index(), messages.references()),
+        None => {
+            *work.dropped.entry((work.id, reason)).or_default() += messages.count();
+            work.releaser.release(messages.index(), messages.references());
+        }
     }
 }
 

@@ -93,6 +93,9 @@ impl Effects {
         for letters in outcome.dead_letters {
             self.bury(letters).await;
         }
+        for ((queue, reason), count) in outcome.dropped {
+            self.sessions.messages_dropped(queue, reason, count);
+        }
         if !outcome.ended.is_empty() {
             self.sessions.queues_ended(self.group, outcome.ended);
         }
