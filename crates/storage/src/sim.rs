@@ -92,6 +92,20 @@ impl SimStore {
         drop(lost);
     }
 
+    /// Returns another store with what is durable in this one, as a backup of the disk would be.
+    pub fn backup(&self) -> SimStore {
+        let backup = SimStore::new(self.mode);
+        backup.restore(self);
+        backup
+    }
+
+    /// Replaces everything with what is durable in another store.
+    pub fn restore(&self, backup: &SimStore) {
+        let durable = backup.disk.lock().durable.clone();
+        self.disk.lock().durable = durable;
+        self.crash(0);
+    }
+
     /// Lets the next sync that has something to do fail: all completions report an error from then on, until a
     /// [`SimStore::crash`].
     pub fn fail_next_sync(&self) {
