@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use types::ShortStr;
 
-use crate::environment::Environment;
+use crate::{clock::millis, environment::Environment};
 
 /// A node that takes part in founding the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -125,7 +125,8 @@ impl Default for Checkpoints {
 /// Raft's timers, and how long a silent node is waited for.
 ///
 /// A leader whose process has ended is replaced at once. One that only falls silent is replaced after its lease
-/// (`election_max`) and a random time between `election_min` and `election_max`.
+/// (`election_max`) and a random time between `election_min` and `election_max`. Measured round-trip times extend these
+/// timeouts, and measured sync times extend those of an election.
 #[derive(Clone, Copy, Debug)]
 pub struct Timers {
     /// How often a leader sends heartbeats; half as often while its group has no traffic.
@@ -157,19 +158,36 @@ impl Default for Timers {
     }
 }
 
+/// The longest time that openraft waits for the answer to a heartbeat.
+const HEARTBEAT_TIMEOUT_MAX: Duration = Duration::from_secs(2);
+/// The longest time that openraft waits for a vote.
+const VOTE_TIMEOUT_MAX: Duration = Duration::from_secs(60);
+
 impl Timers {
     /// openraft's settings of one group. Names and reasons: `docs/adr/0001-openraft.md`.
-    pub(crate) fn raft(&self, cluster_name: &str) -> openraft::Config {
-        let ms = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
+    ///
+    /// The group runs its own timers (`raft/group/pulse.rs`). openraft's only limit how long it waits for answers.
+    pub(crate) fn raft(&self, cluster_name: &str) -> Result<openraft::Config, openraft::ConfigError> {
+        let configured = self.configured(cluster_name).validate()?;
+        let vote_timeout = millis(VOTE_TIMEOUT_MAX) + configured.election_timeout_min;
+        let config = openraft::Config {
+            enable_tick: false,
+            heartbeat_interval: millis(HEARTBEAT_TIMEOUT_MAX),
+            election_timeout_min: vote_timeout,
+            election_timeout_max: vote_timeout + 1,
+            ..configured
+        };
+        config.validate()
+    }
+
+    /// Returns openraft's settings with these timers, so that it can check that they fit together.
+    fn configured(&self, cluster_name: &str) -> openraft::Config {
         openraft::Config {
             cluster_name: cluster_name.to_owned(),
-            heartbeat_interval: ms(self.heartbeat),
-            heartbeat_min_interval: Some(ms(self.heartbeat)),
-            election_timeout_min: ms(self.election_min),
-            election_timeout_max: ms(self.election_max),
-            enable_pre_vote: Some(true),
-            // A leader that no majority answers is silent for as long as others need to elect one (ADR 0035).
-            quorum_loss_probe_interval: Some(2 * ms(self.election_max)),
+            heartbeat_interval: millis(self.heartbeat),
+            heartbeat_min_interval: Some(millis(self.heartbeat)),
+            election_timeout_min: millis(self.election_min),
+            election_timeout_max: millis(self.election_max),
             // The state machine is in memory and the committed log id is not synced: a restored leader would be unsafe.
             enable_leader_restore: Some(false),
             max_payload_entries: 64,

@@ -95,7 +95,14 @@ fn messages() -> Vec<Kind> {
     let entries = entries().map(|(_, entry)| wire::entry(&entry)).to_vec();
     let cluster_id = Bytes::from_static(b"0123456789abcdef");
     vec![
-        Kind::Hello(p::Hello { cluster_id, node: 2, boot: 1_700_000_000_000, version: 1, to: 3, features: 0 }),
+        Kind::Hello(p::Hello {
+            cluster_id,
+            node: 2,
+            boot: 1_700_000_000_000,
+            version: 1,
+            to: 3,
+            ..p::Hello::default()
+        }),
         Kind::Append(p::AppendRequest { group: 4, stream: 5, seq: 6, vote, prev: at, commit: at, entries }),
         Kind::AppendReply(p::AppendReply { group: 4, stream: 5, seq: 6, result: 3, log_id: at, vote }),
         Kind::StreamEnd(p::StreamEnd { group: 4, stream: 5 }),
@@ -107,19 +114,9 @@ fn messages() -> Vec<Kind> {
         Kind::Leader(p::Leader { group: 4, term: 7 }),
         Kind::Applied(p::Applied { index: 99 }),
         Kind::Alarms(p::Alarms { memory: true, disk: true }),
-        Kind::Health(p::Health {
-            clock_ms: 1_700_000_000_000,
-            disk_stalled: true,
-            failed_groups: Vec::new(),
-            may_have_clients: false,
-        }),
+        Kind::Health(p::Health { clock_ms: 1_700_000_000_000, disk_stalled: true, ..p::Health::default() }),
         Kind::Cancelled(p::Cancelled { session_serial: 1 << 50, number: 3, queue: 5, timeout_ms: 10 }),
-        Kind::Health(p::Health {
-            clock_ms: 1,
-            disk_stalled: false,
-            failed_groups: vec![1, 7],
-            may_have_clients: false,
-        }),
+        Kind::Health(p::Health { clock_ms: 1, failed_groups: vec![1, 7], ..p::Health::default() }),
         Kind::Health(p::Health { clock_ms: 1, may_have_clients: true, ..p::Health::default() }),
     ]
 }

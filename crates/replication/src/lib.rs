@@ -64,7 +64,8 @@ pub use injected_bugs as mutation;
 pub use meta::members::OwnState;
 pub use node::{
     Amount, ClusterError, ClusterStatus, CriticalGroup, GroupStatus, Joined, LimitBytes, LogFigures, NodeStatus,
-    ReplicaState, ReplicaView, Replication, ResourceLimits, Resources, StartError,
+    ReplicaState, ReplicaView, Replication, ResourceLimits, Resources, StartError, StuckReplicas,
 };
+pub use peers::history::Reverted;
 pub use queues::settings::queue_config;
 pub use witness::{EntryId, MachineState, Witness};

@@ -15,6 +15,7 @@ const REPLAYED: &str = "quorate_replication_replayed_messages_total";
 const REPLAY_PAUSED: &str = "quorate_replication_replay_paused_ms_total";
 const LED: &str = "quorate_replication_groups_led";
 const FAILED: &str = "quorate_replication_groups_failed";
+const STUCK: &str = "quorate_replication_groups_stuck";
 const WITHOUT_MAJORITY: &str = "quorate_replication_groups_without_majority";
 const NODE_UP: &str = "quorate_replication_node_up";
 const CLOCK_OFF: &str = "quorate_replication_clock_off_ms";
@@ -63,6 +64,7 @@ pub const METRICS: &[Metric] = &[
         Unit::Count,
         "Groups whose replica on this node has failed; it is of no use until the node is started again",
     ),
+    Metric::gauge(STUCK, Unit::Count, "Groups whose replica on this node is behind and makes no progress"),
     Metric::gauge(
         WITHOUT_MAJORITY,
         Unit::Count,
@@ -129,6 +131,10 @@ pub(crate) fn caches(used_bytes: usize, budget_bytes: usize) {
 
 pub(crate) fn groups_failed(count: usize) {
     gauge!(FAILED).set(f64::from(u32::try_from(count).unwrap_or(u32::MAX)));
+}
+
+pub(crate) fn groups_stuck(count: usize) {
+    gauge!(STUCK).set(f64::from(u32::try_from(count).unwrap_or(u32::MAX)));
 }
 
 pub(crate) fn groups_without_majority(count: usize) {

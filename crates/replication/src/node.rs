@@ -3,6 +3,7 @@
 mod admin;
 mod answers;
 mod figures;
+mod history;
 mod inspect;
 mod join;
 mod leadership;
@@ -11,6 +12,7 @@ mod looks;
 mod memories;
 mod pacing;
 mod peer_service;
+mod progress;
 mod quorum;
 mod reconciler;
 mod replicas;
@@ -42,6 +44,7 @@ pub use self::{
     figures::LogFigures,
     inspect::ReplicaView,
     join::{Joined, StartError},
+    progress::StuckReplicas,
     quorum::CriticalGroup,
     replicas::ReplicaState,
     resources::{Amount, LimitBytes, ResourceLimits, Resources},
@@ -173,6 +176,7 @@ impl Replication {
     /// Waits until the cluster is set up and this node has applied the metadata as far as its leader had when it last
     /// reported. A client that is let in earlier would not find queues that exist.
     pub async fn caught_up(&self) {
+        self.levels_known().await;
         loop {
             if !self.0.is_behind() && self.0.meta.read().is_bootstrapped() {
                 return;

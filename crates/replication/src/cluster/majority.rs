@@ -39,8 +39,8 @@ const AWAY_AFTER_LEASES: u32 = 4;
 pub struct LostMajority {
     /// The groups that have lost their majority.
     pub groups: BTreeSet<GroupId>,
-    /// The names of the voters that take no part: nothing is heard of them, their replica has failed, or their disk
-    /// hangs.
+    /// The names of the voters that take no part: nothing is heard of them, their replica has failed or is stuck, or
+    /// their disk hangs.
     pub missing: Vec<String>,
     /// Number of all groups of the cluster.
     pub of: usize,

@@ -23,6 +23,8 @@ use crate::{
 const ROUND: Duration = rounds::SHORT;
 /// How long a leader that is not the preferred one leads a group before it hands it over.
 const BALANCE_AFTER: Duration = Duration::from_secs(5);
+/// Leaders are not balanced while syncs take longer than this: a group confirms nothing during the syncs of an election.
+const BALANCE_SYNC_MAX: Duration = Duration::from_secs(1);
 /// Most entries that the preferred node may be behind when it is given the leadership.
 const BALANCE_LAG_MAX: u64 = 16;
 /// How long a supervisor waits for the metadata to accept its report: it has other duties.
@@ -171,8 +173,9 @@ where
         let is_urgent = is_draining || members.is_pinned(self.group.id);
         let settled = self.duty.leading_since.is_some_and(|since| since.elapsed() > BALANCE_AFTER);
         let preferred = members.preferred(self.group.id).filter(|node| self.is_fit(*node));
+        let is_quick = |node| self.group.health.sync_of(self.node, node) < BALANCE_SYNC_MAX;
         match preferred {
-            Some(node) if node != self.node && (settled || is_urgent) => self.lead_at(node).await,
+            Some(node) if node != self.node && ((settled && is_quick(node)) || is_urgent) => self.lead_at(node).await,
             Some(_) => {}
             None if is_draining => {
                 // To one that should not lead either it would go back and forth.

@@ -26,6 +26,8 @@ use crate::{
 const EFFECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Longest address of a node: a host's name has 253 characters, a port five.
 const ADDRESS_BYTES_MAX: usize = 253 + 1 + 5;
+/// How long a founder waits for the feature levels of the others. They report them as soon as their groups are open.
+const LEVELS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often an order checks whether it has taken effect.
 const LOOK: Duration = Duration::from_millis(50);
 
@@ -118,6 +120,17 @@ impl Replication {
             leads: groups.iter().filter(|g| g.leader == Some(member.node)).map(|group| group.group).collect(),
         };
         ClusterStatus { nodes: cluster.members.values().map(node).collect(), waiting: inner.waiting(), groups }
+    }
+
+    /// After a founding, waits a few seconds at most until all founders have reported their feature levels. Until then the
+    /// cluster uses only what the oldest version understands.
+    pub async fn levels_known(&self) {
+        let inner = &self.0;
+        let is_awaited =
+            |node: NodeId| node != inner.identity.node && inner.liveness.awaits_level(node, LEVELS_TIMEOUT);
+        while inner.members.nodes().into_iter().any(is_awaited) {
+            tokio::time::sleep(LOOK).await;
+        }
     }
 
     /// Returns what this node is to the cluster.
@@ -245,7 +258,8 @@ impl Inner {
             let name = self.members.name(node);
             format!("the replica of group {group} on {name} has failed: see the log of that node for the cause, and restart it")
         });
-        let all: Vec<String> = self.under_way().into_iter().chain(failed).collect();
+        let stuck = self.stuck_replicas().into_iter().map(|stuck| stuck.to_string());
+        let all: Vec<String> = self.under_way().into_iter().chain(failed).chain(stuck).collect();
         (!all.is_empty()).then(|| all.join("; "))
     }
 
@@ -320,8 +334,8 @@ impl Inner {
     /// Describes a member that is known to have a lower feature level; `None` when there is none.
     pub(super) fn older(&self, than: Features) -> Option<String> {
         let cluster = self.members.cluster();
-        let (mut members, patience) = (cluster.members.values(), self.config.timers.replace_after);
-        let old = members.find(|member| self.liveness.is_older(member.node, than, patience))?;
+        let mut others = cluster.members.values().filter(|member| member.node != self.identity.node);
+        let old = others.find(|member| self.liveness.is_older(member.node, than, self.config.timers.replace_after))?;
         Some(format!("node {} ({})", old.node, old.name))
     }
 

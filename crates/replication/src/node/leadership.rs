@@ -78,7 +78,7 @@ impl Inner {
         let heirs = heirs(&self.members.nodes(), group.id, is_there, |node| self.members.may_lead(node));
         if let Some(turn) = heirs.iter().position(|heir| *heir == node) {
             let group = Arc::clone(group);
-            let work = async move { group.take_over(node, gone, turn).await };
+            let work = async move { group.take_over(gone, turn).await };
             telemetry::task::spawn(TaskKind::Background, "take over", work);
         }
     }

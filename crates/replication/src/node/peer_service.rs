@@ -13,7 +13,7 @@ use crate::{
     api::{AskError, BoxFuture},
     cluster::founding::Founding,
     features::Features,
-    peers::{Local, Node, PortBox},
+    peers::{Local, Node, PortBox, history::History},
 };
 
 /// Answers the requests of other nodes. `inner` and `local` are set while the node starts.
@@ -46,6 +46,10 @@ impl Node for PeerService {
         Some(port)
     }
 
+    fn history(&self) -> Option<&History> {
+        Some(self.inner.get()?.peers.history())
+    }
+
     fn forwarded(&self, from: NodeId, message: Message) {
         let (Some(inner), Some(kind)) = (self.inner.get(), message.kind) else { return };
         if let Err(error) = inner.handle(from, kind) {
@@ -68,6 +72,8 @@ impl Node for PeerService {
     fn health(&self, from: NodeId, health: Health) {
         if let Some(inner) = self.inner.get() {
             inner.health.heard(from, &health);
+            let durable = health.replicas.iter().filter_map(|replica| replica.durable.as_ref());
+            inner.peers.history().remember(from, durable);
         }
     }
 

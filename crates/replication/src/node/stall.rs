@@ -53,12 +53,6 @@ impl<M: Machine> Group<M> {
     /// Stops or resumes heartbeats and elections. A replica that is the group's only voter goes on, since no other can
     /// replace it.
     pub(crate) fn be_silent(&self, silent: bool) {
-        let active = !silent || self.voters().len() == 1;
-        self.is_silent.store(!active, Ordering::Relaxed);
-        self.raft.runtime_config().heartbeat(active);
-        // One that may not stand for election is let when it may, by whoever waits for that.
-        if self.keeps_promise() {
-            self.raft.runtime_config().elect(active);
-        }
+        self.is_silent.store(silent && self.voters().len() != 1, Ordering::Relaxed);
     }
 }

@@ -68,6 +68,7 @@ impl Replication {
         observer: Arc<dyn MetadataObserver>,
     ) -> Result<Self, StartError> {
         let inner = Arc::new(Inner::new(&joined, sessions, observer));
+        inner.restore_positions()?;
         drop(joined.peer_service.inner.set(Arc::clone(&inner)));
         let context = Context {
             node: joined.identity.node,
@@ -112,6 +113,11 @@ impl Replication {
         if !begun {
             with_store(&context, |store| store.write_node_value(BEGUN, bytes::Bytes::from_static(b"1"))).await?;
         }
+        let is_founder = !inner.identity.founded.placements.is_empty();
+        if is_founder && !(begun && inner.meta.read().is_bootstrapped()) {
+            inner.liveness.set_founding();
+        }
+        inner.start_watches(&context.shutdown);
         let ticking = until(Arc::clone(&inner).tick_clients(), context.shutdown.clone());
         telemetry::task::spawn(TaskKind::Critical(context.shutdown.clone()), "ticks of group clients", ticking);
         let answering = until(Arc::clone(&inner).answer_for_memories(), context.shutdown.clone());
@@ -198,12 +204,33 @@ impl Inner {
         }
     }
 
-    /// Calls [`client::GroupClient::tick`] for all groups, each second.
+    /// Starts the tasks that follow the progress of this node's replicas and of its peers'.
+    fn start_watches(self: &Arc<Self>, shutdown: &Shutdown) {
+        let kind = || TaskKind::Critical(shutdown.clone());
+        telemetry::task::spawn(
+            kind(),
+            "progress of replicas",
+            until(Arc::clone(self).watch_progress(), shutdown.clone()),
+        );
+        telemetry::task::spawn(
+            kind(),
+            "positions of peers",
+            until(Arc::clone(self).keep_positions(), shutdown.clone()),
+        );
+    }
+
+    /// Calls [`client::GroupClient::tick`] for all groups, each second. With slow disks ticks are half a sync apart, so that
+    /// requests do not time out during an election that is succeeding.
     async fn tick_clients(self: Arc<Self>) {
+        let (period, mut waited) = (Duration::from_millis(client::TICK_MS), Duration::ZERO);
         loop {
-            self.rounds.next(Duration::from_millis(client::TICK_MS)).await;
-            let clients: Vec<_> = self.clients.read().values().cloned().collect();
-            clients.iter().for_each(|client| client.tick());
+            self.rounds.next(period).await;
+            waited += period;
+            if waited >= self.sync_of_cluster() / 2 {
+                waited = Duration::ZERO;
+                let clients: Vec<_> = self.clients.read().values().cloned().collect();
+                clients.iter().for_each(|client| client.tick());
+            }
             self.look_no_more(None);
         }
     }

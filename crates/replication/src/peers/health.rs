@@ -1,5 +1,5 @@
-//! What nodes tell each other of themselves once a second: the time on their clock, whether their disk hangs, which of
-//! their replicas have failed, and whether they may have clients.
+//! What nodes tell each other of themselves once a second: the time on their clock, how slow their disk is, how far their
+//! replicas are and which have failed or are stuck, and whether they may have clients.
 //!
 //! The clocks of all nodes determine the time with which leaders stamp entries ([`Health::time`]): this node's clock,
 //! but never far from those of the others. Machines never let time run backwards. So one leader whose clock is an hour
@@ -21,7 +21,13 @@ use types::{GroupId, NodeId, Timestamp};
 use crate::{
     clock::{Clock, millis},
     metrics,
-    peers::{Peers, wire},
+    peers::{
+        Peers,
+        delays::{self, Delays, SYNC_MAX},
+        history::Position,
+        wire,
+    },
+    raft_types::LogId,
 };
 
 /// How often a node tells the others of itself.
@@ -29,14 +35,60 @@ pub(crate) const ROUND: Duration = Duration::from_secs(1);
 /// How long a peer's report counts. A corrected clock is reported in the next round; the report of a node that has gone
 /// remains useful for a while.
 const HEARD_FOR: Duration = Duration::from_secs(60);
+/// How long a peer's report of its disk's speed and of its replicas' progress counts: two reports may be late.
+const FRESH_FOR: Duration = Duration::from_secs(3);
 /// Largest difference between a stamp and the clocks of the other nodes. Clocks that are synchronised differ by far
 /// less, so they are used as they are. A clock that is ahead makes nothing expire earlier than by this much.
 pub(crate) const DRIFT_MAX: Duration = Duration::from_secs(1);
+
+/// How far a replica is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ReplicaReport {
+    pub durable: Position,
+    /// Index of the last entry that it has applied.
+    pub applied: u64,
+    /// Its last entry, durable or not.
+    pub last: Option<LogId>,
+    /// Whether it leads, and a majority answers it.
+    pub leads: bool,
+}
+
+impl ReplicaReport {
+    fn to_wire(self, group: GroupId) -> p::ReplicaReport {
+        let ReplicaReport { durable, applied, last, leads } = self;
+        p::ReplicaReport {
+            durable: Some(durable.to_wire(group)),
+            applied,
+            last: last.as_ref().map(wire::log_id),
+            leads,
+        }
+    }
+
+    fn from_wire(report: &p::ReplicaReport) -> Option<(GroupId, Self)> {
+        let (group, durable) = Position::from_wire(report.durable.as_ref()?);
+        let last = report.last.map(wire::log_id_from);
+        Some((group, ReplicaReport { durable, applied: report.applied, last, leads: report.leads }))
+    }
+}
+
+/// What a replica lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Lag {
+    /// Entries that the leader has proposed, and that are not committed.
+    Proposed,
+    /// Entries that the group has committed without it.
+    Committed,
+}
 
 /// The state of this node that it reports to the others, and the latest reports of the others.
 #[derive(Debug, Default)]
 pub(crate) struct Health {
     clock: Clock,
+    pub delays: Delays,
+    /// How far this node's replicas were at the last look.
+    reports: Mutex<BTreeMap<GroupId, ReplicaReport>>,
+    /// This node's replicas that are behind and make no progress.
+    stuck: Mutex<BTreeMap<GroupId, Lag>>,
     heard: Mutex<BTreeMap<NodeId, Heard>>,
     /// This node's disk hangs.
     stalled: AtomicBool,
@@ -55,6 +107,85 @@ struct Heard {
     stalled: bool,
     failed: Vec<GroupId>,
     may_have_clients: bool,
+    sync: Duration,
+    replicas: BTreeMap<GroupId, ReplicaReport>,
+    stuck: Vec<GroupId>,
+}
+
+impl Heard {
+    fn is_fresh(&self) -> bool {
+        self.at.elapsed() < FRESH_FOR
+    }
+}
+
+/// Delays of disks and links.
+impl Health {
+    /// Returns how long a node's syncs take; zero when that is not known, or its disk hangs.
+    pub(crate) fn sync_of(&self, own: NodeId, node: NodeId) -> Duration {
+        self.working_sync(own, node).unwrap_or_default()
+    }
+
+    /// Returns how long the fastest majority of the voters takes for a sync.
+    pub(crate) fn sync_of_majority(&self, own: NodeId, voters: &BTreeSet<NodeId>) -> Duration {
+        delays::of_majority(voters.len(), voters.iter().filter_map(|voter| self.working_sync(own, *voter)))
+    }
+
+    /// Returns the round trip to the nearest majority of the voters.
+    pub(crate) fn round_trip_to_majority(&self, own: NodeId, voters: &BTreeSet<NodeId>) -> Duration {
+        let reachable = voters.iter().filter(|voter| **voter == own || self.silent_for(**voter) < FRESH_FOR);
+        delays::of_majority(voters.len(), reachable.map(|voter| self.delays.round_trip(*voter)))
+    }
+
+    fn working_sync(&self, own: NodeId, node: NodeId) -> Option<Duration> {
+        if node == own {
+            return (!self.is_stalled()).then(|| self.delays.sync.read());
+        }
+        self.heard.lock().get(&node).filter(|heard| heard.is_fresh() && !heard.stalled).map(|heard| heard.sync)
+    }
+}
+
+/// The progress of replicas.
+impl Health {
+    /// Notes how far this node's replicas are.
+    pub(crate) fn set_reports(&self, reports: BTreeMap<GroupId, ReplicaReport>) {
+        *self.reports.lock() = reports;
+    }
+
+    /// Returns how far the replicas of a group on other nodes are, by their recent reports.
+    pub(crate) fn reports_of(&self, group: GroupId) -> Vec<ReplicaReport> {
+        let heard = self.heard.lock();
+        heard
+            .values()
+            .filter(|heard| heard.is_fresh())
+            .filter_map(|heard| heard.replicas.get(&group).copied())
+            .collect()
+    }
+
+    /// Notes which replicas of this node are stuck.
+    pub(crate) fn set_stuck(&self, stuck: BTreeMap<GroupId, Lag>) {
+        metrics::groups_stuck(stuck.len());
+        *self.stuck.lock() = stuck;
+    }
+
+    /// Returns the replicas of this node that are stuck.
+    pub(crate) fn stuck(&self) -> BTreeMap<GroupId, Lag> {
+        self.stuck.lock().clone()
+    }
+
+    /// Returns the nodes with replicas that are stuck, and their groups: this node, and those that have reported recently.
+    pub(crate) fn stuck_replicas(&self, own: NodeId) -> BTreeMap<NodeId, Vec<GroupId>> {
+        let mut all = BTreeMap::from([(own, self.stuck().into_keys().collect::<Vec<_>>())]);
+        let heard = self.heard.lock();
+        all.extend(
+            heard.iter().filter(|(_, heard)| heard.is_fresh()).map(|(node, heard)| (*node, heard.stuck.clone())),
+        );
+        all.retain(|_, groups| !groups.is_empty());
+        all
+    }
+
+    fn is_peer_stuck(&self, node: NodeId, group: GroupId) -> bool {
+        self.heard.lock().get(&node).is_some_and(|heard| heard.is_fresh() && heard.stuck.contains(&group))
+    }
 }
 
 impl Health {
@@ -72,6 +203,9 @@ impl Health {
             stalled: told.disk_stalled,
             failed,
             may_have_clients: told.may_have_clients,
+            sync: Duration::from_millis(told.sync_ms).min(SYNC_MAX),
+            replicas: told.replicas.iter().filter_map(ReplicaReport::from_wire).collect(),
+            stuck: told.stuck_groups.iter().map(|group| GroupId(*group)).collect(),
         };
         self.heard.lock().insert(node, heard);
     }
@@ -122,10 +256,10 @@ impl Health {
     }
 
     /// Returns whether a reachable node, or this one, can take part in what a group decides. It cannot while its disk
-    /// hangs, since it can write nothing down, nor when its replica has failed.
+    /// hangs, since it can write nothing down, nor when its replica has failed or is stuck.
     pub(crate) fn takes_part(&self, own: NodeId, node: NodeId, group: GroupId) -> bool {
         if node == own {
-            !self.is_stalled() && !self.failed.lock().contains(&group)
+            !self.is_stalled() && !self.failed.lock().contains(&group) && !self.stuck.lock().contains_key(&group)
         } else {
             self.could_lead(node, group)
         }
@@ -138,7 +272,7 @@ impl Health {
 
     /// Returns whether a peer could lead a group, by its latest report.
     pub(crate) fn could_lead(&self, node: NodeId, group: GroupId) -> bool {
-        !self.is_peer_stalled(node) && !self.has_failed(node, group)
+        !self.is_peer_stalled(node) && !self.has_failed(node, group) && !self.is_peer_stuck(node, group)
     }
 
     /// Returns the time with which a leader stamps entries.
@@ -154,11 +288,15 @@ impl Health {
 
     fn message(&self) -> p::Message {
         let failed_groups = self.failed.lock().iter().map(|group| group.0).collect();
+        let replicas = self.reports.lock().iter().map(|(group, report)| report.to_wire(*group)).collect();
         let health = p::Health {
             clock_ms: self.clock.now().0,
             disk_stalled: self.is_stalled(),
             failed_groups,
             may_have_clients: !self.has_no_clients.load(Ordering::Relaxed),
+            sync_ms: millis(self.delays.sync.read()),
+            replicas,
+            stuck_groups: self.stuck().into_keys().map(|group| group.0).collect(),
         };
         wire::message(p::message::Kind::Health(health))
     }

@@ -13,7 +13,7 @@ use tonic::{
 };
 use types::NodeId;
 
-use crate::peers::{Local, MESSAGE_BYTES_MAX, VERSION, outbox::Outbox, server::STARTING, wire};
+use crate::peers::{Local, MESSAGE_BYTES_MAX, VERSION, history::History, outbox::Outbox, server::STARTING, wire};
 use crate::{environment::Network, features::Features};
 
 /// How long one attempt to connect may take.
@@ -74,6 +74,7 @@ pub(crate) trait LinkEvents: Send + Sync + 'static {
 pub(crate) struct Link {
     pub network: Arc<dyn Network>,
     pub local: Local,
+    pub history: Arc<History>,
     pub peer: NodeId,
     /// The peer's name, for logs.
     pub name: String,
@@ -126,7 +127,7 @@ impl Link {
         let endpoint = endpoint(&self.address).map_err(|_| Down::Unreachable)?;
         let channel = self.network.connect(endpoint).await.map_err(|error| why(&error))?;
         let mut client = client(channel);
-        let hello = hello(&self.local, self.peer);
+        let hello = Hello { remembered: self.history.of(self.peer), ..hello(&self.local, self.peer) };
         let first = Batch { messages: vec![wire::message(Kind::Hello(hello))] };
         let requests = stream::iter([first]).chain(self.outbox.batches(self.kind));
         let opening = async {
@@ -149,6 +150,10 @@ impl Link {
             }
         })?;
         let hello = hello.and_then(hello_of).ok_or(Down::Unreachable)?;
+        self.history.verify(self.peer, &hello.remembered);
+        if self.history.is_reverted() {
+            return Err(Down::Unreachable);
+        }
         Ok((replies, (hello.boot, Features(hello.features))))
     }
 
@@ -169,7 +174,15 @@ impl Link {
 /// Returns the message with which this node introduces itself to a peer.
 pub(crate) fn hello(local: &Local, to: NodeId) -> Hello {
     let Local { cluster_id, node, boot } = local.clone();
-    Hello { cluster_id, node: node.0, boot, version: VERSION, to: to.0, features: Features::OWN.0 }
+    Hello {
+        cluster_id,
+        node: node.0,
+        boot,
+        version: VERSION,
+        to: to.0,
+        features: Features::OWN.0,
+        remembered: Vec::new(),
+    }
 }
 
 fn hello_of(batch: Batch) -> Option<Hello> {

@@ -13,6 +13,7 @@ use types::NodeId;
 use crate::environment::Network;
 use crate::peers::{
     Local,
+    history::History,
     link::{Down, Link, LinkEvents, LinkKind},
     outbox::Outbox,
 };
@@ -32,6 +33,7 @@ pub(crate) struct PeerAddress {
 pub(crate) struct Peers {
     network: Arc<dyn Network>,
     local: Local,
+    history: Arc<History>,
     peers: RwLock<BTreeMap<NodeId, PeerLinks>>,
     /// Who hears of events on the links. It owns these links, so the reference is weak; it is set when dialling starts.
     events: OnceLock<Weak<dyn LinkEvents>>,
@@ -57,7 +59,7 @@ impl PeerLinks {
 impl Peers {
     pub(crate) fn new(network: Arc<dyn Network>, local: Local, addresses: Vec<PeerAddress>) -> Self {
         let peers = addresses.into_iter().map(|peer| (peer.node, PeerLinks::new(peer.name, peer.address)));
-        Peers { network, local, peers: RwLock::new(peers.collect()), events: OnceLock::new() }
+        Peers { network, local, history: Arc::default(), peers: RwLock::new(peers.collect()), events: OnceLock::new() }
     }
 
     /// Starts to dial all peers.
@@ -102,6 +104,7 @@ impl Peers {
             Link {
                 network: Arc::clone(&self.network),
                 local: self.local.clone(),
+                history: Arc::clone(&self.history),
                 peer,
                 name: links.name.clone(),
                 address: links.address.clone(),
@@ -120,6 +123,10 @@ impl Peers {
 
     pub(crate) fn local(&self) -> &Local {
         &self.local
+    }
+
+    pub(crate) fn history(&self) -> &Arc<History> {
+        &self.history
     }
 
     pub(crate) fn nodes(&self) -> Vec<NodeId> {

@@ -1,6 +1,10 @@
 //! Which peers are there, as far as this node can tell from its own links and from those that its peers dial.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
 use parking_lot::Mutex;
 use tokio::{sync::Notify, time::Instant};
@@ -49,11 +53,18 @@ pub(crate) struct Liveness {
     peers: Mutex<BTreeMap<NodeId, Peer>>,
     changed: Notify,
     since: Instant,
+    /// Whether this node has just founded its cluster with the others.
+    is_founding: AtomicBool,
 }
 
 impl Default for Liveness {
     fn default() -> Self {
-        Liveness { peers: Mutex::default(), changed: Notify::new(), since: Instant::now() }
+        Liveness {
+            peers: Mutex::default(),
+            changed: Notify::new(),
+            since: Instant::now(),
+            is_founding: AtomicBool::new(false),
+        }
     }
 }
 
@@ -132,12 +143,28 @@ impl Liveness {
 
     /// Returns whether a node is known to have a lower feature level than `than`. That is `false` for a node that was
     /// never heard of, and for one that has been silent for longer than `patience`: it may be gone for good, and must
-    /// not prevent its own removal from the cluster.
+    /// not prevent its own removal from the cluster. After a founding, a node counts as older until it has reported its level,
+    /// or `patience` is over.
     pub(crate) fn is_older(&self, node: NodeId, than: Features, patience: Duration) -> bool {
         let peers = self.peers.lock();
-        let Some(peer) = peers.get(&node) else { return false };
-        let is_there = peer.up || peer.heard_at.elapsed() < patience;
-        is_there && peer.features.is_some_and(|features| features < than)
+        match peers.get(&node).and_then(|peer| Some((peer, peer.features?))) {
+            Some((peer, features)) => features < than && (peer.up || peer.heard_at.elapsed() < patience),
+            None => self.is_awaited(patience),
+        }
+    }
+
+    /// Notes that the cluster is new. All founders were running a moment ago, and may be of any version.
+    pub(crate) fn set_founding(&self) {
+        self.is_founding.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether a node is a founder of this new cluster that has yet to report its feature level, for at most `timeout`.
+    pub(crate) fn awaits_level(&self, node: NodeId, timeout: Duration) -> bool {
+        self.is_awaited(timeout) && !self.understands(node, Features::default())
+    }
+
+    fn is_awaited(&self, timeout: Duration) -> bool {
+        self.is_founding.load(Ordering::Relaxed) && self.since.elapsed() < timeout
     }
 
     /// Returns whether a node has reported at least this feature level.

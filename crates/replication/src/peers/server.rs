@@ -27,6 +27,7 @@ use types::{GroupId, NodeId};
 
 use crate::peers::{
     Local, MESSAGE_BYTES_MAX, VERSION,
+    history::History,
     link::{self, EXPELLED, LinkKind},
     outbox::Outbox,
     snapshot, wire,
@@ -45,12 +46,15 @@ pub(crate) const STARTING: &str = "this node belongs to no cluster yet";
 /// The requests that the server passes to one group, whichever machine the group has.
 pub(crate) trait Port: Send + Sync + 'static {
     fn stream_append(
-        &self,
+        self: Arc<Self>,
         requests: ReceiverStream<AppendEntriesRequest<C>>,
     ) -> Pin<Box<dyn Stream<Item = Option<StreamAppendResult<C>>> + Send>>;
-    fn vote(&self, request: VoteRequest<C>, pre_vote: bool) -> BoxFuture<Option<VoteResponse<C>>>;
+    fn heartbeat(self: Arc<Self>, request: AppendEntriesRequest<C>) -> BoxFuture<Option<StreamAppendResult<C>>>;
+    fn vote(self: Arc<Self>, request: VoteRequest<C>, pre_vote: bool) -> BoxFuture<Option<VoteResponse<C>>>;
     fn transfer(&self, request: TransferLeaderRequest<C>) -> BoxFuture<Option<TransferLeaderResponse<C>>>;
-    fn install(&self, vote: Vote, snapshot: SnapshotOf<C, SnapshotData>) -> BoxFuture<Result<Vote, String>>;
+    /// Notes that the part of a snapshot with this number, counted from 1, has arrived.
+    fn snapshot_part(&self, number: u64);
+    fn install(self: Arc<Self>, vote: Vote, snapshot: SnapshotOf<C, SnapshotData>) -> BoxFuture<Result<Vote, String>>;
     /// Stores blobs of a snapshot ahead of its installation; waits while too many bytes wait for the disk.
     fn put_blobs(&self, blobs: Vec<(u64, Bytes)>) -> BoxFuture<()>;
 }
@@ -61,6 +65,8 @@ pub(crate) type PortBox = Arc<dyn Port>;
 /// The requests that the server passes to the node itself, not to one of its groups.
 pub(crate) trait Node: Send + Sync + 'static {
     fn port(&self, group: GroupId) -> Option<PortBox>;
+    /// Returns what this node and its peers remember of each other; `None` until the node opens its groups.
+    fn history(&self) -> Option<&History>;
     fn forwarded(&self, from: NodeId, message: Message);
     /// Notes which of a peer's alarms stand.
     fn alarms(&self, from: NodeId, alarms: p::Alarms);
@@ -123,6 +129,10 @@ impl Service {
         self.local.read().clone().ok_or_else(|| Status::unavailable(STARTING))
     }
 
+    fn history(&self) -> Result<&History, Status> {
+        self.node.history().ok_or_else(|| Status::unavailable(STARTING))
+    }
+
     fn check(&self, local: &Local, hello: &Hello, certificate: &PeerCertificate) -> Result<NodeId, Status> {
         if hello.version != VERSION {
             return Err(Status::failed_precondition(format!(
@@ -143,6 +153,11 @@ impl Service {
         if let Some((name, address)) = self.node.whereabouts(peer) {
             certificate.speaks_for(&name, &address).map_err(not_itself)?;
         }
+        let history = self.history()?;
+        history.verify(peer, &hello.remembered);
+        if history.is_reverted() {
+            return Err(Status::unavailable("this node runs on an old copy of its data"));
+        }
         self.node.seen(peer, hello.boot, Features(hello.features));
         Ok(peer)
     }
@@ -158,12 +173,12 @@ impl Service {
         let peer = self.check(&local, &hello, &certificate)?;
         let outbox = Arc::new(Outbox::default());
         outbox.open();
-        outbox.push(wire::message(Kind::Hello(link::hello(&local, peer))));
+        let remembered = self.history()?.of(peer);
+        outbox.push(wire::message(Kind::Hello(Hello { remembered, ..link::hello(&local, peer) })));
         let replies = outbox.batches(kind).map(Ok);
         let (node, boot) = (Arc::clone(&self.node), hello.boot);
         node.stream(peer, boot, true);
-        let stream =
-            Incoming { peer, boot, node, outbox, streams: BTreeMap::new(), forward: kind == LinkKind::Forward };
+        let stream = Incoming { peer, boot, node, outbox, streams: BTreeMap::new(), kind };
         telemetry::task::spawn(TaskKind::Background, format!("stream from node {peer}"), stream.run(requests));
         Ok(Response::new(Box::pin(replies)))
     }
@@ -200,7 +215,7 @@ impl Peer for Service {
             .node
             .port(group)
             .ok_or_else(|| Status::not_found(format!("this node has no replica of group {group}")))?;
-        let vote = snapshot::receive(start, parts, &*port, || self.node.is_short_of_disk()).await?;
+        let vote = snapshot::receive(start, parts, port, || self.node.is_short_of_disk()).await?;
         Ok(Response::new(p::SnapshotDone { vote: Some(wire::vote(&vote)) }))
     }
 
@@ -246,7 +261,7 @@ struct Incoming {
     node: Arc<dyn Node>,
     outbox: Arc<Outbox>,
     streams: BTreeMap<(u32, u64), mpsc::Sender<AppendEntriesRequest<C>>>,
-    forward: bool,
+    kind: LinkKind,
 }
 
 impl Drop for Incoming {
@@ -273,7 +288,7 @@ impl Incoming {
     }
 
     fn handle(&mut self, message: Message) {
-        if self.forward {
+        if self.kind == LinkKind::Forward {
             self.node.forwarded(self.peer, message);
             return;
         }
@@ -291,11 +306,18 @@ impl Incoming {
 
     fn append(&mut self, append: p::AppendRequest) {
         let (group, stream, seq) = (append.group, append.stream, append.seq);
-        let failed = || append_reply(group, stream, seq, p::append_reply::Result::Failed);
+        let failed = || answer_to_wire(group, stream, seq, None);
         let (Some(port), Ok(request)) = (self.node.port(GroupId(group)), append_from_wire(append)) else {
             self.outbox.push(failed());
             return;
         };
+        if self.kind == LinkKind::Control {
+            let (answer, outbox) = (port.heartbeat(request), Arc::clone(&self.outbox));
+            telemetry::task::spawn(TaskKind::Background, "heartbeat", async move {
+                outbox.push(answer_to_wire(group, stream, seq, answer.await));
+            });
+            return;
+        }
         let sender = self.streams.entry((group, stream)).or_insert_with(|| {
             let (sender, requests) = mpsc::channel(APPENDS_MAX);
             let answers = port.stream_append(ReceiverStream::new(requests));
@@ -374,30 +396,28 @@ async fn answer_appends(
     group: u32,
     stream: u64,
 ) {
-    use p::append_reply::Result as R;
     let mut seq = 0;
     while let Some(answer) = answers.next().await {
         seq += 1;
-        let mut reply = p::AppendReply { group, stream, seq, ..p::AppendReply::default() };
-        match answer {
-            Some(Ok(matched)) => {
-                reply.set_result(R::Partial);
-                reply.log_id = matched.as_ref().map(wire::log_id);
-            }
-            Some(Err(StreamAppendError::Conflict(_))) => reply.set_result(R::Conflict),
-            Some(Err(StreamAppendError::HigherVote(vote))) => {
-                reply.set_result(R::HigherVote);
-                reply.vote = Some(wire::vote(&vote));
-            }
-            None => reply.set_result(R::Failed),
-        }
-        outbox.push(wire::message(Kind::AppendReply(reply)));
+        outbox.push(answer_to_wire(group, stream, seq, answer));
     }
 }
 
-fn append_reply(group: u32, stream: u64, seq: u64, result: p::append_reply::Result) -> Message {
+fn answer_to_wire(group: u32, stream: u64, seq: u64, answer: Option<StreamAppendResult<C>>) -> Message {
+    use p::append_reply::Result as R;
     let mut reply = p::AppendReply { group, stream, seq, ..p::AppendReply::default() };
-    reply.set_result(result);
+    match answer {
+        Some(Ok(matched)) => {
+            reply.set_result(R::Partial);
+            reply.log_id = matched.as_ref().map(wire::log_id);
+        }
+        Some(Err(StreamAppendError::Conflict(_))) => reply.set_result(R::Conflict),
+        Some(Err(StreamAppendError::HigherVote(vote))) => {
+            reply.set_result(R::HigherVote);
+            reply.vote = Some(wire::vote(&vote));
+        }
+        None => reply.set_result(R::Failed),
+    }
     wire::message(Kind::AppendReply(reply))
 }
 

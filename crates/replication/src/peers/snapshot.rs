@@ -18,7 +18,7 @@ use types::{GroupId, NodeId};
 
 use crate::peers::{
     Peers, link,
-    server::{Port, invalid},
+    server::{PortBox, invalid},
     wire,
 };
 use crate::{
@@ -78,20 +78,22 @@ type Received = Result<p::SnapshotPart, Status>;
 pub(crate) async fn receive(
     start: p::SnapshotStart,
     mut parts: impl Stream<Item = Received> + Unpin,
-    port: &dyn Port,
+    port: PortBox,
     is_short_of_disk: impl Fn() -> bool,
 ) -> Result<Vote, Status> {
     let group = GroupId(start.group);
     let vote = wire::vote_from(start.vote).map_err(invalid)?;
     let meta = log_codec::snapshot_meta(start.meta).map_err(invalid)?;
     let mut live = start.live;
-    let mut segments = Vec::new();
+    let (mut segments, mut number) = (Vec::new(), 0);
     while let Some(part) = parts.next().await.transpose()? {
         if is_short_of_disk() {
             // What has come stays, and is written again by the next try.
             tracing::warn!(group_id = %group, "rejected a snapshot, too little disk space is free");
             return Err(Status::resource_exhausted("too little disk space is free for a snapshot"));
         }
+        number += 1;
+        port.snapshot_part(number);
         match part.part {
             Some(Part::Blobs(blobs)) => port.put_blobs(blobs.indexes.into_iter().zip(blobs.blobs).collect()).await,
             Some(Part::Live(more)) => live.extend(more.indexes),

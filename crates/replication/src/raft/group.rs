@@ -1,10 +1,13 @@
 //! One replicated group on this node: openraft around a machine, the task that proposes entries, and the requests of
 //! other nodes ([`port`]).
 
+mod election;
 mod leadership;
 mod port;
+mod progress;
 mod pulse;
 mod take_over;
+mod voter;
 
 use std::{
     collections::BTreeSet,
@@ -29,22 +32,27 @@ use tokio::{
 };
 use types::{GroupId, NodeId};
 
+use self::{progress::SnapshotProgress, voter::Voter};
 use crate::{
     blocking,
-    config::Config,
+    config::{Config, Timers},
     machine::Machine,
-    peers::{Live, Peers, health::Health},
+    peers::{
+        Live, Peers,
+        health::Health,
+        history::{History, Position},
+    },
     raft::{
         batcher::Batcher,
         entry_cache::EntryCache,
         latency::Latency,
         lease::Lease,
         log_store::GroupLog,
-        network::{Asked, Factory},
+        network::{Asked, Factory, VoteClient},
         retained_vote::Promise,
         state_machine::{Panicked, StateMachine},
     },
-    raft_types::{self, Batch, C},
+    raft_types::{Batch, C},
     rounds::Rounds,
     witness::Witness,
 };
@@ -78,6 +86,7 @@ pub(crate) struct Context {
 /// One replicated group.
 pub(crate) struct Group<M: Machine> {
     pub id: GroupId,
+    node: NodeId,
     pub raft: Raft<C, StateMachine<M>>,
     pub machine: Arc<Mutex<M>>,
     pub batcher: Arc<Batcher>,
@@ -91,15 +100,26 @@ pub(crate) struct Group<M: Machine> {
     /// How long its proposals take.
     pub latency: Latency,
     leadership: Arc<Lease>,
-    /// Set while the replica sends no heartbeats, because its disk hangs.
+    /// Set while the replica sends no heartbeats and does not stand for election, because its disk hangs.
     pub is_silent: AtomicBool,
     /// The last term in which a node that lacks entries of this replica has tried to take the group over.
     outdone: watch::Sender<u64>,
-    /// When openraft noted the vote that it began with. Only a later time means that a leader was heard.
-    began_at: Option<raft_types::Instant>,
-    lease: Duration,
+    voter: Voter,
+    votes: Arc<VoteClient>,
+    /// Set while the replica hears no leader, though other voters follow one and have more of the log.
+    is_left_behind: AtomicBool,
+    snapshots: SnapshotProgress,
+    history: Arc<History>,
+    opened_at: Instant,
+    timers: Timers,
     /// Ends the group's tasks.
     life: Shutdown,
+}
+
+/// Returns the highest position that this node has had in a group, as far as its store shows.
+fn highest_position(log: &GroupLog, promise: Promise) -> Position {
+    let highest = promise.and(log.vote(), log.highest_log_id());
+    Position { term: highest.vote.map_or(0, |vote| vote.leader_id.term), log: highest.last }
 }
 
 impl<M: Machine> Group<M> {
@@ -114,10 +134,7 @@ impl<M: Machine> Group<M> {
         founding: Option<BTreeSet<NodeId>>,
     ) -> Result<Arc<Self>, io::Error> {
         context.health.forget_failure(id);
-        let (mut log, promise) = Self::read(&context.store, id, cache).await?;
-        if let Some(vote) = promise.vote.filter(|vote| log.vote() < Some(*vote)) {
-            log.save_vote(&vote).await?;
-        }
+        let (log, promise) = Self::open_log(context, id, cache).await?;
         let machine = Arc::new(Mutex::new(machine));
         let witness = context.config.environment.witness.clone();
         let state_machine = {
@@ -135,43 +152,49 @@ impl<M: Machine> Group<M> {
                 blob: Arc::new(move |index| store.read_blob(id, index)),
             }
         };
-        let (peers, asked, leadership) =
-            (Arc::clone(&context.peers), Arc::clone(&context.asked), Arc::<Lease>::default());
-        let (lease, spare) = (Arc::clone(&leadership), Arc::default());
-        let network = Factory { group: id, peers, asked, lease, spare, rounds: context.rounds, live };
-        let config = openraft::Config {
-            enable_elect: promise.allows(log.last_log_id()),
-            ..context.config.timers.raft(&context.config.cluster_name)
+        let (peers, asked, health) = (&context.peers, &context.asked, &context.health);
+        let network = Factory {
+            group: id,
+            peers: Arc::clone(peers),
+            asked: Arc::clone(asked),
+            health: Arc::clone(health),
+            votes: Arc::new(VoteClient::new(id, Arc::clone(peers), Arc::clone(asked), Arc::clone(health))),
+            lease: Arc::default(),
+            spare: Arc::default(),
+            rounds: context.rounds,
+            live,
         };
-        let config = config.validate().map_err(io::Error::other)?;
-        let raft = Raft::new(context.node.0, Arc::new(config), network, log.clone(), state_machine)
-            .await
-            .map_err(io::Error::other)?;
-        let began_at = raft.with_raft_state(|state| state.vote_last_modified()).await.map_err(io::Error::other)?;
-        let lease = context.config.timers.election_max;
-        let (health, store) = (Arc::clone(&context.health), Arc::clone(&context.store));
-        let life = context.shutdown.clone();
-        let latency = Latency::default();
+        let (leadership, votes) = (Arc::clone(&network.lease), Arc::clone(&network.votes));
+        let config = context.config.timers.raft(&context.config.cluster_name).map_err(io::Error::other)?;
+        let raft = Raft::new(context.node.0, Arc::new(config), network, log.clone(), state_machine).await;
         let group = Group {
             id,
-            raft,
+            node: context.node,
+            raft: raft.map_err(io::Error::other)?,
             machine,
             batcher,
             log,
-            health,
-            store,
+            health: Arc::clone(health),
+            store: Arc::clone(&context.store),
             promise,
             witness,
             panicked,
-            latency,
+            latency: Latency::default(),
             leadership,
             is_silent: AtomicBool::new(false),
             outdone: watch::Sender::new(0),
-            began_at,
-            lease,
-            life,
+            voter: Voter::default(),
+            votes,
+            is_left_behind: AtomicBool::new(false),
+            snapshots: SnapshotProgress::default(),
+            history: Arc::clone(peers.history()),
+            opened_at: Instant::now(),
+            timers: context.config.timers,
+            life: context.shutdown.clone(),
         };
-        if let Some(voters) = founding.filter(|voters| voters.contains(&context.node)) {
+        // Once openraft has answered, its metrics show the stored state.
+        let is_initialized = group.raft.is_initialized().await.map_err(io::Error::other)?;
+        if let Some(voters) = founding.filter(|voters| !is_initialized && voters.contains(&context.node)) {
             group.initialize(&voters).await?;
         }
         let group = Arc::new(group);
@@ -183,31 +206,31 @@ impl<M: Machine> Group<M> {
         let (id, shutdown) = (self.id, || context.shutdown.clone());
         let proposing = Arc::clone(self).propose(shutdown());
         telemetry::task::spawn(TaskKind::Critical(shutdown()), format!("batcher of group {id}"), proposing);
-        let pulse = Arc::clone(self).pulse(context.rounds, context.config.timers.heartbeat);
+        let pulse = Arc::clone(self).pulse(context.rounds);
         telemetry::task::spawn(TaskKind::Critical(shutdown()), format!("pulse of group {id}"), pulse);
-        if !self.keeps_promise() {
-            let work = Arc::clone(self).catch_up(shutdown());
-            telemetry::task::spawn(TaskKind::Background, format!("promise of group {id}"), work);
-        }
     }
 
-    async fn read(
-        store: &Arc<dyn LogStore>,
+    /// Reads the group's log and the promises of its earlier replicas, and compares them with what the peers remember.
+    async fn open_log(
+        context: &Context,
         id: GroupId,
         cache: Arc<EntryCache>,
     ) -> Result<(GroupLog, Promise), io::Error> {
-        let (store, is_in_memory) = (Arc::clone(store), store.is_in_memory());
+        let (store, sync) = (Arc::clone(&context.store), Arc::clone(&context.health.delays.sync));
         let read = move || {
-            let log = GroupLog::open(id, Arc::clone(&store), cache)?;
+            let log = GroupLog::open(id, Arc::clone(&store), cache)?.measured_by(sync);
             Ok::<_, io::Error>((log, Promise::read(&store, id).map_err(io::Error::other)?))
         };
-        blocking::read(is_in_memory, read).await?
+        let (mut log, promise) = blocking::read(context.store.is_in_memory(), read).await??;
+        if let Some(vote) = promise.vote.filter(|vote| log.vote() < Some(*vote)) {
+            log.save_vote(&vote).await?;
+        }
+        let watched = log.clone();
+        context.peers.history().open(id, move || highest_position(&watched, promise));
+        Ok((log, promise))
     }
 
     async fn initialize(&self, voters: &BTreeSet<NodeId>) -> Result<(), io::Error> {
-        if self.raft.is_initialized().await.map_err(io::Error::other)? {
-            return Ok(());
-        }
         let voters: BTreeSet<u64> = voters.iter().map(|voter| voter.0).collect();
         match self.raft.initialize(voters).await {
             Ok(()) => Ok(()),
@@ -220,17 +243,6 @@ impl<M: Machine> Group<M> {
     /// Returns whether this replica has as much of the log as earlier replicas of this node have acknowledged.
     pub(crate) fn keeps_promise(&self) -> bool {
         self.promise.allows(self.log.last_log_id())
-    }
-
-    /// Waits until the replica may stand for election, and then allows it.
-    async fn catch_up(self: Arc<Self>, shutdown: Shutdown) {
-        while !self.keeps_promise() || self.health.is_stalled() {
-            tokio::select! {
-                () = tokio::time::sleep(REFUSED_PAUSE) => {}
-                () = shutdown.triggered() => return,
-            }
-        }
-        self.raft.runtime_config().elect(true);
     }
 
     /// Proposes what the batcher gathers, until the node stops or the group fails.
@@ -311,6 +323,7 @@ impl<M: Machine> Group<M> {
     /// Ends the replica and deletes its data.
     pub(crate) async fn close(self: Arc<Self>) {
         self.life.request("the group's replica on this node ends");
+        self.history.close(self.id);
         if let Err(error) = self.raft.shutdown().await {
             tracing::warn!(group_id = %self.id, %error, "the group's replica did not shut down cleanly");
         }

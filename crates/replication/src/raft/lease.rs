@@ -22,7 +22,10 @@ pub(crate) struct Lease {
 impl Lease {
     /// Notes that a follower has accepted what this node sent it at that time as the leader of a term.
     pub(crate) fn heard(&self, node: NodeId, term: u64, sent: Instant) {
-        self.heard.lock().insert(node, (term, sent));
+        // The answer to an append waits for the follower's disk, so it may come after those to later heartbeats.
+        let mut heard = self.heard.lock();
+        let last = heard.entry(node).or_insert((term, sent));
+        *last = (term, sent).max(*last);
     }
 
     /// Notes that another node may take over. Called before it is told so.

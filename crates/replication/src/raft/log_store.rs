@@ -19,11 +19,15 @@ use openraft::{
 };
 use parking_lot::{Mutex, MutexGuard};
 use storage::{LogRecord, LogStore};
-use tokio::sync::oneshot;
+use tokio::{
+    sync::{oneshot, watch},
+    time::Instant,
+};
 use types::GroupId;
 
 use crate::{
     blocking, log_codec,
+    peers::delays::{Estimate, SYNC_MAX},
     raft::{entry_cache::EntryCache, log_size::LogSize},
     raft_types::{C, Entry, LogId, Vote},
 };
@@ -41,6 +45,17 @@ pub(crate) struct GroupLog {
     size: Arc<Mutex<LogSize>>,
     /// Size of the last checkpoint.
     state_bytes: Arc<AtomicU64>,
+    /// Learns how long writes take to become durable.
+    sync: Arc<Estimate>,
+    vote_write: watch::Sender<Option<VoteWrite>>,
+}
+
+/// The last vote that was saved since the log was opened.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct VoteWrite {
+    pub vote: Vote,
+    /// `None` while the replica waits for the disk.
+    pub finished_at: Option<Instant>,
 }
 
 #[derive(Debug, Default)]
@@ -51,6 +66,8 @@ struct State {
     /// Index of the first entry, when there are any.
     first: u64,
     last: Option<LogId>,
+    /// The highest log id that was truncated.
+    truncated: Option<LogId>,
 }
 
 impl GroupLog {
@@ -79,10 +96,33 @@ impl GroupLog {
             last_purged,
             first: recovered.first_index.unwrap_or(0),
             last,
+            truncated: None,
         };
         cache.reset(last.map_or(0, |id| id.index));
         let state = Arc::new(Mutex::new(state));
-        Ok(GroupLog { group, store, cache, state, size: Arc::default(), state_bytes: Arc::default() })
+        let (size, state_bytes, sync, vote_write) = Default::default();
+        Ok(GroupLog { group, store, cache, state, size, state_bytes, sync, vote_write })
+    }
+
+    /// Reports the time that each write takes to an estimate.
+    pub(crate) fn measured_by(self, sync: Arc<Estimate>) -> Self {
+        GroupLog { sync, ..self }
+    }
+
+    /// Returns the last write of a vote.
+    pub(crate) fn vote_write(&self) -> Option<VoteWrite> {
+        *self.vote_write.borrow()
+    }
+
+    /// Returns a receiver that is notified when the write of a vote begins or ends.
+    pub(crate) fn vote_writes(&self) -> watch::Receiver<Option<VoteWrite>> {
+        self.vote_write.subscribe()
+    }
+
+    /// Returns the highest log id that the log has had since it was opened.
+    pub(crate) fn highest_log_id(&self) -> Option<LogId> {
+        let state = self.state.lock();
+        state.last.max(state.truncated)
     }
 
     /// The vote as last saved.
@@ -217,11 +257,20 @@ impl RaftLogStorage<C> for GroupLog {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        self.state.lock().vote = Some(*vote);
+        let before = self.state.lock().vote.replace(*vote);
+        self.vote_write.send_replace(Some(VoteWrite { vote: *vote, finished_at: None }));
+        let since = Instant::now();
         let (sender, done) = oneshot::channel();
         let completion = Box::new(move |result| drop(sender.send(result)));
         self.store.save_vote(self.group, log_codec::vote_bytes(vote), completion);
-        done.await.map_err(io::Error::other)?.map_err(io::Error::other)
+        // That a candidate has won promises nothing beyond the vote for it, which is durable. The note becomes durable with the
+        // leader's first entry, which saves an election one sync on the leader and one on its followers.
+        if !(vote.committed && before.is_some_and(|before| before.leader_id == vote.leader_id)) {
+            done.await.map_err(io::Error::other)?.map_err(io::Error::other)?;
+            self.sync.note(since.elapsed().min(SYNC_MAX));
+        }
+        self.vote_write.send_replace(Some(VoteWrite { vote: *vote, finished_at: Some(Instant::now()) }));
+        Ok(())
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
@@ -258,10 +307,11 @@ impl RaftLogStorage<C> for GroupLog {
             }
             state.last = Some(last);
         }
-        let cache = Arc::clone(&self.cache);
+        let (cache, sync, since) = (Arc::clone(&self.cache), Arc::clone(&self.sync), Instant::now());
         let completion = Box::new(move |result: Result<(), storage::Error>| {
             if result.is_ok() {
                 cache.durable(last.index);
+                sync.note(since.elapsed().min(SYNC_MAX));
             }
             callback.io_completed(result.map_err(io::Error::other));
         });
@@ -275,6 +325,7 @@ impl RaftLogStorage<C> for GroupLog {
         {
             let mut state = self.state.lock();
             if state.last.map(|last| last.index) > kept {
+                state.truncated = state.truncated.max(state.last);
                 state.last = last_log_id.max(state.last_purged);
             }
         }

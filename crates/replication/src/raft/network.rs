@@ -3,6 +3,7 @@
 
 mod append;
 mod gather;
+mod vote;
 
 use std::{
     collections::BTreeMap,
@@ -30,9 +31,10 @@ use proto::generated::peer::{self as p, message::Kind};
 use tokio::sync::{mpsc, oneshot};
 use types::{GroupId, NodeId};
 
+pub(crate) use self::vote::VoteClient;
 use self::{append::AppendStream, gather::Spare};
 use crate::{
-    peers::{Peers, link::LinkKind, snapshot, wire},
+    peers::{Peers, health::Health, link::LinkKind, snapshot, wire},
     raft::lease::Lease,
     raft_types::{C, SnapshotData, Vote},
     rounds::Rounds,
@@ -112,6 +114,8 @@ pub(crate) struct Factory {
     pub group: GroupId,
     pub peers: Arc<Peers>,
     pub asked: Arc<Asked>,
+    pub health: Arc<Health>,
+    pub votes: Arc<VoteClient>,
     /// Learns who has heard this node as the leader.
     pub lease: Arc<Lease>,
     pub spare: Arc<Spare>,
@@ -187,25 +191,8 @@ impl NetStreamAppend<C> for Client {
 
 impl Client {
     async fn ask_vote(&self, request: VoteRequest<C>, pre_vote: bool, option: &RPCOption) -> Rpc<VoteResponse<C>> {
-        let asked = &self.shared.asked;
-        let seq = asked.number();
-        let (sender, answer) = oneshot::channel();
-        asked.votes.lock().insert(seq, (self.target, sender));
-        let message = p::VoteRequest {
-            group: self.shared.group.0,
-            seq,
-            vote: Some(wire::vote(&request.vote)),
-            last: request.last_log_id.as_ref().map(wire::log_id),
-            leadership_transfer: request.leadership_transfer,
-            pre_vote,
-        };
-        let sent = self.control(Kind::Vote(message));
-        let reply = if sent { tokio::time::timeout(option.soft_ttl(), answer).await.ok() } else { None };
-        asked.votes.lock().remove(&seq);
-        let failed = || unreachable(self.target);
-        let reply = reply.and_then(Result::ok).filter(|reply| !reply.failed).ok_or_else(failed)?;
-        let vote = wire::vote_from(reply.vote).map_err(|_| failed())?;
-        Ok(VoteResponse::new(vote, reply.last.map(wire::log_id_from), reply.granted))
+        let answer = self.shared.votes.ask(self.target, &request, pre_vote, option.soft_ttl()).await;
+        answer.ok_or_else(|| unreachable(self.target))
     }
 
     fn control(&self, kind: Kind) -> bool {
@@ -311,6 +298,8 @@ mod tests {
         let peers = Arc::new(Peers::new(network, local, Vec::new()));
         let factory = Factory {
             group: GroupId(1),
+            votes: Arc::new(VoteClient::new(GroupId(1), Arc::clone(&peers), Arc::default(), Arc::default())),
+            health: Arc::default(),
             peers,
             asked: Arc::default(),
             lease: Arc::default(),

@@ -158,7 +158,7 @@ fn hear(cluster: &Cluster, round: usize) {
     }
 }
 
-/// Of two candidates of one term the one with the higher id wins. The first in turn has it here, and nobody votes for it.
+/// Of two candidates of one term the one with the higher id would win. The first in turn has it here, and must not be in the way.
 #[test]
 fn when_the_first_in_turn_lacks_entries_the_second_takes_over_from_a_killed_leader() {
     let mut cluster = patient();
@@ -179,7 +179,7 @@ fn when_the_first_in_turn_lacks_entries_the_second_takes_over_from_a_killed_lead
     let vote = |cluster: &Cluster| cluster.on_disk_of(first, GROUP).vote;
     let before = vote(&cluster);
     cluster.kill(leader);
-    until("the first has voted for itself", || vote(&cluster) != before);
+    until("the first has voted", || vote(&cluster) != before);
     cluster.gate(first).set_full(false);
     until("the second leads", || cluster.node(second).replication.is_leader(GROUP));
     cluster.nodes().for_each(|node| until("they are equal", || node.stats(GROUP, QUEUE).enqueued == 20));

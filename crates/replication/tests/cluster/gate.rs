@@ -52,6 +52,16 @@ impl Gate {
         self.store.crash(usize::MAX);
     }
 
+    /// Returns a copy of what is on the disk.
+    pub(crate) fn backup(&self) -> SimStore {
+        self.store.backup()
+    }
+
+    /// Puts a copy back.
+    pub(crate) fn restore(&self, backup: &SimStore) {
+        self.store.restore(backup);
+    }
+
     /// From now on nothing is written and nothing completes.
     pub(crate) fn hang(&self) {
         self.held.lock().get_or_insert_default();

@@ -8,10 +8,10 @@ use replication::{Checkpoints, ClusterError, OwnState};
 use types::{GroupId, NodeId};
 
 use crate::{
-    cluster::{Cluster, Node, QUEUE, SHARDS},
+    cluster::{Cluster, Node, QUEUE, SHARDS, TIMERS},
     consumers::{attach, consume},
     joining_snapshots::SHORT,
-    recorder::until,
+    recorder::{DEADLINE, until},
 };
 
 const GROUP: GroupId = GroupId(1);
@@ -90,7 +90,7 @@ fn an_emptied_node_comes_back_as_a_new_member_in_the_old_ones_place() {
     cluster.kill(victim);
     publish(cluster.node(other), 2, 61..=100);
     cluster.wipe(victim);
-    cluster.revive(victim, crate::cluster::TIMERS);
+    cluster.revive(victim, TIMERS);
     let new = cluster.node(victim).id;
     assert_ne!(new, old, "an id is never given again");
     publish(cluster.node(other), 2, 101..=130);
@@ -146,7 +146,7 @@ fn a_node_that_is_down_is_forgotten_and_refused_when_it_comes_back() {
     until_forgotten(cluster.node(0), "node-3");
     until_placed(cluster.node(1), &ids);
     until("it is forgotten", || cluster.node(1).replication.cluster_status().nodes.len() == 2);
-    cluster.revive(2, crate::cluster::TIMERS);
+    cluster.revive(2, TIMERS);
     until("it is told", || cluster.node(2).replication.own_state() == OwnState::Gone);
 }
 
@@ -205,9 +205,9 @@ fn a_survivor_goes_on_alone_and_nobody_of_the_lost_majority_is_taken_for_a_membe
     (0..3).for_each(|at| cluster.kill(at));
     let recovered = cluster.recover(2);
     assert_eq!((recovered.kept.len(), recovered.emptied.len()), (4, 0));
-    cluster.revive(2, crate::cluster::TIMERS);
+    cluster.revive(2, TIMERS);
     cluster.leader(GROUP);
-    cluster.revive(0, crate::cluster::TIMERS);
+    cluster.revive(0, TIMERS);
     let survivor = cluster.node(2);
     until_forgotten(survivor, "node-1");
     until_forgotten(survivor, "node-2");
@@ -216,4 +216,34 @@ fn a_survivor_goes_on_alone_and_nobody_of_the_lost_majority_is_taken_for_a_membe
     assert!(!survivor.replication.is_live(cluster.node(0).id), "it belongs to another cluster");
     publish(survivor, 3, 61..=61);
     expect_all(survivor, 61);
+}
+
+/// The leader that knew what the node had acknowledged is restarted, too, and so is the other witness.
+#[test]
+fn a_node_with_an_old_copy_of_its_data_is_detected_and_helps_nobody_to_a_majority() {
+    let mut cluster = Cluster::in_memory();
+    cluster.settle();
+    cluster.node(0).create(GROUP, cluster.node(0).session(1), QUEUE);
+    let backup = cluster.gate(2).backup();
+    let saved = |cluster: &Cluster| {
+        let node = cluster.node(0);
+        node.runtime().block_on(node.replication.save_peer_positions());
+        let record = storage::LogStore::read_node_value(&**cluster.gate(0), "peer-positions").unwrap().unwrap();
+        let record = <proto::generated::peer::PeerPositions as prost::Message>::decode(record).unwrap();
+        let positions = record.peers.into_iter().filter(|peer| peer.node == 3).flat_map(|peer| peer.positions);
+        positions.filter(|position| position.group == GROUP.0).find_map(|position| position.log).map(|id| id.index)
+    };
+    publish(cluster.node(0), 2, 1..=40);
+    until("the node has reported the entries", || saved(&cluster) >= Some(40));
+    (0..3).for_each(|at| cluster.kill(at));
+    cluster.gate(2).restore(&backup);
+
+    cluster.revive(0, TIMERS);
+    cluster.revive(2, TIMERS);
+    let node = cluster.node(2);
+    let evidence = node.runtime().block_on(async { tokio::time::timeout(DEADLINE, node.replication.reverted()).await });
+    assert_eq!(evidence.unwrap().witness, cluster.node(0).id);
+    assert!(!cluster.node(0).replication.is_live(node.id) && !node.replication.is_live(cluster.node(0).id));
+    cluster.revive(1, TIMERS);
+    expect_all(cluster.node(0), 40);
 }

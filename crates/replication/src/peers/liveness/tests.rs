@@ -151,3 +151,18 @@ fn a_peer_of_an_older_version_is_older_until_it_is_upgraded() {
     liveness.seen(PEER, 7, old);
     assert!(!liveness.is_older(PEER, new, LONG), "an earlier incarnation says nothing any more");
 }
+
+#[test]
+fn after_a_founding_a_peer_counts_as_older_until_it_reports_its_level() {
+    let liveness = Liveness::default();
+    let is_older = |timeout| liveness.is_older(PEER, Features::ARGON2ID, timeout);
+    assert!(!is_older(LONG) && !liveness.awaits_level(PEER, LONG), "in an existing cluster it may be gone for good");
+    liveness.set_founding();
+    liveness.down(PEER, Down::Refused);
+    assert!(is_older(LONG) && liveness.awaits_level(PEER, LONG), "it is still opening its groups");
+    assert!(!is_older(Duration::ZERO) && !liveness.awaits_level(PEER, Duration::ZERO));
+    liveness.seen(PEER, 7, Features::MEMBERS);
+    assert!(is_older(LONG) && !liveness.awaits_level(PEER, LONG));
+    liveness.seen(PEER, 8, Features::OWN);
+    assert!(!is_older(LONG));
+}

@@ -17,7 +17,7 @@ use super::*;
 use crate::{
     BoxFuture,
     log_codec::log_id,
-    peers::MESSAGE_BYTES_MAX,
+    peers::{MESSAGE_BYTES_MAX, Port},
     raft_types::{SnapshotMeta, StoredMembership},
 };
 
@@ -30,13 +30,19 @@ struct Group {
 
 impl Port for Group {
     fn stream_append(
-        &self,
+        self: Arc<Self>,
         _: ReceiverStream<AppendEntriesRequest<C>>,
     ) -> Pin<Box<dyn Stream<Item = Option<StreamAppendResult<C>>> + Send>> {
         Box::pin(stream::empty())
     }
 
-    fn vote(&self, _: VoteRequest<C>, _: bool) -> BoxFuture<Option<VoteResponse<C>>> {
+    fn heartbeat(self: Arc<Self>, _: AppendEntriesRequest<C>) -> BoxFuture<Option<StreamAppendResult<C>>> {
+        Box::pin(async { None })
+    }
+
+    fn snapshot_part(&self, _: u64) {}
+
+    fn vote(self: Arc<Self>, _: VoteRequest<C>, _: bool) -> BoxFuture<Option<VoteResponse<C>>> {
         Box::pin(async { None })
     }
 
@@ -44,7 +50,7 @@ impl Port for Group {
         Box::pin(async { None })
     }
 
-    fn install(&self, vote: Vote, snapshot: SnapshotOf<C, SnapshotData>) -> BoxFuture<Result<Vote, String>> {
+    fn install(self: Arc<Self>, vote: Vote, snapshot: SnapshotOf<C, SnapshotData>) -> BoxFuture<Result<Vote, String>> {
         self.installed.lock().push(snapshot);
         Box::pin(async move { Ok(vote) })
     }
@@ -91,15 +97,15 @@ fn but_for_one(index: u64) -> Result<Option<Bytes>, storage::Error> {
     Ok((index != LIVE[1]).then(|| bytes(index)))
 }
 
-async fn take(parts: Vec<Received>, group: &Group) -> Result<Vote, Status> {
+async fn take(parts: Vec<Received>, group: &Arc<Group>) -> Result<Vote, Status> {
     let mut parts = stream::iter(parts);
     let start = start(&mut parts).await?;
-    receive(start, parts, group, || false).await
+    receive(start, parts, group.clone(), || false).await
 }
 
 #[tokio::test]
 async fn a_whole_snapshot_is_installed() {
-    let group = Group::default();
+    let group = Arc::new(Group::default());
     assert_eq!(take(sent(but_for_one).await, &group).await.unwrap(), Vote::new_committed(1, 2));
     let installed = group.installed.lock();
     assert_eq!(installed.len(), 1);
@@ -112,7 +118,7 @@ async fn a_whole_snapshot_is_installed() {
 async fn a_snapshot_whose_sender_gives_up_is_not_installed() {
     let whole = sent(but_for_one).await.len();
     for kept in 0..whole - 1 {
-        let group = Group::default();
+        let group = Arc::new(Group::default());
         let parts = sent(but_for_one).await.into_iter().take(kept).collect();
         take(parts, &group).await.unwrap_err();
         assert!(group.installed.lock().is_empty(), "{kept} of {whole} parts");
@@ -122,7 +128,7 @@ async fn a_snapshot_whose_sender_gives_up_is_not_installed() {
 #[tokio::test]
 async fn a_snapshot_whose_sender_cannot_read_a_body_is_not_installed() {
     let damaged = |_| Err(storage::Error::Missing { group: GroupId(1), index: LIVE[0] });
-    let group = Group::default();
+    let group = Arc::new(Group::default());
     let error = take(sent(damaged).await, &group).await.unwrap_err();
     assert_eq!(error.code(), tonic::Code::Aborted);
     assert!(group.installed.lock().is_empty());
@@ -134,7 +140,7 @@ async fn a_snapshot_of_a_version_that_does_not_say_how_much_comes_is_installed_a
     if let Ok(p::SnapshotPart { part: Some(Part::Start(start)) }) = &mut parts[0] {
         start.segments = None;
     }
-    let group = Group::default();
+    let group = Arc::new(Group::default());
     take(parts, &group).await.unwrap();
     assert_eq!(group.installed.lock().len(), 1);
 }

@@ -16,7 +16,7 @@ impl<M: Machine> Group<M> {
     /// was true then.
     pub(crate) fn leads_alone(&self, own: NodeId, is_up: impl Fn(NodeId) -> bool) -> bool {
         let Some(term) = self.batcher.leading().filter(|_| self.raft.is_leader()) else { return false };
-        let length: Duration = self.lease.mul_f64(PART_OF_LEASE);
+        let length: Duration = self.timers.election_max.mul_f64(PART_OF_LEASE);
         self.leadership.holds(own, term, length, &self.voters_by_config(), is_up)
     }
 

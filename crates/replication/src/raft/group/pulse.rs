@@ -1,9 +1,6 @@
-//! Stops openraft's ticks while a group has no use for them, and sends the heartbeats of a quiet group together with those of the
-//! node's other groups.
+//! Sends a leader's heartbeats, together with those of the node's other groups, and runs the replica's election timer.
 //!
-//! openraft ticks five times per heartbeat, each group at times of its own. A follower needs that only when an election may become
-//! due, which is a lease and an election timeout after it heard its leader. Its ticks run again before that, so that elections begin
-//! when they would without this.
+//! openraft's own ticks are off: its timeouts are fixed when a group starts, while these follow the measured delays.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -15,51 +12,83 @@ use openraft::{Instant as _, async_runtime::WatchReceiver, errors::Fatal};
 use super::Group;
 use crate::{machine::Machine, raft_types::C, rounds::Rounds};
 
-/// A quiet group sends one of this many heartbeats. openraft refuses timers in which that is as long as an election timeout.
-const QUIET_BEATS: u32 = 2;
-/// The ticks run again when nothing was heard for this many heartbeats.
+/// A quiet group sends one of this many heartbeats. Timers in which that is as long as an election timeout are refused.
+pub(super) const QUIET_BEATS: u32 = 2;
+/// A group is not quiet when no majority has answered for this many heartbeats.
 const MISSED_BEATS: u32 = QUIET_BEATS + 1;
 
 impl<M: Machine> Group<M> {
     /// Runs until the replica ends.
-    pub(super) async fn pulse(self: Arc<Self>, rounds: Rounds, heartbeat: Duration) {
+    pub(super) async fn pulse(self: Arc<Self>, rounds: Rounds) {
         tokio::select! {
-            // The supervisor reports a replica that has failed.
-            _ = self.beat(rounds, heartbeat) => self.life.triggered().await,
-            () = self.life.triggered() => {}
+            biased;
+            () = self.life.triggered() => return,
+            _ = self.send_heartbeats(rounds) => {}
+            _ = self.run_election_timer(rounds) => {}
+            () = self.announce_candidacies() => {}
         }
+        // The supervisor reports a replica that has failed.
+        self.life.triggered().await;
     }
 
-    async fn beat(&self, rounds: Rounds, heartbeat: Duration) -> Result<(), Fatal<C>> {
-        let lately = heartbeat * MISSED_BEATS;
-        let (mut last, mut was_calm) = (None, false);
+    async fn send_heartbeats(&self, rounds: Rounds) -> Result<(), Fatal<C>> {
+        let heartbeat = self.timers.heartbeat;
+        let (mut last, mut is_quiet) = (None, true);
         loop {
-            rounds.next(heartbeat * QUIET_BEATS).await;
-            let is_quiet = std::mem::replace(&mut last, self.log.last_log_id()) == last;
-            let is_calm = if self.raft.is_leader() {
-                if !self.is_silent.load(Ordering::Relaxed) {
-                    self.raft.trigger().heartbeat().await?;
-                }
-                is_quiet && self.is_answered(lately)
-            } else {
-                self.hears_leader(lately).await?
+            rounds.next(if is_quiet { heartbeat * QUIET_BEATS } else { heartbeat }).await;
+            let Some(unanswered) = self.unanswered_for() else {
+                is_quiet = true;
+                continue;
             };
-            if std::mem::replace(&mut was_calm, is_calm) != is_calm {
-                self.raft.runtime_config().tick(!is_calm);
+            let is_idle = std::mem::replace(&mut last, self.log.last_log_id()) == last;
+            is_quiet = is_idle && unanswered < heartbeat * MISSED_BEATS;
+            let overdue = self.overdue(unanswered);
+            if !self.is_silent.load(Ordering::Relaxed) && may_send(overdue, self.timers.election_max) {
+                self.raft.trigger().heartbeat().await?;
             }
         }
     }
 
-    /// Returns whether a majority has answered this leader lately.
-    fn is_answered(&self, lately: Duration) -> bool {
-        let answered_at = self.raft.metrics().borrow_watched().last_quorum_acked;
-        answered_at.is_some_and(|at| at.into_inner().elapsed() < lately) || self.voters().len() == 1
+    /// Returns whether this replica leads, and a majority has answered it recently.
+    pub(super) fn has_quorum(&self) -> bool {
+        self.unanswered_for().is_some_and(|unanswered| self.overdue(unanswered).is_none())
     }
 
-    /// Returns whether this follower has heard a leader lately.
-    async fn hears_leader(&self, lately: Duration) -> Result<bool, Fatal<C>> {
-        let heard = |state: &openraft::RaftState<C>| state.vote_last_modified().filter(|_| state.vote_ref().committed);
-        let heard_at = self.raft.with_raft_state(heard).await?;
-        Ok(heard_at != self.began_at && heard_at.is_some_and(|at| at.elapsed() < lately))
+    /// Returns the age of the last request that a majority has answered; `None` unless this replica leads.
+    fn unanswered_for(&self) -> Option<Duration> {
+        if !self.raft.is_leader() {
+            return None;
+        }
+        if self.is_alone(self.node) {
+            return Some(Duration::ZERO);
+        }
+        let answered_at = self.raft.metrics().borrow_watched().last_quorum_acked;
+        let since_election = || Some(self.log.vote_write()?.finished_at?.elapsed());
+        Some(answered_at.map(|at| at.into_inner().elapsed()).or_else(since_election).unwrap_or_default())
+    }
+
+    /// Returns for how long the majority's answer has been overdue. A heartbeat waits for the answer to the one before it,
+    /// so an answer can be two round trips late.
+    fn overdue(&self, unanswered: Duration) -> Option<Duration> {
+        let late = unanswered.checked_sub(self.timers.election_max)?;
+        late.checked_sub(self.health.round_trip_to_majority(self.node, &self.voters()) * 2)
+    }
+}
+
+/// Returns whether a leader sends heartbeats. Once the majority's answer is overdue, it is silent for as long as the others
+/// need to elect another leader, then tries again for as long, and so on (ADR 0035).
+fn may_send(overdue: Option<Duration>, election_max: Duration) -> bool {
+    overdue.is_none_or(|overdue| overdue.as_nanos() / (election_max * 2).as_nanos().max(1) % 2 == 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_leader_without_answers_alternates_between_silence_and_heartbeats() {
+        let sends = |ms: Option<u64>| may_send(ms.map(Duration::from_millis), Duration::from_millis(500));
+        let overdue = [None, Some(0), Some(999), Some(1000), Some(1999), Some(2000)];
+        assert_eq!(overdue.map(sends), [true, false, false, true, true, false]);
     }
 }

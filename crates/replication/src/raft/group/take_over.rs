@@ -4,85 +4,54 @@
 
 use std::time::Duration;
 
-use openraft::{Instant as _, async_runtime::WatchReceiver, errors::Fatal, raft::TransferLeaderRequest};
 use types::NodeId;
 
-use super::Group;
-use crate::{
-    machine::Machine,
-    raft_types::{C, Instant},
-};
+use super::{Group, election::Cause};
+use crate::machine::Machine;
 
-/// How long each candidate waits for the one before it to take a group over. With disks that work, an election takes
-/// less.
+/// How long each candidate waits for the request of the one before it, in addition to two round trips.
 const TURN: Duration = Duration::from_millis(100);
 
 impl<M: Machine> Group<M> {
-    /// Waits for this node's `turn`, and stands for election if nobody leads by then.
-    pub(crate) async fn take_over(&self, node: NodeId, gone: NodeId, turn: usize) {
-        let turns = u32::try_from(turn).unwrap_or(u32::MAX);
-        let (mut outdone, term) = (self.outdone.subscribe(), self.term());
+    /// Waits for this node's `turn`, and stands for election if nobody else has by then.
+    pub(crate) async fn take_over(&self, gone: NodeId, turn: usize) {
+        // A replica that has not heard the leader recently may have missed the next one, and would end that one's term.
+        let is_recent = |at: tokio::time::Instant| at.elapsed() < self.timers.election_max;
+        let contact =
+            self.contact().filter(|contact| contact.leader.leader_id.node_id == gone.0 && is_recent(contact.at));
+        let Some(leader) = contact.map(|contact| contact.leader) else { return };
+        let voters = self.voters();
+        let wait = TURN + self.health.round_trip_to_majority(self.node, &voters) * 2;
+        let mut outdone = self.outdone.subscribe();
         tokio::select! {
-            () = tokio::time::sleep(TURN.saturating_mul(turns)) => {}
+            () = tokio::time::sleep(wait.saturating_mul(u32::try_from(turn).unwrap_or(u32::MAX))) => {}
             // The first in turn lacks entries, as a spare follower does. Of three voters it needs this one's vote, and gets none.
-            _ = outdone.wait_for(|tried| *tried > term), if turn == 1 && self.voters().len() == 3 => {}
+            _ = outdone.wait_for(|tried| *tried > leader.leader_id.term), if turn == 1 && voters.len() == 3 => {}
         }
-        // Once it has voted for another it knows no leader: the other may win.
-        if self.leader() != Some(gone) {
+        // Once it has voted for another node, that one may win.
+        if self.contact().is_none_or(|contact| contact.leader != leader) {
             return;
         }
-        if self.stand(node).await && turn > 0 {
-            tokio::time::sleep(TURN / 2).await;
-            if self.leader().is_none() {
-                // Another candidate of the same term may have been in the way, in vain itself. Or it leads by now: that a vote would be
-                // given is asked first, so that nobody is disturbed.
-                self.raft.trigger().elect(true).await.ok();
+        self.stand(Cause::LeaderGone).await;
+        if turn > 0 {
+            // Another candidate of the same term may have been in the way, and failed itself.
+            tokio::time::sleep(TURN / 2 + self.vote_delay()).await;
+            if !self.is_electing() {
+                self.stand(Cause::Timeout).await;
             }
         }
     }
 
-    /// Stands for election, if this node may. Returns whether it did.
-    pub(super) async fn stand(&self, node: NodeId) -> bool {
-        if self.health.is_stalled() || !self.keeps_promise() {
+    /// Stands for election, if this node may and a majority would vote for it. Returns whether it did.
+    pub(super) async fn stand(&self, cause: Cause) -> bool {
+        if self.health.is_stalled() || !self.may_stand() {
             return false;
         }
-        match self.try_to_stand(node).await {
-            Ok(stands) => {
-                if stands {
-                    tracing::info!(group_id = %self.id, "starting an election, the leader's process has ended");
-                }
-                stands
-            }
-            Err(error) => {
-                tracing::debug!(group_id = %self.id, %error, "cannot start an election");
-                false
-            }
+        // The supervisor reports a replica that has failed.
+        let stands = self.campaign(cause).await.unwrap_or(false);
+        if stands {
+            tracing::info!(group_id = %self.id, "starting an election, the leader's process has ended");
         }
-    }
-
-    /// Stands for election within the old leader's lease, by a transfer of leadership to this node.
-    ///
-    /// openraft waits until the vote that this uses is on the disk, and knows that only of votes that it has written
-    /// since it started. Where it has not, a vote for this node is written first, in an election that others refuse
-    /// while the lease lasts.
-    async fn try_to_stand(&self, node: NodeId) -> Result<bool, Fatal<C>> {
-        let vote = |state: &openraft::RaftState<C>| (*state.vote_ref(), state.vote_last_modified());
-        let (mut current, heard_at) = self.raft.with_raft_state(vote).await?;
-        if !self.is_within_lease(heard_at) {
-            return Ok(false);
-        }
-        let written = self.raft.metrics().borrow_watched().vote;
-        if written != current {
-            self.raft.trigger().elect(false).await?;
-            (current, _) = self.raft.with_raft_state(vote).await?;
-        }
-        // The log is written before the vote for which it counts.
-        Ok(self.raft.handle_transfer_leader(TransferLeaderRequest::new(current, node.0, None)).await?.is_ok())
-    }
-
-    /// Returns whether this replica has heard its leader lately. If not, it may have missed the next leader, and would
-    /// end that one's term; and after the lease, an ordinary election comes as soon.
-    fn is_within_lease(&self, heard_at: Option<Instant>) -> bool {
-        heard_at != self.began_at && heard_at.is_some_and(|at| at.elapsed() < self.lease)
+        stands
     }
 }

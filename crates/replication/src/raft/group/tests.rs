@@ -1,5 +1,7 @@
 //! What outlives a replica that was deleted.
 
+mod elections;
+
 use std::time::Instant;
 
 use bytes::Bytes;
@@ -16,7 +18,7 @@ use crate::{
     environment::Environment,
     log_codec::log_id,
     machine::EntryAt,
-    peers::{Local, Port},
+    peers::{Local, PeerAddress, Port},
     raft_types::{Batch, Entry, LogId, Membership, Vote},
 };
 
@@ -59,6 +61,10 @@ impl Machine for Nothing {
 }
 
 fn context() -> Context {
+    context_with(Arc::new(SimStore::new(SyncMode::Immediate)), Vec::new())
+}
+
+fn context_with(store: Arc<SimStore>, peers: Vec<PeerAddress>) -> Context {
     let config = Config {
         cluster_name: "test".to_owned(),
         name: "node".to_owned(),
@@ -71,11 +77,11 @@ fn context() -> Context {
         environment: Environment::default(),
     };
     let local = Local { cluster_id: Bytes::new(), node: NODE, boot: 1 };
-    let peers = Peers::new(Arc::clone(&config.environment.network), local, Vec::new());
+    let peers = Peers::new(Arc::clone(&config.environment.network), local, peers);
     Context {
         node: NODE,
         config,
-        store: Arc::new(SimStore::new(SyncMode::Immediate)),
+        store,
         peers: Arc::new(peers),
         asked: Arc::default(),
         rounds: Rounds::begin(),
@@ -142,7 +148,7 @@ async fn a_replica_that_begins_anew_votes_for_nobody_who_lacks_what_the_one_befo
     let behind = Some(log_id(last.leader_id.term, last.leader_id.node_id, last.index - 1));
     for lacking in [None, behind] {
         for pre_vote in [true, false] {
-            let answer = new.vote(VoteRequest::new(candidate, lacking), pre_vote).await.unwrap();
+            let answer = Arc::clone(&new).vote(VoteRequest::new(candidate, lacking), pre_vote).await.unwrap();
             assert!(!answer.vote_granted, "{lacking:?}");
             assert_eq!(answer.last_log_id, Some(last));
         }
@@ -153,8 +159,7 @@ async fn a_replica_that_begins_anew_votes_for_nobody_who_lacks_what_the_one_befo
 #[tokio::test]
 async fn a_replica_that_begins_anew_does_not_stand_for_election_before_it_has_as_much_as_the_one_before_it() {
     let (new, vote, last) = begun_anew().await;
-    assert!(!new.raft.config().enable_elect);
-    assert!(!new.stand(NODE).await);
+    assert!(!new.stand(election::Cause::LeaderGone).await);
     let transfer = TransferLeaderRequest::new(vote, NODE.0, None);
     assert!(new.transfer(transfer).await.is_none());
     assert_eq!(new.log.vote(), Some(vote));

@@ -15,16 +15,17 @@ use types::{GroupId, NodeId};
 use super::{Asked, Client, Rpc, gather::Gather, unreachable};
 use crate::{
     injected_bugs,
-    peers::{link::LinkKind, outbox::Outbox, server, wire},
+    peers::{health::Health, link::LinkKind, outbox::Outbox, server, wire},
     raft::lease::Lease,
     raft_types::{C, LogId},
 };
 
 /// Most appends of one stream that are sent and not answered. openraft's follower side pipelines 64.
 const IN_FLIGHT_MAX: usize = 32;
-/// A stream on which an answer has been due for this long is broken off: a hung follower must not pin the log. A slow
-/// fsync takes less.
+/// A stream on which an answer has been due for this long is broken off: a hung follower must not pin the log.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+/// The same for a heartbeat, which holds the next one back until it is answered.
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// When the oldest append has not been answered for this long, the stream sends nothing more: what arrives keeps
 /// followers from electing another leader, even when this one hears no answers. Heartbeats have a link of their own, so
@@ -44,6 +45,10 @@ pub(super) struct AppendStream<S> {
     kind: LinkKind,
     asked: Arc<Asked>,
     lease: Arc<Lease>,
+    health: Arc<Health>,
+    own: NodeId,
+    /// What the follower's measured delays add to the timeouts. It is read again whenever the alarm rings.
+    allowance: Duration,
     outbox: Arc<Outbox>,
     replies: mpsc::Receiver<p::AppendReply>,
     in_flight: VecDeque<Sent>,
@@ -98,6 +103,9 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
             kind,
             asked: Arc::clone(&shared.asked),
             lease: Arc::clone(&shared.lease),
+            health: Arc::clone(&shared.health),
+            own: shared.peers.local().node,
+            allowance: Duration::ZERO,
             outbox,
             replies,
             in_flight: VecDeque::new(),
@@ -115,7 +123,7 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
         }
         loop {
             let oldest = self.in_flight.front().map(|sent| sent.at);
-            let is_held = oldest.is_some_and(|at| at.elapsed() >= HOLD_AFTER);
+            let is_held = oldest.is_some_and(|at| at.elapsed() >= HOLD_AFTER + self.allowance);
             let may_send = self.in_flight.len() < IN_FLIGHT_MAX && !self.outbox.is_full() && !is_held;
             if self.input.is_none() && oldest.is_none() {
                 return None;
@@ -139,7 +147,8 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
                     }
                 },
                 () = self.alarm.as_mut(), if is_alarmed => {
-                    if oldest.is_some_and(|at| at.max(self.heard).elapsed() >= ANSWER_TIMEOUT) {
+                    self.allowance = self.measured_delay() * 2;
+                    if oldest.is_some_and(|at| at.max(self.heard).elapsed() >= self.timeout()) {
                         break;
                     }
                     self.gather.due().filter(|due| *due <= Instant::now()).and_then(|_| self.gather.take())
@@ -153,12 +162,26 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
         Some(Err(unreachable(self.target)))
     }
 
+    /// Returns how long the follower has recently taken to answer.
+    fn measured_delay(&self) -> Duration {
+        let round_trip = self.health.delays.round_trip(self.target);
+        if self.kind == LinkKind::Control {
+            round_trip
+        } else {
+            round_trip + self.health.sync_of(self.own, self.target)
+        }
+    }
+
+    fn timeout(&self) -> Duration {
+        self.allowance + if self.kind == LinkKind::Control { HEARTBEAT_TIMEOUT } else { ANSWER_TIMEOUT }
+    }
+
     /// Has the stream woken when what it has gathered is due, when it may send no more, when an answer is overdue, or to look whether
     /// the outbox has drained, which nobody tells. Returns whether any of that can happen.
     fn set_alarm(&mut self, oldest: Option<Instant>, may_send: bool) -> bool {
         let at = match oldest {
-            Some(at) if may_send => Some(at + HOLD_AFTER),
-            Some(at) => Some(at.max(self.heard) + ANSWER_TIMEOUT),
+            Some(at) if may_send => Some(at + HOLD_AFTER + self.allowance),
+            Some(at) => Some(at.max(self.heard) + self.timeout()),
             None if may_send => None,
             None => Some(Instant::now() + FULL_PAUSE),
         };
@@ -203,6 +226,9 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
         }
         if matches!(reply.result(), R::Matched | R::Partial) {
             self.lease.heard(self.target, term, at);
+            if self.kind == LinkKind::Control {
+                self.health.delays.note_round_trip(self.target, at.elapsed());
+            }
         }
         Ok(match reply.result() {
             R::Matched => Ok(last),

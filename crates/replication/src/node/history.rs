@@ -1,0 +1,72 @@
+//! Keeps the positions that peers have reported in the store, so that a peer that returns with an old copy of its data is
+//! recognised after a restart of this node, too.
+
+use std::{sync::Arc, time::Duration};
+
+use prost::Message as _;
+use proto::generated::peer::PeerPositions;
+use tokio::time::Instant;
+
+use super::{Inner, Replication};
+use crate::{
+    blocking,
+    cluster::founding::FoundingError,
+    peers::{health::ROUND, history::Reverted},
+};
+
+/// Key of the record in the store.
+const POSITIONS: &str = "peer-positions";
+/// How often the record is written while it changes. It is written at once when a peer is down.
+const SAVE_EVERY: Duration = Duration::from_secs(10);
+
+impl Replication {
+    /// Waits until this node finds that it runs on an old copy of its data, and returns the evidence. From then on its replicas
+    /// neither vote nor acknowledge anything. The node has to stop, and join again with an empty store.
+    ///
+    /// Cancel safe.
+    pub async fn reverted(&self) -> Reverted {
+        self.0.peers.history().reverted().await
+    }
+
+    /// Writes what the peers have last reported of their replicas to the store. To be called before the node stops.
+    pub async fn save_peer_positions(&self) {
+        self.0.save_positions(&self.0.positions()).await;
+    }
+}
+
+impl Inner {
+    /// Reads the record. To be called before the first connection to a peer.
+    pub(super) fn restore_positions(&self) -> Result<(), FoundingError> {
+        let Some(record) = self.store.read_node_value(POSITIONS)? else { return Ok(()) };
+        Ok(self.peers.history().restore(&self.identity.cluster_id, record)?)
+    }
+
+    /// Writes the record when that is due, until the future is dropped.
+    pub(super) async fn keep_positions(self: Arc<Self>) {
+        let (mut saved, mut saved_at) = (self.positions(), Instant::now());
+        loop {
+            self.rounds.next(ROUND).await;
+            let record = self.positions();
+            let mut changed = record.peers.iter().filter(|peer| !saved.peers.contains(peer));
+            if changed.any(|peer| saved_at.elapsed() >= SAVE_EVERY || !self.liveness.is_up(types::NodeId(peer.node))) {
+                self.save_positions(&record).await;
+                (saved, saved_at) = (record, Instant::now());
+            }
+        }
+    }
+
+    fn positions(&self) -> PeerPositions {
+        self.peers.history().record(&self.identity.cluster_id, &self.peers.nodes())
+    }
+
+    async fn save_positions(&self, record: &PeerPositions) {
+        if record.peers.is_empty() {
+            return;
+        }
+        let (store, record) = (Arc::clone(&self.store), record.encode_to_vec());
+        let write = move || store.write_node_value(POSITIONS, record.into());
+        if let Ok(Err(error)) = blocking::read(self.store.is_in_memory(), write).await {
+            tracing::warn!(%error, "cannot save how far the replicas of the other nodes are");
+        }
+    }
+}
