@@ -1,38 +1,86 @@
-//! A node that was removed from its cluster while it was away, and may join anew: it notes that in its data directory and
-//! stops; at its next start its old store is moved aside.
+//! A node whose store is of no use to its cluster any more joins as a new member: it notes that in its data directory and
+//! stops, and at its next start its old store is moved aside. That happens when it was removed while it was away and may join
+//! anew, and when it runs on an old copy of its data.
 
 use std::{
-    fs,
+    env, fs,
+    os::unix::process::CommandExt,
     path::{Path, PathBuf},
-    process::ExitCode,
+    process::{Command, ExitCode},
 };
 
 use anyhow::Context;
 use replication::{OwnState, Replication};
 use storage::damage;
+use telemetry::Shutdown;
 
 /// The file that says that the store belongs to no cluster any more.
 const NOTE: &str = "removed";
+/// The file that says that the store is an old copy.
+const REVERTED: &str = "reverted";
 
 fn note(data_dir: &Path) -> PathBuf {
     data_dir.join(NOTE)
 }
 
-/// Moves the store aside if the node was removed from its cluster before. The next cluster that it finds lets it in as a
-/// new member.
+/// Moves the store aside if it was found to be an old copy, or if the node was removed from its cluster and `may_rejoin`. The
+/// next cluster that it finds lets it in as a new member.
 ///
 /// # Errors
 /// When the store cannot be moved.
-pub(crate) fn begin(data_dir: &Path) -> anyhow::Result<()> {
-    let note = note(data_dir);
+pub(crate) fn begin(data_dir: &Path, may_rejoin: bool) -> anyhow::Result<()> {
+    if may_rejoin {
+        move_aside(data_dir, &note(data_dir), "this node was removed from its cluster")?;
+    }
+    move_aside(data_dir, &data_dir.join(REVERTED), "this node's store was an old copy")
+}
+
+fn move_aside(data_dir: &Path, note: &Path, reason: &str) -> anyhow::Result<()> {
     if !note.exists() {
         return Ok(());
     }
     if damage::store(data_dir).exists() {
         let kept = damage::set_aside(data_dir, true)?;
-        tracing::warn!(kept = %kept.display(), "this node was removed from its cluster: its old store was moved aside, it joins as a new node");
+        tracing::warn!(kept = %kept.display(), reason, "the old store was moved aside, this node joins as a new node");
     }
-    fs::remove_file(&note).with_context(|| format!("cannot remove {}", note.display()))
+    fs::remove_file(note).with_context(|| format!("cannot remove {}", note.display()))
+}
+
+/// Stops the node when it finds that it runs on an old copy of its data, and notes that for [`restart_if_reverted`].
+pub(crate) async fn watch(data_dir: PathBuf, replication: Replication, root: Shutdown) {
+    let evidence = tokio::select! {
+        evidence = replication.reverted() => evidence,
+        () = root.triggered() => return,
+    };
+    tracing::error!(
+        %evidence,
+        witness = replication.name_of(evidence.witness),
+        "this node runs on an old copy of its data, such as a restored backup, and may have lost votes and confirmed messages: \
+         it restarts, moves the store aside, and copies the data from the other nodes as a new member"
+    );
+    let note = data_dir.join(REVERTED);
+    match fs::write(&note, format!("This node's store is an old copy: {evidence}.\n")) {
+        Ok(()) => root.request("the store is an old copy"),
+        Err(error) => root.fail(format!("cannot write {}: {error}; run `quorate set-aside --anyway`", note.display())),
+    }
+}
+
+/// Replaces the process with a new start of the same command, if the node has stopped because its store is an old copy.
+///
+/// # Errors
+/// When the program cannot be started again.
+pub(crate) fn restart_if_reverted(data_dir: &Path) -> anyhow::Result<()> {
+    if !data_dir.join(REVERTED).exists() {
+        return Ok(());
+    }
+    let error = match env::current_exe() {
+        Ok(program) => {
+            let mut arguments = env::args_os();
+            Command::new(program).arg0(arguments.next().unwrap_or_default()).args(arguments).exec()
+        }
+        Err(error) => error,
+    };
+    Err(error).context("cannot restart this node, whose store is an old copy: start it again")
 }
 
 /// Waits until this node learns that it is no member any more.
@@ -73,11 +121,24 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let data = folder.path();
         fs::create_dir(damage::store(data)).unwrap();
-        begin(data).unwrap();
+        begin(data, true).unwrap();
         assert!(damage::store(data).exists(), "nobody has removed it");
         prepare(data).unwrap();
-        begin(data).unwrap();
+        begin(data, false).unwrap();
+        assert!(damage::store(data).exists(), "it may not join anew");
+        begin(data, true).unwrap();
         assert!(!damage::store(data).exists() && !note(data).exists());
-        begin(data).unwrap();
+        begin(data, true).unwrap();
+    }
+
+    #[test]
+    fn an_old_copy_is_moved_aside_whatever_the_setting_and_is_kept() {
+        let folder = tempfile::tempdir().unwrap();
+        let data = folder.path();
+        fs::create_dir(damage::store(data)).unwrap();
+        fs::write(data.join(REVERTED), "").unwrap();
+        begin(data, false).unwrap();
+        let left: Vec<_> = fs::read_dir(data).unwrap().map(|entry| entry.unwrap().path()).collect();
+        assert!(matches!(&left[..], [kept] if kept.is_dir() && *kept != damage::store(data)), "{left:?}");
     }
 }

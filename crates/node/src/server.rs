@@ -54,7 +54,12 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
     // HTTP ends first: its requests use the other runtime.
     let messages = threads::for_messages(config.node.threads)?;
     let http = threads::for_http()?;
-    messages.block_on(run(config, http.handle()))
+    let data_dir = config.node.data_dir.clone();
+    let code = messages.block_on(run(config, http.handle()))?;
+    drop(http);
+    drop(messages);
+    rejoin::restart_if_reverted(&data_dir)?;
+    Ok(code)
 }
 
 async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCode> {
@@ -76,9 +81,7 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     certificates.clone().watch(&root)?;
     let peer = wait_for_predecessor(&config, &front)?;
     front.waits_for("opening the store");
-    if config.cluster.rejoin {
-        rejoin::begin(&config.node.data_dir)?;
-    }
+    rejoin::begin(&config.node.data_dir, config.cluster.rejoin)?;
     let store = open_store(&config, files.store, &root)?;
     let mut stop_signal = StopSignal::listen()?;
     let joined = tokio::select! {
@@ -125,7 +128,7 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     if config.cluster.rejoin && replication.own_state() == OwnState::Gone {
         rejoin::prepare(&config.node.data_dir)?;
     }
-    stop(&store, &root).await;
+    stop(&store, &replication, &root).await;
     Ok(exit_code(&root))
 }
 
@@ -197,6 +200,8 @@ fn watch(
     telemetry::task::spawn(background.clone(), "alarms", watch);
     let stalls = stall::watch(Arc::clone(store), replication.clone(), root.clone());
     telemetry::task::spawn(background, "disk", stalls);
+    let reverted = rejoin::watch(config.node.data_dir.clone(), replication.clone(), root.clone());
+    telemetry::task::spawn(TaskKind::Background, "old copy of the data", reverted);
     Ok(())
 }
 
@@ -369,10 +374,15 @@ impl StopSignal {
 }
 
 /// Waits until what was queued for the disk is there, then ends all that is left.
-async fn stop(store: &Arc<RocksStore>, root: &Shutdown) {
+async fn stop(store: &Arc<RocksStore>, replication: &Replication, root: &Shutdown) {
     let (sender, done) = tokio::sync::oneshot::channel();
     store.barrier(Box::new(move |result| drop(sender.send(result))));
-    if tokio::time::timeout(FLUSH, done).await.is_err() {
+    let flushed = async {
+        if let Ok(Ok(())) = done.await {
+            replication.save_peer_positions().await;
+        }
+    };
+    if tokio::time::timeout(FLUSH, flushed).await.is_err() {
         tracing::warn!("the disk did not finish the last writes before the node stopped");
     }
     root.request("stopped");
