@@ -18,6 +18,7 @@ use metadata::MemberState;
 use queue::QueueStats;
 use replication::{
     ClusterError, CriticalGroup, LogFigures, Metadata, OwnState, ReplicaState, Replication, ResourceLimits, Resources,
+    StuckReplicas,
 };
 use serde_json::Value;
 use types::{GroupId, NodeId, QueueId};
@@ -96,6 +97,11 @@ impl View for Node {
         let lost = self.replication.lost_majority().unwrap_or_default();
         if lost.is_most() {
             reasons.push(lost.to_string());
+        }
+        let behind: Vec<String> = self.replication.left_behind_in().iter().map(GroupId::to_string).collect();
+        if !behind.is_empty() {
+            reasons
+                .push(format!("replicas on this node are behind and make no progress: groups {}", behind.join(", ")));
         }
         // Groups that nobody can lead would keep each node that starts out of service.
         let leaderless = self.replication.leaderless().into_iter().filter(|group| !lost.groups.contains(group));
@@ -289,7 +295,12 @@ impl View for Node {
     fn alarms(&self) -> Vec<String> {
         let alarms = self.replication.alarms().into_iter();
         let alarms = alarms.map(|(node, kind)| format!("{} alarm on node {}", kind.as_str(), self.name(node)));
-        alarms.chain(self.replication.lost_majority().map(|lost| lost.to_string())).collect()
+        let stuck = self.stuck_replicas().into_iter().map(|stuck| stuck.to_string());
+        alarms.chain(self.replication.lost_majority().map(|lost| lost.to_string())).chain(stuck).collect()
+    }
+
+    fn stuck_replicas(&self) -> Vec<StuckReplicas> {
+        self.replication.stuck_replicas()
     }
 
     fn standing_alarms(&self) -> Vec<AlarmView> {

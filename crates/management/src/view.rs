@@ -126,6 +126,11 @@ pub trait View: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Returns the replicas that are behind their groups and make no progress, by node.
+    fn stuck_replicas(&self) -> Vec<replication::StuckReplicas> {
+        Vec::new()
+    }
+
     /// Returns the groups that would have no majority if this node stopped now. May wait for the network.
     fn critical_groups(&self) -> BoxFuture<Vec<CriticalGroup>> {
         Box::pin(async { Vec::new() })

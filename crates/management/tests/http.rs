@@ -47,6 +47,7 @@ struct Fake {
     reasons: Vec<String>,
     lost_majority: Option<LostMajorityView>,
     alarms: Vec<AlarmView>,
+    stuck: Vec<replication::StuckReplicas>,
     /// Other nodes than the one that answers.
     others: Vec<NodeView>,
     /// Other groups than the metadata group.
@@ -137,6 +138,10 @@ impl View for Fake {
 
     fn standing_alarms(&self) -> Vec<AlarmView> {
         self.alarms.clone()
+    }
+
+    fn stuck_replicas(&self) -> Vec<replication::StuckReplicas> {
+        self.stuck.clone()
     }
 
     fn critical_groups(&self) -> BoxFuture<Vec<CriticalGroup>> {

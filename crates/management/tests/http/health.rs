@@ -113,6 +113,19 @@ async fn a_failed_check_says_what_it_concerns() {
 }
 
 #[tokio::test]
+async fn stuck_replicas_are_alarms_of_their_nodes() {
+    let stuck = |node: &str| replication::StuckReplicas { node: node.to_owned(), groups: vec![GroupId(2)] };
+    let alarm = |node| json!({"node": node, "resource": "replication", "groups": [2]});
+    let asked = Asked::new(Fake { stuck: vec![stuck("node1"), stuck("node2")], ..Fake::default() }).await;
+    for (check, alarms) in
+        [("alarms", json!([alarm("node1"), alarm("node2")])), ("local-alarms", json!([alarm("node1")]))]
+    {
+        let (status, answer) = asked.check(check).await;
+        assert_eq!((status, &answer["alarms"]), (503, &alarms), "{check}");
+    }
+}
+
+#[tokio::test]
 async fn queues_that_need_the_node_or_have_no_leader_are_named() {
     let group = |id, leader: Option<&str>| GroupView {
         id,

@@ -1,6 +1,7 @@
-//! Checks for alarms: nodes that are low on memory or disk, and groups without a majority.
+//! Checks for alarms: nodes that are low on memory or disk, replicas that are stuck, and groups without a majority.
 
 use axum::{extract::State, response::Response};
+use replication::StuckReplicas;
 use serde_json::{Value, json};
 
 use super::{failed, passed};
@@ -9,6 +10,7 @@ use crate::{AlarmView, api::caller::Caller, routes::App};
 /// Answers 200 while no alarm stands in the cluster.
 pub(super) async fn all(State(app): State<App>, _caller: Caller) -> Response {
     let mut alarms: Vec<Value> = app.view.standing_alarms().iter().map(view).collect();
+    alarms.extend(app.view.stuck_replicas().iter().map(stuck));
     let lost = app.view.lost_majority();
     // RabbitMQ has no such alarm. The nodes that a majority lacks are those that an operator has to look at.
     let missing = lost.iter().flat_map(|lost| &lost.missing);
@@ -30,11 +32,17 @@ pub(super) async fn all(State(app): State<App>, _caller: Caller) -> Response {
 pub(super) async fn local(State(app): State<App>, _caller: Caller) -> Response {
     let own = app.view.cluster().node;
     let alarms = app.view.standing_alarms();
-    let alarms: Vec<Value> = alarms.iter().filter(|alarm| alarm.node == own).map(view).collect();
+    let mut alarms: Vec<Value> = alarms.iter().filter(|alarm| alarm.node == own).map(view).collect();
+    alarms.extend(app.view.stuck_replicas().iter().filter(|replicas| replicas.node == own).map(stuck));
     if alarms.is_empty() {
         return passed(json!({}));
     }
     failed("There are alarms in effect on the node", json!({"alarms": alarms}))
+}
+
+fn stuck(replicas: &StuckReplicas) -> Value {
+    let groups: Vec<u32> = replicas.groups.iter().map(|group| group.0).collect();
+    json!({"node": replicas.node, "resource": "replication", "groups": groups})
 }
 
 fn view(alarm: &AlarmView) -> Value {
