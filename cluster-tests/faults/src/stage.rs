@@ -228,11 +228,19 @@ impl Stage {
     /// # Errors
     /// When a queue has none within the time that recovery may take. That is a finding, too.
     pub fn flowing(&mut self) -> Result<()> {
+        self.flowing_within(RECOVERY_MAX)
+    }
+
+    /// Waits until every queue has had new confirms, for at most `limit`.
+    ///
+    /// # Errors
+    /// When a queue has none in that time. That is a finding, too.
+    pub fn flowing_within(&mut self, limit: Duration) -> Result<()> {
         let since = self.clock.now();
-        let deadline = Instant::now() + RECOVERY_MAX;
+        let deadline = Instant::now() + limit;
         while self.load.oldest_confirm() < since {
             if Instant::now() > deadline {
-                let text = format!("a queue takes no messages for {RECOVERY_MAX:?} though all is well");
+                let text = format!("a queue takes no messages for {limit:?} though a majority works");
                 self.findings.push(Finding { invariant: "I12", count: 1, text });
                 return Err(anyhow!("confirms do not flow"));
             }

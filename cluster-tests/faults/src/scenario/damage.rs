@@ -1,8 +1,8 @@
-//! S18, S19 and S20: files are damaged, cut short, or gone, on one node while the others are well.
+//! S18, S19 and S20: files are damaged, cut short, gone, or replaced by an old copy, on one node while the others are well.
 
-use std::{fs, time::Duration};
+use std::{fs, path::PathBuf, time::Duration};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use rand::Rng;
 
 use super::Scenario;
@@ -13,7 +13,11 @@ pub(super) const FLIPPED: Scenario =
 pub(super) const TORN: Scenario = Scenario::new("S19", "a node's log ends with a torn write", Need::Processes, torn);
 pub(super) const WIPED: Scenario =
     Scenario::new("S20", "a node comes back with an empty disk, or with another's", Need::Processes, wiped);
+pub(super) const REVERTED: Scenario =
+    Scenario::new("S20-old", "a node comes back with an old copy of its data", Need::Processes, reverted);
 
+/// How long the replacement of a disk may take: its old member has to be silent for 30 s first.
+const REPLACEMENT_MAX: Duration = Duration::from_secs(120);
 /// How long a damaged node may take to refuse to start, or to become ready.
 const VERDICT_MAX: Duration = Duration::from_secs(20);
 
@@ -96,4 +100,44 @@ fn wiped(stage: &mut Stage) -> Result<()> {
         })?;
     }
     Ok(())
+}
+
+/// Puts an old copy of a node's data back. The node has to set it aside and return as a new member by itself. Every other
+/// time the other nodes are restarted first, so that no leader remembers what the node has acknowledged.
+fn reverted(stage: &mut Stage) -> Result<()> {
+    let mut restarts_others = false;
+    while stage.goes_on() {
+        let node = stage.any_node();
+        stage.fault(format!("node{node} is stopped for a backup"), None, |stage| {
+            stage.world.stop(node)?;
+            stage.world.save(node)?;
+            stage.world.restart(&[node])
+        })?;
+        stage.work_for(Duration::from_secs(3));
+        stage.fault(format!("node{node} has its backup again"), None, |stage| {
+            stage.world.kill(&[node])?;
+            stage.world.put_back(node)?;
+            if restarts_others {
+                let others = stage.world.others(&[node]);
+                others.iter().try_for_each(|other| stage.world.stop(*other))?;
+                stage.world.restart(&others)?;
+            }
+            stage.world.start(&[node])?;
+            let is_set_aside = |stage: &Stage| set_aside(stage, node).is_some();
+            ensure!(stage.wait(VERDICT_MAX, is_set_aside), "node{node} goes on with an old copy");
+            let all = stage.world.all();
+            let is_back =
+                |stage: &Stage| all.iter().all(|n| stage.world.api(*n).is_settled(all.len()).unwrap_or(false));
+            ensure!(stage.wait(REPLACEMENT_MAX, is_back), "node{node} does not come back as a new member");
+            Ok(fs::remove_dir_all(set_aside(stage, node).context("the old copy is not kept")?)?)
+        })?;
+        restarts_others = !restarts_others;
+    }
+    Ok(())
+}
+
+/// Returns the path of a store that a node has set aside.
+fn set_aside(stage: &Stage, node: usize) -> Option<PathBuf> {
+    let mut entries = fs::read_dir(stage.world.data_dir(node)).ok()?.flatten();
+    Some(entries.find(|entry| entry.file_name().to_string_lossy().starts_with("store.damaged"))?.path())
 }

@@ -108,7 +108,7 @@ fn pairs(nodes: &[usize]) -> Vec<(End, End)> {
 
 fn delay(stage: &mut Stage) -> Result<()> {
     while stage.goes_on() {
-        for (mean, jitter) in [(20, 10), (75, 50)] {
+        for (mean, jitter) in [(20, 10), (75, 50), (100, 5)] {
             stage.fault(format!("links take {mean} ± {jitter} ms"), bounds::SILENCE, |stage| {
                 stage.world.slow_links(Duration::from_millis(mean), Duration::from_millis(jitter))?;
                 stage.work_for(Duration::from_secs(6));

@@ -1,15 +1,22 @@
 //! S13: disks that take longer for every sync, on a leader, a follower, or all nodes. One group's slow disk holds up no
-//! other.
+//! other, and a majority with slow disks elects a leader.
 
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
 use super::{Scenario, bounds};
-use crate::{host::Need, stage::Stage};
+use crate::{
+    host::Need,
+    stage::{RECOVERY_MAX, Stage},
+};
 
 pub(super) const SLOW: Scenario =
     Scenario { shimmed: true, ..Scenario::new("S13", "disks are slow", Need::Processes, slow) };
+pub(super) const KILL: Scenario = Scenario {
+    shimmed: true,
+    ..Scenario::new("S13-kill", "all disks are slow, and a leader is killed", Need::Processes, kill).quick()
+};
 
 /// How long the disks are slow, at least and at most. Unit: milliseconds.
 const TIME: (u64, u64) = (3000, 6000);
@@ -38,6 +45,31 @@ fn slow(stage: &mut Stage) -> Result<()> {
                 Ok(())
             })?;
         }
+    }
+    Ok(())
+}
+
+/// Kills a leader while every sync takes longer than the configured election timeouts.
+fn kill(stage: &mut Stage) -> Result<()> {
+    for delay in [400, 1000, 250, 3000].map(Duration::from_millis).into_iter().cycle() {
+        if !stage.goes_on() {
+            break;
+        }
+        let (leader, all) = (stage.leader()?, stage.world.all());
+        // An election and the first confirm after it take three writes in a row, and each may wait for a sync in flight.
+        let bound = bounds::SILENCE + delay * 8;
+        let name = format!("every node syncs {} ms longer, and node{leader} is killed", delay.as_millis());
+        stage.fault(name, bound, |stage| {
+            slow_down(stage, &all, delay)?;
+            stage.work_for(delay * 2);
+            stage.world.kill(&[leader])?;
+            // By then the last confirms of the old leader have arrived.
+            stage.work_for(delay);
+            let flowing = stage.flowing_within(RECOVERY_MAX + delay * 5);
+            slow_down(stage, &all, Duration::ZERO)?;
+            flowing?;
+            stage.world.restart(&[leader])
+        })?;
     }
     Ok(())
 }
