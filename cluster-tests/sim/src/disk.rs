@@ -31,17 +31,29 @@ struct State {
     stalled_until: Duration,
     /// The longest time that a sync takes when nothing is wrong. Unit: milliseconds.
     slowest_ms: u64,
+    /// What is added to every sync.
+    slow_by: Duration,
 }
 
 impl Disk {
     pub(crate) fn new(seed: u64, slowest_ms: u64) -> Self {
-        let state = State { random: SmallRng::seed_from_u64(seed), stalled_until: Duration::ZERO, slowest_ms };
+        let state = State {
+            random: SmallRng::seed_from_u64(seed),
+            stalled_until: Duration::ZERO,
+            slowest_ms,
+            slow_by: Duration::ZERO,
+        };
         Disk { store: Arc::new(SimStore::new(SyncMode::Manual)), state: Mutex::new(state) }
     }
 
     /// Lets syncs hang until a point of simulated time.
     pub(crate) fn stall_until(&self, until: Duration) {
         self.state.lock().stalled_until = until;
+    }
+
+    /// Makes every sync that begins from now on take longer.
+    pub(crate) fn slow_down(&self, by: Duration) {
+        self.state.lock().slow_by = by;
     }
 
     /// Stops the machine: of what was not synced, a part is lost, which is drawn by chance.
@@ -94,7 +106,8 @@ impl Disk {
 
     async fn wait_out_stall(&self, world: &World, at: usize) {
         let begin = Instant::now();
-        while world.trace.elapsed() < self.stalled_until() {
+        let slow_by = self.state.lock().slow_by;
+        while begin.elapsed() < slow_by || world.trace.elapsed() < self.stalled_until() {
             world.trouble(at);
             sleep(Duration::from_millis(10)).await;
             self.store.set_stalled_ms(u64::try_from(begin.elapsed().as_millis()).unwrap_or(u64::MAX));

@@ -13,6 +13,7 @@ mod buggy_parts;
 mod client;
 mod determinism;
 mod disk;
+mod expectations;
 mod injected_bug;
 mod invariants;
 mod net;

@@ -31,6 +31,8 @@ const STALL_MS: u64 = 5_000;
 
 /// The reason that the process of a node ends with when the node has left the cluster.
 pub(crate) const NO_MEMBER: &str = "it is no member any more";
+/// The reason that the process of a node ends with when its disk is an old copy.
+pub(crate) const REVERTED: &str = "its disk is an old copy";
 
 /// The things that a node's process needs each time that it starts.
 #[derive(Clone)]
@@ -65,6 +67,8 @@ pub(crate) async fn run(setup: Setup) -> turmoil::Result {
     telemetry::spawn(TaskKind::Background, "clients", watch);
     let watch = watch_membership(Arc::clone(&world), at, running.replication.clone());
     telemetry::spawn(TaskKind::Background, "membership watch", watch);
+    let watch = watch_history(Arc::clone(&world), at, running.replication.clone());
+    telemetry::spawn(TaskKind::Background, "history watch", watch);
     running.replication.caught_up().await;
     world.trace.event(&name(at), format_args!("serves clients"));
     agents::start(&world, &plan, at, &running.broker);
@@ -190,14 +194,21 @@ async fn watch_membership(world: Arc<World>, at: usize, replication: Replication
     world.fail(at, NO_MEMBER.to_owned());
 }
 
+/// Ends the process of a node whose disk is an old copy, as the server does.
+async fn watch_history(world: Arc<World>, at: usize, replication: Replication) {
+    let evidence = replication.reverted().await;
+    world.trace.event(&name(at), format_args!("finds that {evidence}"));
+    world.fail(at, REVERTED.to_owned());
+}
+
 /// Gives leaderships away while the disk hangs, as the server does.
 async fn watch_disk(disk: Arc<Disk>, replication: Replication) {
     let mut stalled = false;
     loop {
         tokio::time::sleep(RETRY).await;
         let stalls = disk.store.stalled_ms() > STALL_MS;
-        if stalls && !stalled {
-            replication.hand_over(Duration::from_secs(3)).await;
+        if stalls || stalled {
+            replication.set_disk_stalled(stalls).await;
         }
         stalled = stalls;
     }

@@ -1,10 +1,14 @@
 //! Draws from a seed what happens in its run: how many nodes there are, which queues and clients, and which faults
 //! when.
 
+mod disks;
+
 use std::time::Duration;
 
 use rand::{Rng, SeedableRng, rngs::SmallRng, seq::IndexedRandom};
 use types::{FieldTable, FieldValue, ShortStr};
+
+use crate::expectations::Expectation;
 
 /// Makes the random numbers for changes of members differ from the others of the same seed.
 const CHANGES: u64 = 0x6d65_6d62_6572_7321;
@@ -71,6 +75,8 @@ pub(crate) enum Fault {
     Mend,
     /// Messages between nodes take up to `latency`.
     Slow { latency: Duration },
+    /// Every message between nodes takes `latency`.
+    FixedLatency { latency: Duration },
     /// The process is killed; with the power, nobody is told, and connections break by silence alone.
     Kill { node: usize, power: bool },
     /// All processes are killed.
@@ -87,6 +93,14 @@ pub(crate) enum Fault {
     Wipe { node: usize },
     /// An operator wants the node to leave.
     Decommission { node: usize },
+    /// Every sync of every node takes longer by this.
+    SlowSyncs { by: Duration },
+    /// The node's disk is copied while it runs.
+    Backup { node: usize },
+    /// The node's process is killed, and its disk is replaced by the copy.
+    Revert { node: usize },
+    /// No fault: something that has to hold from now on.
+    Expect(Expectation),
 }
 
 impl Plan {
@@ -118,6 +132,9 @@ impl Plan {
                 .unwrap_or(&Duration::MAX),
             faults: Vec::new(),
         };
+        if plan.draw_disk_story(random) {
+            return plan;
+        }
         if random.random_bool(0.95) {
             plan.draw_network_faults(random);
             plan.draw_node_faults(random);

@@ -16,9 +16,10 @@ use turmoil::Sim;
 use crate::{
     determinism,
     disk::Disk,
+    expectations::Expectations,
     injected_bug::InjectedBug,
     network::Links,
-    node::{self, NO_MEMBER, Setup},
+    node::{self, NO_MEMBER, REVERTED, Setup},
     plan::{Fault, Plan},
     witness,
     world::{World, name},
@@ -79,6 +80,10 @@ struct Run {
     disks: Vec<Arc<Disk>>,
     stores: Vec<Arc<SimStore>>,
     links: Links,
+    /// The copy of a node's disk, and which node has been given it back and has yet to notice.
+    backup: Option<SimStore>,
+    reverted: Option<usize>,
+    expectations: Expectations,
     /// Which nodes have left the cluster.
     left: Vec<bool>,
     /// Until when each node feels a fault of the network that has ended.
@@ -121,6 +126,9 @@ impl Run {
             stores: disks.iter().map(|disk| Arc::clone(&disk.store)).collect(),
             disks,
             links: Links::new(plan.nodes),
+            backup: None,
+            reverted: None,
+            expectations: Expectations::default(),
             left: vec![false; plan.nodes],
             shaken_until: vec![Duration::ZERO; plan.nodes],
             next: 0,
@@ -145,11 +153,13 @@ impl Run {
     /// be found.
     fn converge(&mut self) -> Result<()> {
         self.world.trace.event("faults", format_args!("no more"));
+        self.expectations.end();
         self.begin(Fault::Mend);
         for node in 0..self.plan.nodes {
             self.begin(Fault::Start { node });
         }
         self.disks.iter().for_each(|disk| disk.stall_until(Duration::ZERO));
+        self.disks.iter().for_each(|disk| disk.slow_down(Duration::ZERO));
         self.world.drain();
         let deadline = self.sim.elapsed() + CONVERGE;
         let mut unfinished = vec!["nothing was looked at".to_owned()];
@@ -190,6 +200,12 @@ impl Run {
         self.steps += 1;
         for node in 0..self.plan.nodes {
             if let Some(why) = self.world.failure(node) {
+                if why == REVERTED && self.reverted.take_if(|reverted| *reverted == node).is_some() {
+                    self.expectations.replaced.push(node);
+                    self.begin(Fault::Wipe { node });
+                    self.start(node);
+                    continue;
+                }
                 // Who left while it was still joining finds that it belongs to nobody.
                 let is_leaving = self.world.leaving().is_some_and(|(leaving, _)| leaving == node);
                 if (is_leaving && why == NO_MEMBER) || self.world.who_left() == Some(node) {
@@ -202,6 +218,7 @@ impl Run {
         }
         if self.steps.is_multiple_of(LOOK_EVERY) {
             witness::look(&self.world, &self.stores);
+            self.expectations.look(&self.world, &self.plan);
         }
         if PANICKED.load(Ordering::SeqCst) {
             self.world.violation("a task panicked".to_owned());
@@ -216,6 +233,12 @@ impl Run {
             Fault::Slow { latency } => {
                 self.sim.set_max_message_latency(latency);
                 self.shake(0..self.plan.nodes);
+            }
+            Fault::FixedLatency { latency } => {
+                let nodes = self.plan.nodes;
+                for (a, b) in (0..nodes).flat_map(|a| (a + 1..nodes).map(move |b| (a, b))) {
+                    self.sim.set_link_latency(name(a), name(b), latency);
+                }
             }
             Fault::Mend => {
                 self.shake(self.links.cut_off());
@@ -232,6 +255,15 @@ impl Run {
                 self.disks[node].wipe();
                 self.world.raft.lock().wiped(node);
             }
+            Fault::SlowSyncs { by } => self.disks.iter().for_each(|disk| disk.slow_down(by)),
+            Fault::Backup { node } => self.backup = Some(self.stores[node].backup()),
+            Fault::Revert { node } => {
+                self.kill(node, false);
+                self.stores[node].restore(self.backup.as_ref().expect("a plan makes a backup first"));
+                self.world.raft.lock().wiped(node);
+                self.reverted = Some(node);
+            }
+            Fault::Expect(expectation) => self.expectations.expect(expectation, &self.world, &self.plan),
             Fault::Decommission { node } => self.world.order_leave(node),
             Fault::SetClock { node, offset_ms } => self.world.set_clock_offset_ms(node, offset_ms),
         }
