@@ -22,6 +22,8 @@ mod pages;
 mod queues;
 #[path = "http/rights.rs"]
 mod rights;
+#[path = "http/scaling.rs"]
+mod scaling;
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
