@@ -1,4 +1,6 @@
 //! Keeps the data directory from other users of the machine: the store holds password hashes, signing keys and messages.
+//!
+//! The permissions of the group are the operator's choice and stay as they are: backup tools and sidecars rely on them.
 
 use std::{
     fs::{self, Permissions},
@@ -12,11 +14,11 @@ use storage::damage;
 
 use crate::token;
 
-const GROUP_AND_OTHERS: u32 = 0o077;
+const OTHERS: u32 = 0o007;
 
 /// Makes private all files and directories that the process creates from now on.
 pub(crate) fn create_files_private() {
-    umask(Mode::RWXG | Mode::RWXO);
+    umask(umask(Mode::all()) | Mode::RWXO);
 }
 
 /// Makes private the secrets that are in the data directory already. A failure is logged, and does not stop the node.
@@ -48,8 +50,8 @@ fn is_store(path: &Path, store: &Path) -> bool {
 /// Restricts a file, or a directory and the files in it.
 fn restrict(path: &Path) -> io::Result<()> {
     let one = |path: &Path| match fs::metadata(path)?.permissions().mode() {
-        mode if mode & GROUP_AND_OTHERS == 0 => Ok(()),
-        mode => fs::set_permissions(path, Permissions::from_mode(mode & !GROUP_AND_OTHERS)),
+        mode if mode & OTHERS == 0 => Ok(()),
+        mode => fs::set_permissions(path, Permissions::from_mode(mode & !OTHERS)),
     };
     one(path)?;
     for entry in fs::read_dir(path).into_iter().flatten().flatten() {
@@ -70,10 +72,10 @@ mod tests {
     fn secrets_that_others_could_read_become_private_and_nothing_else() {
         let folder = tempfile::tempdir().unwrap();
         let expected = [
-            ("store/", 0o700),
-            ("store/000001.log", 0o700),
-            ("store.damaged-1/", 0o700),
-            ("admin.token", 0o700),
+            ("store/", 0o750),
+            ("store/000001.log", 0o750),
+            ("store.damaged-1/", 0o750),
+            ("admin.token", 0o750),
             ("other/", 0o755),
         ];
         for (name, _) in expected {
