@@ -113,7 +113,7 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     let ready = async {
         replication.caught_up().await;
         Keeper::new(&config, &broker, &replication, &store).start(&root).await;
-        match &definitions {
+        match definitions {
             Some(definitions) => definitions.import(&broker, &replication, &turn).await,
             None => Ok(()),
         }

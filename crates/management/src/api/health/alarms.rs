@@ -5,10 +5,10 @@ use replication::StuckReplicas;
 use serde_json::{Value, json};
 
 use super::{failed, passed};
-use crate::{AlarmView, api::caller::Caller, routes::App};
+use crate::{AlarmView, routes::App};
 
 /// Answers 200 while no alarm stands in the cluster.
-pub(super) async fn all(State(app): State<App>, _caller: Caller) -> Response {
+pub(super) async fn all(State(app): State<App>) -> Response {
     let mut alarms: Vec<Value> = app.view.standing_alarms().iter().map(view).collect();
     alarms.extend(app.view.stuck_replicas().iter().map(stuck));
     let lost = app.view.lost_majority();
@@ -29,7 +29,7 @@ pub(super) async fn all(State(app): State<App>, _caller: Caller) -> Response {
 }
 
 /// Answers 200 while no alarm stands on the node that is asked.
-pub(super) async fn local(State(app): State<App>, _caller: Caller) -> Response {
+pub(super) async fn local(State(app): State<App>) -> Response {
     let own = app.view.cluster().node;
     let alarms = app.view.standing_alarms();
     let mut alarms: Vec<Value> = alarms.iter().filter(|alarm| alarm.node == own).map(view).collect();
