@@ -4,6 +4,7 @@ mod address;
 mod defaults;
 mod file;
 mod load;
+mod nesting;
 mod quantity;
 mod rabbitmq;
 mod security;

@@ -1,18 +1,18 @@
 //! The file of settings: TOML, with errors that name the line and the setting that was meant.
 
-use std::{fs, ops::Range, path::Path};
+use std::{ops::Range, path::Path};
 
 use anyhow::{Context, bail};
 use toml::{Spanned, Table, Value, de::DeTable};
 
-use super::{rabbitmq, spelling, text, values};
+use super::{nesting, rabbitmq, spelling, text, values};
 
 /// The settings of a file, each of its type. `defaults` tells which there are.
 ///
 /// # Errors
 /// When the file cannot be read, or for the first thing in it that is no setting or no value of one.
 pub(super) fn read(path: &Path, defaults: &Table) -> anyhow::Result<Table> {
-    let bytes = fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let bytes = text::read(path).with_context(|| format!("cannot read {}", path.display()))?;
     let settings = text::decode(&bytes).and_then(|text| settings(&text, defaults));
     settings.with_context(|| format!("{} is not a valid configuration", path.display()))
 }
@@ -21,6 +21,7 @@ fn settings(text: &str, defaults: &Table) -> anyhow::Result<Table> {
     if let Some(told) = rabbitmq::recognise(text) {
         bail!(told);
     }
+    nesting::check(text)?;
     let table: Table = toml::from_str(text).map_err(with_hint)?;
     let places = DeTable::parse(text)?;
     let mut settings = Table::new();
@@ -91,6 +92,21 @@ mod tests {
         assert_eq!(table["listen"]["amqp"].as_str(), Some("10.0.0.1:5672"));
         assert_eq!(table["limits"]["heartbeat_s"].as_integer(), Some(60));
         assert_eq!(table["cluster"]["nodes"][0]["peer"].as_str(), Some("h:25672"));
+    }
+
+    #[test]
+    fn deep_nesting_and_a_very_long_name_are_refused() {
+        let opening = format!("{{{} = ", ["a"; 79].join("."));
+        let deep = format!("node.name = {}1{}", opening.repeat(79), "}".repeat(79));
+        assert!(read(&deep).unwrap_err().contains("at most 32 are allowed"));
+        assert!(read(&format!("node.name = {}", "[".repeat(10_000))).is_err());
+        assert!(read(&format!("node.{} = 1", "a".repeat(500_000))).unwrap_err().contains("none is spelled like it"));
+    }
+
+    #[test]
+    fn a_file_without_an_end_is_refused() {
+        let error = super::read(Path::new("/dev/zero"), &Table::new()).unwrap_err();
+        assert!(format!("{error:#}").contains("larger than 16 MiB"));
     }
 
     #[test]

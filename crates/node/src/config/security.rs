@@ -1,13 +1,11 @@
 //! The settings of senders, and the file of login back ends.
 
-use std::fs;
-
 use anyhow::Context;
 use broker::Security;
 use identity::Chain;
 use serde::{Deserialize, Serialize};
 
-use super::{Config, text};
+use super::{Config, nesting, text};
 
 /// `[senders]`
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -31,7 +29,11 @@ impl Config {
         security.records_senders = self.senders.record;
         security.checks_default_exchange = self.auth.default_exchange_checks_queue;
         if !path.as_os_str().is_empty() {
-            let read = || Chain::parse(&text::decode(&fs::read(path)?)?).map_err(anyhow::Error::msg);
+            let read = || {
+                let text = text::decode(&text::read(path)?)?;
+                nesting::check(&text)?;
+                Chain::parse(&text).map_err(anyhow::Error::msg)
+            };
             security.backends = read().with_context(|| format!("auth.backends_file: cannot use {}", path.display()))?;
         }
         Ok(security)

@@ -2,9 +2,16 @@
 
 use crate::keys::KEYS;
 
+/// A longer name is like no setting, and is not compared: that takes time and memory in the product of both lengths.
+/// Unit: bytes.
+const NAME_BYTES_MAX: usize = 256;
+
 /// Whether a name is another with a slip of the hand: words run together or split, or one letter in a word wrong, missing, too many, or
 /// in its neighbour's place.
 pub(crate) fn is_slip(name: &str, known: &str) -> bool {
+    if name.len() > NAME_BYTES_MAX {
+        return false;
+    }
     let lower = |text: &str| text.to_lowercase().replace(['-', '.'], "_");
     let (name, known) = (lower(name), lower(known));
     if name.replace('_', "") == known.replace('_', "") {
@@ -20,6 +27,9 @@ pub(crate) fn is_slip(name: &str, known: &str) -> bool {
 /// The settings that somebody may have meant who wrote `name` (`section.key`, or a key without a section): the same key of other sections,
 /// or one that is spelled much like it.
 pub(super) fn meant(name: &str) -> Vec<&'static str> {
+    if name.len() > NAME_BYTES_MAX {
+        return Vec::new();
+    }
     let key = name.rsplit('.').next().unwrap_or(name);
     let keys = || KEYS.iter().map(|key| key.name);
     let of = |name: &'static str| name.split_once('.').map_or(name, |(_, key)| key);

@@ -1,9 +1,25 @@
 //! What is in a file of settings, as text: however an editor saved it.
 
-use anyhow::{Context, bail};
+use std::{fs::File, io::Read, path::Path};
+
+use anyhow::{Context, bail, ensure};
 
 /// What editors put before UTF-8.
 const MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// The largest file of settings. Unit: MiB.
+const FILE_MIB_MAX: u64 = 16;
+
+/// Reads a file of settings.
+///
+/// # Errors
+/// When it cannot be read, or is too large to be one.
+pub(super) fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
+    let (mut file, mut bytes) = (File::open(path)?.take((FILE_MIB_MAX << 20) + 1), Vec::new());
+    file.read_to_end(&mut bytes)?;
+    ensure!(file.limit() > 0, "the file is larger than {FILE_MIB_MAX} MiB, which is too large for settings");
+    Ok(bytes)
+}
 
 /// The text of a file.
 ///

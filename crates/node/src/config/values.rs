@@ -3,7 +3,7 @@
 use anyhow::{Context, bail};
 use toml::{Table, Value};
 
-use super::{Config, address, quantity};
+use super::{Config, address, nesting, quantity};
 
 /// Settings whose values are lists of tables, given as TOML.
 const TABLES: [&str; 2] = ["default_limits.vhosts", "default_policies.operator"];
@@ -124,7 +124,9 @@ fn nodes(value: Value) -> anyhow::Result<Value> {
 
 fn tables(value: Value) -> anyhow::Result<Value> {
     let Value::String(text) = value else { return Ok(value) };
-    let table: Table = toml::from_str(&format!("list = {text}")).context("it has to be a list as TOML writes it")?;
+    let text = format!("list = {text}");
+    nesting::check(&text)?;
+    let table: Table = toml::from_str(&text).context("it has to be a list as TOML writes it")?;
     table.get("list").filter(|value| value.is_array()).cloned().context("it has to be a list")
 }
 
