@@ -21,6 +21,8 @@ impl ConnectionHandler {
             self.on_one_mail(conn, mail);
         }
         self.mails = mails;
+        // Here and not only in the flush: a channel that drains now has events, which the caller polls next.
+        self.use_room(conn);
         self.end_lingering();
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ::queue::{Command, DeathReason, QueueConfig};
 use amqp_codec::{
     BasicProperties,
-    methods::{basic, queue, tx},
+    methods::{basic, channel, queue, tx},
 };
 use broker::Broker;
 use replication::Groups;
@@ -121,6 +121,24 @@ async fn a_publisher_stops_inside_one_read_when_its_messages_cost_too_much_and_o
     while client.expect::<basic::Ack>().await.delivery_tag < 400 {}
     assert_chunks_are_bounded(&fake, 400);
     assert_eq!(client.handler.publish_bytes_in_flight(), 0);
+    assert_eq!(depth(&mut client, "q399").await, 400);
+}
+
+#[tokio::test]
+async fn a_close_waits_for_messages_that_flow_control_holds_back() {
+    let (fake, _broker, mut client) = wide(400).await;
+    fake.hold();
+    (0..400).for_each(|number| client.publish_with("wide", "", false, &mixed(number), "m"));
+    client.send(1, channel::Close::default());
+    client.batch(1, channel::Open {});
+    client.work();
+    while client.handler.wants_input() {
+        client.mail().await;
+    }
+    assert!(submitted_messages(&fake) < 400 && client.heard_so_far().await.is_empty());
+    fake.release();
+    client.expect::<channel::CloseOk>().await;
+    client.expect::<channel::OpenOk>().await;
     assert_eq!(depth(&mut client, "q399").await, 400);
 }
 
