@@ -236,14 +236,24 @@ impl Client {
     /// # Errors
     /// When the queue's name is too long.
     pub fn publish(&mut self, queue: &str, mandatory: bool, priority: Option<u8>, body: &[u8]) -> Result<()> {
-        let method = basic::Publish {
-            exchange: ShortStr::from_static(""),
-            routing_key: ShortStr::copy_from(queue)?,
-            mandatory,
-            immediate: false,
-        };
-        let properties =
-            BasicProperties { delivery_mode: Some(PERSISTENT), priority, ..BasicProperties::default() }.to_bytes();
+        let properties = BasicProperties { delivery_mode: Some(PERSISTENT), priority, ..BasicProperties::default() };
+        self.publish_to(("", queue), mandatory, &properties, body)
+    }
+
+    /// Publishes a message to an exchange with a routing key. It is written as by [`Client::publish`].
+    ///
+    /// # Errors
+    /// When the exchange's name or the key is too long.
+    pub fn publish_to(
+        &mut self,
+        (exchange, routing_key): (&str, &str),
+        mandatory: bool,
+        properties: &BasicProperties,
+        body: &[u8],
+    ) -> Result<()> {
+        let (exchange, routing_key) = (ShortStr::copy_from(exchange)?, ShortStr::copy_from(routing_key)?);
+        let method = basic::Publish { exchange, routing_key, mandatory, immediate: false };
+        let properties = properties.to_bytes();
         let content = Content { properties: &properties, body: &[body] };
         let frame_max = self.link.frame_max();
         encode_message(self.link.output(), CHANNEL, frame_max, &method, &content);

@@ -5,6 +5,7 @@ mod clients;
 mod clocks;
 mod damage;
 mod disks;
+mod fanout;
 mod herd;
 mod kills;
 mod letters;
@@ -164,4 +165,7 @@ pub const ALL: &[Scenario] = &[
     restarts::COLD,
     certificates::TLS,
     space::SPACE,
+    fanout::MIXED,
+    fanout::WIDE,
+    fanout::KILLS,
 ];
