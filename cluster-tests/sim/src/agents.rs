@@ -1,7 +1,9 @@
 //! The clients of one node. They end with the node's process, and others take their place when it starts again.
 
+mod bystander;
 mod consumer;
 mod declarer;
+mod fanout;
 mod publisher;
 
 use std::{sync::Arc, time::Duration};
@@ -50,6 +52,12 @@ pub(crate) fn start(world: &Arc<World>, plan: &Arc<Plan>, at: usize, broker: &Ar
         tokio::task::spawn_local(consumer::run(agent()));
     }
     tokio::task::spawn_local(declarer::run(agent()));
+    if let Some(fanout) = plan.fanout {
+        tokio::task::spawn_local(fanout::run(agent(), fanout));
+        if fanout.is_undisturbed {
+            tokio::task::spawn_local(bystander::run(agent()));
+        }
+    }
 }
 
 impl Agent {

@@ -111,13 +111,18 @@ impl Client {
     pub(crate) fn publish(&mut self, queue: &str, body: &str) {
         let publish =
             basic::Publish { exchange: short(""), routing_key: short(queue), mandatory: true, immediate: false };
-        frame::encode_method(&mut self.input, 1, &publish);
+        self.push_message(&publish, &BasicProperties::default(), body);
+        self.work();
+    }
+
+    /// Adds a message on channel 1 to what is sent with the next method, or when the client next listens.
+    pub(crate) fn push_message(&mut self, publish: &basic::Publish, properties: &BasicProperties, body: &str) {
+        frame::encode_method(&mut self.input, 1, publish);
         let (size, length) = (u64::try_from(body.len()).unwrap_or(0), u32::try_from(body.len()).unwrap_or(0));
-        frame::encode_content_header(&mut self.input, 1, BASIC, size, &BasicProperties::default().to_bytes());
+        frame::encode_content_header(&mut self.input, 1, BASIC, size, &properties.to_bytes());
         self.input.extend_from_slice(&frame::body_frame_prefix(1, length));
         self.input.extend_from_slice(body.as_bytes());
         self.input.extend_from_slice(&[FRAME_END]);
-        self.work();
     }
 
     /// Declares a durable queue.

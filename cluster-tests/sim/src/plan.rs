@@ -2,12 +2,14 @@
 //! when.
 
 mod disks;
+mod fanout;
 
 use std::time::Duration;
 
 use rand::{Rng, SeedableRng, rngs::SmallRng, seq::IndexedRandom};
 use types::{FieldTable, FieldValue, ShortStr};
 
+pub(crate) use self::fanout::FanoutPlan;
 use crate::expectations::Expectation;
 
 /// Makes the random numbers for changes of members differ from the others of the same seed.
@@ -25,6 +27,7 @@ pub(crate) struct Plan {
     pub(crate) queues: Vec<QueuePlan>,
     pub(crate) publishers: usize,
     pub(crate) consumers: usize,
+    pub(crate) fanout: Option<FanoutPlan>,
     /// How long clients work before everything is repaired.
     pub(crate) work: Duration,
     /// The longest time that a message between nodes takes when nothing is wrong.
@@ -123,6 +126,7 @@ impl Plan {
             queues,
             publishers: random.random_range(1..=2),
             consumers: random.random_range(1..=2),
+            fanout: FanoutPlan::draw(seed),
             work,
             latency_max: Duration::from_millis(*[1, 2, 5, 20].choose(random).unwrap_or(&1)),
             sync_max_ms: *[0, 1, 3, 15].choose(random).unwrap_or(&0),
@@ -140,6 +144,10 @@ impl Plan {
             plan.draw_node_faults(random);
         }
         plan.draw_changes(&mut changes);
+        if plan.fanout.is_some_and(|fanout| fanout.is_undisturbed) {
+            plan.faults.clear();
+            plan.nodes = founders;
+        }
         plan.faults.sort_by_key(|(at, _)| *at);
         plan
     }

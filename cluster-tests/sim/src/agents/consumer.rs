@@ -6,7 +6,7 @@ use std::{collections::VecDeque, time::Duration};
 use amqp_codec::methods::{Method, basic, tx};
 use rand::{Rng, seq::IndexedRandom};
 
-use super::{AGAIN, Agent};
+use super::{AGAIN, Agent, fanout};
 use crate::{
     client::{Client, Gone, short},
     oracle::{ConsumerId, MessageId},
@@ -85,7 +85,7 @@ fn take(agent: &Agent, method: &Method, body: &[u8], me: ConsumerId, held: &mut 
         Method::BasicGetEmpty(_) => return,
         other => return agent.event(format_args!("hears {other:?}")),
     };
-    let body = String::from_utf8_lossy(body);
+    let body = fanout::name_of_delivered(method, body);
     agent.event(format_args!("gets {body} as {tag} (redelivered: {redelivered})"));
     let now = agent.world.trace.elapsed();
     let was_calm = |holder: ConsumerId, since| agent.world.is_calm_since(holder.node, since);
