@@ -56,6 +56,8 @@ pub(super) struct Compactor {
     looked_dead: u64,
     /// Bytes of bodies that had been deleted or replaced at the last compaction of their family.
     compacted_freed: u64,
+    /// Size of the files of bodies that were in use when obsolete files were last deleted. Unit: bytes.
+    purged_at_bytes: u64,
 }
 
 /// What RocksDB reports of a family's files.
@@ -81,6 +83,7 @@ impl Compactor {
             compacted_dead: None,
             looked_dead: 0,
             compacted_freed: 0,
+            purged_at_bytes: 0,
         }
     }
 
@@ -126,7 +129,21 @@ impl Compactor {
             }
         }
         self.tidy_bodies(freed);
-        Ok(())
+        self.purge_files()
+    }
+
+    /// Deletes obsolete files, if bodies have moved. RocksDB does that at the end of a compaction, but skips files
+    /// that a read is using at that moment, and in a quiet store no later compaction comes for them.
+    fn purge_files(&mut self) -> Result<(), Error> {
+        let size = |name| self.disk.property(self.disk.families().body, name);
+        let bytes = size(c"rocksdb.total-sst-files-size") + size(c"rocksdb.total-blob-file-size");
+        if std::mem::replace(&mut self.purged_at_bytes, bytes) == bytes {
+            return Ok(());
+        }
+        // Enabling deletions is what makes RocksDB look for such files.
+        let db = &self.disk.db;
+        let purged = db.disable_file_deletions().and_then(|()| db.enable_file_deletions());
+        purged.map_err(|e| Error::disk("deleting obsolete files", e))
     }
 
     /// Whether enough bodies that are in tables were deleted to make a flush worth it. Only memory knows of the

@@ -127,11 +127,12 @@ fn space_comes_back_of_a_few_large_messages_among_many_small_ones() {
     barrier(&*store);
     until("the first messages are gone", || store.statistics().blob_files_bytes < MIB);
     append(&*store, A, records(21..5000, 50));
-    append(&*store, A, records(5000..5020, 4 << 20));
+    (5000..5020).for_each(|index| append(&*store, A, records(index..index + 1, 4 << 20)));
     until("the backlog is in files", || store.statistics().blob_files_bytes >= 80 * MIB);
     store.delete_blobs(A, (5000..5020).collect());
     barrier(&*store);
     until("the large messages are gone", || store.statistics().blob_files_bytes < MIB);
+    shrinks(&store);
 }
 
 #[test]
