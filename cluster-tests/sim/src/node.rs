@@ -26,8 +26,6 @@ const PORT: u16 = 25671;
 const BEGIN_MS: u64 = 1_800_000_000_000;
 /// The pause between two looks or attempts of the node's background tasks.
 const RETRY: Duration = Duration::from_millis(500);
-/// How long a sync may hang before the node gives its leaderships away, as in the server. Unit: milliseconds.
-const STALL_MS: u64 = 5_000;
 
 /// The reason that the process of a node ends with when the node has left the cluster.
 pub(crate) const NO_MEMBER: &str = "it is no member any more";
@@ -206,7 +204,7 @@ async fn watch_disk(disk: Arc<Disk>, replication: Replication) {
     let mut stalled = false;
     loop {
         tokio::time::sleep(RETRY).await;
-        let stalls = disk.store.stalled_ms() > STALL_MS;
+        let stalls = Duration::from_millis(disk.store.stalled_ms()) > replication.disk_stall_timeout();
         if stalls || stalled {
             replication.set_disk_stalled(stalls).await;
         }

@@ -10,21 +10,22 @@ use telemetry::Shutdown;
 
 /// How often the task looks while the disk hangs.
 const ROUND: Duration = Duration::from_millis(100);
-/// A sync that takes longer than this costs the node its leaderships: half of the time for which publishers may wait when a leader's disk
-/// hangs, and far longer than a sync takes on a disk that is only slow.
-const STALL_MS: u64 = 5_000;
+/// How often it looks at least: the timeout becomes shorter when the other disks become faster.
+const ROUND_MAX: Duration = Duration::from_secs(2);
 
 /// Watches until the node stops.
 pub(crate) async fn watch(store: Arc<RocksStore>, replication: Replication, shutdown: Shutdown) {
     let mut stalled = false;
     loop {
-        let earliest = if stalled { 0 } else { STALL_MS.saturating_sub(store.stalled_ms()) };
+        let waited = Duration::from_millis(store.stalled_ms());
+        let earliest = if stalled { Duration::ZERO } else { replication.disk_stall_timeout().saturating_sub(waited) };
         tokio::select! {
-            () = tokio::time::sleep(ROUND.max(Duration::from_millis(earliest))) => {}
+            () = tokio::time::sleep(earliest.clamp(ROUND, ROUND_MAX)) => {}
             () = shutdown.triggered() => return,
         }
         let stalled_ms = store.stalled_ms();
-        let before = std::mem::replace(&mut stalled, stalled_ms > STALL_MS);
+        let before =
+            std::mem::replace(&mut stalled, Duration::from_millis(stalled_ms) > replication.disk_stall_timeout());
         if stalled || before {
             replication.set_disk_stalled(stalled).await;
         }

@@ -57,7 +57,8 @@ fn kill(stage: &mut Stage) -> Result<()> {
         }
         let (leader, all) = (stage.leader()?, stage.world.all());
         // An election and the first confirm after it take three writes in a row, and each may wait for a sync in flight.
-        let bound = bounds::SILENCE + delay * 8;
+        // The gap may begin with one such write before the kill, and a store that begins a new log file syncs three files.
+        let bound = bounds::SILENCE + delay * (6 + 2 + 3);
         let name = format!("every node syncs {} ms longer, and node{leader} is killed", delay.as_millis());
         stage.fault(name, bound, |stage| {
             slow_down(stage, &all, delay)?;
@@ -65,7 +66,7 @@ fn kill(stage: &mut Stage) -> Result<()> {
             stage.world.kill(&[leader])?;
             // By then the last confirms of the old leader have arrived.
             stage.work_for(delay);
-            let flowing = stage.flowing_within(RECOVERY_MAX + delay * 5);
+            let flowing = stage.flowing_within(RECOVERY_MAX + bound);
             slow_down(stage, &all, Duration::ZERO)?;
             flowing?;
             stage.world.restart(&[leader])

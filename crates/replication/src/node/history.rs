@@ -60,7 +60,8 @@ impl Inner {
     }
 
     async fn save_positions(&self, record: &PeerPositions) {
-        if record.peers.is_empty() {
+        // A write to a full disk would stop the node.
+        if record.peers.is_empty() || self.store.is_full() {
             return;
         }
         let (store, record) = (Arc::clone(&self.store), record.encode_to_vec());

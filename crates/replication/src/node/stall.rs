@@ -9,7 +9,19 @@ use crate::{machine::Machine, raft::group::Group};
 /// How long a handover of all groups may take. While the disk hangs, the next call tries again.
 const HAND_OVER: Duration = Duration::from_secs(1);
 
+/// A sync that takes longer than this costs the node its leaderships: half of the time for which publishers may wait when a
+/// leader's disk hangs.
+const STALL: Duration = Duration::from_secs(5);
+/// The store syncs up to this many files in a row when it begins a new log file.
+const SYNCS_IN_A_ROW: u32 = 3;
+
 impl Replication {
+    /// Returns how long this node's disk may go without completing a sync before it counts as hanging. That is longer while a
+    /// majority of the nodes has slow disks, since no other node would lead better.
+    pub fn disk_stall_timeout(&self) -> Duration {
+        STALL + self.0.sync_of_cluster() * SYNCS_IN_A_ROW
+    }
+
     /// Notes whether this node's disk hangs. To be called again and again while it does.
     ///
     /// While the disk hangs, this node hands the groups that it leads to other voters. For a group that nobody can take
