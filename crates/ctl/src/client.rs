@@ -168,6 +168,8 @@ impl Client {
     /// Posts the content of a JSON file unread: the node checks it, and says what is wrong with it.
     pub(crate) fn post_file(&self, path: &str, content: &[u8]) -> Result<()> {
         let request = self.agent.post(self.url(path)).header("authorization", self.authorization()?);
+        // A node that refuses the size or the login closes the connection unread, which would hide its answer.
+        let request = request.header("expect", "100-continue");
         self.document(path, request.header("content-type", "application/json").send(content)).map(drop)
     }
 
@@ -255,6 +257,10 @@ fn partly_done(answer: &Value, refused: &[Value]) -> String {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let mut lines = vec![format!("imported {} items, the node refused these:", answer["imported"])];
     lines.extend(refused.iter().map(|one| format!("  {}: {}", text(&one["item"]), text(&one["reason"]).trim_end())));
+    let listed = u64::try_from(refused.len()).unwrap_or(u64::MAX);
+    if let Some(count) = answer["refused_count"].as_u64().filter(|count| *count > listed) {
+        lines.push(format!("  and {} more", count - listed));
+    }
     let warnings = answer["warnings"].as_array().into_iter().flatten();
     lines.extend(warnings.map(|warning| format!("Warning: {}", text(warning))));
     lines.join("\n")
@@ -280,9 +286,10 @@ mod tests {
     fn an_import_that_was_done_in_part_names_each_item() {
         let answer = serde_json::json!({
             "imported": 2, "refused": [{"item": "queue 'q'", "reason": "no"}, {"item": "queues[1]", "reason": "bad\n"}],
-            "warnings": ["w"],
+            "warnings": ["w"], "refused_count": 5,
         });
-        let lines = "imported 2 items, the node refused these:\n  queue 'q': no\n  queues[1]: bad\nWarning: w";
+        let lines =
+            "imported 2 items, the node refused these:\n  queue 'q': no\n  queues[1]: bad\n  and 3 more\nWarning: w";
         assert_eq!(partly_done(&answer, answer["refused"].as_array().unwrap()), lines);
         assert_eq!(warning_text("299 quorate \"it's so\""), "it's so");
     }

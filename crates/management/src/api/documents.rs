@@ -192,6 +192,7 @@ async fn import(app: &App, caller: &Caller, document: &Bytes, vhost: Option<&Sho
     let (refused, warnings) = (&imported.refused, &imported.warnings);
     let answer = json!({
         "error": "bad_request", "reason": error.to_string(), "imported": imported.items, "refused": refused, "warnings": warnings,
+        "refused_count": imported.refused_count(),
     });
     with_detail(Ok(document_of(StatusCode::BAD_REQUEST, &answer)), detail)
 }

@@ -148,6 +148,7 @@ fn all_refused_items_are_counted_and_the_first_are_listed() {
     let answer = Node::start().ask("POST /api/definitions", &format!(r#"{{"queues":{}}}"#, list(5000, "7"))).json();
     assert!(answer["reason"].as_str().unwrap().ends_with("; and 4980 more"), "{}", answer["reason"]);
     assert_eq!(answer["refused"].as_array().unwrap().len(), 1000);
+    assert_eq!(answer["refused_count"], 5000);
 }
 
 #[test]
