@@ -52,7 +52,10 @@ impl Inner {
         if is_enabled() {
             let store = Arc::clone(&self.store);
             let marked = blocking::read(store.is_in_memory(), move || store.mark_target_sets()).await;
-            self.target_sets.is_marked.store(matches!(marked, Ok(Ok(()))), Ordering::Relaxed);
+            if matches!(marked, Ok(Ok(()))) {
+                self.target_sets.is_marked.store(true, Ordering::Relaxed);
+                tracing::info!("the data directory has format 3, older versions cannot open it");
+            }
         }
     }
 
