@@ -36,7 +36,7 @@ pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) ->
     };
     report.heading("senders");
     for check in ["ruff check", "ruff format --check", "mypy"] {
-        for folder in ["clients/python", "cluster-tests/openstack"] {
+        for folder in ["clients/python", "cluster-tests/migration", "cluster-tests/openstack"] {
             report.record(
                 &format!("{folder} passes {check}"),
                 shell::quiet(module(check).current_dir(root.join(folder))),
