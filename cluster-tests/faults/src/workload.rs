@@ -53,6 +53,8 @@ pub struct Shared {
     confirmed: AtomicU64,
     /// The number of publishers that the broker has blocked.
     blocked: AtomicU32,
+    /// How much longer than usual publishers wait for a confirm. Unit: milliseconds.
+    extra_confirm_time_ms: AtomicU64,
     /// When each queue's last confirm came, by the run's clock. Unit: nanoseconds.
     last_confirm: Vec<AtomicU64>,
 }
@@ -88,6 +90,7 @@ impl Load {
             homing: AtomicU32::new(0),
             confirmed: AtomicU64::new(0),
             blocked: AtomicU32::new(0),
+            extra_confirm_time_ms: AtomicU64::new(0),
             last_confirm,
         });
         let mut load = Load { shared, plan: Arc::clone(plan), clients: Vec::new(), consumers: Vec::new() };
@@ -162,6 +165,12 @@ impl Load {
     /// Whether all clients but the consumers have ended, so that nothing is published or confirmed any more.
     pub fn is_all_published(&self) -> bool {
         self.clients.iter().all(JoinHandle::is_finished)
+    }
+
+    /// Lets publishers wait this much longer for a confirm before they give up their connection.
+    pub fn extend_confirm_timeout(&self, by: Duration) {
+        let ms = u64::try_from(by.as_millis()).unwrap_or(u64::MAX);
+        self.shared.extra_confirm_time_ms.store(ms, Ordering::Relaxed);
     }
 
     /// Returns how many publishers the broker has blocked.

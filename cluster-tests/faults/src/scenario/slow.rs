@@ -61,6 +61,8 @@ fn kill(stage: &mut Stage) -> Result<()> {
         let bound = bounds::SILENCE + delay * (6 + 2 + 3);
         let name = format!("every node syncs {} ms longer, and node{leader} is killed", delay.as_millis());
         stage.fault(name, bound, |stage| {
+            // A confirm waits for a sync in flight and then its own, so the usual timeout would end every connection first.
+            stage.load.extend_confirm_timeout(bound);
             slow_down(stage, &all, delay)?;
             stage.work_for(delay * 2);
             stage.world.kill(&[leader])?;

@@ -71,7 +71,7 @@ impl Publisher<'_> {
                     heard = Instant::now();
                     self.take(seat, &incoming)?;
                 }
-                None => self.be_patient(heard)?,
+                None => self.be_patient(seat, heard)?,
             }
         }
     }
@@ -87,9 +87,11 @@ impl Publisher<'_> {
 
     /// Fails when a confirm has been due for too long. A node that blocks the connection, or has nothing to confirm,
     /// may be silent.
-    fn be_patient(&self, heard: Instant) -> Result<()> {
+    fn be_patient(&self, seat: &Seat, heard: Instant) -> Result<()> {
+        let timeout =
+            CONFIRM_TIME_MAX + Duration::from_millis(seat.shared.extra_confirm_time_ms.load(Ordering::Relaxed));
         let oldest = self.unconfirmed.first_key_value().map(|(_, (_, at))| (*at).max(heard));
-        if !self.blocked && oldest.is_some_and(|since| since.elapsed() > CONFIRM_TIME_MAX) {
+        if !self.blocked && oldest.is_some_and(|since| since.elapsed() > timeout) {
             bail!("no confirm");
         }
         Ok(())
