@@ -17,6 +17,8 @@ cfg.set_defaults(impl_rabbit.rabbit_opts, **dict.fromkeys(options, True))
 cfg.set_defaults(impl_rabbit.rabbit_opts, processname=f"{part}{len(options)}")
 if part == "test_functional":
     unittest.skip("runs alone: its server has a fixed port and one second to start")(test_functional.MetricsTestCase)
+    alone = unittest.skip("runs alone: it has to publish 100 messages within two seconds")
+    test_functional.NotifyTestCase.test_simple_batch = alone(test_functional.NotifyTestCase.test_simple_batch)
 if "rabbit_stream_fanout" in options:
     # A stream needs a prefetch count, and one test gathers 100 messages before it acknowledges any.
     cfg.set_defaults(impl_rabbit.rabbit_opts, rabbit_qos_prefetch_count=250)
