@@ -8,8 +8,9 @@ use std::hint::black_box;
 
 use argon2::{Argon2, Params, Version};
 use base64::{Engine, engine::general_purpose::STANDARD_NO_PAD};
+use subtle::ConstantTimeEq;
 
-use crate::{ScramVerifier, hash::equal_in_constant_time};
+use crate::ScramVerifier;
 
 /// What each hash begins with.
 pub(crate) const PREFIX: &str = "$argon2id$";
@@ -60,7 +61,8 @@ pub(crate) fn hash(salt: &[u8], password: &[u8]) -> String {
 /// Whether the password is the one that the hash was made from. A text that is no hash has no right password.
 pub(crate) fn is_right(text: &[u8], password: &[u8]) -> bool {
     let Some(Hash { cost, salt, digest: expected }) = read(text) else { return false };
-    digest(cost, &salt, password, expected.len()).is_some_and(|digest| equal_in_constant_time(&digest, &expected))
+    digest(cost, &salt, password, expected.len())
+        .is_some_and(|digest| digest.as_slice().ct_eq(expected.as_slice()).into())
 }
 
 /// Whether the text is a hash that logins can be checked with, and what may stand beside it a verifier.

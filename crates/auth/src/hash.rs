@@ -1,13 +1,13 @@
 //! Salted password hashes: RabbitMQ's, in the form in which it stores, imports and exports them (four bytes of salt,
 //! then the digest of salt and password; as text, both together in base64), and those of [`argon2id`], which are text.
 
-use std::hint::black_box;
-
 use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
+use md5::Md5;
 use sha2::{Digest, Sha256, Sha512};
+use subtle::ConstantTimeEq;
 
-use crate::{ScramVerifier, argon2id, md5::md5};
+use crate::{ScramVerifier, argon2id};
 
 /// Length of a salt in RabbitMQ's hashes. Unit: bytes.
 const SALT_LEN: usize = 4;
@@ -85,7 +85,7 @@ impl Algorithm {
         let digest = match self {
             Algorithm::Sha256 => Sha256::new().chain_update(salt).chain_update(password).finalize().to_vec(),
             Algorithm::Sha512 => Sha512::new().chain_update(salt).chain_update(password).finalize().to_vec(),
-            Algorithm::Md5 => md5(&[salt, password].concat()).to_vec(),
+            Algorithm::Md5 => Md5::new().chain_update(salt).chain_update(password).finalize().to_vec(),
             Algorithm::Argon2id => return argon2id::hash(salt, password).into_bytes(),
         };
         [salt, &digest].concat()
@@ -127,7 +127,7 @@ pub fn check_password(stored: Option<(Algorithm, &[u8])>, password: &[u8]) -> bo
         Some((Algorithm::Argon2id, text)) => argon2id::is_right(text, password),
         Some((algorithm, salted)) => {
             let salt = salted.get(..SALT_LEN).unwrap_or(salted);
-            equal_in_constant_time(&algorithm.hash(salt, password), salted)
+            algorithm.hash(salt, password).as_slice().ct_eq(salted).into()
         }
     };
     is_right && !password.is_empty()
@@ -164,12 +164,6 @@ pub fn decode_hash(algorithm: Algorithm, text: &str) -> Result<Bytes, HashError>
     if algorithm.has_form(&salted) { Ok(salted.into()) } else { Err(HashError::WrongLength) }
 }
 
-/// Compares in a time that does not tell where the two differ.
-pub(crate) fn equal_in_constant_time(a: &[u8], b: &[u8]) -> bool {
-    let differing = a.iter().zip(b).fold(0, |all, (x, y)| black_box(all | (x ^ y)));
-    a.len() == b.len() && differing == 0
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -180,6 +174,14 @@ mod tests {
         let hash = hash_with_salt(Algorithm::Sha256, [0x90, 0x8D, 0xC6, 0x0A], b"test12");
         assert_eq!(encode_hash(&hash), "kI3GCqW5JLMJa4iX1lo7X4D6XbYqlLgxIs30+P6tENUV2POR");
         assert!(check_password(Some((Algorithm::Sha256, &hash)), b"test12"));
+    }
+
+    #[test]
+    fn an_md5_hash_is_the_salt_and_the_digest_of_salt_and_password() {
+        // The digest of "message digest" is a test vector of RFC 1321.
+        let digest = 0xf96b_697d_7cb7_938d_525a_2f31_aaf1_61d0_u128.to_be_bytes();
+        let hash = hash_with_salt(Algorithm::Md5, *b"mess", b"age digest");
+        assert_eq!(hash.to_vec(), [b"mess".as_slice(), digest.as_slice()].concat());
     }
 
     #[test]

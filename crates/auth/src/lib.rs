@@ -13,7 +13,6 @@ mod credentials;
 mod fingerprint;
 mod hash;
 mod loopback;
-mod md5;
 mod mechanism;
 mod pattern;
 mod permission;

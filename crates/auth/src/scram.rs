@@ -13,9 +13,10 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use hmac::{Hmac, Mac};
 use sha2::{Digest, Sha256};
+use subtle::ConstantTimeEq;
 use types::ShortStr;
 
-use crate::{SaslError, argon2id::BESIDE, credentials::user_name, hash::equal_in_constant_time};
+use crate::{SaslError, argon2id::BESIDE, credentials::user_name};
 
 /// Length of a salt. Unit: bytes.
 pub const SCRAM_SALT_LEN: usize = 16;
@@ -153,7 +154,7 @@ impl ScramExchange {
         let signed = format!("{},{},{unproved}", self.first.bare, self.challenge);
         let mut client_key = hmac(stored_key, signed.as_bytes());
         client_key.iter_mut().zip(proof).for_each(|(byte, of_proof)| *byte ^= of_proof);
-        let is_right = equal_in_constant_time(&Sha256::digest(client_key), stored_key);
+        let is_right = bool::from(Sha256::digest(client_key)[..].ct_eq(&stored_key[..]));
         let signature = STANDARD.encode(hmac(server_key, signed.as_bytes()));
         Ok(is_right.then(|| Bytes::from(format!("v={signature}"))))
     }

@@ -4,7 +4,6 @@
 use std::{fs, net::IpAddr, path::Path, sync::Arc};
 
 use auth::url::redacted;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use serde_json::Value;
 use ureq::{
@@ -118,10 +117,9 @@ pub(crate) fn form(fields: &[(&str, &[u8])]) -> String {
     fields.iter().map(|(name, value)| format!("{name}={}", encoded(value))).collect::<Vec<_>>().join("&")
 }
 
-/// Encodes one value of a form.
+/// Encodes one value of a form. A space is `%20`, which servers that only percent-decode understand too.
 pub(crate) fn encoded(value: &[u8]) -> String {
-    const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
-    percent_encode(value, ENCODED).to_string()
+    form_urlencoded::byte_serialize(value).collect::<String>().replace('+', "%20")
 }
 
 /// Reads a file that a setting names, without the mark that some editors put first.
@@ -133,4 +131,13 @@ pub(crate) fn read(path: &Path) -> Result<String, String> {
 fn authorities(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(read(path)?.as_bytes()).collect();
     all.ok().filter(|all| !all.is_empty()).ok_or_else(|| format!("ca: {} holds no certificate in PEM", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_form_keeps_every_byte_of_its_values() {
+        let fields = [("username", b"a b+&=".as_slice()), ("password", b"\xff-._".as_slice())];
+        assert_eq!(super::form(&fields), "username=a%20b%2B%26%3D&password=%FF-._");
+    }
 }

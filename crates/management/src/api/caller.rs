@@ -12,6 +12,7 @@ use futures_util::{StreamExt, stream};
 use identity::{Identity, Question};
 use metadata::Machine;
 use origin::Authority;
+use subtle::ConstantTimeEq;
 use telemetry::audit::{self, Who};
 use types::ShortStr;
 
@@ -229,7 +230,7 @@ impl Caller {
 
 /// Compares two texts in a time that does not show where they differ.
 fn is_same(one: &[u8], two: &[u8]) -> bool {
-    one.len() == two.len() && one.iter().zip(two).fold(0, |differs, (a, b)| differs | (a ^ b)) == 0
+    one.ct_eq(two).into()
 }
 
 #[cfg(test)]

@@ -14,11 +14,8 @@ use crate::routes::App;
 /// What the default exchange is called in paths, where nothing cannot stand.
 const DEFAULT_EXCHANGE: &str = "amq.default";
 
-/// What is encoded in a form's text, beside the space.
-const FORM: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_').remove(b' ');
-
 /// What is encoded in a path.
-const PATH: &AsciiSet = &FORM.add(b' ');
+const PATH: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
 
 /// The parts of the path that the route leaves open, in their order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,7 +55,8 @@ pub(crate) fn exchange(name: ShortStr) -> ShortStr {
 
 /// Encodes a text as forms do: a space is `+`, and but for letters, digits, dot, hyphen and underscore all is `%XX`.
 pub(crate) fn form_encoded(text: &[u8]) -> String {
-    percent_encode(text, FORM).to_string().replace(' ', "+")
+    // RabbitMQ escapes `*` too, and clients keep the `properties_key` of a binding.
+    form_urlencoded::byte_serialize(text).collect::<String>().replace('*', "%2A")
 }
 
 /// Decodes a text that was encoded as forms do.
@@ -95,11 +93,12 @@ mod tests {
     #[test]
     fn forms_have_a_plus_for_a_space() {
         for (plain, encoded) in
-            [("a b", "a+b"), ("paid.#", "paid.%23"), ("~", "%7E"), ("a+b%", "a%2Bb%25"), ("-_", "-_")]
+            [("a b", "a+b"), ("*.paid.#", "%2A.paid.%23"), ("~", "%7E"), ("a+b%", "a%2Bb%25"), ("-_", "-_")]
         {
             assert_eq!(form_encoded(plain.as_bytes()), encoded);
             assert_eq!(form_decoded(encoded), plain.as_bytes());
         }
+        assert_eq!((form_encoded(b"\xff"), form_decoded("%FF")), ("%FF".to_owned(), vec![0xff]));
         assert_eq!(path_encoded(b"a b+/"), "a%20b%2B%2F");
     }
 }
