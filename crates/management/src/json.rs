@@ -1,4 +1,4 @@
-//! Parses JSON from outside with a bound on the memory that its tree takes.
+//! Parses JSON from outside with a bound on the memory that its tree takes, and merges objects.
 //!
 //! A [`Value`] can be 90 times as large as its text, since every object takes at least 600 bytes. So the text is
 //! measured first, which builds nothing.
@@ -55,6 +55,13 @@ pub(crate) fn measure(text: &[u8]) -> serde_json::Result<Size> {
     (&mut size).deserialize(&mut deserializer)?;
     deserializer.end()?;
     Ok(size)
+}
+
+/// Adds the fields of `more` to `object`, replacing those of the same name. Does nothing unless both are objects.
+pub(crate) fn merge(object: &mut Value, more: Value) {
+    if let (Value::Object(object), Value::Object(more)) = (object, more) {
+        object.extend(more);
+    }
 }
 
 impl<'de> DeserializeSeed<'de> for &mut Size {

@@ -8,7 +8,6 @@ mod family;
 mod figures;
 mod objects;
 pub(crate) mod pages;
-mod process;
 mod recorded;
 mod summary;
 pub(crate) mod tables;

@@ -2,21 +2,15 @@
 
 mod control_groups;
 
-use std::{fs, path::Path};
+use std::path::Path;
 
-/// The unit of /proc.
-const KIB: u64 = 1024;
-
-/// Resident memory of this process. `None` where the system does not tell. Unit: bytes.
-pub(crate) fn resident_bytes() -> Option<u64> {
-    field_kib(&fs::read_to_string("/proc/self/status").ok()?, "VmRSS:").map(|kib| kib * KIB)
-}
+use telemetry::procfs::machine_memory_bytes;
+pub(crate) use telemetry::procfs::resident_bytes;
 
 /// Memory that the process may use: that of the machine, or of a control group that it is in when that is less. `None` where the
 /// system does not tell. Unit: bytes.
 pub(crate) fn limit_bytes() -> Option<u64> {
-    let machine = field_kib(&fs::read_to_string("/proc/meminfo").ok()?, "MemTotal:").map(|kib| kib * KIB);
-    machine.into_iter().chain(control_groups::limit(Path::new("/"))).min()
+    machine_memory_bytes().into_iter().chain(control_groups::limit(Path::new("/"))).min()
 }
 
 /// Has a thread of the allocator return freed memory to the operating system, within about ten seconds. Without it, a
@@ -27,12 +21,6 @@ pub(crate) fn return_freed_memory() {
     if let Err(error) = started {
         tracing::warn!(%error, "cannot start the allocator's background thread, an idle node may keep freed memory");
     }
-}
-
-/// The value of a line such as `VmRSS:     1234 kB`.
-fn field_kib(text: &str, name: &str) -> Option<u64> {
-    let line = text.lines().find_map(|line| line.strip_prefix(name))?;
-    line.split_whitespace().next()?.parse().ok()
 }
 
 #[cfg(test)]

@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 use super::outcome::{Failure, Outcome, document, found};
 use crate::{
     api::certificates,
+    json::merge,
     route_table::{
         Access::{Everybody, User, Vhost, VhostOrMonitoring},
         Routes,
@@ -122,9 +123,7 @@ fn failed(reason: &str, more: Value) -> Response {
 }
 
 fn with(mut document: Value, more: Value) -> Value {
-    if let (Value::Object(document), Value::Object(more)) = (&mut document, more) {
-        document.extend(more);
-    }
+    merge(&mut document, more);
     document
 }
 

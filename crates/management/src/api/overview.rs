@@ -15,6 +15,7 @@ use super::{
 };
 use crate::{
     ClusterView,
+    json::merge,
     node::document::{exchange_types, own_listeners},
     route_table::{
         Access::{Administrator, User},
@@ -60,7 +61,7 @@ async fn overview(State(app): State<App>, caller: Caller, query: ListQuery) -> O
         "exchange_types": exchange_types(),
         "default_queue_type": app.broker.config().default_queue_type.unwrap_or(QueueType::Classic).as_str(),
     });
-    add(&mut view, own);
+    merge(&mut view, own);
     // Where the others listen is the business of those who run the cluster.
     let listeners = listeners(&app, &cluster, caller.monitors().is_ok());
     view["contexts"] = listeners.iter().filter_map(context).collect();
@@ -124,12 +125,6 @@ fn context(listener: &Value) -> Option<Value> {
         "node": listener["node"], "description": "HTTP API and management page", "path": "/",
         "ip": listener["ip_address"], "port": listener["port"].to_string(), "protocol": protocol, "ssl_opts": [],
     }))
-}
-
-fn add(view: &mut Value, more: Value) {
-    if let (Value::Object(view), Value::Object(more)) = (view, more) {
-        view.extend(more);
-    }
 }
 
 fn name_of(machine: &Machine, configured: &str) -> Value {

@@ -13,6 +13,7 @@ use types::Timestamp;
 use super::{Id, channel, connection, consumer, question::Place};
 use crate::{
     api::list::{ListQuery, SortKey},
+    json::merge,
     statistics::Ranges,
 };
 
@@ -104,11 +105,7 @@ impl Item {
             Item::Connection(client) => show(connection::FIELDS, client, query, site),
             Item::Channel(channel) if site.is_detailed => {
                 let mut shown = show(channel::FIELDS, channel, query, site);
-                if let (Value::Object(all), Value::Object(more)) =
-                    (&mut shown, show(channel::DETAILS, channel, query, site))
-                {
-                    all.extend(more);
-                }
+                merge(&mut shown, show(channel::DETAILS, channel, query, site));
                 shown
             }
             Item::Channel(channel) => show(channel::FIELDS, channel, query, site),

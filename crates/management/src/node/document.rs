@@ -1,13 +1,14 @@
 //! The node's figures of itself, in the form of RabbitMQ's `/api/nodes`.
 
-use std::{fs, net::SocketAddr};
+use std::net::SocketAddr;
 
 use metadata::{ExchangeKind, MemberState};
 use replication::{AlarmKind, OwnState};
 use serde_json::{Value, json};
+use telemetry::procfs::Process;
 
 use super::Node;
-use crate::{ProcessView, View};
+use crate::{ProcessView, View, json::merge};
 
 /// How many tasks there may be. There is no limit but memory; RabbitMQ's default stands here, since tools divide by it.
 const TASKS_MAX: u64 = 1_048_576;
@@ -33,8 +34,8 @@ impl Node {
             "exchange_types": exchange_types(), "metrics_gc_queue_length": {},
             "listeners": own_listeners(&cluster.node, &process),
         });
-        add(&mut document, tasks());
-        add(&mut document, counted_by_system());
+        merge(&mut document, tasks());
+        merge(&mut document, counted_by_system());
         document
     }
 }
@@ -72,25 +73,13 @@ fn tasks() -> Value {
 
 /// What the system counts of the process. Where it does not say, zero.
 fn counted_by_system() -> Value {
-    let read = |file: &str| fs::read_to_string(format!("/proc/self/{file}")).unwrap_or_default();
-    let (status, io, limits) = (read("status"), read("io"), read("limits"));
-    let figure = |text: &str, name: &str| {
-        let line = text.lines().find_map(|line| line.strip_prefix(name));
-        line.and_then(|rest| rest.split_ascii_whitespace().next()?.parse::<u64>().ok()).unwrap_or(0)
-    };
-    let switches = figure(&status, "voluntary_ctxt_switches:") + figure(&status, "nonvoluntary_ctxt_switches:");
-    let files = fs::read_dir("/proc/self/fd").map_or(0, Iterator::count);
+    let process = Process::read();
     json!({
-        "fd_used": files, "fd_total": figure(&limits, "Max open files"), "sockets_used": 0, "sockets_total": 0,
-        "context_switches": switches,
-        "io_read_count": figure(&io, "syscr:"), "io_read_bytes": figure(&io, "read_bytes:"), "io_read_avg_time": 0,
-        "io_write_count": figure(&io, "syscw:"), "io_write_bytes": figure(&io, "write_bytes:"), "io_write_avg_time": 0,
+        "fd_used": process.open_files.unwrap_or(0), "fd_total": process.open_files_max.unwrap_or(0),
+        "sockets_used": 0, "sockets_total": 0, "context_switches": process.context_switches.unwrap_or(0),
+        "io_read_count": process.read_calls.unwrap_or(0), "io_read_bytes": process.read_bytes.unwrap_or(0),
+        "io_write_count": process.write_calls.unwrap_or(0), "io_write_bytes": process.written_bytes.unwrap_or(0),
+        "io_read_avg_time": 0, "io_write_avg_time": 0,
         "io_sync_count": 0, "io_sync_avg_time": 0, "io_seek_count": 0, "io_reopen_count": 0,
     })
-}
-
-fn add(document: &mut Value, more: Value) {
-    if let (Value::Object(document), Value::Object(more)) = (document, more) {
-        document.extend(more);
-    }
 }

@@ -6,11 +6,11 @@ use broker::{Broker, statistics::Totals};
 use metadata::Machine;
 use replication::LogFigures;
 use serde_json::Value;
+use telemetry::procfs::Process;
 use types::{GroupId, NodeId};
 
 use super::{
     depths::{self, Depth},
-    process::Process,
     recorded::Recorded,
     text::labels,
 };

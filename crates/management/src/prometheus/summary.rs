@@ -109,10 +109,11 @@ fn write_sizes(text: &mut Text, sizes: &MessageSizes) {
 mod tests {
     use std::{env, fs, time::Duration};
 
+    use telemetry::procfs::Process;
     use types::GroupId;
 
     use super::*;
-    use crate::prometheus::{depths::Depth, process::Process, recorded::Recorded};
+    use crate::prometheus::{depths::Depth, recorded::Recorded};
 
     /// What the page is to be. `WRITE_GOLDEN=1` takes the page of now as the right one.
     const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/prometheus/golden.txt");

@@ -156,7 +156,7 @@ pub(crate) const OWN: Family<Node> = Family {
         }),
         gauge("quorate_uptime_seconds", "How long the node's process runs", |node| Part(node.uptime.as_secs_f64())),
         counter("quorate_processor_seconds_total", "Time for which the node kept processors busy", |node| {
-            part(node.process.processor_seconds)
+            part(node.process.cpu_seconds)
         }),
         gauge(
             "quorate_publishers_blocked",
