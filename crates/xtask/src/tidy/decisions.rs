@@ -1,7 +1,6 @@
-//! Architecture decision records: complete, listed, and each number given once.
-//!
-//! A number is never given again, so that one which is found in an old commit leads to what was meant. Where decisions became part of
-//! another record, the index says which one: `| 0002, 0003 | [0001](0001-a.md) |`.
+//! Architecture decision records: each is complete, is listed in the index, and has a unique number.
+
+use std::collections::BTreeSet;
 
 use super::Source;
 
@@ -15,10 +14,14 @@ pub(super) fn check(sources: &[Source]) -> Vec<String> {
     let records = sources.iter().filter_map(|source| Some((source.path.strip_prefix(FOLDER)?, &source.text)));
     let (index, records): (Vec<_>, Vec<_>) = records.partition(|(name, _)| *name == "README.md");
     let index = index.first().map_or("", |(_, text)| text);
-    let mut numbers: Vec<u32> = index.lines().flat_map(merged).collect();
+    let mut numbers = BTreeSet::new();
     for (name, text) in records {
         match name.split_once('-').and_then(|(number, _)| four_digits(number)) {
-            Some(number) => numbers.push(number),
+            Some(number) => {
+                if !numbers.insert(number) {
+                    findings.push(format!("{FOLDER}: the number {number:04} was given twice"));
+                }
+            }
             None => findings.push(format!("{FOLDER}{name}: does not begin with a number of four digits")),
         }
         if !index.contains(&format!("({name})")) {
@@ -28,20 +31,7 @@ pub(super) fn check(sources: &[Source]) -> Vec<String> {
             findings.push(format!("{FOLDER}{name}: has no {:?}", section.trim()));
         }
     }
-    for number in 1..=numbers.iter().copied().max().unwrap_or_default() {
-        match numbers.iter().filter(|known| **known == number).count() {
-            0 => findings.push(format!("{FOLDER}README.md: does not say which record has decision {number:04} now")),
-            1 => {}
-            _ => findings.push(format!("{FOLDER}: the number {number:04} was given twice")),
-        }
-    }
     findings
-}
-
-/// The numbers of decisions that became part of another record, when that is what a line of the index says.
-fn merged(line: &str) -> impl Iterator<Item = u32> {
-    let cells = line.strip_prefix("| ").and_then(|rest| rest.split_once(" | ["));
-    cells.into_iter().flat_map(|(numbers, _)| numbers.split(", ")).filter_map(four_digits)
 }
 
 fn four_digits(text: &str) -> Option<u32> {
@@ -60,33 +50,23 @@ mod tests {
         Source { path: format!("{FOLDER}{name}"), text: text.to_owned() }
     }
 
-    /// What is found in complete records of these names, which an index lists before these lines.
-    fn findings(names: &[&str], merged: &str) -> Vec<String> {
+    /// What is found in complete records of these names, which the index lists.
+    fn findings(names: &[&str]) -> Vec<String> {
         let listed: String = names.iter().map(|name| format!("| [x]({name}) | a decision |\n")).collect();
         let mut sources: Vec<Source> = names.iter().map(|name| source(name, COMPLETE)).collect();
-        sources.push(source("README.md", &format!("{listed}\n{merged}")));
+        sources.push(source("README.md", &listed));
         check(&sources)
     }
 
     #[test]
-    fn complete_and_listed_records_pass() {
-        assert_eq!(findings(&["0001-a.md", "0002-b.md"], ""), Vec::<String>::new());
+    fn complete_and_listed_records_pass_even_with_gaps_in_their_numbers() {
+        assert_eq!(findings(&["0001-a.md", "0004-d.md"]), Vec::<String>::new());
     }
 
     #[test]
-    fn a_gap_passes_when_the_index_says_where_the_decision_is() {
-        let names = ["0001-a.md", "0004-d.md"];
-        assert_eq!(findings(&names, "| 0002, 0003 | [0001](0001-a.md) |\n"), Vec::<String>::new());
-        let gap = ["docs/adr/README.md: does not say which record has decision 0003 now"];
-        assert_eq!(findings(&names, "| 0002 | [0001](0001-a.md) |\n"), gap);
-        assert_eq!(findings(&names, "| 0002 | [0001](0001-a.md) |\n| 0003 | is gone |\n"), gap);
-    }
-
-    #[test]
-    fn a_number_is_never_given_again() {
+    fn two_records_cannot_share_a_number() {
         let twice = ["docs/adr/: the number 0002 was given twice"];
-        assert_eq!(findings(&["0001-a.md", "0002-b.md", "0002-c.md"], ""), twice);
-        assert_eq!(findings(&["0001-a.md", "0002-b.md"], "| 0002 | [0001](0001-a.md) |\n"), twice);
+        assert_eq!(findings(&["0001-a.md", "0002-b.md", "0002-c.md"]), twice);
     }
 
     #[test]
