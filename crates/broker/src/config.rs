@@ -52,6 +52,9 @@ pub struct Config {
 }
 
 impl Config {
+    /// The default of [`Config::consumers_per_channel_max`]. That many consumers take about 160 MiB of memory.
+    pub const CONSUMERS_PER_CHANNEL_MAX_DEFAULT: usize = 100_000;
+
     /// Makes the usual settings.
     pub fn new(node: NodeId, boot: u64, serial_base: u64) -> Self {
         Config {
@@ -68,7 +71,7 @@ impl Config {
             node_name: ShortStr::truncated(&format!("quorate@{node}")),
             connections_max: None,
             channels_max: None,
-            consumers_per_channel_max: 0,
+            consumers_per_channel_max: Self::CONSUMERS_PER_CHANNEL_MAX_DEFAULT,
             consumer_timeout_ms: None,
             default_queue_type: None,
             vhost_templates: VhostTemplates::default(),

@@ -150,6 +150,17 @@ async fn a_channel_has_as_many_consumers_as_it_may() {
 }
 
 #[tokio::test]
+async fn the_consumers_of_a_channel_are_limited_by_default_and_zero_lifts_the_limit() {
+    let (_fake, broker) = Fake::start_with(|config| {
+        assert_eq!(config.consumers_per_channel_max, 100_000, "the limit that the manual states");
+        config.consumers_per_channel_max = 0;
+    });
+    let mut client = Client::connect(&broker).await;
+    client.declare("q").await;
+    client.consume("q", "one").await;
+}
+
+#[tokio::test]
 async fn connections_end_with_their_user() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
