@@ -1,4 +1,4 @@
-//! What a plan may demand while its faults last. The invariants hold under any faults; these hold only under those of the plan.
+//! Checks that are specific to one fault plan. Unlike the invariants, they need not hold under arbitrary faults.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -10,13 +10,13 @@ use crate::{
     world::{World, name},
 };
 
-/// Something that has to hold.
+/// A condition that a plan requires.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Expectation {
     /// Until the faults end, no group with a queue goes longer than this without applying an entry, and no replica is reported as
     /// stuck.
     Progress { within: Duration },
-    /// The node has found that its disk was reverted, and was given an empty one.
+    /// The node has detected that its disk was reverted, and has been given an empty disk.
     Replaced { node: usize },
     /// All nodes report replicas of this node as stuck, and no others; the node is not ready.
     Stuck { node: usize },
@@ -26,14 +26,14 @@ pub(crate) enum Expectation {
 #[derive(Debug, Default)]
 pub(crate) struct Expectations {
     within: Option<Duration>,
-    /// For each group: the last index that was applied, and when.
+    /// The last applied index of each group, and the time at which it was first seen.
     applied: BTreeMap<GroupId, (u64, Duration)>,
-    /// The nodes that have found their disks reverted.
+    /// The nodes that have detected a reverted disk.
     pub(crate) replaced: Vec<usize>,
 }
 
 impl Expectations {
-    /// Checks an expectation, or begins to.
+    /// Checks an expectation now. `Progress` instead enables the check in `look`.
     pub(crate) fn expect(&mut self, expectation: Expectation, world: &World, plan: &Plan) {
         match expectation {
             Expectation::Progress { within } => self.within = Some(within),
@@ -43,7 +43,7 @@ impl Expectations {
                 for (at, running) in (0..plan.nodes).filter_map(|at| Some((at, world.running(at)?))) {
                     let stuck: Vec<_> =
                         running.replication.stuck_replicas().into_iter().map(|stuck| stuck.node).collect();
-                    // Of five nodes, one may have no replica of the groups that have work.
+                    // In a five-node cluster, the node may have no replica of any active group.
                     let lags =
                         |view: &replication::ReplicaView| view.applied != world.raft.lock().last_applied(view.group);
                     let lags = world.running(node).is_some_and(|hung| hung.replication.inspect().iter().any(lags));
@@ -56,7 +56,7 @@ impl Expectations {
         }
     }
 
-    /// Checks the progress, if any is expected.
+    /// Checks that the groups make progress, if the plan expects it.
     pub(crate) fn look(&mut self, world: &World, plan: &Plan) {
         let Some(within) = self.within else { return };
         let now = world.trace.elapsed();
@@ -78,7 +78,7 @@ impl Expectations {
         }
     }
 
-    /// Ends the expectation of progress, because clients stop publishing.
+    /// Disables the progress check when the clients stop publishing.
     pub(crate) fn end(&mut self) {
         self.within = None;
     }

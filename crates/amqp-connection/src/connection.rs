@@ -61,11 +61,11 @@ pub struct Connection {
     /// What the client is told when the broker has released what belonged to the connection; none when it is the client
     /// that closes.
     farewell: Option<Box<Close>>,
-    /// Whether channels drain before they are closed.
+    /// Set by [`Connection::drain_before_closing`].
     drains: bool,
-    /// The open channels that do so now.
+    /// The channels that are draining, with the reason for each.
     draining: BTreeMap<u16, Draining>,
-    /// The client's `connection.close`, while it waits for channels to drain or for the server's own close to be sent.
+    /// The client's `connection.close`, kept until all channels have drained or the server has sent its own close.
     client_close: Option<Box<Close>>,
 }
 
@@ -170,7 +170,7 @@ impl Connection {
             if self.read_frame() {
                 continue;
             }
-            // What waits behind a new secret or a draining channel came before the end.
+            // Frames that are paused by a secret update or a draining channel must be processed before the EOF.
             if self.eof && !matches!(self.phase, Phase::Closed | Phase::SecretUpdating) && !self.waits_for_drain() {
                 self.close_at_once(CloseReason::Lost);
                 continue;

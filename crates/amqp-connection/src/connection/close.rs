@@ -140,7 +140,7 @@ impl Connection {
             return;
         }
         match Method::decode(frame.payload) {
-            // The server's close is not sent yet, and the answer to the client's must not hide it.
+            // Defer `close-ok` until the server's close is sent, or the client would not see the error.
             Ok(Method::ConnectionClose(close)) if self.drains && self.farewell.is_some() => {
                 self.client_close = Some(Box::new(close));
             }

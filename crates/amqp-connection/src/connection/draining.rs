@@ -1,37 +1,37 @@
-//! Closes a channel only after the broker has answered what the client sent on it before.
+//! Delays closing a channel until the broker has responded to the client's earlier requests on it.
 //!
-//! The broker may answer an event later: it reports a missing exchange after it has asked the cluster. A close that
-//! overtook such an error, a returned message or a reply would hide it. So the channel drains first: it stays open for
-//! the broker's output, and takes no more input.
+//! The broker may respond asynchronously. For example, it reports a missing exchange only after querying the cluster.
+//! If the channel closed first, the client would never receive that error, a returned message or a reply. The channel
+//! therefore drains before it closes: it accepts no more input, but stays open for the broker's output.
 
 use amqp_codec::methods::{Method, channel, connection};
 
 use super::Connection;
 use crate::{Event, channel::Channel, fault::Fault};
 
-/// Why a channel drains.
+/// The reason why a channel is draining.
 #[derive(Debug)]
 pub(super) enum Draining {
     /// The client has sent `channel.close`.
     ChannelClose,
     /// The client has sent `connection.close`.
     ConnectionClose,
-    /// The client has made an error that closes the channel.
+    /// The client has caused a channel error.
     Fault(Fault),
 }
 
 impl Connection {
-    /// Lets channels drain before they are closed, from now on.
+    /// Enables draining of channels before they are closed.
     ///
-    /// When the client closes a channel or the connection, or makes an error that closes a channel, the broker gets an
-    /// [`Event::Method`] with a `channel.close` for each channel concerned. It sends what it still owes the client, and
-    /// then calls [`Connection::channel_drained`] or reports an error as usual. Other channels go on meanwhile, but
-    /// input is held from the next frame for a draining channel on.
+    /// When the client closes a channel or the connection, or causes a channel error, the broker gets an
+    /// [`Event::Method`] with a `channel.close` for each affected channel. It sends its pending responses, and then
+    /// calls [`Connection::channel_drained`] or reports an error as usual. Other channels keep working until a frame
+    /// arrives for a draining channel; all input is then paused until that channel has drained.
     pub fn drain_before_closing(&mut self) {
         self.drains = true;
     }
 
-    /// Closes a draining channel, on which the broker has nothing more to send. Does nothing for other channels.
+    /// Closes a draining channel once the broker has sent all its responses. Does nothing for other channels.
     pub fn channel_drained(&mut self, channel: u16) {
         match self.draining.remove(&channel) {
             None => {}
@@ -47,7 +47,7 @@ impl Connection {
         self.leave_if_drained();
     }
 
-    /// Acts on the client's `channel.close`.
+    /// Handles the client's `channel.close`.
     pub(super) fn client_closes_channel(&mut self, number: u16, close: &channel::Close) {
         if self.drains {
             self.start_draining(number, Draining::ChannelClose, close.clone());
@@ -56,7 +56,7 @@ impl Connection {
         }
     }
 
-    /// Acts on an error that the connection has found in a frame for a channel.
+    /// Handles an error that the connection has detected in one of a channel's frames.
     pub(super) fn channel_fault(&mut self, number: u16, fault: Fault) {
         if self.drains && !fault.code.is_hard_error() && self.channel_if_open(number).is_some() {
             let close = fault.channel_close();
@@ -66,7 +66,7 @@ impl Connection {
         }
     }
 
-    /// Acts on the client's `connection.close`.
+    /// Handles the client's `connection.close`.
     pub(super) fn client_closes(&mut self, close: connection::Close) {
         let close = connection::Close { reply_text: close.reply_text.compact(), ..close };
         if self.drains {
@@ -82,8 +82,8 @@ impl Connection {
         self.leave_if_drained();
     }
 
-    /// Notes that an error of the broker has closed a channel, which may have been draining. A `channel.close` of the
-    /// client has then crossed the server's, and is answered after it.
+    /// Stops draining a channel that the server has closed with an error. If the client had also sent `channel.close`,
+    /// its `close-ok` is sent now, after the server's `channel.close`.
     pub(super) fn stop_draining(&mut self, number: u16) {
         if let Some(Draining::ChannelClose) = self.draining.remove(&number) {
             self.write(number, &channel::CloseOk {});
@@ -91,7 +91,8 @@ impl Connection {
         self.leave_if_drained();
     }
 
-    /// Whether the next frame, or the answer to the client's `connection.close`, waits for a channel to drain.
+    /// Returns true if input is paused until a channel has drained: the next frame is for a draining channel, or the
+    /// client has sent `connection.close`.
     pub(super) fn waits_for_drain(&self) -> bool {
         !self.draining.is_empty()
             && (self.client_close.is_some()

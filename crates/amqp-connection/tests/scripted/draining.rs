@@ -1,4 +1,4 @@
-//! Channels that drain before they are closed: no close overtakes what the broker still owes the client.
+//! Draining: the broker's pending responses are sent before a channel or connection closes.
 
 use amqp_codec::{
     ReplyCode,
@@ -8,7 +8,7 @@ use amqp_connection::{CloseReason, Event};
 
 use crate::client::{Got, Peer, bytes_of, close, close_channel, publish_bytes};
 
-/// A connection with the channels 1 and 2, which drain.
+/// Opens a connection with draining enabled, and channels 1 and 2.
 fn peer() -> Peer {
     let mut peer = Peer::with_channel();
     peer.server.drain_before_closing();
@@ -17,7 +17,7 @@ fn peer() -> Peer {
     peer
 }
 
-/// The channels that the broker is asked to drain. There must be no other event.
+/// Returns the channels that the broker is asked to drain. Panics on any other event.
 #[track_caller]
 fn draining(events: &[Event]) -> Vec<u16> {
     let number = |event: &Event| match event {
@@ -27,7 +27,7 @@ fn draining(events: &[Event]) -> Vec<u16> {
     events.iter().map(number).collect()
 }
 
-/// What the client got: channel, method, and the reply code of a close.
+/// Returns the methods sent to the client, each with its channel and, for a close, its reply code.
 fn got(peer: &mut Peer) -> Vec<String> {
     let describe = |got| match got {
         Got::Method(number, Method::ChannelClose(close)) => format!("{number} channel.close {}", close.reply_code),

@@ -1,4 +1,4 @@
-//! The close of a channel or of a connection does not overtake the errors, returns and answers that are due before it.
+//! Pending errors, returned messages and replies reach the client before its channel or connection closes.
 
 use amqp_codec::{
     BasicProperties, ReplyCode,
@@ -19,7 +19,7 @@ enum Closes {
 impl Closes {
     const BOTH: [Closes; 2] = [Closes::Channel, Closes::Connection];
 
-    /// Sends the close together with what was batched.
+    /// Sends the close in one write with the frames batched so far.
     fn send(self, client: &mut Client) {
         match self {
             Closes::Channel => client.send(1, channel::Close { reply_code: 200, ..channel::Close::default() }),
