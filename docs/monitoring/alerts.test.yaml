@@ -12,7 +12,7 @@ tests:
         alertname: QuorateDown
         exp_alerts:
           - exp_labels: { severity: warning, job: quorate, instance: a }
-            exp_annotations: { summary: "a does not answer. Read its log, also that of its last run." }
+            exp_annotations: { summary: "a does not respond. Check its log, including that of its previous run." }
   - interval: 1m
     input_series:
       - { series: 'quorate_replication_node_up{job="quorate",instance="a",node="b"}', values: '1 0x20' }
@@ -23,7 +23,7 @@ tests:
         alertname: QuorateNodeMissing
         exp_alerts:
           - exp_labels: { severity: warning, job: quorate, instance: a, node: b }
-            exp_annotations: { summary: "a hears nothing from b. See whether that node runs, then look at the network." }
+            exp_annotations: { summary: "a cannot reach b. Check that the node is running, then check the network." }
   - interval: 1m
     input_series:
       - { series: 'quorate_replication_groups_without_majority{job="quorate",instance="a"}', values: '0 2x10' }
@@ -34,7 +34,7 @@ tests:
         alertname: QuorateMajorityLost
         exp_alerts:
           - exp_labels: { severity: critical, job: quorate, instance: a }
-            exp_annotations: { summary: "Queues refuse requests. Bring the missing nodes back: quorate ctl cluster status names them." }
+            exp_annotations: { summary: "Queues refuse requests. Start the missing nodes, which quorate ctl cluster status lists." }
   - interval: 1m
     input_series:
       - { series: 'quorate_replication_groups_failed{job="quorate",instance="a"}', values: '0 1x10' }
@@ -45,7 +45,18 @@ tests:
         alertname: QuorateReplicaFailed
         exp_alerts:
           - exp_labels: { severity: critical, job: quorate, instance: a }
-            exp_annotations: { summary: "Replicas on a have failed. Read its log and restart it: it keeps its data." }
+            exp_annotations: { summary: "Replicas on a have failed. Check its log and restart it; its data is kept." }
+  - interval: 1m
+    input_series:
+      - { series: 'quorate_replication_groups_stuck{job="quorate",instance="a"}', values: '0 1x10' }
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: QuorateReplicaStuck
+      - eval_time: 5m
+        alertname: QuorateReplicaStuck
+        exp_alerts:
+          - exp_labels: { severity: critical, job: quorate, instance: a }
+            exp_annotations: { summary: "Replicas on a are behind and make no progress. Check its log, disk and network, and do not stop another node." }
   - interval: 1m
     input_series:
       - { series: 'quorate_alarm{job="quorate",instance="a",resource="disk"}', values: '0 1x10' }
@@ -57,7 +68,7 @@ tests:
         alertname: QuoratePublishersBlocked
         exp_alerts:
           - exp_labels: { severity: critical, job: quorate, instance: a, resource: disk }
-            exp_annotations: { summary: "a is low on disk, and publishers wait on all nodes. Consume or purge messages, or give it more." }
+            exp_annotations: { summary: "a is low on disk, and publishers are blocked on all nodes. Consume or purge messages, or add capacity." }
   - interval: 1m
     input_series:
       - { series: 'quorate_memory_used_bytes{job="quorate",instance="a"}', values: '95x20' }
@@ -69,7 +80,7 @@ tests:
         alertname: QuorateMemoryFills
         exp_alerts:
           - exp_labels: { severity: warning, job: quorate, instance: a }
-            exp_annotations: { summary: "a uses nearly as much memory as it may. Publishers will be blocked on all nodes soon." }
+            exp_annotations: { summary: "a is close to its memory high watermark. Publishers will be blocked on all nodes soon." }
   - interval: 1m
     input_series:
       - { series: 'quorate_storage_disk_free_bytes{job="quorate",instance="a"}', values: '9e9 3e9x20' }
@@ -95,7 +106,7 @@ tests:
         alertname: QuorateDiskSlow
         exp_alerts:
           - exp_labels: { severity: warning, job: quorate, instance: a }
-            exp_annotations: { summary: "Syncs on a take long, and confirms wait for them. See what else uses the disk." }
+            exp_annotations: { summary: "Syncs on a are slow, which delays confirms. Check what else uses the disk." }
   - interval: 1m
     input_series:
       - { series: 'quorate_messages_ready{job="quorate",instance="a"}', values: '200000+100x90' }
@@ -106,7 +117,7 @@ tests:
         alertname: QuorateBacklogGrows
         exp_alerts:
           - exp_labels: { severity: warning, job: quorate, instance: a }
-            exp_annotations: { summary: "Queues on a have 208k messages that nobody takes, and get more. See whether their consumers work." }
+            exp_annotations: { summary: "Queues on a have 208k ready messages, and the backlog is growing. Check their consumers." }
   - interval: 1m
     input_series:
       - { series: 'quorate_replication_clock_off_ms{job="quorate",instance="a"}', values: '0 1500x10' }
@@ -117,7 +128,7 @@ tests:
         alertname: QuorateClockOff
         exp_alerts:
           - exp_labels: { severity: warning, job: quorate, instance: a }
-            exp_annotations: { summary: "The clock of a is more than a second off. See to the time service of its host." }
+            exp_annotations: { summary: "The clock of a is more than a second off. Check NTP on its host." }
   - interval: 1m
     input_series:
       - { series: 'quorate_certificate_expires_timestamp_seconds{job="quorate",instance="a",whose="clients"}', values: '2592000 864000x10' }
@@ -128,7 +139,7 @@ tests:
         alertname: QuorateCertificateExpires
         exp_alerts:
           - exp_labels: { severity: critical, job: quorate, instance: a, whose: clients }
-            exp_annotations: { summary: "A certificate of a ends within two weeks. Replace it." }
+            exp_annotations: { summary: "A certificate of a expires within two weeks. Replace it." }
   - interval: 1m
     input_series:
       - { series: 'quorate_dead_letters_dropped_total{job="quorate",instance="a",reason="expired"}', values: '0 0 0 5x10' }
@@ -139,7 +150,7 @@ tests:
         alertname: QuorateDeadLettersLost
         exp_alerts:
           - exp_labels: { severity: warning, job: quorate, instance: a, reason: expired }
-            exp_annotations: { summary: "Dead-lettered messages found no queue and are lost. Check the bindings of the dead-letter exchanges." }
+            exp_annotations: { summary: "Dead-lettered messages were unroutable and were dropped. Check the bindings of the dead letter exchanges." }
   - interval: 1m
     input_series:
       - { series: 'quorate_messages_refused_total{job="quorate",instance="a"}', values: '0+6x20' }
@@ -150,7 +161,7 @@ tests:
         alertname: QuoratePublishesRefused
         exp_alerts:
           - exp_labels: { severity: warning, job: quorate, instance: a }
-            exp_annotations: { summary: "Publishers get basic.nack. Look for full queues that reject, and for a lost majority." }
+            exp_annotations: { summary: "Publishers get basic.nack. Check for full queues that reject publishes, and for a lost majority." }
   - interval: 1m
     input_series:
       - { series: 'quorate_connections{job="quorate",instance="a"}', values: '95x20' }
@@ -162,7 +173,7 @@ tests:
         alertname: QuorateConnectionsMany
         exp_alerts:
           - exp_labels: { severity: warning, job: quorate, instance: a }
-            exp_annotations: { summary: "a has nearly as many connections as it may. Further clients will be turned away." }
+            exp_annotations: { summary: "a is close to its connection limit. New connections will be rejected at the limit." }
   - interval: 1m
     input_series:
       - { series: 'quorate_amqp_connections_turned_away_total{job="quorate",instance="a"}', values: '0 0 3x10' }
@@ -173,4 +184,4 @@ tests:
         alertname: QuorateClientsTurnedAway
         exp_alerts:
           - exp_labels: { severity: warning, job: quorate, instance: a }
-            exp_annotations: { summary: "a has as many connections as it may. Take more nodes, or raise its limit of open files or listen.connections_max." }
+            exp_annotations: { summary: "a has rejected clients at its connection limit. Add nodes, or raise its open file limit or listen.connections_max." }

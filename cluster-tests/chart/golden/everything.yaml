@@ -796,21 +796,23 @@ spec:
     rules:
     - alert: QuorateDown
       annotations:
-        summary: "{{ $labels.pod }} does not answer. Read its log, also that of its last run."
+        summary: "{{ $labels.pod }} does not respond. Check its log, including that of its previous run."
       expr: up{namespace="messaging",pod=~"mq-quorate-[0-9]+"} == 0
       for: 1m
       labels:
         severity: warning
     - alert: QuorateNodeMissing
       annotations:
-        summary: "{{ $labels.pod }} hears nothing from {{ $labels.node }}. See whether that node runs, then look at the network."
+        summary: "{{ $labels.pod }} cannot reach {{ $labels.node }}. Check that the node is running, then check the network."
       expr: quorate_replication_node_up{namespace="messaging",pod=~"mq-quorate-[0-9]+"} == 0
       for: 5m
       labels:
         severity: warning
     - alert: QuorateMajorityLost
       annotations:
-        summary: "Queues refuse requests. Bring the missing nodes back: quorate ctl cluster status names them."
+        summary: >-
+          Queues refuse requests. Start the missing nodes, which quorate ctl cluster
+          status lists.
       expr: >-
         quorate_replication_groups_without_majority{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 0
       for: 15s
@@ -818,21 +820,33 @@ spec:
         severity: critical
     - alert: QuorateReplicaFailed
       annotations:
-        summary: "Replicas on {{ $labels.pod }} have failed. Read its log and restart it: it keeps its data."
+        summary: >-
+          Replicas on {{ $labels.pod }} have failed. Check its log and restart it; its
+          data is kept.
       expr: >-
         quorate_replication_groups_failed{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 0
       labels:
         severity: critical
+    - alert: QuorateReplicaStuck
+      annotations:
+        summary: >-
+          Replicas on {{ $labels.pod }} are behind and make no progress. Check its log,
+          disk and network, and do not stop another node.
+      expr: >-
+        quorate_replication_groups_stuck{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 0
+      for: 1m
+      labels:
+        severity: critical
     - alert: QuoratePublishersBlocked
       annotations:
-        summary: "{{ $labels.pod }} is low on {{ $labels.resource }}, and publishers wait on all nodes. Consume or purge messages, or give it more."
+        summary: "{{ $labels.pod }} is low on {{ $labels.resource }}, and publishers are blocked on all nodes. Consume or purge messages, or add capacity."
       expr: quorate_alarm{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 0
       for: 1m
       labels:
         severity: critical
     - alert: QuorateMemoryFills
       annotations:
-        summary: "{{ $labels.pod }} uses nearly as much memory as it may. Publishers will be blocked on all nodes soon."
+        summary: "{{ $labels.pod }} is close to its memory high watermark. Publishers will be blocked on all nodes soon."
       expr: >-
         quorate_memory_used_bytes{namespace="messaging",pod=~"mq-quorate-[0-9]+"} /
         quorate_memory_limit_bytes > 0.9
@@ -853,7 +867,7 @@ spec:
     - alert: QuorateDiskSlow
       annotations:
         summary: >-
-          Syncs on {{ $labels.pod }} take long, and confirms wait for them. See what else
+          Syncs on {{ $labels.pod }} are slow, which delays confirms. Check what else
           uses the disk.
       expr: >-
         histogram_quantile(0.99,
@@ -864,8 +878,8 @@ spec:
     - alert: QuorateBacklogGrows
       annotations:
         summary: >-
-          Queues on {{ $labels.pod }} have {{ humanize $value }} messages that nobody
-          takes, and get more. See whether their consumers work.
+          Queues on {{ $labels.pod }} have {{ humanize $value }} ready messages, and the
+          backlog is growing. Check their consumers.
       expr: >-
         quorate_messages_ready{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 100000
         and
@@ -875,9 +889,7 @@ spec:
         severity: warning
     - alert: QuorateClockOff
       annotations:
-        summary: >-
-          The clock of {{ $labels.pod }} is more than a second off. See to the time
-          service of its host.
+        summary: The clock of {{ $labels.pod }} is more than a second off. Check NTP on its host.
       expr: >-
         quorate_replication_clock_off_ms{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 0
       for: 1m
@@ -885,7 +897,7 @@ spec:
         severity: warning
     - alert: QuorateCertificateExpires
       annotations:
-        summary: A certificate of {{ $labels.pod }} ends within two weeks. Replace it.
+        summary: A certificate of {{ $labels.pod }} expires within two weeks. Replace it.
       expr: >-
         quorate_certificate_expires_timestamp_seconds{namespace="messaging",pod=~"mq-quorate-[0-9]+"} - time() < 14 * 86400
       labels:
@@ -893,8 +905,8 @@ spec:
     - alert: QuorateDeadLettersLost
       annotations:
         summary: >-
-          Dead-lettered messages found no queue and are lost. Check the bindings of the
-          dead-letter exchanges.
+          Dead-lettered messages were unroutable and were dropped. Check the bindings of
+          the dead letter exchanges.
       expr: >-
         increase(quorate_dead_letters_dropped_total{namespace="messaging",pod=~"mq-quorate-[0-9]+"}[10m]) > 0
       labels:
@@ -902,8 +914,8 @@ spec:
     - alert: QuoratePublishesRefused
       annotations:
         summary: >-
-          Publishers get basic.nack. Look for full queues that reject, and for a lost
-          majority.
+          Publishers get basic.nack. Check for full queues that reject publishes, and for
+          a lost majority.
       expr: >-
         rate(quorate_messages_refused_total{namespace="messaging",pod=~"mq-quorate-[0-9]+"}[5m]) > 0
       for: 5m
@@ -911,7 +923,7 @@ spec:
         severity: warning
     - alert: QuorateConnectionsMany
       annotations:
-        summary: "{{ $labels.pod }} has nearly as many connections as it may. Further clients will be turned away."
+        summary: "{{ $labels.pod }} is close to its connection limit. New connections will be rejected at the limit."
       expr: >-
         quorate_connections{namespace="messaging",pod=~"mq-quorate-[0-9]+"} /
         quorate_connections_max > 0.9
@@ -920,7 +932,7 @@ spec:
         severity: warning
     - alert: QuorateClientsTurnedAway
       annotations:
-        summary: "{{ $labels.pod }} has as many connections as it may. Take more nodes, or raise its limit of open files or listen.connections_max."
+        summary: "{{ $labels.pod }} has rejected clients at its connection limit. Add nodes, or raise its open file limit or listen.connections_max."
       expr: >-
         increase(quorate_amqp_connections_turned_away_total{namespace="messaging",pod=~"mq-quorate-[0-9]+"}[10m]) > 0
       labels:

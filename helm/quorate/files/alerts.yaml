@@ -7,31 +7,36 @@ groups:
         expr: up{NODES} == 0
         for: 1m
         labels: { severity: warning }
-        annotations: { summary: "INSTANCE does not answer. Read its log, also that of its last run." }
+        annotations: { summary: "INSTANCE does not respond. Check its log, including that of its previous run." }
       - alert: QuorateNodeMissing
         expr: quorate_replication_node_up{NODES} == 0
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "INSTANCE hears nothing from {{ $labels.node }}. See whether that node runs, then look at the network." }
+        annotations: { summary: "INSTANCE cannot reach {{ $labels.node }}. Check that the node is running, then check the network." }
       - alert: QuorateMajorityLost
         expr: quorate_replication_groups_without_majority{NODES} > 0
         for: 15s
         labels: { severity: critical }
-        annotations: { summary: "Queues refuse requests. Bring the missing nodes back: quorate ctl cluster status names them." }
+        annotations: { summary: "Queues refuse requests. Start the missing nodes, which quorate ctl cluster status lists." }
       - alert: QuorateReplicaFailed
         expr: quorate_replication_groups_failed{NODES} > 0
         labels: { severity: critical }
-        annotations: { summary: "Replicas on INSTANCE have failed. Read its log and restart it: it keeps its data." }
+        annotations: { summary: "Replicas on INSTANCE have failed. Check its log and restart it; its data is kept." }
+      - alert: QuorateReplicaStuck
+        expr: quorate_replication_groups_stuck{NODES} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "Replicas on INSTANCE are behind and make no progress. Check its log, disk and network, and do not stop another node." }
       - alert: QuoratePublishersBlocked
         expr: quorate_alarm{NODES} > 0
         for: 1m
         labels: { severity: critical }
-        annotations: { summary: "INSTANCE is low on {{ $labels.resource }}, and publishers wait on all nodes. Consume or purge messages, or give it more." }
+        annotations: { summary: "INSTANCE is low on {{ $labels.resource }}, and publishers are blocked on all nodes. Consume or purge messages, or add capacity." }
       - alert: QuorateMemoryFills
         expr: quorate_memory_used_bytes{NODES} / quorate_memory_limit_bytes > 0.9
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "INSTANCE uses nearly as much memory as it may. Publishers will be blocked on all nodes soon." }
+        annotations: { summary: "INSTANCE is close to its memory high watermark. Publishers will be blocked on all nodes soon." }
       - alert: QuorateDiskFills
         expr: quorate_storage_disk_free_bytes{NODES} - quorate_storage_disk_needed_bytes - quorate_disk_free_limit_bytes < 1e9
         for: 1m
@@ -41,36 +46,36 @@ groups:
         expr: histogram_quantile(0.99, rate(quorate_storage_sync_seconds_bucket{NODES}[5m])) > 0.1
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "Syncs on INSTANCE take long, and confirms wait for them. See what else uses the disk." }
+        annotations: { summary: "Syncs on INSTANCE are slow, which delays confirms. Check what else uses the disk." }
       - alert: QuorateBacklogGrows
         expr: quorate_messages_ready{NODES} > 100000 and delta(quorate_messages_ready{NODES}[30m]) > 0
         for: 30m
         labels: { severity: warning }
-        annotations: { summary: "Queues on INSTANCE have {{ humanize $value }} messages that nobody takes, and get more. See whether their consumers work." }
+        annotations: { summary: "Queues on INSTANCE have {{ humanize $value }} ready messages, and the backlog is growing. Check their consumers." }
       - alert: QuorateClockOff
         expr: quorate_replication_clock_off_ms{NODES} > 0
         for: 1m
         labels: { severity: warning }
-        annotations: { summary: "The clock of INSTANCE is more than a second off. See to the time service of its host." }
+        annotations: { summary: "The clock of INSTANCE is more than a second off. Check NTP on its host." }
       - alert: QuorateCertificateExpires
         expr: quorate_certificate_expires_timestamp_seconds{NODES} - time() < 14 * 86400
         labels: { severity: critical }
-        annotations: { summary: "A certificate of INSTANCE ends within two weeks. Replace it." }
+        annotations: { summary: "A certificate of INSTANCE expires within two weeks. Replace it." }
       - alert: QuorateDeadLettersLost
         expr: increase(quorate_dead_letters_dropped_total{NODES}[10m]) > 0
         labels: { severity: warning }
-        annotations: { summary: "Dead-lettered messages found no queue and are lost. Check the bindings of the dead-letter exchanges." }
+        annotations: { summary: "Dead-lettered messages were unroutable and were dropped. Check the bindings of the dead letter exchanges." }
       - alert: QuoratePublishesRefused
         expr: rate(quorate_messages_refused_total{NODES}[5m]) > 0
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "Publishers get basic.nack. Look for full queues that reject, and for a lost majority." }
+        annotations: { summary: "Publishers get basic.nack. Check for full queues that reject publishes, and for a lost majority." }
       - alert: QuorateConnectionsMany
         expr: quorate_connections{NODES} / quorate_connections_max > 0.9
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "INSTANCE has nearly as many connections as it may. Further clients will be turned away." }
+        annotations: { summary: "INSTANCE is close to its connection limit. New connections will be rejected at the limit." }
       - alert: QuorateClientsTurnedAway
         expr: increase(quorate_amqp_connections_turned_away_total{NODES}[10m]) > 0
         labels: { severity: warning }
-        annotations: { summary: "INSTANCE has as many connections as it may. Take more nodes, or raise its limit of open files or listen.connections_max." }
+        annotations: { summary: "INSTANCE has rejected clients at its connection limit. Add nodes, or raise its open file limit or listen.connections_max." }
