@@ -16,8 +16,12 @@ pub const HANDSHAKES_FAILED: &str = "quorate_amqp_tls_handshakes_failed_total";
 pub const METRICS: &[Metric] = &[
     Metric::counter(READ_BYTES, Unit::Bytes, "Bytes that the node read from AMQP clients"),
     Metric::counter(WRITTEN_BYTES, Unit::Bytes, "Bytes that the node wrote to AMQP clients"),
-    Metric::counter(TURNED_AWAY, Unit::Count, "AMQP clients that the node turned away, since it had as many as it may"),
-    Metric::counter(HANDSHAKES_FAILED, Unit::Count, "AMQP clients whose TLS handshake failed; the log says why"),
+    Metric::counter(TURNED_AWAY, Unit::Count, "AMQP connections rejected because the connection limit was reached"),
+    Metric::counter(
+        HANDSHAKES_FAILED,
+        Unit::Count,
+        "AMQP connections whose TLS handshake failed; the reason is logged",
+    ),
 ];
 
 /// Hands names, units and help of this crate's metrics to the recorder.

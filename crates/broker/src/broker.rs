@@ -206,7 +206,7 @@ impl Sessions for Broker {
     }
 
     fn queues_ended(&self, group: GroupId, queues: Vec<QueueEnded>) {
-        debug!(%group, count = queues.len(), "queues have ended");
+        debug!(%group, count = queues.len(), "queues were deleted");
         let (replies, others): (Vec<QueueId>, Vec<QueueId>) =
             queues.into_iter().map(|ended| ended.queue).partition(|queue| reply_to::is_reply_queue(*queue));
         // Before the broker is attached this can wait: replication tells of them again.
@@ -224,7 +224,7 @@ impl Sessions for Broker {
     }
 
     fn sessions_lost(&self, group: GroupId) {
-        warn!(%group, "a group ended the sessions of this node, their channels close");
+        warn!(%group, "a group ended the sessions of this node, closing their channels");
         self.services.registry().broadcast(|| Mail::SessionsLost(group));
     }
 }

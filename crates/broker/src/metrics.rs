@@ -63,45 +63,41 @@ pub const METRICS: &[Metric] = &[
     Metric::counter(
         PUBLISHED_BYTES,
         Unit::Bytes,
-        "Bytes of published messages that went to queues, their names and properties included",
+        "Bytes of published messages routed to queues, including exchange names, routing keys and properties",
     ),
     Metric::counter(UNROUTABLE, Unit::Count, "Published messages that were routed to no queue"),
     Metric::counter(CONFIRMED, Unit::Count, "Published messages that the broker confirmed"),
     Metric::counter(REFUSED, Unit::Count, "Published messages that the broker refused with basic.nack"),
-    Metric::counter(
-        DELIVERED,
-        Unit::Count,
-        "Messages that the broker sent to consumers, and to clients that asked with basic.get",
-    ),
+    Metric::counter(DELIVERED, Unit::Count, "Messages delivered to consumers or fetched with basic.get"),
     Metric::counter(
         REPEATED,
         Unit::Count,
-        "Deliveries that a new leader sent again and the broker dropped, since the client had them",
+        "Duplicate deliveries from a new leader, dropped because the client already had them",
     ),
-    Metric::counter(SETTLED, Unit::Count, "Deliveries that clients acknowledged, rejected or gave back"),
+    Metric::counter(SETTLED, Unit::Count, "Deliveries that clients acknowledged, rejected or requeued"),
     Metric::counter(DEAD_LETTERED, Unit::Count, "Dead-lettered messages that reached the queues they were routed to")
         .by(&["reason"]),
     Metric::counter(
         DEAD_LETTERS_DROPPED,
         Unit::Count,
-        "Dead-lettered messages that are lost, since they were routed to no queue or rejected",
+        "Dead-lettered messages dropped because they were unroutable or rejected",
     )
     .by(&["reason"]),
     Metric::counter(
         DEAD_LETTERS_RETRIED,
         Unit::Count,
-        "Dead-lettered messages that went back to their queue, to be tried again",
+        "Dead-lettered messages returned to their source queue for a retry",
     ),
     Metric::counter(
         RABBITMQ_REJECTED,
         Unit::Count,
-        "Messages that were dead-lettered or dropped since a consumer rejected them",
+        "Messages that were dead-lettered or dropped because a consumer rejected them",
     )
     .by(ORIGIN_LABELS),
     Metric::counter(
         RABBITMQ_EXPIRED,
         Unit::Count,
-        "Messages that were dead-lettered or dropped when their time to live was over",
+        "Messages that were dead-lettered or dropped because their TTL expired",
     )
     .by(ORIGIN_LABELS),
     Metric::counter(RABBITMQ_MAX_LENGTH, Unit::Count, "Messages that were dead-lettered or dropped by full queues")
@@ -112,7 +108,7 @@ pub const METRICS: &[Metric] = &[
         "Messages that were dead-lettered or dropped after too many failed deliveries",
     )
     .by(ORIGIN_LABELS),
-    Metric::counter(RABBITMQ_CONFIRMED, Unit::Count, "Dead-lettered messages that the queues they went to have taken")
+    Metric::counter(RABBITMQ_CONFIRMED, Unit::Count, "Dead-lettered messages confirmed by their target queues")
         .by(ORIGIN_LABELS),
     Metric::gauge(CONNECTIONS, Unit::Count, "Open connections of AMQP clients"),
     Metric::gauge(CHANNELS, Unit::Count, "Open channels of AMQP clients"),

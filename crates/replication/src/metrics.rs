@@ -31,26 +31,26 @@ pub const METRICS: &[Metric] = &[
         Unit::Count,
         "Messages that this node, as leader of their queue, sent to consumers on any node",
     ),
-    Metric::counter(ELECTIONS, Unit::Count, "Times that this node became the leader of a group"),
+    Metric::counter(ELECTIONS, Unit::Count, "Number of times this node became the leader of a group"),
     Metric::counter(
         SNAPSHOTS,
         Unit::Count,
-        "Times that a replica on this node took over the state of another one, since the log it needed was gone",
+        "Snapshots installed by replicas on this node because the log entries they needed had been purged",
     ),
     Metric::counter(
         TRIMMED,
         Unit::Bytes,
-        "Bytes of consumed messages that this node removed from log entries in which other messages still wait",
+        "Bytes of consumed messages that this node trimmed from log entries that still hold other messages",
     ),
     Metric::counter(
         REPLAYED,
         Unit::Count,
-        "Messages that this node read from its disk for readers far from the end of a stream",
+        "Messages that this node read from disk for stream consumers that are far behind",
     ),
     Metric::counter(
         REPLAY_PAUSED,
         Unit::Milliseconds,
-        "Milliseconds for which such reads paused to leave room for publishers",
+        "Milliseconds for which disk reads for stream consumers were throttled in favour of publishers",
     ),
     Metric::gauge(CACHE, Unit::Bytes, "Memory used by the caches of log entries and of table file blocks"),
     Metric::gauge(
@@ -59,21 +59,17 @@ pub const METRICS: &[Metric] = &[
         "Memory that the caches may use; it shrinks as the node approaches its memory high watermark",
     ),
     Metric::gauge(LED, Unit::Count, "Groups of queues that this node leads"),
-    Metric::gauge(
-        FAILED,
-        Unit::Count,
-        "Groups whose replica on this node has failed; it is of no use until the node is started again",
-    ),
+    Metric::gauge(FAILED, Unit::Count, "Groups whose replica on this node has failed; restart the node to recover it"),
     Metric::gauge(STUCK, Unit::Count, "Groups whose replica on this node is behind and makes no progress"),
     Metric::gauge(
         WITHOUT_MAJORITY,
         Unit::Count,
-        "Groups that refuse requests until this node hears from a majority of their voters again",
+        "Groups that refuse requests because this node cannot reach a majority of their voters",
     ),
     Metric::gauge(
         NODE_UP,
         Unit::Count,
-        "1 while this node hears from the other, 0 when it does not, NaN once that one has left the cluster",
+        "1 if the peer is reachable from this node, 0 if it is not, NaN once it has left the cluster",
     )
     .by(&["node"]),
     Metric::gauge(

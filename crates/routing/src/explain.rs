@@ -84,13 +84,11 @@ impl<'m> Explainer<'m> {
                 }
             }
             ExchangeKind::Headers => headers::reason(&self.headers, rule.arguments),
-            ExchangeKind::Fanout | ExchangeKind::RecentHistory => "all that is bound gets the message".to_owned(),
-            ExchangeKind::ConsistentHash => "a hash chooses this one among the destinations".to_owned(),
-            ExchangeKind::ModulusHash => {
-                "the hash of the routing key chooses this one among the destinations".to_owned()
-            }
-            ExchangeKind::Random => "chance chooses one of the destinations, this time this one".to_owned(),
-            ExchangeKind::LocalRandom => "chance chooses one of the node's own queues, this time this one".to_owned(),
+            ExchangeKind::Fanout | ExchangeKind::RecentHistory => "every bound destination gets the message".to_owned(),
+            ExchangeKind::ConsistentHash => "a hash selects this destination".to_owned(),
+            ExchangeKind::ModulusHash => "the hash of the routing key selects this destination".to_owned(),
+            ExchangeKind::Random => "this destination was chosen at random".to_owned(),
+            ExchangeKind::LocalRandom => "this queue was chosen at random from the node's local queues".to_owned(),
         }
     }
 
@@ -123,7 +121,7 @@ fn distance_of_texts(one: &[u8], other: &[u8]) -> usize {
 
 fn differ(key: &[u8], binding_key: &[u8]) -> String {
     let hint = if key.eq_ignore_ascii_case(binding_key) {
-        ": they differ in upper and lower case"
+        ": they differ only in case"
     } else if key.trim_ascii() == binding_key.trim_ascii() {
         ": they differ in spaces"
     } else {

@@ -8,13 +8,13 @@ use types::GroupId;
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
     /// Another process holds the folder.
-    #[error("data folder {} is in use by another process", .path.display())]
+    #[error("data directory {} is in use by another process", .path.display())]
     Locked {
         /// The folder.
         path: PathBuf,
     },
     /// The folder was written by a version that this one does not know.
-    #[error("data folder {} has storage format {found}, but this version reads format {known}", .path.display())]
+    #[error("data directory {} has storage format {found}, but this version reads format {known}", .path.display())]
     Format {
         /// The folder.
         path: PathBuf,

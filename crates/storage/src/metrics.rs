@@ -29,11 +29,11 @@ const NEEDED: &str = "quorate_storage_disk_needed_bytes";
 /// All metrics of this crate.
 pub const METRICS: &[Metric] = &[
     Metric::counter(BATCHES, Unit::Count, "Batches that the store wrote to its write-ahead log"),
-    Metric::counter(OPERATIONS, Unit::Count, "Operations that the store wrote, many to a batch"),
+    Metric::counter(OPERATIONS, Unit::Count, "Operations that the store wrote; a batch holds many"),
     Metric::counter(OPERATION_BYTES, Unit::Bytes, "Bytes of data in the operations that the store wrote"),
-    Metric::gauge(QUEUED, Unit::Bytes, "Bytes that waited for the writer of the store when it last wrote"),
-    Metric::histogram(SYNCS, Unit::Seconds, "How long the disk took to sync the write-ahead log"),
-    Metric::counter(FAILURES, Unit::Count, "Writes and syncs that failed; the node stops at the first"),
+    Metric::gauge(QUEUED, Unit::Bytes, "Bytes queued for the store's writer at its last write"),
+    Metric::histogram(SYNCS, Unit::Seconds, "Duration of write-ahead log syncs"),
+    Metric::counter(FAILURES, Unit::Count, "Failed writes and syncs; the first failure stops the node"),
     Metric::counter(WAL, Unit::Bytes, "Bytes that the store wrote to its write-ahead log"),
     Metric::counter(FLUSH, Unit::Bytes, "Bytes that the store wrote from memory to table and blob files"),
     Metric::counter(COMPACTION_READ, Unit::Bytes, "Bytes that compactions read"),
@@ -41,19 +41,23 @@ pub const METRICS: &[Metric] = &[
     Metric::counter(
         BLOB_FILE,
         Unit::Bytes,
-        "Bytes that the store wrote to blob files; flushes and compactions count them, too",
+        "Bytes that the store wrote to blob files; also counted in the flush and compaction bytes",
     ),
     Metric::counter(
         BLOB_GC,
         Unit::Bytes,
-        "Bytes that compactions moved to other blob files, so that the space of deleted data beside them became free",
+        "Bytes that compactions relocated to other blob files to reclaim the space of deleted data",
     ),
     Metric::gauge(BLOB_GARBAGE, Unit::Bytes, "Bytes of deleted data that blob files still hold"),
     Metric::gauge(BLOB_FILES, Unit::Bytes, "Size of all blob files"),
     Metric::gauge(TABLE_FILES, Unit::Bytes, "Size of all table files"),
-    Metric::gauge(MEMTABLES, Unit::Bytes, "Memory that holds data which is not in table or blob files yet"),
+    Metric::gauge(
+        MEMTABLES,
+        Unit::Bytes,
+        "Memory used by memtables, which hold data not yet flushed to table or blob files",
+    ),
     Metric::gauge(FREE, Unit::Bytes, "Free space of the file system that holds the data directory"),
-    Metric::gauge(NEEDED, Unit::Bytes, "Disk space that the store still needs to write what it has taken in"),
+    Metric::gauge(NEEDED, Unit::Bytes, "Disk space that the store needs to write out the data it has already accepted"),
 ];
 
 /// Hands names, units and help of this crate's metrics to the recorder.

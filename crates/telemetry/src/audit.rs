@@ -123,7 +123,7 @@ fn admits(kind: Kind, who: &Who) -> bool {
             tell(&over);
         });
         if let Err(error) = started {
-            warn!(%error, "what the audit log leaves out is told with its next entry");
+            warn!(%error, "cannot start the audit log's timer, suppressed entries are reported with the next entry");
         }
     }
     verdict == Verdict::Write

@@ -18,7 +18,7 @@ pub const METRICS: &[Metric] = &[
     Metric::counter(
         TASK_CRITICAL_ENDS,
         Unit::Count,
-        "Tasks that ended though the node cannot do without them; the node stops at the first",
+        "Critical tasks that ended unexpectedly; the first one stops the node",
     ),
 ];
 

@@ -43,7 +43,7 @@ fn by_the_node(client: &Client, nodes: &Nodes, certificates: &Certificates) -> [
     // These look at the authorities that the node names, and show no certificate when theirs is of none of them.
     let shows_none = ["go: amqp091-go", "java: amqp-client"].contains(&client.title());
     let stranger = if shows_none {
-        "the client has shown no certificate"
+        "the client presented no certificate"
     } else {
         "its certificate is not signed by an authority that is known here"
     };

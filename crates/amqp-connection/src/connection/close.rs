@@ -47,9 +47,9 @@ impl fmt::Display for CloseReason {
         match self {
             CloseReason::Client { code, text } => write!(f, "the client closed it: {code} {text}"),
             CloseReason::Server { text, .. } => write!(f, "{text}"),
-            CloseReason::Lost => f.write_str("the client's socket ended without connection.close"),
+            CloseReason::Lost => f.write_str("the client closed its socket without connection.close"),
             CloseReason::HandshakeTimeout => f.write_str("the client did not log in in time"),
-            CloseReason::HeartbeatTimeout => f.write_str("nothing came from the client for three heartbeat intervals"),
+            CloseReason::HeartbeatTimeout => f.write_str("the client sent nothing for three heartbeat intervals"),
             CloseReason::Protocol(guess) => write!(f, "the client speaks {}, not AMQP 0-9-1", guess.description()),
         }
     }

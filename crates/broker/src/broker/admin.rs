@@ -69,9 +69,8 @@ impl Broker {
         if command.has_argon2id()
             && let Some(old) = self.services.metadata().without_argon2id()
         {
-            let text = format!(
-                "{old} runs an older version that does not support password hashes of argon2id: upgrade it first"
-            );
+            let text =
+                format!("{old} runs an older version that does not support argon2id password hashes: upgrade it first");
             return Err(AdminError::Refused { code: PRECONDITION_FAILED, text });
         }
         let follow = Follow::of(self.services.backend(), &mut command);
@@ -174,7 +173,8 @@ impl Broker {
     /// Refuses what would take messages out of a stream.
     pub(super) fn check_no_stream(&self, queue: QueueId, done: &str) -> Result<(), AdminError> {
         self.read_metadata().queue_by_id(queue).filter(|queue| queue.is_stream()).map_or(Ok(()), |stream| {
-            let text = format!("messages of stream '{}' cannot be {done}: only its retention drops them", stream.name);
+            let text =
+                format!("messages of stream '{}' cannot be {done}: they are only removed by retention", stream.name);
             Err(AdminError::Refused { code: PRECONDITION_FAILED, text })
         })
     }

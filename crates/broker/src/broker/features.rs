@@ -20,7 +20,7 @@ impl Broker {
         [
             Feature {
                 name: "argon2id",
-                description: "Hashes of passwords by argon2id",
+                description: "Password hashing with argon2id",
                 awaits: metadata.without_argon2id(),
             },
             Feature {

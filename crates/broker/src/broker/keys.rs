@@ -36,7 +36,7 @@ impl Broker {
         let created_s = old.first().map_or(0, |key| key.created_s + 1).max(clock::now().0 / 1000);
         let new = Key::new(rand::random(), created_s);
         self.change(put(&new)).await?;
-        tracing::info!(key = new.id(), "a new key signs deliveries");
+        tracing::info!(key = new.id(), "rotated the signing key");
         for (place, key) in (1..).zip(&old) {
             if place >= KEYS_MAX {
                 self.change(Command::DeleteGlobalParameter { name: name(key) }).await?;
@@ -54,7 +54,7 @@ impl Broker {
     pub async fn delete_signing_key(&self, id: &str) -> Result<bool, AdminError> {
         match self.signing_keys().iter().enumerate().find(|(_, key)| key.id() == id) {
             None => Ok(false),
-            Some((0, _)) => Err(refused(format!("key {id} signs deliveries: rotate the keys first"))),
+            Some((0, _)) => Err(refused(format!("key {id} is the active signing key: rotate the keys first"))),
             Some((_, key)) => self.change(Command::DeleteGlobalParameter { name: name(key) }).await.map(|_| true),
         }
     }
@@ -72,7 +72,9 @@ impl Broker {
 
     fn check_all_know_senders(&self) -> Result<(), AdminError> {
         self.services.metadata().without_senders().map_or(Ok(()), |old| {
-            Err(refused(format!("{old} runs an older version that knows no senders, or is down: upgrade or start it")))
+            Err(refused(format!(
+                "{old} runs an older version that does not support sender identities, or is down: upgrade or start it"
+            )))
         })
     }
 }

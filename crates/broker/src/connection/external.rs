@@ -154,7 +154,7 @@ impl ConnectionHandler {
         let Some(old) = &shared.external else { return };
         let login = login.and_then(|login| match login.identity() {
             new if (&new.name, &new.backend) == (&old.identity.name, &old.identity.backend) => Ok(login),
-            new => Err(format!("the new secret is that of user '{}' of back end '{}'", new.name, new.backend)),
+            new => Err(format!("the new secret belongs to user '{}' of back end '{}'", new.name, new.backend)),
         });
         let (user, connection) = (shared.user_name().to_string_lossy(), shared.id.serial);
         match login {
@@ -188,7 +188,7 @@ impl ConnectionHandler {
             }
             Change::Revoked(reason) => {
                 external.has_expired = true;
-                warn!(user, connection, reason, "login revoked, the connection closes");
+                warn!(user, connection, reason, "login revoked, closing the connection");
                 audit::access_refused(&shared.who(), &reason);
                 conn.close(ReplyCode::ConnectionForced, &format!("the login of user '{user}' is revoked"));
             }

@@ -177,9 +177,10 @@ impl Shared {
     /// Returns the user whom the client's certificate names.
     fn certified_user(&self) -> Result<ShortStr, String> {
         let secured = self.secured.as_ref().ok_or("the connection has no TLS, so there is no certificate")?;
-        let certificate = secured.certificate.as_ref().ok_or("the client has shown no certificate")?;
+        let certificate = secured.certificate.as_ref().ok_or("the client presented no certificate")?;
         let subject = &certificate.subject;
-        let missing = || format!("the certificate of '{subject}' has no name that auth.certificate_login_from chooses");
+        let missing =
+            || format!("the certificate of '{subject}' has no name of the kind set in auth.certificate_login_from");
         let name = certificate.login_name.as_ref().filter(|name| !name.is_empty()).ok_or_else(missing)?;
         ShortStr::copy_from(name).map_err(|_| format!("the name in the certificate of '{subject}' is too long"))
     }

@@ -40,7 +40,7 @@ impl<'a> Router<'a> {
         let cycle: Vec<QueueId> = queues.map(|queue| queue.id).filter(|queue| route.has(*queue)).collect();
         if !cycle.is_empty() {
             let (vhost, queue) = (&settings.vhost, &settings.queue);
-            debug!(%vhost, %queue, target_ids = ?cycle, "dropped a dead letter that would go round in a cycle");
+            debug!(%vhost, %queue, target_ids = ?cycle, "dropped a message because of a dead-letter cycle");
             Arc::make_mut(&mut route).parts.retain_mut(|part| part.retain(|queue| !cycle.contains(&queue)));
         }
         Some(route)

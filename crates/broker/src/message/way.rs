@@ -240,7 +240,7 @@ impl Way {
         match self.fate() {
             Fate::Refused => self.refusal.as_ref().map_or_else(String::new, |(_, text)| text.clone()),
             Fate::Unroutable if self.is_cut => {
-                "the way is too long to follow, and its first part reaches no queue: ask with fewer keys, or from a later exchange"
+                "the route is too long to trace, and its first part reaches no queue: use fewer keys, or start from a later exchange"
                     .to_owned()
             }
             Fate::Unroutable => {
@@ -249,9 +249,9 @@ impl Way {
                 let why = errors.last().map_or_else(String::new, |note| format!(": {}", note.text));
                 format!("no queue gets the message{why}")
             }
-            Fate::Lost => format!("the message comes to {count} and stays in none"),
-            Fate::Queued if losing > 0 => format!("the message comes to {count}, of which {losing} cannot keep it"),
-            Fate::Queued => format!("the message comes to {count}"),
+            Fate::Lost => format!("the message is routed to {count}, but none can keep it"),
+            Fate::Queued if losing > 0 => format!("the message is routed to {count}, of which {losing} cannot keep it"),
+            Fate::Queued => format!("the message is routed to {count}"),
         }
     }
 }

@@ -64,7 +64,9 @@ impl Services {
         match (verdict, stored) {
             (Verdict::TooMany, _) => Err(guessing_limit(name)),
             (Verdict::Right(_), _) => self.admit_proved(name, stored, from),
-            (Verdict::Wrong, None) => Err(format!("user '{name}' has no password, only a certificate lets it in")),
+            (Verdict::Wrong, None) => {
+                Err(format!("user '{name}' has no password and can only log in with a certificate"))
+            }
             (Verdict::Wrong, Some(_)) => Err(format!("the password of user '{name}' is wrong")),
         }
     }

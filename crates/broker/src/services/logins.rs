@@ -81,7 +81,7 @@ pub(crate) enum Verdict {
 pub(super) fn guessing_limit(user: &ShortStr) -> String {
     let seconds = guesses::PERIOD.as_secs();
     format!(
-        "too many wrong passwords came for user '{user}' from this address, others are refused for {seconds} seconds"
+        "too many wrong passwords for user '{user}' from this address, new passwords are refused for {seconds} seconds"
     )
 }
 

@@ -52,7 +52,7 @@ impl Line {
     pub(super) async fn reserve(self: Arc<Self>, stream: Stream, mark: Mark) -> Result<(), Code> {
         if Arc::clone(&self).look(stream.clone(), StreamQuestion::Mark(mark)).await?.other_marks >= MARKS_MAX {
             let (stream, advice) =
-                (stream.name.to_string_lossy(), "let clients use the same names each time they start");
+                (stream.name.to_string_lossy(), "configure clients to reuse their names after a restart");
             warn!(stream, most = MARKS_MAX, advice, "a stream has too many names of publishers and consumers");
             return Err(Code::PRECONDITION_FAILED);
         }

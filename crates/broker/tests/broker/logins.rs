@@ -99,7 +99,7 @@ async fn who_guesses_is_stopped_and_others_are_not() {
     log.lines();
     assert!(!logs_in(&broker, "app", "s3cret", HERE).await, "it is not looked at");
     let lines = log.lines();
-    assert!(lines[0].contains("too many wrong passwords came for user 'app' from this address"), "{lines:?}");
+    assert!(lines[0].contains("too many wrong passwords for user 'app' from this address"), "{lines:?}");
     assert!(logs_in(&broker, "app", "s3cret", THERE).await);
     assert!(logs_in(&broker, "other", "s3cret", HERE).await);
 }
@@ -115,7 +115,7 @@ async fn the_log_says_why_and_the_client_does_not_hear_it() {
         ("guest", "wrong", LOOPBACK, "the password of user 'guest' is wrong"),
         ("guest", "guest", HERE, "user 'guest' can only connect via localhost"),
         ("guest", "", LOOPBACK, "the password is empty, which is never accepted"),
-        ("certified", "guess", HERE, "user 'certified' has no password, only a certificate lets it in"),
+        ("certified", "guess", HERE, "user 'certified' has no password and can only log in with a certificate"),
         ("certified", "", HERE, "the password is empty, which is never accepted"),
     ] {
         assert!(!logs_in(&broker, user, password, from).await, "{user}");
@@ -150,10 +150,10 @@ async fn a_certificate_lets_the_user_in_whom_it_names() {
     log.lines();
     let long = "u".repeat(256);
     for (certificate, reason) in [
-        (None, "the client has shown no certificate"),
+        (None, "the client presented no certificate"),
         (
             Some(certificate(None)),
-            "the certificate of 'CN=billing,O=Shop' has no name that auth.certificate_login_from chooses",
+            "the certificate of 'CN=billing,O=Shop' has no name of the kind set in auth.certificate_login_from",
         ),
         (Some(certificate(Some(&long))), "the name in the certificate of 'CN=billing,O=Shop' is too long"),
         (Some(certificate(Some("nobody"))), "user 'nobody' does not exist"),
@@ -190,8 +190,7 @@ async fn new_passwords_are_argon2id_as_soon_as_all_nodes_know_it() {
     let Err(AdminError::Refused { text, .. }) = broker.change(put(Some(argon2id("s3cret")))).await else {
         panic!("it was taken")
     };
-    let expected =
-        "node 2 (b) runs an older version that does not support password hashes of argon2id: upgrade it first";
+    let expected = "node 2 (b) runs an older version that does not support argon2id password hashes: upgrade it first";
     assert_eq!(text, expected);
     broker.change(put(old)).await.unwrap();
     assert!(logs_in(&broker, "app", "s3cret", HERE).await);

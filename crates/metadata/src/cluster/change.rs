@@ -137,6 +137,6 @@ pub enum ClusterRefusal {
     #[error("the node is still joining the cluster: wait until it has copied the metadata")]
     Joining,
     /// The wanted voters of the group were set by another command since the proposer looked.
-    #[error("the placement of the group has changed since")]
+    #[error("the placement of the group has changed in the meantime")]
     Outdated,
 }

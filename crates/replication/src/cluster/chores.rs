@@ -144,6 +144,6 @@ pub(crate) fn in_words(cluster: &Cluster, command: &ClusterCommand) -> String {
         | ClusterCommand::Moved { .. }
         | ClusterCommand::Prefer { .. }
         | ClusterCommand::SetZone { .. }
-        | ClusterCommand::UseFeatureLevel { .. } => "members change".to_owned(),
+        | ClusterCommand::UseFeatureLevel { .. } => "the membership is about to change".to_owned(),
     }
 }

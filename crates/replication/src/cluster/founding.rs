@@ -92,12 +92,12 @@ pub enum FoundingError {
     NoAddress(String),
     /// The data directory belongs to a node of another name.
     #[error(
-        "the data directory belongs to node '{0}': set node.name to that, or give a node of another name a data directory of its own"
+        "the data directory belongs to node '{0}': set node.name to that, or use a different data directory for this node"
     )]
     OtherName(String),
     /// The data directory belongs to a cluster of another name.
     #[error(
-        "the data directory belongs to the cluster '{data}', but cluster.name is '{configured}': set it to '{data}', or name another data directory"
+        "the data directory belongs to the cluster '{data}', but cluster.name is '{configured}': set it to '{data}', or use a different data directory"
     )]
     OtherCluster {
         /// The name of the cluster that the data directory belongs to.

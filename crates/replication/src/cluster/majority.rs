@@ -80,7 +80,7 @@ impl fmt::Display for LostMajority {
         let missing = self.missing.join(", ");
         write!(
             f,
-            "the majority is lost, nodes that do not answer: {missing}; fails until they are back: {}",
+            "the majority is lost, nodes that do not answer: {missing}; unavailable until they are back: {}",
             self.refused()
         )
     }

@@ -61,7 +61,7 @@ async fn begin(connection: TcpStream, peer: SocketAddr, tls: Option<PeerTls>) ->
         return None;
     };
     let refused = |reason: String| {
-        tracing::warn!(remote = %peer, reason, "refused a connection to the address for other nodes");
+        tracing::warn!(remote = %peer, reason, "refused a connection to the peer port");
         None
     };
     match tls {

@@ -191,9 +191,9 @@ impl Replication {
         let leads = || self.status().into_iter().filter(|group| group.leader == Some(node)).count();
         self.0.until(|_| leads() == 0).await;
         Ok(match leads() {
-            0 => format!("node {name} is drained: it leads nothing and takes no clients"),
+            0 => format!("node {name} is drained: it leads no groups and accepts no clients"),
             count => format!(
-                "node {name} takes no clients; waiting for other nodes to take over the {count} groups that it leads"
+                "node {name} accepts no clients; waiting for other nodes to take over the {count} groups that it leads"
             ),
         })
     }
@@ -368,7 +368,7 @@ impl Inner {
         }
         match self.admit(&request).await {
             Ok(node) => {
-                tracing::info!(%node, name = request.name, address = request.address, "a new node joins the cluster");
+                tracing::info!(%node, name = request.name, address = request.address, "a new node is joining the cluster");
                 if !request.zone.is_empty() {
                     // Known before the node gets replicas, it decides which.
                     self.set_zone(node, ShortStr::truncated(&request.zone)).await;

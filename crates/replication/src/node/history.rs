@@ -67,7 +67,7 @@ impl Inner {
         let (store, record) = (Arc::clone(&self.store), record.encode_to_vec());
         let write = move || store.write_node_value(POSITIONS, record.into());
         if let Ok(Err(error)) = blocking::read(self.store.is_in_memory(), write).await {
-            tracing::warn!(%error, "cannot save how far the replicas of the other nodes are");
+            tracing::warn!(%error, "cannot save the log positions of the other nodes' replicas");
         }
     }
 }

@@ -35,7 +35,7 @@ impl Inner {
         }
         let name = self.members.name(node);
         if self.change(ClusterCommand::SetZone { node, zone: zone.clone() }).await.is_ok() {
-            tracing::info!(node = name, zone = zone.to_string_lossy(), "the cluster knows the zone of a node");
+            tracing::info!(node = name, zone = zone.to_string_lossy(), "recorded the zone of a node");
         }
     }
 

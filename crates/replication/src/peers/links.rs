@@ -88,7 +88,7 @@ impl Peers {
 
     fn hang_up(&self, node: NodeId) {
         let Some(links) = self.peers.write().remove(&node) else { return };
-        links.stop.request("the peer went or moved");
+        links.stop.request("the peer was removed or changed its address");
         if let Some(events) = self.events.get().and_then(Weak::upgrade) {
             [LinkKind::Raft, LinkKind::Control, LinkKind::Forward]
                 .into_iter()

@@ -118,7 +118,7 @@ fn certificate<T>(request: &Request<T>) -> PeerCertificate {
 }
 
 fn not_itself(why: String) -> Status {
-    tracing::warn!(reason = why, "refused a node that speaks for another");
+    tracing::warn!(reason = why, "refused a peer that claims another node's identity");
     Status::permission_denied(why)
 }
 

@@ -62,7 +62,7 @@ impl fmt::Debug for Live {
 pub(crate) async fn start(parts: &mut (impl Stream<Item = Received> + Unpin)) -> Result<p::SnapshotStart, Status> {
     let first = parts.next().await.transpose()?.and_then(|part| part.part);
     let Some(Part::Start(start)) = first else {
-        return Err(Status::invalid_argument("a snapshot starts with its start"));
+        return Err(Status::invalid_argument("the snapshot stream does not begin with a start message"));
     };
     Ok(start)
 }
@@ -98,13 +98,15 @@ pub(crate) async fn receive(
             Some(Part::Blobs(blobs)) => port.put_blobs(blobs.indexes.into_iter().zip(blobs.blobs).collect()).await,
             Some(Part::Live(more)) => live.extend(more.indexes),
             Some(Part::Segments(s)) => segments.extend(s.keys.into_iter().zip(s.values)),
-            Some(Part::Start(_)) | None => return Err(Status::invalid_argument("a second start")),
+            Some(Part::Start(_)) | None => {
+                return Err(Status::invalid_argument("unexpected message in the snapshot stream"));
+            }
         }
     }
     let came = count(&segments);
     if start.segments.is_some_and(|expected| came != expected) {
         tracing::info!(group_id = %group, came, expected = start.segments, "the sender aborted a snapshot");
-        return Err(Status::aborted("the snapshot broke off"));
+        return Err(Status::aborted("the snapshot transfer was interrupted"));
     }
     let snapshot = SnapshotData { segments: Arc::new(segments), live };
     port.install(vote, SnapshotOf::<C, SnapshotData> { meta, snapshot }).await.map_err(Status::internal)
@@ -191,7 +193,10 @@ async fn feed(
 }
 
 async fn send_part(sender: &mpsc::Sender<p::SnapshotPart>, part: Part) -> Result<(), String> {
-    sender.send(p::SnapshotPart { part: Some(part) }).await.map_err(|_| "the peer broke the snapshot off".to_owned())
+    sender
+        .send(p::SnapshotPart { part: Some(part) })
+        .await
+        .map_err(|_| "the peer aborted the snapshot transfer".to_owned())
 }
 
 #[cfg(test)]

@@ -314,7 +314,7 @@ impl GroupClient {
             self.sessions.replied(pending.session, self.group, pending.token, replies);
         }
         if let Some(fenced) = fenced {
-            tracing::warn!(group_id = %self.group, chunks = fenced.len(), "the group took this node for dead and ended its sessions");
+            tracing::warn!(group_id = %self.group, chunks = fenced.len(), "the group considered this node down and ended its sessions");
             self.unavailable(fenced);
             self.sessions.sessions_lost(self.group);
         }

@@ -322,7 +322,7 @@ impl<M: Machine> Group<M> {
 
     /// Ends the replica and deletes its data.
     pub(crate) async fn close(self: Arc<Self>) {
-        self.life.request("the group's replica on this node ends");
+        self.life.request("the group's replica on this node is being removed");
         self.history.close(self.id);
         if let Err(error) = self.raft.shutdown().await {
             tracing::warn!(group_id = %self.id, %error, "the group's replica did not shut down cleanly");

@@ -61,7 +61,7 @@ impl<M: Machine> Group<M> {
         if let Some(newcomer) = newcomers.iter().find(|newcomer| !now.learners.contains(newcomer)) {
             if is_up(newcomer) {
                 let add = ChangeMembers::AddNodes(BTreeMap::from([(newcomer.0, EmptyNode {})]));
-                self.change(add, true, "a replica begins to learn").await;
+                self.change(add, true, "adding a future voter as a learner").await;
             }
             return Progress::UnderWay;
         }
@@ -77,21 +77,21 @@ impl<M: Machine> Group<M> {
         let voters = wanted.iter().map(|voter| voter.0).collect();
         // Who loses its vote learns on when it is meant to.
         let retain = now.voters.difference(wanted).any(|leaver| learners.contains(leaver));
-        self.change(ChangeMembers::ReplaceAllVoters(voters), retain, "voters change").await;
+        self.change(ChangeMembers::ReplaceAllVoters(voters), retain, "changing the voters").await;
         Progress::UnderWay
     }
 
     async fn change_learners(&self, now: &Now, learners: &BTreeSet<NodeId>, liveness: &Liveness) -> Progress {
         let surplus: BTreeSet<u64> = now.learners.difference(learners).map(|learner| learner.0).collect();
         if !surplus.is_empty() {
-            self.change(ChangeMembers::RemoveNodes(surplus), false, "replicas end").await;
+            self.change(ChangeMembers::RemoveNodes(surplus), false, "removing learners").await;
             return Progress::UnderWay;
         }
         let is_missing = |learner: &NodeId| !now.voters.contains(learner) && !now.learners.contains(learner);
         let missing = learners.iter().find(|learner| is_missing(learner) && liveness.is_up(**learner));
         if let Some(learner) = missing {
             let add = ChangeMembers::AddNodes(BTreeMap::from([(learner.0, EmptyNode {})]));
-            self.change(add, true, "a node begins to learn").await;
+            self.change(add, true, "adding a learner").await;
             return Progress::UnderWay;
         }
         Progress::Settled

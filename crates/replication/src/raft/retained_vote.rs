@@ -72,7 +72,7 @@ impl Promise {
     }
 
     fn decode(mut bytes: Bytes) -> Result<Self, DecodeError> {
-        let damaged = DecodeError::new("promise of a deleted replica");
+        let damaged = DecodeError::new("retained vote of a deleted replica");
         let len = usize::from(bytes.try_get_u8().map_err(|_| damaged)?);
         if bytes.len() < len {
             return Err(damaged);

@@ -22,8 +22,8 @@ pub(super) fn reason(headers: &FieldTable, arguments: &FieldTable) -> String {
     let Wanted { all, headers: wanted } = Wanted::of(arguments);
     let (there, missing): (Vec<_>, Vec<_>) = wanted.iter().partition(|wanted| has(headers, wanted));
     match (all, there.is_empty(), missing.is_empty()) {
-        (true, true, true) => "the binding asks for no headers".to_owned(),
-        (false, true, true) => "the binding wants one of the headers that it names, and names none".to_owned(),
+        (true, true, true) => "the binding requires no headers".to_owned(),
+        (false, true, true) => "the binding requires any one of its headers, but lists none".to_owned(),
         (true, _, true) => {
             format!("all headers that the binding names match: {}", list(&there, |(name, _)| quoted(name.as_bytes())))
         }

@@ -14,7 +14,7 @@ fn keys_that_look_alike_are_told_apart() {
     for (key, binding_key, expected) in [
         ("a", "a", "the routing key is the binding key"),
         ("a", "b", "the routing key is `a`, the binding key `b`"),
-        ("Order", "order", "the routing key is `Order`, the binding key `order`: they differ in upper and lower case"),
+        ("Order", "order", "the routing key is `Order`, the binding key `order`: they differ only in case"),
         ("order ", "order", "the routing key is `order `, the binding key `order`: they differ in spaces"),
     ] {
         assert_eq!(reason(ExchangeKind::Direct, key, binding_key), expected);
@@ -57,8 +57,8 @@ fn headers_are_told_with_the_kinds_of_their_values() {
             0,
             "a header that the binding names matches: `b`",
         ),
-        (table(&[("x-match", text("any"))]), 1, "the binding wants one of the headers that it names, and names none"),
-        (table(&[]), 0, "the binding asks for no headers"),
+        (table(&[("x-match", text("any"))]), 1, "the binding requires any one of its headers, but lists none"),
+        (table(&[]), 0, "the binding requires no headers"),
     ] {
         assert_eq!((headers::distance(&sent, &wanted), &*headers::reason(&sent, &wanted)), (distance, expected));
     }

@@ -88,7 +88,7 @@ impl Disk {
         // What is written while this syncs is not noted.
         let written = self.db.latest_sequence_number();
         self.db.flush_wal(true).map_err(|e| Error::disk(SYNC, e))?;
-        self.mark.note(written).map_err(|e| Error::disk("noting a sync", e))
+        self.mark.note(written).map_err(|e| Error::disk("recording a sync", e))
     }
 
     /// Size of what was written to the write-ahead log since the store was opened. Unit: bytes.

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{Error, Options, keys};
 
-const OPEN: &str = "opening the data folder";
+const OPEN: &str = "opening the data directory";
 
 pub(super) fn open(path: &Path, options: &Options, cache: &rocksdb::Cache) -> Result<(Disk, u32), Error> {
     std::fs::create_dir_all(path).map_err(|e| Error::disk(OPEN, e))?;

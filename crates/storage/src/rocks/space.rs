@@ -120,7 +120,7 @@ impl Disk {
 
     /// Free space, for this process, of the file system that holds the store. Unit: bytes.
     pub(super) fn free_bytes(&self) -> Result<u64, Error> {
-        let there = rustix::fs::statvfs(self.db.path()).map_err(|e| Error::disk("asking for free disk space", e))?;
+        let there = rustix::fs::statvfs(self.db.path()).map_err(|e| Error::disk("reading the free disk space", e))?;
         let free = there.f_bavail.saturating_mul(there.f_frsize);
         Ok(self.fault.as_ref().map_or(free, |fault| fault.free_bytes(free)))
     }
@@ -128,7 +128,7 @@ impl Disk {
 
 /// Size of the file system that holds a folder. Unit: bytes.
 pub(super) fn disk_bytes(folder: &Path) -> Result<u64, Error> {
-    let there = rustix::fs::statvfs(folder).map_err(|e| Error::disk("asking for the size of the disk", e))?;
+    let there = rustix::fs::statvfs(folder).map_err(|e| Error::disk("reading the disk size", e))?;
     Ok(there.f_blocks.saturating_mul(there.f_frsize))
 }
 

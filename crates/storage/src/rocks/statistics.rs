@@ -50,7 +50,7 @@ impl RocksStore {
     /// # Errors
     /// When the folder cannot be read.
     pub fn disk_bytes(&self) -> Result<u64, Error> {
-        folder_bytes(&self.path).map_err(|e| Error::disk("looking at the data folder", e))
+        folder_bytes(&self.path).map_err(|e| Error::disk("reading the data directory", e))
     }
 
     /// Free space, for this process, of the file system that holds the store. Unit: bytes.

@@ -123,10 +123,11 @@ impl<'a> Graph<'a> {
             None => keys.clone(),
         };
         let Some(to) = self.exchange(&exchange, level, true) else { return Vec::new() };
-        let why = format!("what dies in `{}` goes here, with the routing key `{}`", queue.name, lossy(&keys.first));
+        let why =
+            format!("dead letters of `{}` are routed here, with the routing key `{}`", queue.name, lossy(&keys.first));
         self.leg(Leg { from: place, to, kind: LegKind::DeadLetter, binding: None, why });
         if self.way.places[to].kind == PlaceKind::MissingExchange {
-            let text = format!("the dead letter exchange `{exchange}` does not exist: what dies here is lost");
+            let text = format!("the dead letter exchange `{exchange}` does not exist: dead letters are dropped");
             self.add_notes(place, vec![Note { weight: Weight::Warning, code: "no-such-dead-letter-exchange", text }]);
             return Vec::new();
         }

@@ -28,7 +28,7 @@ pub(super) fn of_exchange(exchange: Option<&Exchange>, stop: &Stop) -> Vec<Note>
         return notes;
     };
     if stop.is_delayed {
-        notes.push(note(Weight::Info, "delayed", "the message waits as long as its header `x-delay` says"));
+        notes.push(note(Weight::Info, "delayed", "the message is delayed by its `x-delay` header"));
     }
     if stop.is_kept {
         notes.push(note(
@@ -49,7 +49,7 @@ pub(super) fn of_exchange(exchange: Option<&Exchange>, stop: &Stop) -> Vec<Note>
             notes.push(note(
                 Weight::Info,
                 "chance",
-                "chance chooses one of the destinations: the next message may go elsewhere",
+                "a destination is chosen at random: the next message may go elsewhere",
             ));
         }
         ExchangeKind::Direct
@@ -77,26 +77,22 @@ pub(super) fn of_queue(settings: &QueueSettings, ttl_ms: Option<u64>, fullness: 
     match (settings.message_ttl_ms.into_iter().chain(ttl_ms).min(), fullness.map(|fullness| fullness.consumers)) {
         (Some(0), Some(0)) => {
             keeps = false;
-            notes.push(note(
-                Weight::Error,
-                "ttl-zero",
-                "messages live 0 ms here, and no consumer is there to take them",
-            ));
+            notes.push(note(Weight::Error, "ttl-zero", "the message TTL is 0 ms, and the queue has no consumers"));
         }
         (Some(0), _) => {
-            let text = "messages live 0 ms here: what no consumer takes at once is gone";
+            let text = "the message TTL is 0 ms: the message expires unless it is delivered immediately";
             notes.push(note(Weight::Warning, "ttl-zero", text));
         }
-        (Some(ms), _) => notes.push(note(Weight::Info, "message-ttl", format!("the message lives {ms} ms here"))),
+        (Some(ms), _) => notes.push(note(Weight::Info, "message-ttl", format!("the message expires after {ms} ms"))),
         (None, _) => {}
     }
     if let Some(exchange) = &settings.dead_letter_exchange {
         let name =
             if exchange.is_empty() { "the default exchange".to_owned() } else { format!("the exchange `{exchange}`") };
-        notes.push(note(Weight::Info, "dead-letters", format!("what dies here goes to {name}")));
+        notes.push(note(Weight::Info, "dead-letters", format!("dead letters go to {name}")));
     }
     if let Some(ms) = settings.expires_ms {
-        notes.push(note(Weight::Info, "expires", format!("the queue is deleted when nobody uses it for {ms} ms")));
+        notes.push(note(Weight::Info, "expires", format!("the queue is deleted after it has been unused for {ms} ms")));
     }
     (notes, keeps)
 }
@@ -117,7 +113,7 @@ fn length(settings: &QueueSettings, fullness: Option<Fullness>) -> Option<Note> 
     });
     Some(match (is_full, overflow) {
         (true, Overflow::DropHead) => {
-            let text = format!("the queue is full ({limits}): the oldest message goes for this one");
+            let text = format!("the queue is full ({limits}): the oldest message is dropped to make room");
             note(Weight::Warning, "full-drops-oldest", text)
         }
         (true, Overflow::RejectPublish | Overflow::RejectPublishDlx) => {

@@ -115,7 +115,7 @@ fn codes(way: &Way) -> Vec<&'static str> {
 fn a_message_goes_by_the_bindings_that_match() {
     let way = Site::new().way("orders", "eu.new");
     assert_eq!(legs(&way), ["orders -> eu: `eu.new` matches `eu.#`", "orders -> new: `eu.new` matches `*.new`"]);
-    assert_eq!((way.fate(), way.queue_count, &*way.summary()), (Fate::Queued, 2, "the message comes to 2 queues"));
+    assert_eq!((way.fate(), way.queue_count, &*way.summary()), (Fate::Queued, 2, "the message is routed to 2 queues"));
     assert_eq!(way.near, []);
 }
 
@@ -144,7 +144,7 @@ fn a_cut_way_does_not_claim_that_no_binding_matches() {
     keys.push(text("eu.new"));
     let way = site.ask(&Inquiry { headers: table(&[("CC", FieldValue::Array(keys))]), ..to("orders", "w") }, None);
     assert_eq!((way.is_cut, codes(&way)), (true, vec![]));
-    assert!(way.summary().starts_with("the way is too long to follow"), "{}", way.summary());
+    assert!(way.summary().starts_with("the route is too long to trace"), "{}", way.summary());
 }
 
 #[test]
@@ -152,7 +152,7 @@ fn what_matches_nothing_goes_to_the_alternate_exchange() {
     let way = Site::new().way("orders", "us.old");
     let expected = [
         "orders -> rest: no binding matches, so the alternate exchange gets the message",
-        "rest -> rest: all that is bound gets the message",
+        "rest -> rest: every bound destination gets the message",
     ];
     assert_eq!(legs(&way), expected);
     let near: Vec<_> = way.near.iter().map(|near| (near.destination.to_string(), &*near.differs)).collect();
@@ -189,7 +189,7 @@ fn a_message_that_goes_nowhere_says_why() {
         let way = site.way(exchange, key);
         assert_eq!((way.fate(), codes(&way), &*way.summary()), (fate, vec![code], summary), "{exchange} {key}");
     }
-    assert!(site.way("direct", "eu").near[0].differs.ends_with("they differ in upper and lower case"));
+    assert!(site.way("direct", "eu").near[0].differs.ends_with("they differ only in case"));
     let missing = Inquiry { vhost: s("none"), ..Inquiry::default() };
     let here = Here { is_local: &|_| true, fullness: &|_| None, random: 0, wants_near: true };
     assert_eq!(find(&site.0, &Table::new(), &missing, here), None);
@@ -257,9 +257,9 @@ fn the_way_after_death_is_followed_also_in_circles() {
     let way = site.way("", "eu");
     let expected = [
         " -> eu: the default exchange sends to the queue whose name is the routing key",
-        "eu -> dead: what dies in `eu` goes here, with the routing key `eu`",
+        "eu -> dead: dead letters of `eu` are routed here, with the routing key `eu`",
         "dead -> retry: the routing key is the binding key",
-        "retry -> : what dies in `retry` goes here, with the routing key `eu`",
+        "retry -> : dead letters of `retry` are routed here, with the routing key `eu`",
     ];
     assert_eq!(legs(&way), expected);
     assert_eq!(way.places[1].policy, Some(s("letters")));

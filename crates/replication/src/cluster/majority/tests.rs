@@ -35,7 +35,7 @@ fn three_nodes_do_without_one_but_not_without_two() {
     assert!(lost.is_most());
     assert_eq!(
         lost.to_string(),
-        "the majority is lost, nodes that do not answer: node2, node3; fails until they are back: declaring and changing queues, \
+        "the majority is lost, nodes that do not answer: node2, node3; unavailable until they are back: declaring and changing queues, \
          exchanges, users and everything else; publishing to durable queues and consuming from them"
     );
 }

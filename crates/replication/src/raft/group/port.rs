@@ -75,7 +75,7 @@ impl<M: Machine> Group<M> {
         // for an acknowledgement.
         while answer.vote == vote && self.applied() < last {
             if self.failure().is_some() || self.life.is_triggered() {
-                return Err("the replica has ended".to_owned());
+                return Err("the replica has stopped".to_owned());
             }
             tokio::time::sleep(PAUSE).await;
         }
