@@ -79,7 +79,7 @@ impl Authority {
     /// One that exists, from its certificate and its key in PEM. Certificates of authorities above it may stand beside it.
     pub fn load(certificate: &str, key: &str) -> Result<Self, Error> {
         let key = KeyPair::from_pem(&pem::private_key(key)?)?;
-        let all = pem::certificates(certificate).into_iter().map(Parsed::new).collect::<Result<Vec<_>, _>>()?;
+        let all = pem::certificates(certificate)?.iter().map(Parsed::new).collect::<Result<Vec<_>, _>>()?;
         if all.is_empty() {
             return Err(Error::NoCertificate);
         }

@@ -1,10 +1,9 @@
 //! Certificates that exist: what an authority has to know of its own.
 
-use std::io::Cursor;
+use pem::Pem;
+use x509_parser::parse_x509_certificate;
 
-use x509_parser::pem::Pem;
-
-use crate::{Error, Lifetime};
+use crate::{Error, Lifetime, pem::encode};
 
 /// A certificate that exists.
 pub(crate) struct Parsed {
@@ -18,9 +17,8 @@ pub(crate) struct Parsed {
 }
 
 impl Parsed {
-    pub(crate) fn new(text: String) -> Result<Self, Error> {
-        let (block, _) = Pem::read(Cursor::new(&text)).map_err(|_| Error::NoCertificate)?;
-        let parsed = block.parse_x509().map_err(|_| Error::NoCertificate)?;
+    pub(crate) fn new(block: &Pem) -> Result<Self, Error> {
+        let (_, parsed) = parse_x509_certificate(block.contents()).map_err(|_| Error::NoCertificate)?;
         Ok(Parsed {
             public_key: parsed.public_key().raw.to_vec(),
             subject: parsed.subject().as_raw().to_vec(),
@@ -31,7 +29,7 @@ impl Parsed {
                 from: parsed.validity().not_before.to_datetime(),
                 until: parsed.validity().not_after.to_datetime(),
             },
-            text,
+            text: encode(block),
         })
     }
 }

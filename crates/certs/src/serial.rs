@@ -1,8 +1,8 @@
 //! The number that an authority knows a certificate by.
 
-use std::{fmt, io::Cursor};
+use std::fmt;
 
-use x509_parser::{parse_x509_crl, pem::Pem};
+use x509_parser::parse_x509_crl;
 
 use crate::{Error, parsed::Parsed, pem};
 
@@ -13,8 +13,8 @@ pub struct Serial(pub(crate) Vec<u8>);
 impl Serial {
     /// That of the first certificate of a text in PEM.
     pub fn of(certificate: &str) -> Result<Self, Error> {
-        let first = pem::certificates(certificate).into_iter().next().ok_or(Error::NoCertificate)?;
-        Ok(Serial(Parsed::new(first)?.serial))
+        let first = pem::certificates(certificate)?.into_iter().next().ok_or(Error::NoCertificate)?;
+        Ok(Serial(Parsed::new(&first)?.serial))
     }
 
     /// Those that are revoked by the lists (CRL) of a text in PEM.
@@ -23,9 +23,8 @@ impl Serial {
     /// When a list is damaged.
     pub fn revoked(lists: &str) -> Result<Vec<Self>, Error> {
         let mut all = Vec::new();
-        for list in pem::lists(lists) {
-            let (block, _) = Pem::read(Cursor::new(list)).map_err(|_| Error::NoList)?;
-            let (_, list) = parse_x509_crl(&block.contents).map_err(|_| Error::NoList)?;
+        for list in pem::lists(lists)? {
+            let (_, list) = parse_x509_crl(list.contents()).map_err(|_| Error::NoList)?;
             all.extend(list.iter_revoked_certificates().map(|one| Serial(one.raw_serial().to_vec())));
         }
         Ok(all)
