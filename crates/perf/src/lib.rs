@@ -53,7 +53,6 @@ mod stats;
 mod stream;
 mod subscribe;
 mod topology;
-mod trusting;
 mod units;
 mod uri;
 mod window;

@@ -9,7 +9,7 @@ use rustls::{
     pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
 };
 
-use crate::{trusting::Trusting, uri::Uri};
+use crate::uri::Uri;
 
 /// What a URI with `amqps://` asks for. The files are read once, and all connections share what is in them.
 #[derive(Clone)]
@@ -62,7 +62,7 @@ fn config(
     let builder = builder.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
     let builder = match (verify, authorities) {
         (Some("verify_none"), _) => {
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(Trusting::new(&provider)))
+            builder.dangerous().with_custom_certificate_verifier(Arc::new(tls::AnyServer::new(&provider)))
         }
         (None | Some("verify_peer"), Some(path)) => {
             let mut roots = RootCertStore::empty();

@@ -1,20 +1,42 @@
-//! Verifies the certificates of other nodes, reports those that are refused, and accepts them: while a cluster is changed to
-//! TLS or to another authority, a wrong certificate must be seen, and must cost no node.
+//! Verifiers that accept any certificate, but still require proof that the peer has its key.
+//!
+//! While a cluster migrates to TLS or to another CA, an invalid certificate must be logged and must not cut off a node.
 
 use std::sync::Arc;
 
 use rustls::{
     DigitallySignedStruct, DistinguishedName, Error, SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+    crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature},
     pki_types::{CertificateDer, ServerName, UnixTime},
     server::danger::{ClientCertVerified, ClientCertVerifier},
 };
 
 use crate::words;
 
-/// A verifier whose refusals of certificates are only reported. Signatures are verified all the same.
+/// Accepts any server certificate, so the server is not authenticated. Handshake signatures are still verified.
 #[derive(Debug)]
-pub(crate) struct Lenient<V>(pub(crate) V);
+pub struct AnyServer {
+    algorithms: WebPkiSupportedAlgorithms,
+    /// Certificates that this verifier rejects are logged.
+    strict: Option<Arc<dyn ServerCertVerifier>>,
+}
+
+impl AnyServer {
+    /// Creates a verifier that does not check certificates at all.
+    pub fn new(provider: &CryptoProvider) -> Self {
+        AnyServer { algorithms: provider.signature_verification_algorithms, strict: None }
+    }
+
+    /// Creates a verifier that logs the certificates that `strict` rejects.
+    pub(crate) fn reporting(provider: &CryptoProvider, strict: Arc<dyn ServerCertVerifier>) -> Self {
+        AnyServer { strict: Some(strict), ..Self::new(provider) }
+    }
+}
+
+/// Accepts any client certificate or none, and logs the certificates that the inner verifier rejects.
+#[derive(Debug)]
+pub(crate) struct AnyClient(pub(crate) Arc<dyn ClientCertVerifier>);
 
 fn report(certificate: &CertificateDer<'_>, error: &Error) {
     let subject = crate::Certificate::parse(certificate).map_or_else(|_| "?".to_owned(), |known| known.subject);
@@ -25,7 +47,7 @@ fn report(certificate: &CertificateDer<'_>, error: &Error) {
     );
 }
 
-impl ServerCertVerifier for Lenient<Arc<dyn ServerCertVerifier>> {
+impl ServerCertVerifier for AnyServer {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -34,11 +56,12 @@ impl ServerCertVerifier for Lenient<Arc<dyn ServerCertVerifier>> {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let verified = self.0.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now);
-        Ok(verified.unwrap_or_else(|error| {
+        if let Some(strict) = &self.strict
+            && let Err(error) = strict.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
+        {
             report(end_entity, &error);
-            ServerCertVerified::assertion()
-        }))
+        }
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -47,7 +70,7 @@ impl ServerCertVerifier for Lenient<Arc<dyn ServerCertVerifier>> {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls12_signature(message, certificate, signature)
+        verify_tls12_signature(message, certificate, signature, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -56,15 +79,15 @@ impl ServerCertVerifier for Lenient<Arc<dyn ServerCertVerifier>> {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.0.verify_tls13_signature(message, certificate, signature)
+        verify_tls13_signature(message, certificate, signature, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.supported_verify_schemes()
+        self.algorithms.supported_schemes()
     }
 }
 
-impl ClientCertVerifier for Lenient<Arc<dyn ClientCertVerifier>> {
+impl ClientCertVerifier for AnyClient {
     fn client_auth_mandatory(&self) -> bool {
         false
     }

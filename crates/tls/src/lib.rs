@@ -31,6 +31,7 @@ mod words;
 pub use certificate::{Certificate, Name};
 pub use error::Error;
 pub use identity::{Expiring, Identity, Refreshed};
+pub use lenient::AnyServer;
 pub use login::{LoginFrom, UnknownPart};
 pub use settings::{ClientCertificates, Purpose, Settings, VersionMin};
 pub use stream::{HANDSHAKE_TIME_MAX, Secured, Stream, accept, accept_raw, connect, is_tls};

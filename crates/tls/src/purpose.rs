@@ -13,7 +13,7 @@ use rustls::{
 use crate::{
     Certificate, ClientCertificates, Error, Purpose, Settings, VersionMin,
     files::Files,
-    lenient::Lenient,
+    lenient::{AnyClient, AnyServer},
     roots,
     server_keys::{ByName, Own},
     trust::Trust,
@@ -106,8 +106,8 @@ fn peers(
     let inner = inner.map_err(|error| refused(settings, &error))?;
     let mut client: Arc<dyn ServerCertVerifier> = Arc::new(ServerVerifier { inner, trust });
     if is_lenient {
-        server = Arc::new(Lenient(server));
-        client = Arc::new(Lenient(client));
+        server = Arc::new(AnyClient(server));
+        client = Arc::new(AnyServer::reporting(provider, client));
     }
     let config = ClientConfig::builder_with_provider(Arc::clone(provider));
     let config = config.with_protocol_versions(versions(settings.version_min))?;
