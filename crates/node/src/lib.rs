@@ -6,6 +6,8 @@ mod addresses;
 mod bootstrap;
 mod certificates;
 mod config;
+#[cfg(target_arch = "x86_64")]
+mod cpu;
 mod data_dir;
 mod front;
 mod keys;
@@ -74,6 +76,10 @@ enum Command {
 
 /// Reads the command line, does what it says, and returns the exit code.
 pub fn main() -> ExitCode {
+    #[cfg(target_arch = "x86_64")]
+    if !cpu::check() {
+        return ExitCode::FAILURE;
+    }
     // Scripts call the binary by links of these names, and clap should not see their arguments.
     if let Some((program, arguments)) = ctl::compat::called_as(env::args_os()) {
         return ctl::compat::run(program, &arguments);
