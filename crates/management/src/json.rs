@@ -3,7 +3,7 @@
 //! A [`Value`] can be 90 times as large as its text, since every object takes at least 600 bytes. So the text is
 //! measured first, which builds nothing.
 //!
-//! Nesting is limited to 128 levels by `serde_json`. That holds only while no crate of the build enables its feature
+//! Nesting is limited to 127 levels by `serde_json`. That holds only while no crate of the build enables its feature
 //! `raw_value`, with which the text under a certain key is parsed as a document of its own, to any depth.
 
 use std::fmt;
@@ -15,6 +15,8 @@ use serde_json::Value;
 const VALUES_MAX: usize = 65_536;
 /// Most of those values that may be objects.
 const OBJECTS_MAX: usize = 8192;
+/// Deepest nesting of lists and objects. This is the limit of `serde_json`, which cannot be set.
+const LEVELS_MAX: usize = 127;
 
 /// Most memory that a tree within the limits takes besides its strings. Unit: bytes.
 pub(crate) const TREE_BYTES_MAX: usize = 12 * 1024 * 1024;
@@ -25,9 +27,18 @@ pub(crate) const TREE_BYTES_PER_BYTE: usize = 128;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error(transparent)]
-    Syntax(#[from] serde_json::Error),
+    Syntax(serde_json::Error),
     #[error("the JSON has more than {VALUES_MAX} values or more than {OBJECTS_MAX} objects")]
     TooLarge,
+    #[error("the JSON is nested more than {LEVELS_MAX} levels deep")]
+    TooDeep,
+}
+
+impl From<serde_json::Error> for Error {
+    fn from(error: serde_json::Error) -> Self {
+        // Only the message distinguishes this error from a syntax error.
+        if error.to_string().starts_with("recursion limit exceeded") { Error::TooDeep } else { Error::Syntax(error) }
+    }
 }
 
 /// The size of the tree that a text describes.
@@ -50,7 +61,7 @@ pub(crate) fn check(text: &[u8]) -> Result<(), Error> {
 }
 
 /// Checks that a text is JSON, and returns its size. Fails exactly where parsing it into a [`Value`] would.
-pub(crate) fn measure(text: &[u8]) -> serde_json::Result<Size> {
+pub(crate) fn measure(text: &[u8]) -> Result<Size, Error> {
     let (mut size, mut deserializer) = (Size::default(), serde_json::Deserializer::from_slice(text));
     (&mut size).deserialize(&mut deserializer)?;
     deserializer.end()?;
@@ -138,8 +149,11 @@ mod tests {
     fn deep_nesting_is_refused() {
         for open in ["[", r#"{"a":"#] {
             let error = parse(open.repeat(100_000).as_bytes()).unwrap_err();
-            assert!(error.to_string().contains("recursion limit"), "{error}");
+            assert!(matches!(error, Error::TooDeep), "{error}");
         }
+        let nested = |levels: usize| format!("{}{}", "[".repeat(levels), "]".repeat(levels));
+        assert!(parse(nested(LEVELS_MAX).as_bytes()).is_ok());
+        assert!(matches!(parse(nested(LEVELS_MAX + 1).as_bytes()), Err(Error::TooDeep)));
     }
 
     #[test]

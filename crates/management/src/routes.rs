@@ -1,5 +1,5 @@
 //! The HTTP routes outside of `/api`, and what all routes have in common. All but `/metrics` answer JSON; here, an
-//! error is `{"error": "..."}`.
+//! error is `{"error": "..."}`, except that a 413 has the same form as under `/api`.
 
 use std::sync::Arc;
 

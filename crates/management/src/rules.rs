@@ -39,8 +39,8 @@ pub(crate) async fn around(request: Request, next: Next) -> Response {
     let is_api = request.uri().path().starts_with("/api/");
     let peer = request.extensions().get::<ConnectInfo<Peer>>().map(|peer| peer.0.clone());
     let goes_on = goes_on(request.version(), request.headers());
-    let (mut response, is_read) = if announces_large_body(&request) {
-        (failure(StatusCode::PAYLOAD_TOO_LARGE, "the request's body is too large"), false)
+    let (mut response, is_read) = if let Some(bytes_max) = exceeded_limit(&request) {
+        (Failure::too_large(bytes_max).into_response(), false)
     } else {
         if let Some(peer) = &peer {
             peer.begin();
@@ -114,7 +114,8 @@ async fn in_json(response: Response) -> Response {
     Failure::of(status, "bad_request", String::from_utf8_lossy(&text)).into_response()
 }
 
-fn announces_large_body(request: &Request) -> bool {
+/// Returns the limit on the body if the `Content-Length` exceeds it. Unit: bytes.
+fn exceeded_limit(request: &Request) -> Option<usize> {
     let length = request.headers().get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok());
     let path = request.uri().path();
     let is_definitions = path.starts_with("/api/definitions") || path.starts_with("/api/all-configuration");
@@ -123,7 +124,7 @@ fn announces_large_body(request: &Request) -> bool {
         path if path.ends_with("/publish") => api::PUBLISH_BYTES_MAX,
         _ => REQUEST_BODY_BYTES_MAX,
     };
-    length.is_some_and(|text| text.parse::<usize>().is_ok_and(|bytes| bytes > most))
+    length.is_some_and(|text| text.parse::<usize>().is_ok_and(|bytes| bytes > most)).then_some(most)
 }
 
 #[cfg(test)]

@@ -53,7 +53,7 @@ impl<T: DeserializeOwned> FromRequest<App> for Json<T> {
             json::Error::Syntax(why) => {
                 Failure::bad_request(format!("Failed to parse the request body as JSON: {why}"))
             }
-            json::Error::TooLarge => Failure::bad_request(error.to_string()),
+            json::Error::TooLarge | json::Error::TooDeep => Failure::bad_request(error.to_string()),
         })?;
         let read = serde_path_to_error::deserialize(&mut serde_json::Deserializer::from_slice(&bytes));
         read.map(Json).map_err(|why| {
@@ -85,21 +85,18 @@ pub(super) async fn receive(request: Request) -> Result<Bytes, Failure> {
     let mut bytes = Vec::with_capacity(announced.min(bytes_max));
     let mut chunks = request.into_body().into_data_stream();
     while let Some(chunk) = chunks.next().await {
-        let chunk = chunk.map_err(|_| not_received(StatusCode::BAD_REQUEST))?;
+        let chunk = chunk.map_err(|_| not_received())?;
         if bytes.len() + chunk.len() > bytes_max {
-            return Err(Failure::too_large());
+            return Err(Failure::too_large(bytes_max));
         }
         bytes.extend_from_slice(&chunk);
     }
     Ok(bytes.into())
 }
 
-/// Returns the error for a body that the framework has refused with that status.
-pub(super) fn not_received(status: StatusCode) -> Failure {
-    match status {
-        StatusCode::PAYLOAD_TOO_LARGE => Failure::too_large(),
-        _ => Failure::bad_request("the request's body did not arrive"),
-    }
+/// Returns the error for a body that is cut short or malformed.
+pub(super) fn not_received() -> Failure {
+    Failure::bad_request("the request body is incomplete or malformed")
 }
 
 /// Returns the content type in lower case, without its parameters.
@@ -134,7 +131,7 @@ fn object(bytes: &[u8]) -> Result<Value, String> {
         Ok(Value::String(_)) => Err("invalid payload: the request body JSON-decoded to a string. Is the input \
                                      doubly-JSON-encoded?"
             .to_owned()),
-        Err(error @ json::Error::TooLarge) => Err(error.to_string()),
+        Err(error @ (json::Error::TooLarge | json::Error::TooDeep)) => Err(error.to_string()),
         Ok(_) | Err(json::Error::Syntax(_)) => Err("not_json".to_owned()),
     }
 }

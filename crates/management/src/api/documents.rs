@@ -1,7 +1,7 @@
 //! `/api/definitions`
 
 use axum::{
-    extract::{ConnectInfo, FromRequest, Multipart, Path, Query, Request, State},
+    extract::{ConnectInfo, FromRequest, Multipart, Path, Query, Request, State, multipart::MultipartError},
     http::{HeaderMap, HeaderValue, StatusCode, header},
 };
 use bytes::Bytes;
@@ -139,13 +139,20 @@ async fn sent(request: Request, app: &App) -> Result<Bytes, Failure> {
             let form = Multipart::from_request(request, app).await;
             let mut form = form.map_err(|error| Failure::bad_request(error.body_text()))?;
             for _ in 0..PARTS_MAX {
-                let Some(field) = form.next_field().await.map_err(|error| not_received(error.status()))? else { break };
+                let Some(field) = form.next_field().await.map_err(|error| form_failure(&error))? else { break };
                 if field.name() == Some("file") {
-                    return field.bytes().await.map_err(|error| not_received(error.status()));
+                    return field.bytes().await.map_err(|error| form_failure(&error));
                 }
             }
             Err(Failure::bad_request("the form has no field 'file'"))
         }
+    }
+}
+
+fn form_failure(error: &MultipartError) -> Failure {
+    match error.status() {
+        StatusCode::PAYLOAD_TOO_LARGE => Failure::too_large(super::DEFINITIONS_BYTES_MAX),
+        _ => not_received(),
     }
 }
 

@@ -41,9 +41,10 @@ impl Failure {
         Failure { status, error, reason: reason.into(), cause: None, asks_for_login: false }
     }
 
-    /// Refuses a body that is larger than what the route takes.
-    pub(crate) fn too_large() -> Self {
-        Self::of(StatusCode::PAYLOAD_TOO_LARGE, "bad_request", "Exceeded HTTP request body size limit")
+    /// Refuses a body that is larger than the route's limit. Every 413 is made here. The reason starts with RabbitMQ's.
+    pub(crate) fn too_large(bytes_max: usize) -> Self {
+        let reason = format!("Exceeded HTTP request body size limit of {bytes_max} bytes");
+        Self::of(StatusCode::PAYLOAD_TOO_LARGE, "bad_request", reason)
     }
 
     pub(crate) fn bad_request(reason: impl Into<String>) -> Self {

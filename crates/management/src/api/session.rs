@@ -48,7 +48,7 @@ pub(super) fn routes() -> Routes {
 
 async fn log_in(State(app): State<App>, request: Request) -> Outcome {
     let (mut parts, body) = request.into_parts();
-    let form = receive(Request::from_parts(parts.clone(), body)).await.map_err(|_| Failure::too_large())?;
+    let form = receive(Request::from_parts(parts.clone(), body)).await?;
     let Credentials { username, password } = credentials(&form)
         .ok_or_else(|| Failure::bad_request("the request's body has to be a form with 'username' and 'password'"))?;
     let pair = STANDARD.encode(format!("{username}:{password}"));

@@ -25,7 +25,7 @@ pub(super) struct Elements<'a> {
 
 impl<'a> Text<'a> {
     /// Checks that the bytes are JSON.
-    pub(crate) fn new(bytes: &'a [u8]) -> serde_json::Result<Self> {
+    pub(crate) fn new(bytes: &'a [u8]) -> Result<Self, json::Error> {
         json::measure(bytes)?;
         Ok(Text(bytes.trim_ascii()))
     }

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::document::Text;
+use crate::json::Error;
 
 /// The bytes that editors on Windows put before UTF-8.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
@@ -27,6 +28,7 @@ pub(crate) fn text(bytes: &[u8]) -> Result<Text<'_>, String> {
         return Err("it is empty".to_owned());
     }
     Text::new(bytes).map_err(|error| match std::str::from_utf8(bytes) {
+        Ok(_) if matches!(error, Error::TooDeep) => error.to_string(),
         Ok(_) => format!("it is not JSON: {error}"),
         Err(why) => {
             let line = bytes.iter().take(why.valid_up_to()).filter(|byte| **byte == b'\n').count() + 1;

@@ -223,6 +223,49 @@ fn a_body_with_too_large_a_tree_is_refused_before_that_is_built() {
 }
 
 #[test]
+fn a_413_names_the_limit_however_the_body_is_sent() {
+    let node = Node::start();
+    let check = |route: &str, rest: &str, limit: usize| {
+        let answer = node.send(&format!("{route} HTTP/1.1\r\nhost: x\r\nauthorization: Bearer secret\r\n{rest}"));
+        let reason = format!("Exceeded HTTP request body size limit of {limit} bytes");
+        assert_eq!((answer.status, answer.json()), (413, json!({"error": "bad_request", "reason": reason})), "{route}");
+    };
+    let (ordinary, publish, definitions): (usize, usize, usize) = (256 << 10, 24 << 20, 32 << 20);
+    for (route, limit) in [
+        ("GET /health/live", ordinary),
+        ("PUT /api/queues/%2F/q", ordinary),
+        ("POST /api/exchanges/%2F/amq.default/publish", publish),
+        ("POST /api/definitions", definitions),
+    ] {
+        check(route, &format!("content-length: {}\r\n\r\n", limit + 1), limit);
+    }
+    let part = "--b\r\ncontent-disposition: form-data; name=\"file\"\r\n\r\n";
+    for (route, kind, limit) in [
+        ("PUT /api/queues/%2F/q", "application/json", ordinary),
+        ("POST /api/login", "application/x-www-form-urlencoded", ordinary),
+        ("POST /api/definitions", "multipart/form-data; boundary=b", definitions),
+    ] {
+        // The request stops at the first byte over the limit: closing a socket with unread data would reset it.
+        let body = format!("{part}{}", " ".repeat(limit + 1 - part.len()));
+        let headers = format!("content-type: {kind}\r\ntransfer-encoding: chunked");
+        check(route, &format!("{headers}\r\n\r\n{:x}\r\n{body}", body.len()), limit);
+    }
+}
+
+#[test]
+fn json_that_is_nested_too_deeply_is_refused_with_the_limit() {
+    let node = Node::start();
+    let body = format!(r#"{{"more":{}{}}}"#, "[".repeat(127), "]".repeat(127));
+    for (route, prefix) in
+        [("PUT /api/queues/%2F/q", ""), ("PUT /api/resource-limits", ""), ("POST /api/definitions", "definitions: ")]
+    {
+        let answer = node.ask(route, &body);
+        let reason = format!("{prefix}the JSON is nested more than 127 levels deep");
+        assert_eq!((answer.status, answer.json()), (400, json!({"error": "bad_request", "reason": reason})), "{route}");
+    }
+}
+
+#[test]
 fn a_body_in_tiny_chunks_takes_no_more_memory_than_in_one() {
     let head = "POST /api/definitions HTTP/1.1\r\nhost: x\r\nauthorization: Bearer secret\r\n\
                 content-type: application/json\r\ntransfer-encoding: chunked\r\n\r\n";
