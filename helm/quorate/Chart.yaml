@@ -1,6 +1,6 @@
 apiVersion: v2
 name: quorate
-description: A clustered AMQP broker, a drop-in for RabbitMQ. Confirmed messages survive the loss of any node.
+description: A clustered AMQP broker, a drop-in replacement for RabbitMQ. Confirmed messages in durable queues survive the loss of any node.
 type: application
 version: 0.1.0
 appVersion: "0.1.0"

@@ -1,87 +1,87 @@
-# All that can be set, with its default. A release needs none of it.
+# All values, with their defaults. None is required.
 
-# Number of nodes. Three go on without any one of them. A change does not restart the nodes that stay.
+# Number of nodes. Three tolerate the loss of any one. Scaling does not restart the remaining nodes.
 replicas: 3
 
 # Replaces the chart's name in the names of objects.
 nameOverride: ""
-# Replaces the beginning of all names, RELEASE-quorate; 52 characters at most.
+# Replaces RELEASE-quorate, the prefix of all object names. At most 52 characters.
 fullnameOverride: ""
-# Further labels for all objects.
+# Additional labels for all objects.
 commonLabels: {}
 
-# The image of the nodes.
+# The container image.
 image:
-  # Registry with the path before the name, such as registry.example.org/team.
+  # Registry and path prefix, such as registry.example.org/team.
   registry: ""
   # Name of the image.
   repository: quorate
   # Empty: the chart's appVersion.
   tag: ""
-  # Such as sha256:...; goes before the tag.
+  # A digest such as sha256:..., which takes precedence over the tag.
   digest: ""
-  # When to fetch it: Always, IfNotPresent or Never.
+  # Pull policy: Always, IfNotPresent or Never.
   pullPolicy: IfNotPresent
-  # Names of Secrets with logins for the registry.
+  # Names of Secrets with registry credentials.
   pullSecrets: []
 
-# Settings of the server by section and key, as in docs/reference/configuration.md. A change restarts the nodes, one after the other.
+# Server settings by section and key, as in docs/reference/configuration.md. A change causes a rolling restart.
 #   config:
 #     limits: { message_bytes_max: 32MiB }
 #     log: { json: true }
 config: {}
 
-# The first user, an administrator. These make the user of a new cluster; later, change the password in the cluster, too: quorate ctl users password.
+# The first user, an administrator. These values only apply to a new cluster. To change the password later, also run: quorate ctl users password.
 auth:
   # Name of the user.
   username: admin
-  # Empty: generated, and kept at upgrades. Argo CD, which renders without asking the cluster, needs existingSecret instead.
+  # Empty: generated, and kept across upgrades. Argo CD renders without access to the cluster, so it needs existingSecret instead.
   password: ""
   # Name of a Secret with the keys username and password, to use instead of these values.
   existingSecret: ""
 
-# Users, virtual hosts, queues, policies and the rest, as RabbitMQ and Quorate export them. Nodes import them when they start, if they have changed since.
+# Users, virtual hosts, queues, policies and so on, in the export format of RabbitMQ and Quorate. Nodes import them at startup if they have changed.
 definitions:
-  # The document as a map, or as text: --set-file definitions.inline=definitions.json. A change restarts the nodes, one after the other.
+  # The document as a map, or as text: --set-file definitions.inline=definitions.json. A change causes a rolling restart.
   inline: null
-  # Name of a Secret that has the document, to use instead of inline.
+  # Name of a Secret that contains the document, to use instead of inline.
   existingSecret: ""
-  # Name of a ConfigMap that has it.
+  # Name of a ConfigMap that contains the document.
   existingConfigMap: ""
-  # The key that the document has there.
+  # The document's key in that Secret or ConfigMap.
   key: definitions.json
 
-# TLS between the nodes, which show each other their certificates. New ones are in use within two minutes, without a restart.
+# Mutual TLS between the nodes. New certificates are loaded within two minutes, without a restart.
 peerTls:
-  # Without it, whoever reaches port 25672 can change the cluster.
+  # If disabled, anyone who can reach port 25672 controls the cluster.
   enabled: true
-  # Accepts nodes without TLS, or with certificates of another authority, too. To change a running cluster, upgrade with this first, and without it last.
+  # Also accepts peers without TLS, or with certificates from another CA. Enable this before changing TLS in a running cluster, and disable it afterwards.
   optional: false
-  # Name of a Secret with tls.crt, tls.key and ca.crt, valid for *.RELEASE-quorate-nodes.NAMESPACE.svc, for servers and for clients. Empty: Helm makes
-  # certificates for ten years, and keeps them at upgrades. Argo CD needs this or certManager.
+  # Name of a Secret with tls.crt, tls.key and ca.crt, valid for *.RELEASE-quorate-nodes.NAMESPACE.svc, for server and client authentication. Empty: Helm generates
+  # certificates that are valid for ten years, and keeps them across upgrades. Argo CD needs this or certManager.
   existingSecret: ""
-  # Has cert-manager make the certificates.
+  # Issues the certificates with cert-manager.
   certManager:
-    # Empty name: it is not asked. The issuer has to have an authority of its own (not ACME).
+    # An empty name disables cert-manager. The issuer must have its own CA (not ACME).
     issuerRef: { name: "", kind: Issuer, group: cert-manager.io }
     # How long a certificate is valid.
     duration: 2160h
-    # How long before its end it is replaced.
+    # How long before expiry a certificate is renewed.
     renewBefore: 720h
 
 # TLS for clients: AMQP on port 5671, HTTP on port 15671.
 tls:
   # Whether to listen on these ports.
   enabled: false
-  # Whether to serve clients without TLS, too (ports 5672 and 15672).
+  # Whether to also serve clients without TLS (ports 5672 and 15672).
   plaintext: true
-  # Whether clients show certificates: none, requested (one that is shown must be valid) or required.
+  # Client certificates: none, requested (optional, but verified if presented) or required.
   clientCertificates: none
-  # Further names and addresses by which clients know the cluster, for a certificate that Helm or cert-manager makes.
+  # Additional host names and IP addresses (SANs) for a certificate generated by Helm or cert-manager.
   names: []
-  # Name of a Secret with tls.crt and tls.key, and with ca.crt if clients show certificates or plaintext is off. Empty: Helm makes a certificate, as above.
+  # Name of a Secret with tls.crt and tls.key, and with ca.crt if clients present certificates or plaintext is off. Empty: Helm generates a certificate, as above.
   existingSecret: ""
-  # Has cert-manager make the certificate, with the same fields as above.
+  # Issues the certificate with cert-manager, with the same fields as above.
   certManager:
     issuerRef: { name: "", kind: Issuer, group: cert-manager.io }
     duration: 2160h
@@ -91,128 +91,128 @@ tls:
 persistence:
   # To enlarge the volumes of a release, see docs/how-to/run-on-kubernetes.md.
   size: 10Gi
-  # Empty: the default class. Take local SSDs: each confirm waits for the disk.
+  # Empty: the default class. Prefer local SSDs, because every confirm waits for a disk sync.
   storageClass: ""
-  # How the volume can be attached.
+  # Access modes of the PersistentVolumeClaims.
   accessModes: [ReadWriteOnce]
-  # Annotations of the claims.
+  # Annotations for the PersistentVolumeClaims.
   annotations: {}
-  # What becomes of the volumes when the release is uninstalled: Retain or Delete.
+  # What happens to the volumes when the release is uninstalled: Retain or Delete.
   whenDeleted: Retain
-  # What becomes of the volumes of nodes that leave: Retain or Delete.
+  # What happens to the volumes of nodes removed by scaling down: Retain or Delete.
   whenScaled: Retain
 
-# For each node. Publishers are blocked above 60 % of the memory limit. docs/explanation/sizing.md says what takes how much.
+# Requests and limits for each node. Publishers are blocked above 60 % of the memory limit. See docs/explanation/sizing.md.
 resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 2Gi }
 
-# What clients connect to.
+# The Service that clients connect to.
 service:
   # ClusterIP, NodePort or LoadBalancer.
   type: ClusterIP
-  # Also lead to the stream protocol: port 5552, with TLS 5551. From outside of Kubernetes, set config.stream.advertised_host too.
+  # Also exposes the stream protocol: port 5552, or 5551 with TLS. For clients outside Kubernetes, also set config.stream.advertised_host.
   streams: false
-  # Such as what a cloud's load balancer needs to know.
+  # Annotations for the Service, such as cloud load balancer settings.
   annotations: {}
-  # Further fields of its spec, such as loadBalancerClass or externalTrafficPolicy.
+  # Additional fields of the Service spec, such as loadBalancerClass or externalTrafficPolicy.
   spec: {}
 
-# The HTTP API from outside of Kubernetes.
+# Exposes the management UI and the HTTP API outside Kubernetes.
 ingress:
-  # Whether to make an Ingress.
+  # Whether to create an Ingress.
   enabled: false
   # Empty: the default class.
   className: ""
-  # Such as what the controller needs to know.
+  # Annotations for the Ingress, such as controller settings.
   annotations: {}
   # Empty: any host.
   host: ""
-  # Where the API begins.
+  # The path prefix.
   path: /
   # Name of the Secret with the host's certificate. Empty: no TLS.
   tlsSecret: ""
 
-# Who may connect to which ports. Port 25672 is for nodes only.
+# Restricts access to the ports. Port 25672 is for nodes only.
 networkPolicy:
-  # Whether to make a NetworkPolicy.
+  # Whether to create a NetworkPolicy.
   enabled: true
-  # Who may connect to AMQP, as in a NetworkPolicy: [{ namespaceSelector: { matchLabels: { team: shop } } }]. Empty: everybody.
+  # Sources allowed to connect to AMQP, as in a NetworkPolicy: [{ namespaceSelector: { matchLabels: { team: shop } } }]. Empty: all sources.
   clients: []
-  # Who may connect to HTTP: administration, health and metrics. Empty: everybody.
+  # Sources allowed to connect to HTTP: administration, health and metrics. Empty: all sources.
   management: []
 
-# For Prometheus, by the kinds of its operator, and Grafana. Labels are those by which they find the objects.
+# Objects for the Prometheus Operator and Grafana. Set the labels that their selectors match.
 metrics:
-  # Fetches the metrics of all nodes, by their Service.
+  # Scrapes all nodes through their Service.
   serviceMonitor: { enabled: false, interval: 30s, labels: {} }
-  # The same without a Service. One of the two is enough.
+  # Scrapes the pods directly. Enable only one of the two monitors.
   podMonitor: { enabled: false, interval: 30s, labels: {} }
-  # Alerts.
+  # Alerting rules.
   rules: { enabled: false, labels: {} }
   # A dashboard, in a ConfigMap for Grafana's sidecar.
   dashboard: { enabled: false, labels: { grafana_dashboard: "1" }, annotations: {} }
 
 # For the messaging-topology-operator.
 topologyOperator:
-  # Makes the Secret RELEASE-quorate-topology, for connectionSecret in its objects.
+  # Creates the Secret RELEASE-quorate-topology, for connectionSecret in its objects.
   enabled: false
 
 # How many nodes Kubernetes may evict at once.
 podDisruptionBudget:
-  # Whether to make a budget.
+  # Whether to create a PodDisruptionBudget.
   enabled: true
-  # Empty: 1, or no budget for fewer than three nodes, which it would keep from ever being evicted. 0 keeps them all.
+  # Empty: 1, or no budget with fewer than three nodes, where it would block every eviction. 0 forbids evictions.
   maxUnavailable: null
 
 # What to do when nodes cannot be spread evenly: ScheduleAnyway or DoNotSchedule.
 spread:
-  # Over zones.
+  # Across zones.
   zones: ScheduleAnyway
-  # Over hosts.
+  # Across hosts.
   hosts: ScheduleAnyway
-  # Label of the pods that names their zone: the replicas of a queue are placed in different ones. Kubernetes 1.35 and later copies this one from the host.
+  # The pod label that holds the zone. A queue's replicas are placed in different zones. Kubernetes 1.35 and later copy this label from the host.
   zoneLabel: topology.kubernetes.io/zone
 
 # Labels of the hosts that may run nodes.
 nodeSelector: {}
-# Taints of hosts that nodes tolerate, as in a pod.
+# Tolerations, as in a pod spec.
 tolerations: []
-# Further rules about hosts, as in a pod.
+# Affinity rules, as in a pod spec.
 affinity: {}
-# Name of a priority class, so that other pods make room for nodes.
+# Name of a priority class, which lets these pods preempt others.
 priorityClassName: ""
 
-# Time for a node to hand over what it leads, before it is killed.
+# Time for a node to transfer leadership and shut down before it is killed.
 terminationGracePeriodSeconds: 300
-# After "kubectl scale" to fewer replicas, nodes that have been gone for so long are removed from the cluster; 0: never. Needs rbac.
+# After "kubectl scale" to fewer replicas, surplus nodes are removed from the cluster once they have been down this long. 0 disables removal. Requires rbac.create.
 removeAfterSeconds: 300
 
-# How often Kubernetes asks a node, and after how many failures it acts.
+# Probe intervals, timeouts and failure thresholds.
 probes:
-  # Until the node has its place in the cluster. It is restarted after a day only, as it may be others that it waits for.
+  # Passes once the node has joined the cluster. It allows a day, because the node may be waiting for other nodes.
   startup: { periodSeconds: 1, timeoutSeconds: 5, failureThreshold: 86400 }
-  # While clients can be sent to the node.
+  # Passes while the node can serve clients.
   ready: { periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 2 }
-  # While its process answers at all; else it is restarted. Other nodes do not matter.
+  # Passes while the process responds, regardless of other nodes. A failure restarts the container.
   live: { periodSeconds: 10, timeoutSeconds: 10, failureThreshold: 6 }
 
-# Whom the nodes are to Kubernetes.
+# The ServiceAccount of the pods.
 serviceAccount:
-  # Whether the chart makes it.
+  # Whether to create the ServiceAccount.
   create: true
-  # Empty: named as the release, or "default" without create.
+  # Empty: named after the release, or "default" if create is false.
   name: ""
-  # Such as a role in a cloud.
+  # Annotations for the ServiceAccount, such as a cloud IAM role.
   annotations: {}
 
-# What the nodes may do in Kubernetes.
+# The nodes' permissions in the Kubernetes API.
 rbac:
-  # Lets them note the identity of their cluster in a ConfigMap, and see how many replicas there are to be. Without it, a node that has lost its disk relies on the
-  # other nodes alone, and members are removed by hand.
+  # Lets nodes record the cluster id in a ConfigMap and read the desired number of replicas. If disabled, a node that has lost its disk relies on the
+  # other nodes alone, and members must be removed manually.
   create: true
 
-# Of the pods. This and the next fit the pod security standard "restricted". On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
+# The pods' security context. Both contexts meet the "restricted" Pod Security Standard. On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -220,35 +220,35 @@ podSecurityContext:
   fsGroup: 65532
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: { type: RuntimeDefault }
-# Of the containers.
+# The containers' security context.
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: { drop: [ALL] }
 
-# Further labels of the pods.
+# Additional labels for the pods.
 podLabels: {}
-# Further annotations of the pods.
+# Additional annotations for the pods.
 podAnnotations: {}
-# Further variables of the nodes, as in a container: [{ name: TZ, value: UTC }].
+# Additional environment variables, as in a container spec: [{ name: TZ, value: UTC }].
 extraEnv: []
-# Secrets and ConfigMaps with further variables, as in a container.
+# Secrets and ConfigMaps with additional environment variables, as in a container spec.
 extraEnvFrom: []
-# Further volumes, as in a pod.
+# Additional volumes, as in a pod spec.
 extraVolumes: []
-# Where the nodes have them, as in a container.
+# Additional volume mounts, as in a container spec.
 extraVolumeMounts: []
-# Containers that run before the node, as in a pod.
+# Init containers, as in a pod spec.
 initContainers: []
-# Containers that run beside the node, as in a pod.
+# Sidecar containers, as in a pod spec.
 extraContainers: []
 
-# Changes any object that the chart makes: maps in merge are merged into it (null removes a key), then the operations of patch (add, remove, replace) are done.
+# Modifies any object of the chart. First merge is merged into it (null removes a key), then the JSON Patch in patch (add, remove, replace) is applied.
 #   overrides:
 #     statefulSet:
 #       merge: { spec: { revisionHistoryLimit: 3 } }
 #       patch: [{ op: add, path: /spec/template/spec/containers/0/args/-, value: --log-filter=debug }]
 overrides: {}
 
-# Further objects, as maps or as text, with templates of Helm.
+# Additional objects, as maps or strings. They may contain Helm templates.
 extraObjects: []

@@ -2,7 +2,7 @@
 {{- define "quorate.guards" -}}
 {{- $wrong := list -}}
 {{- if regexMatch "^[0-9]" (include "quorate.fullname" .) -}}
-  {{- $wrong = append $wrong "fullnameOverride: the names of Services cannot begin with a digit, as that of this release does; set another beginning" -}}
+  {{- $wrong = append $wrong "fullnameOverride: Service names cannot begin with a digit; set this value to a name that begins with a letter" -}}
 {{- end -}}
 {{- range $section := list "peerTls" "tls" -}}
   {{- with get $.Values $section -}}
@@ -12,15 +12,15 @@
   {{- end -}}
 {{- end -}}
 {{- if not (or .Values.tls.plaintext .Values.tls.enabled) -}}
-  {{- $wrong = append $wrong "tls: without plaintext nobody could connect; set tls.enabled, too" -}}
+  {{- $wrong = append $wrong "tls: plaintext and TLS are both disabled, so no client could connect; set tls.enabled or tls.plaintext" -}}
 {{- end -}}
 {{- with .Values.definitions -}}
   {{- if gt (len (compact (list (empty .inline | ternary "" "inline") .existingSecret .existingConfigMap))) 1 -}}
-    {{- $wrong = append $wrong "definitions: set one of inline, existingSecret and existingConfigMap" -}}
+    {{- $wrong = append $wrong "definitions: set only one of inline, existingSecret and existingConfigMap" -}}
   {{- end -}}
   {{- if and (kindIs "string" .inline) .inline -}}
     {{- with fromJson .inline -}}
-      {{- if hasKey . "Error" }}{{ $wrong = append $wrong (printf "definitions.inline: this is no JSON document: %s" .Error) }}{{ end -}}
+      {{- if hasKey . "Error" }}{{ $wrong = append $wrong (printf "definitions.inline: not valid JSON: %s" .Error) }}{{ end -}}
     {{- end -}}
   {{- end -}}
 {{- end -}}
@@ -28,7 +28,7 @@
   {{- $wrong = append $wrong "podDisruptionBudget.maxUnavailable: a queue has three replicas, and stops when two of them are evicted; set 1 or 0" -}}
 {{- end -}}
 {{- if and .Values.topologyOperator.enabled (not (include "quorate.credentials" . | fromJson).password) -}}
-  {{- $wrong = append $wrong (printf "topologyOperator: the Secret %s cannot be read here; without topologyOperator.enabled, make one with uri, username and password yourself" .Values.auth.existingSecret) -}}
+  {{- $wrong = append $wrong (printf "topologyOperator: the Secret %s cannot be read while rendering; disable topologyOperator.enabled, and create a Secret with uri, username and password yourself" .Values.auth.existingSecret) -}}
 {{- end -}}
 {{- $wrong = concat $wrong (include "quorate.volumeGuard" . | fromJsonArray) (include "quorate.lookupGuard" . | fromJsonArray) -}}
 {{- if $wrong }}{{ fail (printf "\n\n- %s\n" (join "\n- " $wrong)) }}{{ end -}}
@@ -42,11 +42,11 @@
 {{- range lookup "apps/v1" "StatefulSet" .Release.Namespace $name | default dict | dig "spec" "volumeClaimTemplates" list -}}
   {{- $size := .spec.resources.requests.storage -}}
   {{- if and (eq .metadata.name "data") (ne (include "quorate.bytes" $size) (include "quorate.bytes" $.Values.persistence.size)) -}}
-    {{- $why := printf "persistence.size: the volumes have %s, and a StatefulSet cannot change that." $size -}}
+    {{- $why := printf "persistence.size: the volumes are %s, and a StatefulSet cannot resize them." $size -}}
     {{- $enlarge := printf "kubectl patch pvc -n %s data-%s-0 -p '{\"spec\":{\"resources\":{\"requests\":{\"storage\":\"%v\"}}}}'" $.Release.Namespace $name $.Values.persistence.size -}}
     {{- $delete := printf "kubectl delete statefulset -n %s %s --cascade=orphan" $.Release.Namespace $name -}}
     {{- $what := "Enlarge each volume, delete the StatefulSet without its pods, and upgrade again:" -}}
-    {{- $wrong = append $wrong (printf "%s %s\n    %s    # and so on\n    %s" $why $what $enlarge $delete) -}}
+    {{- $wrong = append $wrong (printf "%s %s\n    %s    # repeat for each node\n    %s" $why $what $enlarge $delete) -}}
   {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -69,7 +69,7 @@ Argo CD renders without asking the cluster, so what Helm generates would be new 
 {{- $wrong := list -}}
 {{- if .Capabilities.APIVersions.Has "argoproj.io/v1alpha1/Application" -}}
   {{- if not (or (lookup "v1" "Namespace" "" .Release.Namespace) (lookup "v1" "Namespace" "" "default")) -}}
-    {{- $why := "Argo CD would generate it anew at each rendering" -}}
+    {{- $why := "Argo CD would otherwise generate new secrets on every render" -}}
     {{- if not (or .Values.auth.existingSecret .Values.auth.password) -}}
       {{- $wrong = append $wrong (printf "auth: set existingSecret, a Secret with the keys username and password: %s" $why) -}}
     {{- end -}}

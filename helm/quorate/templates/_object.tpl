@@ -5,7 +5,7 @@ Renders an object with what `overrides` says of it: (list $ "statefulSet" text).
 {{- $root := index . 0 -}}
 {{- $name := index . 1 -}}
 {{- $object := index . 2 | fromYaml -}}
-{{- if hasKey $object "Error" }}{{ fail (printf "%s is no YAML: %s" $name $object.Error) }}{{ end -}}
+{{- if hasKey $object "Error" }}{{ fail (printf "%s is not valid YAML: %s" $name $object.Error) }}{{ end -}}
 {{- $override := dig $name dict $root.Values.overrides -}}
 {{- include "quorate.merge" (list $object (default dict $override.merge)) -}}
 {{- range $operation := default list $override.patch -}}
