@@ -18,10 +18,10 @@ pub(crate) fn command(folder: &Path, rest: &str) -> String {
 
 pub(crate) fn authority(folder: &Path, files: &Pair, until: OffsetDateTime) -> String {
     format!(
-        "{certificate}  the authority, valid until {until}: goes to every node and every client
-{key}  its private key: whoever has it can make themselves a node or a user, so keep it off the nodes
+        "{certificate}  the CA certificate, valid until {until}: copy it to every node and client
+{key}  its private key: anyone who has it can impersonate a node or a user, so keep it off the nodes
 
-Next, for each node with all names and addresses that clients use for it, and for each client:
+Next, create a certificate for each node, with all names and addresses that clients use for it, and for each client:
   {node}
   {client}
 ",
@@ -39,7 +39,7 @@ pub(crate) fn node(folder: &Path, files: &Pair, until: OffsetDateTime) -> String
         "{}  the node's certificate, valid until {}
 {}  its private key
 
-Next: copy both and {} to the node, and name them in its configuration:
+Next: copy both and {} to the node, and set them in its configuration:
 
 [tls]
 certificate = {certificate}
@@ -49,7 +49,7 @@ ca = {ca}
 [peer_tls]
 mode = \"required\"    # between nodes; \"optional\" while nodes without TLS are running
 
-Clients connect to port 5671 and trust {}. A node reads new files in these places by itself.
+Clients connect to port 5671 and trust {}. A node reloads these files automatically when they change.
 ",
         files.certificate.display(),
         date(until),
@@ -85,7 +85,7 @@ client_certificates = \"requested\"
 [auth]
 mechanisms = [\"PLAIN\", \"AMQPLAIN\", \"EXTERNAL\"]
 
-and make the user that the certificate names:
+and create the user that the certificate names:
   quorate ctl users add {user} --without-password
   quorate ctl permissions set {user} '.*' '.*' '.*'
 ",
@@ -96,14 +96,14 @@ and make the user that the certificate names:
 
 pub(crate) fn revoked(list: &Path, count: usize) -> String {
     format!(
-        "{}  the list of revoked certificates, with {count} of them
+        "{}  the certificate revocation list; revoked certificates: {count}
 
-Next: copy it to all nodes, and name it in their configuration:
+Next: copy it to all nodes, and set it in their configuration:
 
 [tls]
 revoked = [{}]
 
-A node reads a new list in this place by itself. Connections that are open stay open.
+A node reloads the list automatically when it changes. Existing connections stay open.
 ",
         list.display(),
         path(list),

@@ -27,13 +27,13 @@ const HERE: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 /// Makes certificates in a folder.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// Folder with the authority and with all that it signs
+    /// Directory for the CA and the certificates that it signs
     #[arg(long, global = true, value_name = "DIR", default_value = "certs")]
     dir: PathBuf,
-    /// Make new files in the place of those that exist
+    /// Overwrite existing files
     #[arg(long, global = true)]
     replace: bool,
-    /// How long it is valid, in days; 3653 for an authority, 397 for others unless it is set
+    /// Validity in days [default: 3653 for a CA, 397 for other certificates]
     // A node or client is renewed each year, with a month to spare. Nobody wants to replace an authority that often.
     #[arg(long, global = true, value_parser = clap::value_parser!(u32).range(1..=36_500))]
     days: Option<u32>,
@@ -43,30 +43,30 @@ pub struct Args {
 
 #[derive(Clone, Debug, Subcommand)]
 enum What {
-    /// Makes the authority that signs all other certificates: ca.pem, which everyone may have, and ca.key, which nobody else may
+    /// Creates the CA that signs all other certificates: ca.pem, which is public, and ca.key, which must be kept secret
     Ca {
-        /// What the authority is called [default: Quorate CA and the time]
+        /// The CA's common name [default: Quorate CA and the current time]
         #[arg(long)]
         name: Option<String>,
     },
-    /// Makes a node's certificate, for clients and for other nodes: NAME.pem and NAME.key
+    /// Creates a node's certificate, for connections from clients and other nodes: NAME.pem and NAME.key
     Node {
         /// The node's name, as in node.name
         name: String,
-        /// What clients call the machine: names, also *.example.org, and IP addresses. localhost is always among them
+        /// Host names (wildcards such as *.example.org are allowed) and IP addresses that clients connect to. localhost is always included
         names: Vec<String>,
     },
-    /// Makes a certificate that a client can log in with: NAME.pem and NAME.key
+    /// Creates a certificate that a client can log in with: NAME.pem and NAME.key
     Client {
         /// The client's name: the certificate's common name
         name: String,
-        /// Other names: an e-mail address, a DNS name or a URI
+        /// Subject alternative names: e-mail addresses, DNS names or URIs
         names: Vec<String>,
-        /// Organisation that stands beside the name
+        /// Organization (O) in the certificate's subject
         #[arg(long, visible_alias = "organisation")]
         organization: Option<String>,
     },
-    /// Takes certificates back that are lost or stolen: adds them to the list in revoked.pem
+    /// Revokes certificates by adding them to the revocation list in revoked.pem
     Revoke {
         /// Names of nodes or clients, or paths of their certificates
         #[arg(required = true)]
@@ -125,7 +125,7 @@ fn make_authority(args: &Args, name: Option<&str>) -> anyhow::Result<String> {
 fn sign(args: &Args, name: &str, mut request: Request) -> anyhow::Result<(Pair, OffsetDateTime)> {
     let files = Pair::new(&args.dir, name)?;
     if name.eq_ignore_ascii_case(AUTHORITY) {
-        bail!("'{name}' is the name of the authority's files: choose another");
+        bail!("'{name}' is reserved for the CA's files: choose another name");
     }
     let authority = load(&args.dir)?;
     if let Some(days) = args.days {
@@ -164,17 +164,17 @@ fn load(folder: &Path) -> anyhow::Result<Authority> {
     let files = Pair::new(folder, AUTHORITY)?;
     let read = |path: &Path| {
         if !path.exists() {
-            bail!("there is no {}: `{}` makes an authority", path.display(), advice::command(folder, "ca"));
+            bail!("there is no {}: create a CA with `{}`", path.display(), advice::command(folder, "ca"));
         }
         fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
     };
     let (certificate, key) = (read(&files.certificate)?, read(&files.key)?);
     let authority = Authority::load(&certificate, &key)
-        .with_context(|| format!("{} and {} do not work", files.certificate.display(), files.key.display()))?;
+        .with_context(|| format!("cannot use {} and {} as a CA", files.certificate.display(), files.key.display()))?;
     let until = authority.lifetime().until;
     if until < OffsetDateTime::now_utc() + Duration::HOUR {
         bail!(
-            "the authority in {} is valid until {} only: make a new one in another folder, with `{}`",
+            "the CA in {} is valid only until {}: create a new one in another directory with `{}`",
             files.certificate.display(),
             date(until),
             advice::command(Path::new("new-certs"), "ca")

@@ -29,7 +29,9 @@ impl Pair {
     pub(crate) fn new(folder: &Path, name: &str) -> anyhow::Result<Self> {
         let is_file_name = !name.is_empty() && !name.starts_with('.') && !name.contains(['/', '\\', '\0']);
         if !is_file_name {
-            bail!("'{name}' cannot be the name of a file: give another name first, and this one behind it");
+            bail!(
+                "'{name}' cannot be used as a file name: give another name first, and this one as an additional name"
+            );
         }
         let at = |ending| folder.join(format!("{name}.{ending}"));
         Ok(Pair { certificate: at("pem"), key: at("key") })
@@ -38,13 +40,10 @@ impl Pair {
     /// Writes both, or neither when one exists and is not to be replaced.
     pub(crate) fn write(&self, certificate: &str, key: &str, replaces: bool) -> anyhow::Result<()> {
         if let Some(there) = [&self.key, &self.certificate].into_iter().find(|path| !replaces && is_there(path)) {
-            bail!(
-                "{} exists: --replace makes a new one in its place, --dir puts it into another folder",
-                there.display()
-            );
+            bail!("{} exists: --replace overwrites it, --dir selects another directory", there.display());
         }
         let folder = self.key.parent().unwrap_or_else(|| Path::new("."));
-        fs::create_dir_all(folder).with_context(|| format!("cannot make the folder {}", folder.display()))?;
+        fs::create_dir_all(folder).with_context(|| format!("cannot create the directory {}", folder.display()))?;
         // The key first: a node that looks for new certificates reads both when the certificate changes.
         write(&self.key, key, true)?;
         write(&self.certificate, certificate, false)

@@ -62,7 +62,7 @@ fn a_certificate_has_each_name_once() {
     let v6 = "[0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1]";
     assert_eq!(names(&signed.certificate), ["node1", "[10, 0, 0, 1]", "*.example.org", v6, "a@example.org"]);
     let error = authority.sign(&Request::client("alice").names(["a b"])).unwrap_err();
-    assert_eq!(error.to_string(), r#""a b" is no DNS name, IP address, e-mail address or URI"#);
+    assert_eq!(error.to_string(), r#""a b" is not a DNS name, IP address, e-mail address or URI"#);
 }
 
 #[test]

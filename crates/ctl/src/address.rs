@@ -53,7 +53,7 @@ pub(crate) fn is_address(word: &str) -> bool {
 }
 
 fn with_port(text: &str, usual: u16) -> Result<String, String> {
-    let wrong = || Err("it has to be an address such as 10.0.0.1, node1:15672 or [::1]:15672".to_owned());
+    let wrong = || Err("it must be an address such as 10.0.0.1, node1:15672 or [::1]:15672".to_owned());
     if text.contains('@') {
         return wrong();
     }
@@ -131,12 +131,12 @@ mod tests {
     #[test]
     fn what_is_no_address_is_refused_in_words() {
         for (text, why) in [
-            ("", "it has to be an address"),
-            (":15672", "it has to be an address"),
-            ("rabbit@host", "it has to be an address"),
-            ("a b", "it has to be an address"),
-            ("[::1", "it has to be an address"),
-            ("[::1]15672", "it has to be an address"),
+            ("", "it must be an address"),
+            (":15672", "it must be an address"),
+            ("rabbit@host", "it must be an address"),
+            ("a b", "it must be an address"),
+            ("[::1", "it must be an address"),
+            ("[::1]15672", "it must be an address"),
             ("host:", "'' is not a port"),
             ("host:amqp", "'amqp' is not a port"),
             ("host:0", "'0' is not a port"),

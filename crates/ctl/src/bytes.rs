@@ -35,7 +35,7 @@ pub(crate) fn parse(text: &str) -> Option<u64> {
 
 /// Parses an amount as [`parse`] does, and says in words, for clap, what an amount looks like.
 pub(crate) fn parsed(text: &str) -> Result<u64, String> {
-    parse(text).ok_or_else(|| "it has to be an amount of bytes such as 2147483648, 2GiB or 2GB".to_owned())
+    parse(text).ok_or_else(|| "it must be an amount of bytes such as 2147483648, 2GiB or 2GB".to_owned())
 }
 
 #[cfg(test)]

@@ -30,10 +30,10 @@ const USAGE: u8 = 2;
 pub struct Args {
     #[command(flatten)]
     target: Target,
-    /// Format of lists
+    /// Output format for lists
     #[arg(long, global = true, value_enum, default_value_t)]
     format: Format,
-    /// Virtual host of the object that the command is about
+    /// Virtual host that the command applies to
     #[arg(long, global = true)]
     vhost: Option<String>,
     #[command(subcommand)]
@@ -45,58 +45,58 @@ pub struct Args {
 pub(crate) enum Topic {
     /// Shows the state of the node
     Status,
-    /// The nodes of the cluster
+    /// Lists the nodes of the cluster
     Nodes,
-    /// Follows memory, disk, rates and the busiest queues
+    /// Shows a live view of memory, disk, message rates and the busiest queues
     Top(top::Top),
     /// Shows the members of the cluster; adds, removes and drains nodes; moves leaders
     #[command(subcommand)]
     Cluster(Cluster),
-    /// Alarms in effect
+    /// Lists active alarms
     Alarms,
-    /// Virtual hosts
+    /// Manages virtual hosts
     #[command(subcommand)]
     Vhosts(Vhosts),
-    /// Users, their passwords and tags
+    /// Manages users, their passwords and tags
     #[command(subcommand)]
     Users(Users),
-    /// What users may do in virtual hosts
+    /// Manages the permissions of users in virtual hosts
     #[command(subcommand)]
     Permissions(Permissions),
-    /// What users may do with the routing keys of topic exchanges
+    /// Manages permissions on the routing keys of topic exchanges
     #[command(subcommand)]
     TopicPermissions(TopicPermissions),
-    /// Policies, and with --operator operator policies
+    /// Manages policies and, with --operator, operator policies
     #[command(subcommand)]
     Policies(Policies),
-    /// Limits of virtual hosts and users
+    /// Manages the limits of virtual hosts, users and the node
     #[command(subcommand)]
     Limits(Limits),
-    /// Runtime parameters of virtual hosts and of the whole cluster
+    /// Manages runtime parameters and global parameters
     #[command(subcommand)]
     Parameters(Parameters),
-    /// Queues
+    /// Manages queues
     #[command(subcommand)]
     Queues(Queues),
-    /// Exchanges
+    /// Manages exchanges
     #[command(subcommand)]
     Exchanges(Exchanges),
-    /// Bindings
+    /// Lists bindings
     #[command(subcommand)]
     Bindings(Bindings),
-    /// Connections of clients
+    /// Lists and closes client connections
     #[command(subcommand)]
     Connections(Connections),
-    /// Channels of clients
+    /// Lists channels
     #[command(subcommand)]
     Channels(Channels),
-    /// Consumers
+    /// Lists consumers
     #[command(subcommand)]
     Consumers(Consumers),
-    /// Exports and imports everything that is declared, as RabbitMQ's JSON document
+    /// Exports and imports definitions in RabbitMQ's JSON format
     #[command(subcommand)]
     Definitions(Definitions),
-    /// The keys that sign deliveries
+    /// Manages the keys that sign deliveries
     #[command(subcommand)]
     Keys(senders::Keys),
     /// Checks that stored messages were not altered

@@ -14,14 +14,14 @@ use crate::terminal::{laid_out, visible};
 /// How a list is printed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
-    /// For people.
+    /// A human-readable table.
     #[default]
     Table,
-    /// For programs.
+    /// JSON, for scripts.
     Json,
     /// Comma-separated values.
     Csv,
-    /// Tab-separated values with a line of titles.
+    /// Tab-separated values with a header line.
     Tabs,
 }
 

@@ -16,10 +16,10 @@ use ureq::tls::{Certificate, ClientCert, PemItem, PrivateKey, RootCerts, TlsConf
 /// Files in PEM for connections with TLS.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub(crate) struct Certificates {
-    /// PEM file with the authority that signed the node's certificate, for https://
+    /// PEM file with the CA that signed the node's certificate, for https://
     #[arg(id = "target-ca", long = "ca", global = true, value_name = "FILE", env = "QUORATE_CTL_CA")]
     pub ca: Option<PathBuf>,
-    /// PEM file with a certificate to show to the node, if it requires one
+    /// PEM file with a client certificate, if the node requires one
     #[arg(
         id = "target-certificate",
         long = "certificate",
@@ -28,7 +28,7 @@ pub(crate) struct Certificates {
         env = "QUORATE_CTL_CERTIFICATE"
     )]
     pub certificate: Option<PathBuf>,
-    /// PEM file with its private key; without it the key is in the certificate's file
+    /// PEM file with the client certificate's private key; by default, the key is read from the certificate file
     #[arg(id = "target-key", long = "key", global = true, value_name = "FILE", env = "QUORATE_CTL_KEY")]
     pub key: Option<PathBuf>,
 }
@@ -61,7 +61,7 @@ impl Certificates {
         }
         let ca = self.authority().ok_or_else(|| {
             format!(
-                "{node} needs --ca FILE (or QUORATE_CTL_CA) with the authority that signed the node's certificate, such as certs/ca.pem"
+                "{node} needs --ca FILE (or QUORATE_CTL_CA) with the CA that signed the node's certificate, such as certs/ca.pem"
             )
         })?;
         let authorities = certificates(ca)?;
@@ -88,7 +88,7 @@ fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, String> {
         _ => None,
     });
     let all = all.collect::<Vec<_>>();
-    if all.is_empty() { Err(format!("{} holds no certificate in PEM", path.display())) } else { Ok(all) }
+    if all.is_empty() { Err(format!("{} contains no certificate in PEM format", path.display())) } else { Ok(all) }
 }
 
 /// A certificate and its key. They are tried here, since the HTTP client would panic over a key of another certificate.
@@ -96,7 +96,11 @@ fn client(certificate: &Path, key: &Path) -> Result<ClientCert, String> {
     let chain = certificates(certificate)?;
     let bytes = read(key)?;
     let wrong = |why: &dyn std::fmt::Display| {
-        format!("{} and {} are no certificate and its private key: {why}", certificate.display(), key.display())
+        format!(
+            "cannot use {} and {} as a certificate and its private key: {why}",
+            certificate.display(),
+            key.display()
+        )
     };
     let own = PrivateKeyDer::from_pem_slice(&bytes).map_err(|error| wrong(&error))?;
     let ders = chain.iter().map(|one| CertificateDer::from(one.der().to_vec())).collect();

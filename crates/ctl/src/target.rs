@@ -25,7 +25,7 @@ const TOKEN_FILE: &str = "admin.token";
 // id, and would ask as the user that is spoken of. No text of the help, hence no documentation.
 #[derive(Clone, clap::Args)]
 pub struct Target {
-    /// The node's HTTP address: host, host:port or a URL; with --ca it is asked with TLS unless a URL says http://
+    /// The node's HTTP address: host, host:port or a URL; --ca enables TLS unless the URL starts with http://
     #[arg(
         id = "target-node",
         long = "node",
@@ -37,7 +37,7 @@ pub struct Target {
         value_parser = address::checked
     )]
     pub(crate) node: String,
-    /// User; without one, the command logs in with the token in the data directory
+    /// User name; by default, the command logs in with the token in the data directory
     #[arg(id = "target-user", long = "user", global = true, value_name = "USER", env = "QUORATE_CTL_USER")]
     pub(crate) user: Option<String>,
     /// The user's password

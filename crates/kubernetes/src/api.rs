@@ -21,7 +21,7 @@ const ANSWER_BYTES_MAX: u64 = 1024 * 1024;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// This is no pod, or one without a service account.
-    #[error("this process runs in no pod with a service account: {0}")]
+    #[error("this process is not running in a pod with a service account: {0}")]
     NoPod(String),
     /// The object is not there (404), or the service account is not allowed to see it any more (401, 403).
     #[error("{path}: {status}")]

@@ -11,7 +11,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// What the command takes.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Healthcheck {
-    /// What to ask
+    /// The check to run
     #[arg(value_enum, default_value_t = Question::Ready)]
     question: Question,
     #[command(flatten)]
@@ -23,9 +23,9 @@ pub struct Healthcheck {
 enum Question {
     /// Whether the node has found its cluster and opened its data
     Startup,
-    /// Whether clients can be sent to it
+    /// Whether the node can serve clients
     Ready,
-    /// Whether the process answers at all, however the cluster is
+    /// Whether the process responds, regardless of the cluster's state
     Live,
 }
 

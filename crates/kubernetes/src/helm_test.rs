@@ -23,7 +23,7 @@ const MESSAGES: &str = "1000";
 /// What the command takes.
 #[derive(Clone, Debug, clap::Args)]
 pub struct HelmTest {
-    /// Where AMQP clients connect: amqp://HOST:PORT or amqps://HOST:PORT; the user is the one that administers
+    /// AMQP address to test: amqp://HOST:PORT or amqps://HOST:PORT; the credentials are those of --user and --password
     #[arg(
         long,
         value_name = "URI",
@@ -55,7 +55,10 @@ impl HelmTest {
         println!("the nodes are ready");
         let variable = |name: &str| env::var(name).unwrap_or_default();
         let (user, password) = (variable("QUORATE_CTL_USER"), variable("QUORATE_CTL_PASSWORD"));
-        ensure!(!user.is_empty(), "QUORATE_CTL_USER and QUORATE_CTL_PASSWORD have to name an administrator");
+        ensure!(
+            !user.is_empty(),
+            "QUORATE_CTL_USER and QUORATE_CTL_PASSWORD must be set to an administrator's credentials"
+        );
         let name = format!("helm-test-{}", std::process::id());
         let uri = self.uri(&user, &password)?;
         let pattern = format!("{name}-%d");
@@ -74,13 +77,13 @@ impl HelmTest {
         client.put(&path, &json!({ "password": password, "tags": "" })).context("cannot create a user")?;
         let uri = self.uri(name, &password)?;
         let declared = load(&["declare", "--uri", &uri, "--count", "1", "--connections", "1"]).await;
-        client.delete(&path, None).context("cannot delete the user again")?;
+        client.delete(&path, None).context("cannot delete the test user")?;
         match declared {
             Ok(_) => bail!("a user without permissions could declare a queue"),
             Err(error) => {
                 let text = format!("{error:#}");
                 let is_refusal = ["refused", "NOT_ALLOWED"].iter().any(|word| text.contains(word));
-                ensure!(is_refusal, "a user without permissions was not refused, but: {text}");
+                ensure!(is_refusal, "a user without permissions failed with an unexpected error: {text}");
                 Ok(())
             }
         }
@@ -88,7 +91,7 @@ impl HelmTest {
 
     /// The address for a user.
     fn uri(&self, user: &str, password: &str) -> Result<String> {
-        let (scheme, host) = self.amqp.split_once("://").context("the address for AMQP has to begin with amqp://")?;
+        let (scheme, host) = self.amqp.split_once("://").context("the AMQP address must begin with amqp://")?;
         let ca = env::var("QUORATE_CTL_CA").ok().filter(|ca| scheme == "amqps" && !ca.is_empty());
         let query = ca.map(|ca| format!("?cacertfile={ca}")).unwrap_or_default();
         Ok(format!("{scheme}://{}:{}@{}{query}", part(user), part(password), host.trim_end_matches('/')))
@@ -96,6 +99,6 @@ impl HelmTest {
 }
 
 async fn load(words: &[&str]) -> Result<ExitCode> {
-    let load = Load::try_parse_from(["perf"].iter().chain(words)).context("the address for AMQP cannot be used")?;
+    let load = Load::try_parse_from(["perf"].iter().chain(words)).context("the AMQP address is invalid")?;
     perf::run(load.args).await
 }

@@ -27,7 +27,7 @@ const FAILURES_MAX: u32 = 5;
 /// What the command takes.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Prestop {
-    /// How long it may take; afterwards the pod is stopped all the same
+    /// Maximum time to wait; after that, the pod is stopped anyway
     #[arg(long, value_name = "TIME", value_parser = parse, default_value = "240s")]
     within: Duration,
     #[command(flatten)]
@@ -79,7 +79,7 @@ fn fate() -> Fate {
             fate_of(size, ordinal(&variable("QUORATE_NODE_NAME"), &prefix))
         }
         Err(error) => {
-            println!("cannot see whether this pod comes back: {error}");
+            println!("cannot determine whether this pod will be restarted: {error}");
             Fate::Returns
         }
     }
@@ -96,7 +96,7 @@ fn fate_of(size: Size, ordinal: Option<u64>) -> Fate {
 /// Gives the node's replicas to others and removes it from the cluster. Returns whether that was done in time.
 fn leave(client: &Client, end: Instant) -> bool {
     let name = env::var("QUORATE_NODE_NAME").unwrap_or_default();
-    println!("this pod does not come back: its replicas move to other nodes");
+    println!("this pod will not be restarted: moving its replicas to other nodes");
     let order = format!("cluster/nodes/{}/decommission", part(&name));
     let has_left = wait(end, || {
         if is_removed(client.health("startup")) {
@@ -134,13 +134,13 @@ fn wait_for_others(client: &Client, end: Instant) -> bool {
         (Err(error), _) | (_, Err(error)) => {
             if error.to_string() != reported {
                 reported = error.to_string();
-                println!("cannot see whether the cluster needs this node: {reported}");
+                println!("cannot determine whether the cluster needs this node: {reported}");
             }
             failures = if has_not_started(client.health("startup")) { failures + 1 } else { 0 };
-            (failures >= FAILURES_MAX).then_some("this node does not answer: nobody can need it")
+            (failures >= FAILURES_MAX).then_some("this node does not answer, there is nothing to wait for")
         }
     });
-    println!("{}", done.unwrap_or("the other nodes are not back in time, this one stops all the same"));
+    println!("{}", done.unwrap_or("the other nodes did not come back in time, stopping this node anyway"));
     done.is_some()
 }
 
@@ -160,7 +160,7 @@ fn why_not_to_wait(check: &Value, cluster: &Value) -> Option<&'static str> {
     }
     let is_back = members(cluster)?.iter().all(|member| member.is_live && member.state != "joining");
     // Two nodes, for example: no group has a majority without one of them, however long it waits.
-    (is_back && cluster["waiting"].is_null()).then_some("all nodes are up, waiting for more would change nothing")
+    (is_back && cluster["waiting"].is_null()).then_some("all nodes are up, there is nothing more to wait for")
 }
 
 #[cfg(test)]

@@ -19,13 +19,13 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// What the command takes.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ScaleDown {
-    /// How many nodes are to stay
+    /// Number of nodes to keep
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     to: u64,
-    /// The nodes' names without the number at their end, such as mq-quorate-
+    /// The node names without the trailing ordinal, such as mq-quorate-
     #[arg(long, value_name = "TEXT")]
     name_prefix: String,
-    /// How long it may take; when the time is up, the command fails, and the nodes go on leaving
+    /// Maximum time to wait; after that, the command fails, but the removal continues
     #[arg(long, value_name = "TIME", value_parser = parse, default_value = "10min")]
     within: Duration,
     #[command(flatten)]

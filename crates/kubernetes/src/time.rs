@@ -11,14 +11,14 @@ const ROUND: Duration = Duration::from_millis(500);
 /// Reads `240s`, `10min`, `1h`, `500ms`, or a number of seconds.
 pub(crate) fn parse(text: &str) -> Result<Duration, String> {
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let number: u64 = digits.parse().map_err(|_| format!("'{text}' is no time: write it as 240s or 10min"))?;
+    let number: u64 = digits.parse().map_err(|_| format!("'{text}' is not a duration: write it as 240s or 10min"))?;
     let seconds = |factor: u64| Duration::from_secs(number.saturating_mul(factor));
     match text.get(digits.len()..).unwrap_or_default() {
         "ms" => Ok(Duration::from_millis(number)),
         "" | "s" => Ok(seconds(1)),
         "m" | "min" => Ok(seconds(60)),
         "h" => Ok(seconds(3600)),
-        unit => Err(format!("'{unit}' is no unit of time: ms, s, min or h")),
+        unit => Err(format!("'{unit}' is not a unit of time: use ms, s, min or h")),
     }
 }
 

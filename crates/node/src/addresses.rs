@@ -33,14 +33,14 @@ pub(crate) fn all(what: &str, setting: &str) -> anyhow::Result<Vec<SocketAddr>> 
             _ => {
                 let mut found =
                     item.to_socket_addrs().with_context(|| format!("{what} = '{item}' is not an address"))?;
-                all.push(
-                    found.next().with_context(|| format!("{what} = '{item}' has no address: check the name in DNS"))?,
-                );
+                all.push(found.next().with_context(|| {
+                    format!("{what} = '{item}' does not resolve to an address: check the name in DNS")
+                })?);
             }
         }
     }
     if all.is_empty() {
-        bail!("{what} is empty: it has to be an address such as localhost:5672");
+        bail!("{what} is empty: it must be an address such as localhost:5672");
     }
     let mut unique = Vec::new();
     for address in all {

@@ -41,7 +41,7 @@ impl Certificates {
         let certificates = Certificates { clients, peers, known_as: vec![config.node.name.clone(), host.to_owned()] };
         for (whose, identity) in certificates.all() {
             if let Some(error) = identity.expired() {
-                tracing::error!(%error, "others will refuse this node's certificate");
+                tracing::error!(%error, "clients or other nodes will reject this node's certificate");
             }
             certificates.check_names(whose, identity);
         }
@@ -61,7 +61,7 @@ impl Certificates {
             tracing::error!(
                 whose,
                 file,
-                "the certificate names no host, so others will refuse it: make one with the names of this node"
+                "the certificate names no host, so it will be rejected: create one with this node's host names"
             );
         } else if whose == PEERS && !self.known_as.iter().any(|name| certificate.is_for(name)) {
             let (is_for, wanted) = (is_for.join(", "), self.known_as.join(" or "));

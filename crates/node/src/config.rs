@@ -246,7 +246,7 @@ impl AuthSection {
         let found = known.into_iter().find(|algorithm| algorithm.as_str() == self.password_hashing);
         found.with_context(|| {
             let names = known.map(Algorithm::as_str).join(", ");
-            format!("auth.password_hashing = '{}': it is one of {names}", self.password_hashing)
+            format!("auth.password_hashing = '{}': it must be one of {names}", self.password_hashing)
         })
     }
 
@@ -346,7 +346,7 @@ impl DefaultsSection {
             return Ok(None);
         }
         let known = QueueType::parse(self.queue_type.as_bytes());
-        let known = known.with_context(|| format!("defaults.queue_type: there is no type '{}'", self.queue_type))?;
+        let known = known.with_context(|| format!("defaults.queue_type: unknown queue type '{}'", self.queue_type))?;
         Ok(Some(known))
     }
 }
@@ -413,15 +413,15 @@ impl Config {
             );
         }
         if self.storage.checkpoint_entries == 0 {
-            bail!("storage.checkpoint_entries has to be at least 1");
+            bail!("storage.checkpoint_entries must be at least 1");
         }
         if !(self.memory.high_watermark > 0.0 && self.memory.high_watermark <= 1.0) {
             bail!(
-                "memory.high_watermark has to be a part of the memory, above 0 and at most 1, or a percentage; for an amount use memory.high_watermark_mb"
+                "memory.high_watermark must be a fraction above 0 and at most 1, or a percentage; for an absolute amount use memory.high_watermark_mb"
             );
         }
         if self.limits.frame_max != 0 && self.limits.frame_max < 4096 {
-            bail!("limits.frame_max has to be at least 4096, or 0 for no limit");
+            bail!("limits.frame_max must be at least 4096, or 0 for no limit");
         }
         if self
             .defaults
@@ -437,7 +437,7 @@ impl Config {
                 bail!("cluster.nodes names '{}' twice", node.name);
             }
             if let Some(other) = self.cluster.nodes[..index].iter().find(|other| other.peer == node.peer) {
-                bail!("cluster.nodes says that both '{}' and '{}' are at {}", other.name, node.name, node.peer);
+                bail!("cluster.nodes lists both '{}' and '{}' at {}", other.name, node.name, node.peer);
             }
         }
         Ok(())
@@ -449,7 +449,7 @@ pub(crate) fn resolve(what: &str, setting: &str) -> anyhow::Result<SocketAddr> {
     addresses::all(what, setting)?
         .into_iter()
         .next()
-        .with_context(|| format!("{what} = '{setting}' has no address: check the name in DNS"))
+        .with_context(|| format!("{what} = '{setting}' does not resolve to an address: check the name in DNS"))
 }
 
 #[cfg(test)]

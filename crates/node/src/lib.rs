@@ -48,27 +48,27 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Runs a node; without options it is a single node for clients on this machine, with its data in ./data
+    /// Runs a node; without options, a single node for local clients with its data in ./data
     Server(keys::Flags),
-    /// Turns one remaining node into a new cluster after a majority of nodes is lost for good. DATA THAT ONLY THE LOST NODES HAVE IS LOST
+    /// Turns one remaining node into a new cluster after a majority of nodes is permanently lost. DATA THAT ONLY THE LOST NODES HAVE IS LOST
     RecoverLostMajority(recover::Args),
     /// Administers a cluster: users, queues, policies, definitions and more
     Ctl(Box<ctl::Args>),
     /// Moves a damaged store aside, so that the node starts with an empty one and copies its data from the other nodes
     SetAside(set_aside::Args),
-    /// Makes an authority, and certificates for nodes and clients
+    /// Creates a CA, and certificates for nodes and clients
     Certs(certs::Args),
     /// Generates load and measures throughput and latency
     Perf(perf::CommandLine),
-    /// Asks the node on this machine how it is, for probes that run a command
+    /// Checks the health of the local node, for exec probes
     Healthcheck(kubernetes::Healthcheck),
-    /// Waits until the cluster can do without this node; a pod runs it before it is stopped
+    /// Waits until this node can stop without costing the cluster its quorum; used as a pod's preStop hook
     Prestop(kubernetes::Prestop),
-    /// Removes the nodes that a smaller number of pods leaves out
+    /// Removes the surplus nodes from the cluster before a StatefulSet is scaled down
     ScaleDown(kubernetes::ScaleDown),
-    /// Publishes and consumes as a client does, and checks that rights hold
+    /// Publishes and consumes test messages, and checks that permissions are enforced
     HelmTest(kubernetes::HelmTest),
-    /// Prints the completions of this command line for a shell
+    /// Prints a shell completion script
     Completions(manual::Completions),
     /// Writes manual pages into a directory
     Man(manual::Man),

@@ -140,7 +140,7 @@ fn directive(text: &str) -> anyhow::Result<String> {
             Some(level) => Ok(level.to_owned()),
             None if text.contains("::") || TARGETS.contains(&text) => Ok(text.to_owned()),
             None => bail!(
-                "'{text}' is not a log level; use off, error, warn, info, debug or trace, or set the level of one part such as replication=debug"
+                "'{text}' is not a log level; use off, error, warn, info, debug or trace, or set the level of one module, such as replication=debug"
             ),
         };
     };
@@ -150,7 +150,7 @@ fn directive(text: &str) -> anyhow::Result<String> {
     if let Some(known) = TARGETS.iter().find(|known| target != **known && config::is_slip(&target, known))
         && !TARGETS.contains(&target.as_str())
     {
-        bail!("no part of the program is called '{target}', did you mean {known}?");
+        bail!("unknown log target '{target}', did you mean {known}?");
     }
     Ok(format!("{target}={level}"))
 }

@@ -9,11 +9,8 @@ use crate::config::Config;
 const CONNECTIONS_MAX: &str = "quorate_connections_max";
 
 /// The metrics of this crate.
-const METRICS: &[Metric] = &[Metric::gauge(
-    CONNECTIONS_MAX,
-    Unit::Count,
-    "Connections of AMQP clients that the node takes; it turns further ones away",
-)];
+const METRICS: &[Metric] =
+    &[Metric::gauge(CONNECTIONS_MAX, Unit::Count, "Maximum number of AMQP client connections that the node accepts")];
 
 /// The crates' tables under their headings, in the order of the reference.
 pub(crate) const TABLES: [(&str, &[Metric]); 9] = [

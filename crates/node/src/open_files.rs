@@ -33,7 +33,7 @@ impl OpenFiles {
             tracing::warn!(
                 limit,
                 clients,
-                advice = "raise the hard limit of open files (LimitNOFILE in a unit of systemd, ulimit -Hn in a shell)",
+                advice = "raise the hard limit of open files (LimitNOFILE in a systemd unit, ulimit -Hn in a shell)",
                 "the limit of open files allows fewer clients than listen.connections_max"
             );
         }

@@ -46,11 +46,11 @@ impl Held {
     fn advice(&self) -> String {
         match self {
             Held::Store(data_dir) => format!(
-                "stop that process (`fuser {}` names it), or give this node a data directory of its own (node.data_dir)",
+                "stop that process (find it with `fuser {}`), or give this node its own data directory (node.data_dir)",
                 lock_of(data_dir).display()
             ),
             Held::Address { setting, address } => {
-                format!("stop that process (`ss -ltnp 'sport = :{}'` names it), or set {setting}", address.port())
+                format!("stop that process (find it with `ss -ltnp 'sport = :{}'`), or set {setting}", address.port())
             }
         }
     }

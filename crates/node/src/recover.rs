@@ -70,8 +70,8 @@ fn refuse_if_not_lost(config: &Config, store: &Arc<dyn LogStore>) -> anyhow::Res
     let (up, members) = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(asking)?;
     if 2 * (up.len() + 1) > members {
         bail!(
-            "the majority is not lost: of {members} nodes these run: {}. Start node '{}' normally instead, and remove nodes that are lost for \
-             good with 'quorate ctl cluster forget'",
+            "the majority is not lost: of {members} nodes, these are running: {}. Start node '{}' normally instead, and remove permanently \
+             lost nodes with 'quorate ctl cluster forget'",
             up.join(", "),
             config.node.name
         );

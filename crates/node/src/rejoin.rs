@@ -98,7 +98,7 @@ pub(crate) async fn is_removed(replication: &Replication) {
 /// When that cannot be noted.
 pub(crate) fn stop(data_dir: &Path) -> anyhow::Result<ExitCode> {
     prepare(data_dir)?;
-    tracing::warn!("this node was removed from its cluster: it stops, and joins as a new one when it is started again");
+    tracing::warn!("this node was removed from its cluster: it stops, and will join as a new node at its next start");
     Ok(ExitCode::FAILURE)
 }
 

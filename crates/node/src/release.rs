@@ -24,7 +24,7 @@ pub(crate) fn watch(settings: &KubernetesSection, cluster_id: &[u8], replication
     let release = match Release::new(&config_map, &stateful_set) {
         Ok(release) => release,
         Err(error) => {
-            tracing::warn!(%error, "cannot use the Kubernetes API: the cluster's id is not written down, and nodes without pods are not removed");
+            tracing::warn!(%error, "cannot use the Kubernetes API: the cluster's id is not recorded, and nodes without pods are not removed");
             return;
         }
     };
@@ -104,8 +104,8 @@ impl Surplus {
             let Ok(Ok(Size::Pods(pods))) = tokio::task::spawn_blocking(move || release.size()).await else { continue };
             for name in due.iter().filter(|name| ordinal(name, &self.prefix).is_some_and(|number| number >= pods)) {
                 match replication.forget(name).await {
-                    Ok(_) => tracing::warn!(node = name, pods, "removed a node that is gone and has no pod any more"),
-                    Err(error) => tracing::warn!(node = name, %error, "cannot remove a node that has no pod any more"),
+                    Ok(_) => tracing::warn!(node = name, pods, "removed an unreachable node that no longer has a pod"),
+                    Err(error) => tracing::warn!(node = name, %error, "cannot remove a node that no longer has a pod"),
                 }
             }
         }

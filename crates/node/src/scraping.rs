@@ -61,9 +61,9 @@ async fn wait(setting: &str, mut error: anyhow::Error, root: &Shutdown) -> Optio
     let why = format!("{error:#}");
     // Several nodes of one machine have the same default, and only one of them can have the address.
     if setting == ListenSection::default().prometheus {
-        tracing::info!(why, "metrics have no port of their own on this node, they are served at listen.http");
+        tracing::info!(why, "the Prometheus port is not available on this node, metrics are served at listen.http");
     } else {
-        tracing::warn!(why, "metrics have no port of their own on this node, they are served at listen.http");
+        tracing::warn!(why, "the Prometheus port is not available on this node, metrics are served at listen.http");
     }
     None
 }
@@ -77,7 +77,7 @@ fn run(server: &Server, listeners: Vec<TcpListener>, root: &Shutdown) {
         let serving = server.clone().run_metrics(listener, root.token().clone());
         telemetry::task::spawn(TaskKind::Background, "metrics port", async move {
             if let Err(error) = serving.await {
-                tracing::error!(%error, "the port for metrics failed");
+                tracing::error!(%error, "the Prometheus listener failed");
             }
         });
     }

@@ -69,7 +69,7 @@ impl Keeper {
                 && self.broker.needs_signing_key(age_max)
                 && let Err(error) = self.broker.rotate_signing_key().await
             {
-                tracing::debug!(%error, "no new signing key yet");
+                tracing::debug!(%error, "cannot create a new signing key yet");
             }
             if !is_marked && self.broker.read_metadata().uses_senders() {
                 let store = Arc::clone(&self.store);

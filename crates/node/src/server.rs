@@ -178,7 +178,7 @@ async fn join(
 
 /// Makes the data directory, and in it the token of who administers the node: from the first moment on somebody may ask for it.
 fn make_data_dir(dir: &Path) -> anyhow::Result<String> {
-    fs::create_dir_all(dir).with_context(|| format!("cannot make the data directory {}", dir.display()))?;
+    fs::create_dir_all(dir).with_context(|| format!("cannot create the data directory {}", dir.display()))?;
     token::read_or_make(dir)
 }
 

@@ -31,7 +31,7 @@ pub(crate) async fn watch(store: Arc<RocksStore>, replication: Replication, shut
         }
         // The log may go to the same disk, so it comes last.
         if stalled && !before {
-            tracing::error!(stalled_ms, "the disk hangs, this node hands its leaderships to other nodes");
+            tracing::error!(stalled_ms, "the disk is stalled, this node transfers leadership to other nodes");
         } else if before && !stalled {
             tracing::warn!("the disk works again");
         }

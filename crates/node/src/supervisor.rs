@@ -28,6 +28,6 @@ pub(crate) fn stopping() {
 
 fn tell(states: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(states) {
-        tracing::debug!(%error, "cannot tell systemd about the node");
+        tracing::debug!(%error, "cannot notify systemd");
     }
 }

@@ -42,25 +42,25 @@ const EXPIRES_MS: i64 = 1_800_000;
 /// `quorate perf agents`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct AgentsArgs {
-    /// Addresses of brokers, separated by commas; agents use them in turn.
+    /// Comma-separated broker addresses, assigned to agents round-robin.
     #[arg(long, default_value = URI_DEFAULT, value_name = "URI[,URI...]")]
     uri: UriList,
-    /// Agents, each with a connection and a queue for replies. Their queues are kept.
+    /// Number of agents, each with a connection and a reply queue. The queues are not deleted afterwards.
     #[arg(long, default_value_t = 2000, value_name = "N")]
     count: u16,
-    /// RPC servers of each agent. One has a connection, a shared queue, a queue of its own, and a fanout.
+    /// RPC servers per agent. Each has a connection, a shared queue, its own queue, and a fanout.
     #[arg(long, default_value_t = 1, value_name = "N")]
     topics: u8,
-    /// Quorum queues, and one stream for each fanout, in place of transient queues.
+    /// Use quorum queues, and one stream per fanout, instead of transient queues.
     #[arg(long)]
     replicated: bool,
-    /// Most connections that declare at once.
+    /// Maximum number of connections that declare concurrently.
     #[arg(long, default_value_t = 500, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     concurrency: u16,
-    /// Give up after so many seconds.
+    /// Timeout in seconds.
     #[arg(long, default_value_t = 300, value_name = "SECONDS")]
     timeout: u64,
-    /// Keep the connections for so many seconds.
+    /// Keep the connections open for this many seconds.
     #[arg(long, default_value_t = 0, value_name = "SECONDS")]
     hold: u64,
     /// Also write the report to this file, as JSON.
@@ -102,14 +102,15 @@ pub(crate) async fn run(args: AgentsArgs) -> Result<ExitCode> {
     let topics = (0..args.topics).map(Some).chain([None]);
     let listeners = (0..args.count).flat_map(|agent| topics.clone().map(move |topic| Listener { agent, topic }));
     let tasks: JoinSet<_> = listeners.map(|one| Arc::clone(&args).insist(one, Arc::clone(&turns))).collect();
-    let all = timeout(patience, tasks.join_all()).await.context("the agents are not all there: raise --timeout")?;
+    let all = timeout(patience, tasks.join_all()).await.context("not all agents started in time: raise --timeout")?;
     let (declared, connections) = (begin.elapsed(), all.len());
     let retries = all.iter().map(|(.., retries)| retries).sum::<u32>();
-    let all = timeout(patience, args.reach(&mut control, all)).await.context("the broker takes no messages")??;
+    let all =
+        timeout(patience, args.reach(&mut control, all)).await.context("the broker does not accept messages")??;
     let (seconds, deaf) = (begin.elapsed().as_secs_f64(), connections - all.len());
     ensure!(
         deaf == 0,
-        "all agents declared in {declared:.1?}, but {deaf} of {connections} connections lack a message after {REACH:?}"
+        "all agents declared in {declared:.1?}, but {deaf} of {connections} connections received no message within {REACH:?}"
     );
     println!(
         "opened {} connections of {} agents and reached each in {seconds:.2} s, after {retries} retries",

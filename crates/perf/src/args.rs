@@ -21,28 +21,28 @@ const THREADS_MAX: i64 = 512;
 pub enum Command {
     /// Publish and consume; report rates, latencies, and whether every message arrived.
     Run(Box<RunArgs>),
-    /// Declare many queues and report how fast that goes.
+    /// Declare many queues and report the rate.
     Declare(DeclareArgs),
-    /// Open connections: as fast as possible, or to hold them.
+    /// Open connections as fast as possible, or hold many open.
     Connect(ConnectArgs),
 }
 
 /// `quorate perf run`.
 #[derive(Clone, Debug, Args, Serialize)]
 pub struct RunArgs {
-    /// Addresses of brokers, separated by commas; connections use them in turn.
+    /// Comma-separated broker addresses, assigned to connections round-robin.
     #[arg(long, default_value = URI_DEFAULT, value_name = "URI[,URI...]")]
     pub uri: UriList,
-    /// Addresses of brokers for consumers, if they should use others than publishers.
+    /// Broker addresses for consumers, if they differ from those of the publishers.
     #[arg(long, value_name = "URI[,URI...]")]
     pub consumer_uri: Option<UriList>,
-    /// Publishers, each with a connection of its own. Publisher i publishes to queue i modulo the number of queues.
+    /// Number of publishers, each with its own connection. Publisher i publishes to queue i modulo the number of queues.
     #[arg(long, default_value_t = 1, value_name = "N")]
     pub publishers: u16,
-    /// Consumers, each with a connection of its own, spread over the queues.
+    /// Number of consumers, each with its own connection, spread over the queues.
     #[arg(long, default_value_t = 1, value_name = "N")]
     pub consumers: u16,
-    /// Queues.
+    /// Number of queues.
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub queues: u32,
     /// Names of the queues; %d is replaced by a number from 0.
@@ -51,7 +51,7 @@ pub struct RunArgs {
     /// Type of the queues, which are durable.
     #[arg(long, value_enum, default_value_t = QueueType::Quorum)]
     pub queue_type: QueueType,
-    /// Body size in bytes; suffixes k and M are binary. From 16 bytes on, every message is followed to its delivery.
+    /// Body size in bytes; suffixes k and M are binary. Messages of 16 bytes or more are tracked individually.
     #[arg(long, default_value = "1024", value_parser = parse_size, value_name = "BYTES")]
     pub size: usize,
     /// Publish transient instead of persistent messages.
@@ -66,17 +66,17 @@ pub struct RunArgs {
     /// Acknowledge every N deliveries with one multiple ack; 0 consumes without acks.
     #[arg(long, default_value_t = 50, value_name = "N")]
     pub ack_every: u32,
-    /// How long to publish, with the warm-up. Without this and --messages: 10.
+    /// How long to publish, including the warm-up. The default is 10 unless --messages is given.
     #[arg(long, value_parser = parse_length, value_name = "S")]
     pub seconds: Option<f64>,
     /// Stop after this many messages, over all publishers; suffixes k and M are decimal.
     #[arg(long, value_parser = parse_number, value_name = "N")]
     pub messages: Option<u64>,
-    /// Messages per second and publisher, on a fixed schedule: latency counts from when a message was due. 0 is as fast as
+    /// Messages per second per publisher, on a fixed schedule: latency counts from when a message was due. 0 is as fast as
     /// possible.
     #[arg(long, default_value = "0", value_parser = parse_rate, value_name = "R")]
     pub rate: f64,
-    /// Warm-up in seconds, which the results leave out. Without this: 2, or 0 with --messages, --fill or --drain.
+    /// Warm-up in seconds, excluded from the results. The default is 2, or 0 with --messages, --fill or --drain.
     #[arg(long, value_parser = parse_seconds, value_name = "S")]
     pub warmup: Option<f64>,
     /// Only publish, and leave the messages in the queues. With --drain: consume afterwards.
@@ -91,7 +91,7 @@ pub struct RunArgs {
     /// How long to wait, without any progress, for the last confirms and deliveries.
     #[arg(long, default_value = "30", value_parser = parse_seconds, value_name = "S")]
     pub drain_timeout: f64,
-    /// Connect again when a connection is lost, to the next broker of the list, and publish again what was not confirmed.
+    /// When a connection is lost, reconnect to the next broker in the list and republish unconfirmed messages.
     #[arg(long)]
     pub reconnect: bool,
     /// Heartbeat interval; a connection that is silent for two intervals counts as lost. 0: no heartbeats.
@@ -103,7 +103,7 @@ pub struct RunArgs {
     /// Threads that generate load. One is enough for several hundred thousand messages a second.
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=THREADS_MAX))]
     pub threads: u16,
-    /// Ids of processes on this host; the report includes their CPU time per message.
+    /// IDs of broker processes on this host; the report includes their CPU time per message.
     #[arg(long, value_delimiter = ',', value_name = "PID[,PID...]")]
     pub broker_pids: Vec<u32>,
     /// Also write the report to this file, as JSON.
@@ -114,7 +114,7 @@ pub struct RunArgs {
 /// `quorate perf declare`.
 #[derive(Clone, Debug, Args, Serialize)]
 pub struct DeclareArgs {
-    /// Addresses of brokers, separated by commas; connections use them in turn.
+    /// Comma-separated broker addresses, assigned to connections round-robin.
     #[arg(long, default_value = URI_DEFAULT, value_name = "URI[,URI...]")]
     pub uri: UriList,
     /// Queues to declare; suffixes k and M are decimal.
@@ -126,7 +126,7 @@ pub struct DeclareArgs {
     /// Names of the queues; %d is replaced by a number from 0.
     #[arg(long, default_value = "perf-declare-%d", value_name = "NAME")]
     pub queue_pattern: String,
-    /// How many declares a connection sends without waiting for the answer to the first. By default it waits for each.
+    /// Maximum number of declarations in flight per connection. By default, each waits for the previous reply.
     #[arg(long, default_value_t = 1, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     pub window: u16,
     /// Type of the queues, which are durable.
@@ -135,7 +135,7 @@ pub struct DeclareArgs {
     /// Declare exclusive queues instead: they are not durable, have no type, and are deleted with their connections.
     #[arg(long)]
     pub exclusive: bool,
-    /// How long to keep the connections open after the last declare, to look at what the queues cost.
+    /// How long to keep the connections open after the last declaration, to measure the queues' resource usage.
     #[arg(long, value_parser = parse_seconds, value_name = "S")]
     pub hold: Option<f64>,
     /// Keep the queues; without this they are deleted, which is timed as well.
@@ -149,7 +149,7 @@ pub struct DeclareArgs {
 /// `quorate perf connect`.
 #[derive(Clone, Debug, Args, Serialize)]
 pub struct ConnectArgs {
-    /// Addresses of brokers, separated by commas; connections use them in turn.
+    /// Comma-separated broker addresses, assigned to connections round-robin.
     #[arg(long, default_value = URI_DEFAULT, value_name = "URI[,URI...]")]
     pub uri: UriList,
     /// Connections to open; suffixes k and M are decimal.
@@ -176,11 +176,11 @@ pub struct ConnectArgs {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum QueueType {
-    /// Replicated.
+    /// Quorum queues.
     Quorum,
-    /// What the broker makes of `classic`.
+    /// Classic queues.
     Classic,
-    /// Without the argument: the broker's default.
+    /// No queue type argument: the broker's default.
     None,
 }
 

@@ -39,7 +39,7 @@ impl RunArgs {
             self.publishes() || self.drain || self.messages.is_none() || self.seconds.is_some(),
             "--messages needs a publisher: use --seconds or --drain instead"
         );
-        ensure!(self.size <= BODY_BYTES_MAX, "--size must not exceed 512M: no broker takes larger messages");
+        ensure!(self.size <= BODY_BYTES_MAX, "--size must not exceed 512M: no broker accepts larger messages");
         for pid in &self.broker_pids {
             ensure!(cpu_seconds(*pid).is_some(), "--broker-pids: there is no process {pid} on this host");
         }
@@ -73,7 +73,7 @@ impl ConnectArgs {
 
 fn check_uris(uris: &UriList) -> Result<()> {
     let longest = uris.iter().map(|uri| uri.vhost.len()).max().unwrap_or(0);
-    ensure!(longest <= NAME_BYTES_MAX, "a virtual host of {longest} bytes: the longest name has {NAME_BYTES_MAX}");
+    ensure!(longest <= NAME_BYTES_MAX, "the virtual host name has {longest} bytes: the maximum is {NAME_BYTES_MAX}");
     Ok(())
 }
 
@@ -83,7 +83,7 @@ fn check_names(pattern: &str, queues: u64) -> Result<()> {
     ensure!(!pattern.is_empty(), "--queue-pattern must not be empty");
     ensure!(
         longest <= NAME_BYTES_MAX,
-        "--queue-pattern gives names of {longest} bytes: the longest name has {NAME_BYTES_MAX}"
+        "--queue-pattern gives names of {longest} bytes: the maximum is {NAME_BYTES_MAX}"
     );
     Ok(())
 }
@@ -140,8 +140,8 @@ mod tests {
     fn what_would_hang_or_measure_nothing_is_refused_with_its_reason() {
         let long = "x".repeat(254);
         for (line, reason) in [
-            ("run --seconds 0", "'0' is not a positive length of time"),
-            ("run --seconds 0.0", "not a positive length of time"),
+            ("run --seconds 0", "'0' is not a positive duration"),
+            ("run --seconds 0.0", "not a positive duration"),
             ("run --messages 0", "'0' is not a positive number"),
             ("declare --count 0", "not a positive number"),
             ("connect --count 0", "not a positive number"),
@@ -151,7 +151,7 @@ mod tests {
             ("run --queues 2 --queue-pattern q", "--queue-pattern must contain %d"),
             (&format!("run --queue-pattern {long}%d --queues 11"), "names of 256 bytes"),
             (&format!("declare --queue-pattern {long}%d --count 11"), "names of 256 bytes"),
-            (&format!("run --uri amqp://h/{long}ab"), "a virtual host of 256 bytes"),
+            (&format!("run --uri amqp://h/{long}ab"), "the virtual host name has 256 bytes"),
             ("run --drain --consumers 0", "--drain needs a consumer"),
             ("run --size 513M", "--size must not exceed 512M"),
             ("run --broker-pids 4294967295", "there is no process 4294967295 on this host"),

@@ -200,7 +200,7 @@ impl Flow {
                     }
                 },
                 (FrameKind::Header, Incoming::Header { tag, redelivered }) => match body_size(frame.payload) {
-                    None => bail!("the broker sent a content header that is cut short"),
+                    None => bail!("the broker sent a truncated content header"),
                     Some(0) => Some((tag, redelivered, None)),
                     Some(left) => {
                         self.incoming = Incoming::Body { tag, redelivered, left, stamp: None };

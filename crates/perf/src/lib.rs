@@ -77,9 +77,9 @@ enum Measurement {
     Basic(Command),
     /// Open connections that each declare a queue, bind it and consume from it, as services do when they start.
     Subscribe(subscribe::SubscribeArgs),
-    /// Publish to a new stream, which every reader reads whole; report rates, and check the offsets.
+    /// Publish to a new stream that every reader reads in full; report rates, and check the offsets.
     Stream(stream::StreamArgs),
-    /// Connect many agents of OpenStack at once, with their queues and fanouts; report when each has been reached.
+    /// Connect many OpenStack agents at once, with their queues and fanouts; report the time until all have received a message.
     Agents(agents::AgentsArgs),
 }
 

@@ -272,8 +272,12 @@ impl Report {
             writeln!(out, "{}", align_right(table)).expect("writing to a string");
         }
         if clean > 0 {
-            writeln!(out, "{} queues without loss, repetition or disorder", grouped(crate::units::count(clean)))
-                .expect("writing to a string");
+            writeln!(
+                out,
+                "{} queues without lost, duplicated or reordered messages",
+                grouped(crate::units::count(clean))
+            )
+            .expect("writing to a string");
         }
     }
 }

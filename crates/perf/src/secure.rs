@@ -30,7 +30,7 @@ impl Secure {
     pub(crate) fn new(uri: &Uri, parameters: &[(&str, String)]) -> Result<Self, String> {
         let known = ["cacertfile", "certfile", "keyfile", "verify", "server_name_indication", "auth_mechanism"];
         if let Some((name, _)) = parameters.iter().find(|(name, _)| !known.contains(name)) {
-            return Err(format!("'{name}' is not known, only {}", known.join(", ")));
+            return Err(format!("unknown parameter '{name}', expected one of {}", known.join(", ")));
         }
         let get = |wanted: &str| {
             let found = parameters.iter().find(|(name, value)| *name == wanted && !value.is_empty());
@@ -40,10 +40,10 @@ impl Secure {
         let is_external = match get("auth_mechanism") {
             None | Some("plain" | "PLAIN") => false,
             Some("external" | "EXTERNAL") => true,
-            Some(other) => return Err(format!("auth_mechanism is plain or external, not '{other}'")),
+            Some(other) => return Err(format!("auth_mechanism must be plain or external, not '{other}'")),
         };
         let name = sni.unwrap_or(&uri.host).to_owned();
-        let name = ServerName::try_from(name.clone()).map_err(|_| format!("'{name}' is no name of a host"))?;
+        let name = ServerName::try_from(name.clone()).map_err(|_| format!("'{name}' is not a valid host name"))?;
         let mut config = config(get("verify"), get("cacertfile"), get("certfile"), get("keyfile"))?;
         config.enable_sni = get("server_name_indication") != Some("disable");
         let parameters = parameters.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
@@ -74,11 +74,11 @@ fn config(
         }
         (None | Some("verify_peer"), None) => {
             return Err(
-                "add ?cacertfile=FILE with the authority that signed the broker's certificate, or ?verify=verify_none"
+                "add ?cacertfile=FILE with the CA that signed the broker's certificate, or ?verify=verify_none"
                     .to_owned(),
             );
         }
-        (Some(other), _) => return Err(format!("verify is verify_peer or verify_none, not '{other}'")),
+        (Some(other), _) => return Err(format!("verify must be verify_peer or verify_none, not '{other}'")),
     };
     let Some(path) = certificate else { return Ok(builder.with_no_client_auth()) };
     let key_path = key.unwrap_or(path);

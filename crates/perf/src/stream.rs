@@ -38,13 +38,13 @@ const PREFETCH: u16 = 500;
 /// `quorate perf stream`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct StreamArgs {
-    /// Addresses of brokers, separated by commas; readers use them in turn.
+    /// Comma-separated broker addresses, assigned to readers round-robin.
     #[arg(long, default_value = URI_DEFAULT, value_name = "URI[,URI...]")]
     uri: UriList,
-    /// Publish and read by the stream protocol at these ports, one for each URI or one for all. AMQP only declares then.
+    /// Publish and read with the stream protocol on these ports, one per URI or one for all. AMQP is then used only to declare.
     #[arg(long, value_delimiter = ',', value_name = "PORT[,PORT...]", conflicts_with = "prefetch")]
     stream_ports: Vec<u16>,
-    /// Readers, each with a connection of its own.
+    /// Number of readers, each with its own connection.
     #[arg(long, default_value_t = 1, value_name = "N")]
     readers: usize,
     /// Messages that each reader reads.
@@ -53,28 +53,28 @@ pub(crate) struct StreamArgs {
     /// Body size in bytes.
     #[arg(long, default_value_t = 1024, value_name = "BYTES")]
     size: u16,
-    /// Most unacknowledged messages of a reader.
+    /// Maximum number of unacknowledged messages per reader.
     #[arg(long, default_value_t = PREFETCH, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     prefetch: u16,
-    /// The readers begin when these messages are there, and the publisher goes on beside them.
+    /// Publish the messages first, then replay them while the publisher continues.
     #[arg(long)]
     replay: bool,
-    /// Replay again for each of these, beside a publisher that sends so many messages a second.
+    /// Repeat the replay once for each of these publish rates, in messages per second.
     #[arg(long, value_delimiter = ',', value_name = "N[,N...]", requires = "replay")]
     beside: Vec<u32>,
-    /// Beside a publisher, readers read and pause for this long in turns; the report compares the publisher's rates.
+    /// Alternate between reading and pausing for this long; the report compares the publisher's rate in the two phases.
     #[arg(long, value_name = "SECONDS", requires = "replay", value_parser = clap::value_parser!(u16).range(1..))]
     turns: Option<u16>,
-    /// Use this stream and keep it. Only the messages that it lacks are published before the replay.
+    /// Use this stream and keep it. Only missing messages are published before the replay.
     #[arg(long, value_name = "NAME", requires = "replay")]
     stream: Option<String>,
-    /// The most messages a second that the publisher sends beside the first replay. [default: no limit]
+    /// Maximum publish rate during the first replay, in messages per second. [default: no limit]
     #[arg(long, value_name = "N", requires = "replay")]
     rate: Option<u32>,
-    /// Beside a replay, publish to a second stream that keeps this many bytes, so that a long run does not fill the disk.
+    /// During a replay, publish to a second stream that retains this many bytes, so that a long run does not fill the disk.
     #[arg(long, value_name = "BYTES", requires = "replay", value_parser = clap::value_parser!(i64).range(1..))]
     second_stream: Option<i64>,
-    /// Ids of processes on this host; the report includes their CPU time per message.
+    /// IDs of broker processes on this host; the report includes their CPU time per message.
     #[arg(long, value_delimiter = ',', value_name = "PID[,PID...]")]
     broker_pids: Vec<u32>,
     /// Also write the report to this file, as JSON.
@@ -181,7 +181,7 @@ async fn read_all(args: &StreamArgs, name: &str, rate: Option<u32>) -> Result<se
         let compared = turns.compare(&tally);
         match &compared {
             Some(compared) => println!("{compared}"),
-            None => println!("too few turns to compare the publisher's rates; use more messages or shorter turns"),
+            None => println!("too few phases to compare the publisher's rates; use more messages or a lower --turns"),
         }
         report["turns"] = serde_json::to_value(compared)?;
     }

@@ -85,7 +85,7 @@ pub(crate) fn human_us(us: u64) -> String {
 pub(crate) fn parse_seconds(text: &str) -> Result<f64, String> {
     let seconds: f64 = text.parse().map_err(|_| format!("'{text}' is not a number of seconds"))?;
     if Duration::try_from_secs_f64(seconds).is_err() {
-        return Err(format!("'{text}' is not a length of time"));
+        return Err(format!("'{text}' is not a duration"));
     }
     Ok(seconds)
 }
@@ -93,7 +93,7 @@ pub(crate) fn parse_seconds(text: &str) -> Result<f64, String> {
 /// Reads how long to measure: a number of seconds above zero.
 pub(crate) fn parse_length(text: &str) -> Result<f64, String> {
     let seconds = parse_seconds(text)?;
-    if seconds > 0.0 { Ok(seconds) } else { Err(format!("'{text}' is not a positive length of time")) }
+    if seconds > 0.0 { Ok(seconds) } else { Err(format!("'{text}' is not a positive duration")) }
 }
 
 /// Reads a rate: a number that is not negative.

@@ -263,9 +263,9 @@ mod tests {
         for (query, why) in [
             ("", "add ?cacertfile=FILE"),
             ("?cacertfile=/nowhere/ca.pem", "cannot read certificates from /nowhere/ca.pem"),
-            ("?verify=maybe", "verify is verify_peer or verify_none"),
-            ("?heartbeat=5", "'heartbeat' is not known"),
-            ("?verify=verify_none&auth_mechanism=scram", "auth_mechanism is plain or external"),
+            ("?verify=maybe", "verify must be verify_peer or verify_none"),
+            ("?heartbeat=5", "unknown parameter 'heartbeat'"),
+            ("?verify=verify_none&auth_mechanism=scram", "auth_mechanism must be plain or external"),
             ("?verify=verify_none&certfile=/nowhere/a.pem", "no private key in /nowhere/a.pem"),
         ] {
             let error = format!("amqps://me:secret@a{query}").parse::<UriList>().unwrap_err().to_string();

@@ -14,7 +14,7 @@ pub enum Error {
         source: io::Error,
     },
     /// A file is larger than any that is meant to be here.
-    #[error("{} is larger than {most} bytes, it cannot be a file of certificates", path.display())]
+    #[error("{} is larger than {most} bytes, the limit for a certificate file", path.display())]
     TooLarge {
         /// The file.
         path: PathBuf,
@@ -22,7 +22,7 @@ pub enum Error {
         most: usize,
     },
     /// A file holds something else than it is there for.
-    #[error("{} holds no {wanted}{found}", path.display())]
+    #[error("{} contains no {wanted}{found}", path.display())]
     Missing {
         /// The file.
         path: PathBuf,
@@ -33,7 +33,7 @@ pub enum Error {
     },
     /// The private key can only be read with a password.
     #[error(
-        "the private key in {file} is encrypted, and a node that starts by itself has nobody to ask for the password: store it without one (openssl pkey -in {file} -out plain.key) and let only the node's user read it",
+        "the private key in {file} is encrypted, which is not supported: decrypt it (openssl pkey -in {file} -out plain.key) and make it readable only by the node's user",
         file = path.display()
     )]
     Encrypted {
@@ -52,7 +52,7 @@ pub enum Error {
     },
     /// No certificate in the file was made for the key.
     #[error(
-        "the private key in {} does not belong to the certificate in {}: they were not made together, or only one of the files is new",
+        "the private key in {} does not belong to the certificate in {}: check whether only one of the files was replaced",
         key.display(),
         certificate.display()
     )]
@@ -63,7 +63,7 @@ pub enum Error {
         key: PathBuf,
     },
     /// The certificate's time is over.
-    #[error("the certificate in {} has expired on {at}: make a new one", path.display())]
+    #[error("the certificate in {} has expired on {at}: create a new one", path.display())]
     Expired {
         /// The file.
         path: PathBuf,

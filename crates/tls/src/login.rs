@@ -22,7 +22,7 @@ pub enum LoginFrom {
 
 /// A text that names no part of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("'{0}' is no part of a certificate: it is distinguished_name, common_name, dns, email or uri")]
+#[error("'{0}' is not a certificate field: use distinguished_name, common_name, dns, email or uri")]
 pub struct UnknownPart(String);
 
 impl FromStr for LoginFrom {

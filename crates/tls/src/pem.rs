@@ -83,13 +83,13 @@ fn missing(path: &Path, text: &str, wanted: &'static str) -> Error {
     } else if text.contains("PRIVATE KEY-----") {
         ", but a private key: were the files swapped?"
     } else if text.contains("BEGIN CERTIFICATE REQUEST") || text.contains("BEGIN NEW CERTIFICATE REQUEST") {
-        ", but a request for a certificate: an authority has to sign it first"
+        ", but a certificate signing request: a CA must sign it first"
     } else if text.contains("BEGIN CERTIFICATE-----") {
         ", but a certificate"
     } else if text.contains("-----BEGIN") {
         ", but something else"
     } else {
-        ": it has to be PEM, which begins with -----BEGIN"
+        ": it must be PEM, which begins with -----BEGIN"
     };
     Error::Missing { path: path.to_owned(), wanted, found }
 }

@@ -21,9 +21,8 @@ use crate::{
 };
 
 const CLIENTS_NEED_CA: &str =
-    "tls.client_certificates needs tls.ca: the file with the authorities that sign client certificates";
-const PEERS_NEED_CA: &str =
-    "peer_tls.mode needs peer_tls.ca: the file with the authority that signs the certificates of nodes";
+    "tls.client_certificates needs tls.ca: the file with the CAs that sign client certificates";
+const PEERS_NEED_CA: &str = "peer_tls.mode needs peer_tls.ca: the file with the CA that signs node certificates";
 
 /// Everything that was made out of one reading of the files.
 #[derive(Debug)]
@@ -117,5 +116,5 @@ fn peers(
 
 fn refused(settings: &Settings, error: &VerifierBuilderError) -> Error {
     let path = settings.authorities.clone().unwrap_or_default();
-    Error::Unusable { path, what: "an authority's certificate", why: error.to_string() }
+    Error::Unusable { path, what: "a CA certificate", why: error.to_string() }
 }

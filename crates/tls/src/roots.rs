@@ -55,5 +55,5 @@ pub(crate) fn certificates(settings: &Settings, files: &Files) -> Result<Vec<Cer
 }
 
 fn unusable(path: &Path) -> impl Fn(String) -> Error {
-    move |why| Error::Unusable { path: path.to_owned(), what: "an authority's certificate", why }
+    move |why| Error::Unusable { path: path.to_owned(), what: "a CA certificate", why }
 }

@@ -131,14 +131,14 @@ fn left(error: io::Error) -> io::Error {
     match error.kind() {
         io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => io::Error::new(
             io::ErrorKind::ConnectionAborted,
-            "it left in the middle of the handshake: it may have refused the certificate shown to it",
+            "it disconnected during the handshake: it may have rejected the certificate presented to it",
         ),
         _ => error,
     }
 }
 
 fn late() -> io::Error {
-    io::Error::new(io::ErrorKind::TimedOut, "the TLS handshake took too long")
+    io::Error::new(io::ErrorKind::TimedOut, "the TLS handshake timed out")
 }
 
 impl Secured {

@@ -22,13 +22,13 @@ pub(crate) fn of(error: &Error) -> String {
         Error::InvalidCertRevocationList(CertRevocationListError::BadSignature) => {
             "the revocation list with the name of its CA is not signed by that CA: replace the list".to_owned()
         }
-        Error::NoCertificatesPresented => "it shows no certificate, and one is required".to_owned(),
+        Error::NoCertificatesPresented => "it presented no certificate, and one is required".to_owned(),
         Error::InvalidMessage(_) => "it does not speak TLS".to_owned(),
         Error::PeerIncompatible(PeerIncompatible::SupportedVersionsExtensionRequired)
         | Error::PeerIncompatible(PeerIncompatible::Tls12NotOffered)
         | Error::PeerIncompatible(PeerIncompatible::Tls12NotOfferedOrEnabled)
         | Error::PeerIncompatible(PeerIncompatible::Tls13RequiredForQuic) => {
-            "it speaks no version of TLS that is allowed here (tls.version_min)".to_owned()
+            "it supports no TLS version that is allowed here (tls.version_min)".to_owned()
         }
         Error::AlertReceived(alert) => refusal(*alert),
         other => other.to_string(),
@@ -42,15 +42,13 @@ fn wrong(error: &CertificateError) -> String {
             "is not valid yet: compare the clocks".to_owned()
         }
         CertificateError::Revoked => "is revoked".to_owned(),
-        CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-            "is not signed by an authority that is known here".to_owned()
-        }
+        CertificateError::UnknownIssuer | CertificateError::BadSignature => "is not signed by a trusted CA".to_owned(),
         CertificateError::NotValidForName => "is for another name".to_owned(),
         CertificateError::NotValidForNameContext { expected, presented } => {
             format!("is for {}, not for {}", presented.join(", "), expected.to_str())
         }
         CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
-            "was made for another use: it lacks the extended key usage of its side".to_owned()
+            "lacks the required extended key usage (serverAuth or clientAuth)".to_owned()
         }
         other => format!("is not valid: {other}"),
     }
@@ -59,14 +57,14 @@ fn wrong(error: &CertificateError) -> String {
 /// Says why the other side has refused the connection.
 fn refusal(alert: AlertDescription) -> String {
     match alert {
-        AlertDescription::UnknownCA | AlertDescription::DecryptError => "it does not know the authority that signed the certificate shown to it",
-        AlertDescription::CertificateExpired => "it says that the certificate shown to it has expired",
-        AlertDescription::CertificateRevoked => "it says that the certificate shown to it is revoked",
+        AlertDescription::UnknownCA | AlertDescription::DecryptError => "it does not trust the CA that signed the certificate presented to it",
+        AlertDescription::CertificateExpired => "it reports that the certificate presented to it has expired",
+        AlertDescription::CertificateRevoked => "it reports that the certificate presented to it is revoked",
         AlertDescription::BadCertificate | AlertDescription::CertificateUnknown => {
-            "it refuses the certificate shown to it: it does not trust its authority, or connects to a name that is not in it"
+            "it rejected the certificate presented to it: it does not trust the CA, or connects to a name that is not in the certificate"
         }
-        AlertDescription::CertificateRequired => "it requires a certificate, and was shown none",
-        AlertDescription::ProtocolVersion => "it speaks no version of TLS that is spoken here",
+        AlertDescription::CertificateRequired => "it requires a certificate, and none was presented",
+        AlertDescription::ProtocolVersion => "it supports none of the offered TLS versions",
         other => return format!("it ended the handshake: {other:?}"),
     }
     .to_owned()

@@ -89,18 +89,18 @@ fn nothing_is_overwritten_unasked() {
     for line in ["ca", "node node1", "client alice"] {
         certs(folder, line).unwrap();
         let refused = certs(folder, line).unwrap_err().to_string();
-        assert!(refused.contains("exists: --replace makes a new one"), "{refused}");
+        assert!(refused.contains("exists: --replace overwrites it"), "{refused}");
         certs(folder, &format!("{line} --replace")).unwrap();
     }
     let refused = certs(folder, "client ca --replace").unwrap_err().to_string();
-    assert!(refused.contains("name of the authority's files"), "{refused}");
+    assert!(refused.contains("reserved for the CA's files"), "{refused}");
 }
 
 #[test]
 fn who_has_no_authority_is_told_how_to_make_one() {
     let folder = tempfile::tempdir().unwrap();
     let refused = certs(folder.path(), "node node1").unwrap_err().to_string();
-    let expected = format!("`quorate certs --dir {} ca` makes an authority", folder.path().display());
+    let expected = format!("create a CA with `quorate certs --dir {} ca`", folder.path().display());
     assert!(refused.contains(&expected), "{refused}");
     assert_eq!(advice::command(Path::new("certs"), "ca"), "quorate certs ca");
 }

@@ -11,22 +11,22 @@ const VHOST: &str = "/";
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Cluster {
-    /// Shows nodes, groups, and the change that is under way
+    /// Shows nodes, groups, and any membership change in progress
     Status,
-    /// Shows the progress of a node that joins: one that was started with an empty data directory and cluster.seeds
+    /// Shows the progress of a joining node, which was started with an empty data directory and cluster.seeds
     Join { name: String },
     /// Moves a node's replicas to other nodes, then removes it from the cluster
     Decommission {
         name: String,
-        /// Remove it even if groups will have fewer replicas than they should
+        /// Remove the node even if that leaves groups with too few replicas
         #[arg(long)]
         force: bool,
     },
-    /// Removes a node that is lost for good; other nodes get its replicas where possible
+    /// Removes a permanently lost node; its replicas are recreated on other nodes where possible
     Forget { name: String },
-    /// Prepares a node for maintenance: other nodes take over its leaderships, and its clients are disconnected
+    /// Prepares a node for maintenance: transfers leadership to other nodes and disconnects its clients
     Drain { name: String },
-    /// Undoes drain, or a decommission that is still under way
+    /// Undoes drain, or cancels a decommission in progress
     Undrain { name: String },
     /// Spreads the leaders evenly over the nodes
     Rebalance,
@@ -36,14 +36,14 @@ pub(crate) enum Cluster {
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Vhosts {
-    /// All virtual hosts
+    /// Lists virtual hosts
     List,
-    /// Creates a virtual host, or changes it
+    /// Creates or updates a virtual host
     Add {
         name: String,
         #[arg(long)]
         description: Option<String>,
-        /// Separated by commas
+        /// Comma-separated tags
         #[arg(long)]
         tags: Option<String>,
         /// classic or quorum
@@ -52,7 +52,7 @@ pub(crate) enum Vhosts {
         /// Copy messages to amq.rabbitmq.trace
         #[arg(long)]
         tracing: Option<bool>,
-        /// Protect it from deletion
+        /// Protect the virtual host from deletion
         #[arg(long)]
         protected: Option<bool>,
     },
@@ -62,19 +62,19 @@ pub(crate) enum Vhosts {
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Users {
-    /// All users
+    /// Lists users
     List,
-    /// Shows whom the node takes the caller for, and which back end has checked the login
+    /// Shows the authenticated user, and the back end that checked the login
     Whoami,
     /// Creates a user, or changes its password and tags
     Add {
         name: String,
         #[arg(required_unless_present = "without_password")]
         password: Option<String>,
-        /// The user can log in with a certificate only
+        /// Create the user without a password, for certificate login only
         #[arg(long, conflicts_with = "password")]
         without_password: bool,
-        /// Separated by commas
+        /// Comma-separated tags
         #[arg(long, default_value = "")]
         tags: String,
     },
@@ -88,7 +88,7 @@ pub(crate) enum Users {
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Permissions {
-    /// All permissions
+    /// Lists permissions
     List {
         /// Only those in this virtual host
         #[arg(long)]
@@ -113,7 +113,7 @@ pub(crate) enum Permissions {
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum TopicPermissions {
-    /// All topic permissions
+    /// Lists topic permissions
     List {
         /// Only those in this virtual host
         #[arg(long)]
@@ -138,11 +138,11 @@ pub(crate) enum TopicPermissions {
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Policies {
-    /// All policies
+    /// Lists policies
     List {
         #[arg(long)]
         operator: bool,
-        /// Only those of this virtual host
+        /// Only those in this virtual host
         #[arg(long)]
         vhost: Option<String>,
     },
@@ -175,7 +175,7 @@ pub(crate) enum Policies {
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Limits {
-    /// All limits
+    /// Lists limits
     List {
         /// Only those of this virtual host
         #[arg(long)]
@@ -202,13 +202,13 @@ pub(crate) enum Limits {
     /// Sets the memory and disk limits at which the node blocks publishers, until it restarts
     #[command(group = ArgGroup::new("what").required(true).multiple(true).args(["memory_high_watermark", "memory", "disk_free"]))]
     SetNode {
-        /// A part of the memory that it may use, 0 to 1
+        /// Fraction of the available memory, 0 to 1
         #[arg(long, conflicts_with = "memory")]
         memory_high_watermark: Option<f64>,
-        /// Memory in bytes, such as 2GiB
+        /// Memory limit in bytes, such as 2GiB
         #[arg(long, value_parser = bytes::parsed)]
         memory: Option<u64>,
-        /// Free disk in bytes, such as 5GB
+        /// Minimum free disk space in bytes, such as 5GB
         #[arg(long, value_parser = bytes::parsed)]
         disk_free: Option<u64>,
     },
@@ -216,13 +216,13 @@ pub(crate) enum Limits {
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Parameters {
-    /// All parameters of virtual hosts
+    /// Lists the parameters of virtual hosts
     List {
-        /// Only those of this virtual host
+        /// Only those in this virtual host
         #[arg(long)]
         vhost: Option<String>,
     },
-    /// All parameters of the cluster
+    /// Lists global parameters
     ListGlobal,
     /// Sets a parameter; the value is JSON
     Set {
@@ -239,17 +239,17 @@ pub(crate) enum Parameters {
         #[arg(long, default_value = VHOST)]
         vhost: String,
     },
-    /// Sets a parameter of the cluster; the value is JSON
+    /// Sets a global parameter; the value is JSON
     SetGlobal { name: String, value: String },
-    /// Removes a parameter of the cluster
+    /// Removes a global parameter
     ClearGlobal { name: String },
 }
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Queues {
-    /// All queues
+    /// Lists queues
     List {
-        /// Only those of this virtual host
+        /// Only those in this virtual host
         #[arg(long)]
         vhost: Option<String>,
     },
@@ -259,7 +259,7 @@ pub(crate) enum Queues {
         /// A JSON object such as {"x-max-length":100}
         #[arg(long, default_value = "{}")]
         arguments: String,
-        /// Keep it in one node's memory, without replicas
+        /// Keep the queue in one node's memory, without replicas
         #[arg(long)]
         transient: bool,
         #[arg(long)]
@@ -267,16 +267,16 @@ pub(crate) enum Queues {
         #[arg(long, default_value = VHOST)]
         vhost: String,
     },
-    /// Deletes all messages that wait in a queue
+    /// Deletes all ready messages in a queue
     Purge {
         name: String,
         #[arg(long, default_value = VHOST)]
         vhost: String,
     },
-    /// Shows the first ready messages with their senders, and leaves them as they are
+    /// Shows the first ready messages and their senders without consuming them
     Peek {
         name: String,
-        /// How many
+        /// Number of messages to show
         #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..=500))]
         count: u16,
         #[arg(long, default_value = VHOST)]
@@ -296,9 +296,9 @@ pub(crate) enum Queues {
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Exchanges {
-    /// All exchanges
+    /// Lists exchanges
     List {
-        /// Only those of this virtual host
+        /// Only those in this virtual host
         #[arg(long)]
         vhost: Option<String>,
     },
@@ -329,9 +329,9 @@ pub(crate) enum Exchanges {
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Bindings {
-    /// All bindings
+    /// Lists bindings
     List {
-        /// Only those of this virtual host
+        /// Only those in this virtual host
         #[arg(long)]
         vhost: Option<String>,
     },
@@ -339,9 +339,9 @@ pub(crate) enum Bindings {
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Connections {
-    /// All connections
+    /// Lists connections
     List {
-        /// Only those to this virtual host
+        /// Only those in this virtual host
         #[arg(long)]
         vhost: Option<String>,
     },
@@ -355,9 +355,9 @@ pub(crate) enum Connections {
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Channels {
-    /// All channels
+    /// Lists channels
     List {
-        /// Only those to this virtual host
+        /// Only those in this virtual host
         #[arg(long)]
         vhost: Option<String>,
     },
@@ -365,7 +365,7 @@ pub(crate) enum Channels {
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Consumers {
-    /// All consumers
+    /// Lists consumers
     List {
         /// Only those of queues in this virtual host
         #[arg(long)]
@@ -378,14 +378,14 @@ pub(crate) enum Definitions {
     /// Writes definitions to a file, or to standard output
     Export {
         file: Option<PathBuf>,
-        /// Only those of this virtual host
+        /// Export only this virtual host
         #[arg(long)]
         vhost: Option<String>,
     },
-    /// Imports definitions from a file, also an export of RabbitMQ
+    /// Imports definitions from a file, which may be a RabbitMQ export
     Import {
         file: PathBuf,
-        /// Import into this virtual host, whatever the file names
+        /// Import into this virtual host, ignoring the virtual hosts named in the file
         #[arg(long)]
         vhost: Option<String>,
     },

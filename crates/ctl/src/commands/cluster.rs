@@ -43,8 +43,8 @@ fn status(cluster: &Value, format: Format) -> Result<String> {
     }
     let groups = columns(&["id", "leader", "members", "wanted"]);
     let waiting = match &cluster["waiting"] {
-        Value::Null => "nothing is under way".to_owned(),
-        why => format!("under way: {}", output::text(why)),
+        Value::Null => "no change in progress".to_owned(),
+        why => format!("in progress: {}", output::text(why)),
     };
     let (nodes, groups) =
         (output::list(&items("nodes"), &nodes, format), output::list(&items("groups"), &groups, format));
@@ -63,7 +63,7 @@ fn lost_majority(lost: &Value) -> String {
     };
     let (groups, missing, refused) = (names("groups"), names("missing"), output::text(&lost["refused"]));
     format!(
-        "MAJORITY LOST in groups {groups}\n  nodes that do not answer: {missing}\n  fails until they are back: {refused}\n"
+        "MAJORITY LOST in groups {groups}\n  nodes that do not answer: {missing}\n  unavailable until they are back: {refused}\n"
     )
 }
 
@@ -98,7 +98,7 @@ mod tests {
     #[test]
     fn the_status_shows_nodes_groups_and_what_is_under_way() {
         let shown = status(&cluster("up", json!("group 1 moves")), Format::Tabs).unwrap();
-        assert!(shown.contains("4\td\tup\ttrue\t3\t") && shown.ends_with("under way: group 1 moves\n"), "{shown}");
+        assert!(shown.contains("4\td\tup\ttrue\t3\t") && shown.ends_with("in progress: group 1 moves\n"), "{shown}");
         let json = status(&cluster("up", Value::Null), Format::Json).unwrap();
         assert_eq!(serde_json::from_str::<Value>(&json).unwrap(), cluster("up", Value::Null));
     }
@@ -121,7 +121,7 @@ mod tests {
         let mut cluster = cluster("up", Value::Null);
         cluster["lost_majority"] = json!({"groups": [0, 1], "missing": ["b", "c"], "refused": "everything"});
         let shown = status(&cluster, Format::Tabs).unwrap();
-        let expected = "nothing is under way\nMAJORITY LOST in groups 0, 1\n  nodes that do not answer: b, c\n  fails until they are back: everything\n";
+        let expected = "no change in progress\nMAJORITY LOST in groups 0, 1\n  nodes that do not answer: b, c\n  unavailable until they are back: everything\n";
         assert!(shown.ends_with(expected), "{shown}");
     }
 

@@ -17,11 +17,11 @@ const TABLE_BODY: usize = 60;
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Keys {
-    /// All keys, the newest first
+    /// Lists signing keys, newest first
     List,
-    /// Makes a new key, which signs from now on; the others stay known
+    /// Creates a new signing key; existing keys remain valid for verification
     Rotate,
-    /// Deletes an old key, so that its signatures count no more
+    /// Deletes an old key, so that its signatures can no longer be verified
     Delete { id: String },
 }
 
@@ -65,11 +65,11 @@ pub(super) fn verify(client: &Client, format: Format) -> Result<String> {
     if !altered.is_empty() {
         terminal::print(&findings);
         bail!(
-            "stored messages differ on the nodes above: stop such a node, and let it join with an empty data directory"
+            "stored messages differ on the nodes above: stop the affected node, and let it rejoin with an empty data directory"
         );
     }
     if !silent.is_empty() {
-        bail!("the messages on {} were not compared: no answer came", Vec::from_iter(silent).join(", "));
+        bail!("the messages on {} were not compared: no answer was received", Vec::from_iter(silent).join(", "));
     }
     let summary =
         format!("{compared} batches of messages are the same on their replicas; {alone} had no second copy\n");

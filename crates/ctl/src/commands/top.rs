@@ -23,16 +23,16 @@ const COLUMNS: &str = "name,vhost,messages,messages_ready,messages_unacknowledge
 /// What the command takes.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Top {
-    /// Print the figures once and end; so it does, too, when the output is no terminal
+    /// Print the statistics once and exit; this is the default when the output is not a terminal
     #[arg(long)]
     once: bool,
-    /// Order of the queues
+    /// Sort order of the queues
     #[arg(long, value_enum, default_value_t)]
     sort: Order,
     /// Only queues whose names contain this text
     #[arg(long, default_value = "", hide_default_value = true)]
     filter: String,
-    /// Seconds between two looks
+    /// Refresh interval in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..=3600))]
     every: u64,
 }
@@ -43,7 +43,7 @@ pub(super) enum Order {
     /// Messages in the queue.
     #[default]
     Messages,
-    /// Messages that consumers hold.
+    /// Unacknowledged messages.
     Unacknowledged,
     /// Messages published per second.
     Published,

@@ -89,7 +89,7 @@ fn a_node_of_another_authority_is_not_believed() {
     let (address, server) = serve(&authority, &node);
     let tls = Certificates { ca: files.at("ca.pem"), ..Certificates::default() };
     let error = Client::new(&target(address, tls), Duration::from_secs(60)).unwrap().get("overview").unwrap_err();
-    assert!(error.to_string().contains("is not signed by an authority that is known here"), "{error}");
+    assert!(error.to_string().contains("is not signed by a trusted CA"), "{error}");
     server.join().unwrap();
 }
 
@@ -107,8 +107,8 @@ fn what_is_missing_or_wrong_is_said_before_anything_is_sent() {
     let ca = |name| Certificates { ca: files.at(name), ..Certificates::default() };
     assert!(refused(Certificates::default()).contains("https://h needs --ca FILE"));
     assert!(refused(ca("nowhere.pem")).contains("cannot read"));
-    assert!(refused(ca("empty")).contains("holds no certificate"));
+    assert!(refused(ca("empty")).contains("contains no certificate"));
     let swapped = Certificates { certificate: files.at("alice.pem"), key: files.at("bob.key"), ..ca("ca.pem") };
-    assert!(refused(swapped).contains("are no certificate and its private key"));
+    assert!(refused(swapped).contains("as a certificate and its private key"));
     assert!(Certificates::default().config("http://h").is_ok());
 }

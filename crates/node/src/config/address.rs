@@ -53,7 +53,7 @@ pub(super) fn listed(name: &str, text: &str, port: u16) -> anyhow::Result<String
     };
     let all: Vec<_> = split(text).map(one).collect::<Result<_, _>>()?;
     if all.len() > 1 && !SEVERAL.contains(&name) {
-        bail!("'{text}' has to be one address");
+        bail!("'{text}' must be a single address");
     }
     Ok(all.join(","))
 }
@@ -91,7 +91,7 @@ pub(super) fn whole(text: &str, port: u16) -> anyhow::Result<String> {
         Ok(address) => Ok(SocketAddr::new(address, port).to_string()),
         Err(_) if is_host(text) => Ok(format!("{text}:{port}")),
         Err(_) if text.trim_start_matches(['*', ':']).parse::<u16>().is_ok() => bail!(
-            "'{text}' lacks a host: write 0.0.0.0:{port} for all addresses of this machine, 127.0.0.1:{port} for programs on it only",
+            "'{text}' lacks a host: write 0.0.0.0:{port} for all interfaces, or 127.0.0.1:{port} for local clients only",
             port = text.trim_start_matches(['*', ':'])
         ),
         Err(_) => bail!("'{text}' is not an address: write it as host:port, such as 10.0.0.1:{port}"),
@@ -149,6 +149,6 @@ mod tests {
             assert!(all.ip().is_unspecified() && all.port() == 5672, "{all}");
         }
         assert!(listed("cluster.address", "*:1", 25672).is_err(), "nobody can be reached there");
-        assert!(listed("listen.peer", "127.0.0.1,::1", 25672).unwrap_err().to_string().contains("one address"));
+        assert!(listed("listen.peer", "127.0.0.1,::1", 25672).unwrap_err().to_string().contains("a single address"));
     }
 }

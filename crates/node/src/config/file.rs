@@ -37,7 +37,7 @@ fn settings(text: &str, defaults: &Table) -> anyhow::Result<Table> {
             );
         };
         let Value::Table(keys) = keys else {
-            bail!("line {}: {section} is a section; its settings stand below [{section}]", line(place.0.span()));
+            bail!("line {}: {section} is a section; put its settings under [{section}]", line(place.0.span()));
         };
         let mut typed = Table::new();
         for (key, value) in keys {
@@ -60,13 +60,13 @@ fn with_hint(error: toml::de::Error) -> anyhow::Error {
     let is_value = ["string", "number", "float", "integer", "mantissa", "digit", "newline", "value"];
     let is_unquoted = is_value.iter().any(|word| error.message().contains(word));
     let error = anyhow::Error::msg(error.to_string().trim_end().to_owned());
-    if is_unquoted { error.context("texts, addresses and numbers with units stand in quotes") } else { error }
+    if is_unquoted { error.context("strings, addresses and numbers with units must be in quotes") } else { error }
 }
 
 /// Which section was meant, or where the setting belongs.
 fn section_hint(section: &str, keys: &Value, defaults: &Table) -> String {
     if let Some(known) = defaults.keys().find(|known| spelling::is_slip(section, known)) {
-        return format!("but there is {known}");
+        return format!("did you mean {known}?");
     }
     match keys.as_table().and_then(|keys| keys.keys().next()) {
         Some(key) => format!("{} (for {key})", spelling::hint(&format!("{section}.{key}"))),
@@ -100,7 +100,9 @@ mod tests {
         let deep = format!("node.name = {}1{}", opening.repeat(79), "}".repeat(79));
         assert!(read(&deep).unwrap_err().contains("at most 32 are allowed"));
         assert!(read(&format!("node.name = {}", "[".repeat(10_000))).is_err());
-        assert!(read(&format!("node.{} = 1", "a".repeat(500_000))).unwrap_err().contains("none is spelled like it"));
+        assert!(
+            read(&format!("node.{} = 1", "a".repeat(500_000))).unwrap_err().contains("no setting has a similar name")
+        );
     }
 
     #[test]

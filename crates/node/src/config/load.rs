@@ -56,7 +56,7 @@ fn lay_over(table: &mut Table, defaults: &Table, given: &Given) -> anyhow::Resul
     let value = values::typed(name, default, text)
         .with_context(|| format!("--{} or {} cannot be used", flag(name), variable(name)))?;
     let section = table.entry(section).or_insert_with(|| Value::Table(Table::new()));
-    let Value::Table(section) = section else { bail!("{name}: the file has something else in place of the section") };
+    let Value::Table(section) = section else { bail!("{name}: its section is not a table in the configuration file") };
     section.insert(key.to_owned(), value);
     Ok(())
 }
@@ -77,7 +77,8 @@ fn notes(flags: &Flags, defaults: &Table, table: &Table) -> anyhow::Result<Vec<S
     };
     let judged = variables::judge(&flags.strangers, is_moot);
     if !judged.refused.is_empty() {
-        let all = judged.refused.iter().map(|(wrong, right)| format!("{wrong} is not a setting, {right} is"));
+        let all =
+            judged.refused.iter().map(|(wrong, right)| format!("{wrong} is not a setting, did you mean {right}?"));
         bail!("{}", all.collect::<Vec<_>>().join("; "));
     }
     let mut notes = Vec::new();
@@ -86,7 +87,8 @@ fn notes(flags: &Flags, defaults: &Table, table: &Table) -> anyhow::Result<Vec<S
     }
     let is_empty = |name: &str| flags.given.iter().any(|given| given.name == name && is_unset(given));
     if is_empty(EMPTY_COUNTS) {
-        notes.push(format!("{} is empty: all users can log in from everywhere, guest too", variable(EMPTY_COUNTS)));
+        notes
+            .push(format!("{} is empty: all users, including guest, can log in from any host", variable(EMPTY_COUNTS)));
     }
     if is_empty("defaults.password")
         && value_of(table, "defaults.password").is_some_and(|text| text.as_str() == Some(""))
@@ -166,7 +168,7 @@ mod tests {
             Config::load(&Flags { strangers, ..Flags::default() })
         };
         let error = load("QUORATE_CLUSTER_NODE").unwrap_err().to_string();
-        assert_eq!(error, "QUORATE_CLUSTER_NODE is not a setting, QUORATE_CLUSTER_NODES is");
+        assert_eq!(error, "QUORATE_CLUSTER_NODE is not a setting, did you mean QUORATE_CLUSTER_NODES?");
         assert!(load("QUORATE_VERSION").unwrap().notes[0].contains("QUORATE_VERSION"));
         assert!(load("QUORATE_SERVICE_HOST").unwrap().notes.is_empty());
     }

@@ -80,7 +80,7 @@ pub(super) fn whole(name: &str, text: &str) -> anyhow::Result<i64> {
         let size = parts * unit.size();
         (scaled % size == 0).then(|| i64::try_from(scaled / size).ok()).flatten()
     };
-    found().with_context(|| format!("'{text}' has to be {}", unit.wanted()))
+    found().with_context(|| format!("'{text}' must be {}", unit.wanted()))
 }
 
 /// `1.5` as 15 of 10 parts.
@@ -103,8 +103,7 @@ pub(super) fn fraction(text: &str) -> anyhow::Result<f64> {
     let (number, divisor) = text.strip_suffix('%').map_or((text, 1.0), |number| (number, 100.0));
     // A part of one has no thousands: the comma is a decimal one.
     let number = number.trim().replace(',', ".");
-    let number: f64 =
-        number.parse().ok().with_context(|| format!("'{text}' has to be a number such as 0.6, or 60%"))?;
+    let number: f64 = number.parse().ok().with_context(|| format!("'{text}' must be a number such as 0.6, or 60%"))?;
     Ok(number / divisor)
 }
 
@@ -116,7 +115,7 @@ pub(super) fn switch(text: &str) -> anyhow::Result<bool> {
     Ok(match text.to_lowercase().as_str() {
         "true" | "yes" | "on" | "1" => true,
         "false" | "no" | "off" | "0" => false,
-        _ => bail!("'{text}' has to be true or false"),
+        _ => bail!("'{text}' must be true or false"),
     })
 }
 

@@ -39,14 +39,14 @@ pub(super) fn recognise(text: &str) -> Option<String> {
     // What stands in a section is a setting of that section.
     for (at, line) in lines.take_while(|(_, line)| !line.starts_with('[') || line.contains('{')) {
         if line.starts_with('[') {
-            return Some("it is a configuration of RabbitMQ in Erlang's form; settings are TOML here".to_owned());
+            return Some("this is a RabbitMQ configuration file in Erlang format; Quorate uses TOML".to_owned());
         }
         let name = line.split('=').next().unwrap_or_default().trim();
         let begins =
             |theirs: &str| name.strip_prefix(theirs).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
         if let Some((_, ours)) = NAMES.iter().find(|(theirs, _)| begins(theirs)) {
             return Some(format!(
-                "it is a configuration of RabbitMQ: settings have other names here, and the file is TOML. '{name}' in line {} is {ours}",
+                "this is a RabbitMQ configuration file; Quorate uses TOML and different setting names. '{name}' in line {} is {ours}",
                 at + 1
             ));
         }

@@ -48,12 +48,12 @@ pub(super) fn meant(name: &str) -> Vec<&'static str> {
 /// What to say of a name that is no setting, to go on after a comma.
 pub(super) fn hint(name: &str) -> String {
     match meant(name).as_slice() {
-        [] => "and none is spelled like it; 'quorate server --help' lists all".to_owned(),
+        [] => "and no setting has a similar name; 'quorate server --help' lists all settings".to_owned(),
         [one] => format!(
-            "but there is {one}{}",
-            one.split_once('.').map_or_else(String::new, |(section, _)| format!(", in the section [{section}]"))
+            "did you mean {one}{}?",
+            one.split_once('.').map_or_else(String::new, |(section, _)| format!(" in the section [{section}]"))
         ),
-        [most @ .., last] => format!("but there are {} and {last}", most.join(", ")),
+        [most @ .., last] => format!("did you mean {} or {last}?", most.join(", ")),
     }
 }
 

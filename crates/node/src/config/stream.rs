@@ -85,11 +85,11 @@ impl Config {
         let (frame_max, [_, secure]) = (self.stream.frame_bytes_max, self.stream_ports());
         ensure!(
             FRAME_BYTES.contains(&frame_max),
-            "stream.frame_bytes_max = {frame_max}: it is between 4 KiB and 16 MiB"
+            "stream.frame_bytes_max = {frame_max}: it must be between 4 KiB and 16 MiB"
         );
         ensure!(
             secure.addresses == NOWHERE || self.client_tls()?.is_some(),
-            "listen.stream_tls needs tls.certificate: make one with quorate certs"
+            "listen.stream_tls needs tls.certificate: create one with quorate certs"
         );
         Ok(())
     }

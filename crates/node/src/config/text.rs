@@ -17,7 +17,7 @@ const FILE_MIB_MAX: u64 = 16;
 pub(super) fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
     let (mut file, mut bytes) = (File::open(path)?.take((FILE_MIB_MAX << 20) + 1), Vec::new());
     file.read_to_end(&mut bytes)?;
-    ensure!(file.limit() > 0, "the file is larger than {FILE_MIB_MAX} MiB, which is too large for settings");
+    ensure!(file.limit() > 0, "the file is larger than {FILE_MIB_MAX} MiB, the limit for a configuration file");
     Ok(bytes)
 }
 

@@ -50,12 +50,12 @@ impl Config {
             "off" => ClientCertificates::Off,
             "requested" => ClientCertificates::Requested,
             "required" => ClientCertificates::Required,
-            other => bail!("tls.client_certificates = '{other}': it is off, requested or required"),
+            other => bail!("tls.client_certificates = '{other}': it must be off, requested or required"),
         };
         let version_min = match &*tls.version_min {
             "1.2" => VersionMin::Tls12,
             "1.3" => VersionMin::Tls13,
-            other => bail!("tls.version_min = '{other}': it is 1.2 or 1.3"),
+            other => bail!("tls.version_min = '{other}': it must be 1.2 or 1.3"),
         };
         Ok(Some(Settings {
             certificate: tls.certificate.clone(),
@@ -75,11 +75,11 @@ impl Config {
             "off" => return Ok(None),
             "optional" => true,
             "required" => false,
-            other => bail!("peer_tls.mode = '{other}': it is off, optional or required"),
+            other => bail!("peer_tls.mode = '{other}': it must be off, optional or required"),
         };
         let certificate = or(&own.certificate, &tls.certificate);
         if certificate.as_os_str().is_empty() {
-            bail!("peer_tls.mode = '{}' needs peer_tls.certificate: make one with quorate certs", own.mode);
+            bail!("peer_tls.mode = '{}' needs peer_tls.certificate: create one with quorate certs", own.mode);
         }
         // A certificate of its own comes with a key of its own.
         let has_own = !own.certificate.as_os_str().is_empty();
@@ -107,7 +107,7 @@ impl Config {
         self.between_nodes()?;
         for (name, value) in [("listen.amqps", &self.listen.amqps), ("listen.https", &self.listen.https)] {
             if !has_certificate && value != NOWHERE {
-                bail!("{name} needs tls.certificate: make one with quorate certs");
+                bail!("{name} needs tls.certificate: create one with quorate certs");
             }
         }
         if self.listen.amqp == NOWHERE && self.listen.amqps == NOWHERE {

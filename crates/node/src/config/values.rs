@@ -18,19 +18,19 @@ pub(crate) fn typed(name: &str, default: &Value, value: Value) -> anyhow::Result
         (Value::Array(_), value) if name == "cluster.nodes" => nodes(value)?,
         (Value::Array(_), Value::String(text)) => words(name, &text)?,
         (Value::Array(_), Value::Array(items)) => {
-            let lists = items.iter().map(|item| words(name, item.as_str().context("it has to be a list of texts")?));
+            let lists = items.iter().map(|item| words(name, item.as_str().context("it must be a list of strings")?));
             let lists: Vec<_> = lists.collect::<anyhow::Result<_>>()?;
             Value::Array(lists.into_iter().flat_map(|list| list.as_array().cloned().unwrap_or_default()).collect())
         }
         (Value::String(_), Value::Array(items)) if address::usual_port(name).is_some() => {
             let items: Option<Vec<_>> = items.iter().map(Value::as_str).collect();
-            scalar(name, default, &items.context("it has to be a list of texts")?.join(","))?
+            scalar(name, default, &items.context("it must be a list of strings")?.join(","))?
         }
         (_, Value::String(text)) => scalar(name, default, &text)?,
         (_, value @ (Value::Integer(_) | Value::Float(_) | Value::Boolean(_) | Value::Datetime(_))) => {
             scalar(name, default, &value.to_string())?
         }
-        (_, Value::Array(_) | Value::Table(_)) => bail!("it has to be one value"),
+        (_, Value::Array(_) | Value::Table(_)) => bail!("it must be a single value"),
     };
     accepted(name, typed)
 }
@@ -84,9 +84,7 @@ fn nodes(value: Value) -> anyhow::Result<Value> {
         let text = unquoted(text).split('=').map(str::trim).collect::<Vec<_>>().join("=");
         let items = address::split(&text).map(|item| {
             let (name, peer) = item.split_once('=').filter(|(name, _)| !name.is_empty()).with_context(|| {
-                format!(
-                    "'{item}' does not say which node is where: nodes are given as name=host:port, with commas between"
-                )
+                format!("'{item}' is not a valid entry: nodes are given as name=host:port, separated by commas")
             })?;
             entry(name, peer)
         });
@@ -117,7 +115,7 @@ fn nodes(value: Value) -> anyhow::Result<Value> {
             }
             all
         }
-        _ => bail!("nodes are given as name=host:port, with commas between"),
+        _ => bail!("nodes are given as name=host:port, separated by commas"),
     };
     Ok(Value::Array(items))
 }
@@ -126,8 +124,8 @@ fn tables(value: Value) -> anyhow::Result<Value> {
     let Value::String(text) = value else { return Ok(value) };
     let text = format!("list = {text}");
     nesting::check(&text)?;
-    let table: Table = toml::from_str(&text).context("it has to be a list as TOML writes it")?;
-    table.get("list").filter(|value| value.is_array()).cloned().context("it has to be a list")
+    let table: Table = toml::from_str(&text).context("it must be a list in TOML syntax")?;
+    table.get("list").filter(|value| value.is_array()).cloned().context("it must be a list")
 }
 
 /// The value, if the configuration takes it for this setting.
@@ -145,7 +143,7 @@ fn accepted(name: &str, value: Value) -> anyhow::Result<Value> {
     let limits =
         [i64::from(u16::MAX), i64::from(u32::MAX)].into_iter().filter(|most| read(Value::Integer(*most)).is_ok());
     match limits.max() {
-        Some(most) => bail!("{number} is too much: it is at most {most}"),
+        Some(most) => bail!("{number} is too large: it can be at most {most}"),
         None => bail!("{}", error.message()),
     }
 }
@@ -215,7 +213,7 @@ mod tests {
         for (name, written, said) in [
             ("limits.channel_max", "70000", "at most 65535"),
             ("limits.channel_max", "-1", "below 0"),
-            ("limits.channel_max", "[1]", "one value"),
+            ("limits.channel_max", "[1]", "a single value"),
             ("storage.memory_mb", "-5", "below 0"),
         ] {
             let error = read(name, written).unwrap_err().to_string();

@@ -60,10 +60,10 @@ pub(crate) fn templates(
     policies: &DefaultPoliciesSection,
 ) -> anyhow::Result<VhostTemplates> {
     let limits = limits.vhosts.iter().enumerate().map(|(at, entry)| {
-        limits_of(entry).with_context(|| format!("default_limits.vhosts: entry {} is not right", at + 1))
+        limits_of(entry).with_context(|| format!("default_limits.vhosts: entry {} is invalid", at + 1))
     });
     let policies = policies.operator.iter().map(|entry| {
-        policy_of(entry).with_context(|| format!("default_policies.operator: '{}' is not right", entry.name))
+        policy_of(entry).with_context(|| format!("default_policies.operator: '{}' is invalid", entry.name))
     });
     Ok(VhostTemplates {
         limits: limits.collect::<anyhow::Result<_>>()?,

@@ -118,7 +118,7 @@ fn many_queues_are_shown_when_something_is_wrong_with_them() {
     let text = report(&context, Counts { sent: 3, ..Counts::default() }).text();
     assert!(text.contains("perf-0"), "{text}");
     assert!(!text.contains("perf-1 "), "{text}");
-    assert!(text.contains("49 queues without loss"), "{text}");
+    assert!(text.contains("49 queues without lost"), "{text}");
 }
 
 #[test]

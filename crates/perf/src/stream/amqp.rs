@@ -67,7 +67,7 @@ pub(super) async fn read(
             if frame.kind == FrameKind::Header {
                 let properties = Bytes::copy_from_slice(frame.payload.get(PROPERTIES_AT..).unwrap_or_default());
                 let offset = PropertiesView::new(&properties)?.header(b"x-stream-offset")?.and_then(|at| at.as_i64());
-                ensure!(offset == i64::try_from(seen).ok(), "offset {offset:?} came in place of {seen}");
+                ensure!(offset == i64::try_from(seen).ok(), "received offset {offset:?} instead of {seen}");
                 seen += 1;
             } else if frame.kind == FrameKind::Method && scan::frequent(frame.payload).is_none() {
                 return Err(unexpected(&notice(&frame)?));

@@ -42,8 +42,8 @@ impl Connection {
     async fn open(broker: &Broker, port: u16) -> Result<Self> {
         let (uri, link) = (&broker.uri, Link::connect(broker, port).await?);
         let mut this = Connection { link, frame_max: FRAME_MAX };
-        this.call(PEER_PROPERTIES, "the greeting", &[0; 4]).await?;
-        this.call(SASL_HANDSHAKE, "the greeting", &[]).await?;
+        this.call(PEER_PROPERTIES, "the handshake", &[0; 4]).await?;
+        this.call(SASL_HANDSHAKE, "the handshake", &[]).await?;
         let login = format!("\0{}\0{}", uri.user, uri.password);
         let login = [&string("PLAIN")?[..], &u32::try_from(login.len())?.to_be_bytes(), login.as_bytes()].concat();
         this.call(SASL_AUTHENTICATE, "the login", &login).await?;
@@ -70,7 +70,7 @@ impl Connection {
     pub(super) async fn call(&mut self, key: u16, what: &str, content: &[u8]) -> Result<()> {
         self.push(key, &[&[0; 4], content].concat())?;
         let code = self.receive(key | ANSWER, |answer| Ok(answer.get(4..).unwrap_or_default().try_get_u16()?)).await?;
-        ensure!(code == OK, "the broker has refused {what} with code {code:#04x}");
+        ensure!(code == OK, "the broker refused {what} with code {code:#04x}");
         Ok(())
     }
 
@@ -81,7 +81,7 @@ impl Connection {
                 match (frame.try_get_u16()?, frame.try_get_u16()?) {
                     (HEARTBEAT, _) => {}
                     (found, 1) if found == key => return read(frame),
-                    (found, _) => bail!("the broker has sent a frame with key {found:#04x} in place of {key:#04x}"),
+                    (found, _) => bail!("the broker sent a frame with key {found:#04x} instead of {key:#04x}"),
                 }
             }
             let exchange = async {

@@ -77,7 +77,7 @@ fn check(mut chunk: &[u8], expected: u64) -> Result<u64> {
     chunk.try_get_uint(5)?;
     let (messages, _time, _epoch) = (chunk.try_get_u32()?, chunk.try_get_u64()?, chunk.try_get_u64()?);
     let (offset, checksum, length) = (chunk.try_get_u64()?, chunk.try_get_u32()?, chunk.try_get_u32()?);
-    ensure!(offset == expected, "offset {offset} came in place of {expected}");
+    ensure!(offset == expected, "received offset {offset} instead of {expected}");
     let _trailer_and_filter = chunk.try_get_u64()?;
     let found = chunk.get(..length.try_into()?).map(crc32fast::hash);
     ensure!(found == Some(checksum), "the chunk at offset {offset} is damaged");
@@ -94,7 +94,7 @@ mod tests {
         let head = [&[0, 0x50, 0, 0, 3, 0, 0, 0, 3][..], &[0; 16], &7_u64.to_be_bytes()].concat();
         let chunk = [&head[..], &[0xcb, 0xf4, 0x39, 0x26, 0, 0, 0, 9], &[0; 8], b"123456789"].concat();
         assert_eq!(check(&chunk, 7).unwrap(), 10);
-        assert_eq!(check(&chunk, 6).unwrap_err().to_string(), "offset 7 came in place of 6");
+        assert_eq!(check(&chunk, 6).unwrap_err().to_string(), "received offset 7 instead of 6");
         let changed = [&chunk[..chunk.len() - 1], b"0"].concat();
         assert_eq!(check(&changed, 7).unwrap_err().to_string(), "the chunk at offset 7 is damaged");
         assert!((0..chunk.len()).all(|cut| check(&chunk[..cut], 7).is_err()));

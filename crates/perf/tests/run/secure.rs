@@ -75,9 +75,9 @@ async fn a_run_with_tls_comes_to_the_same_result() {
 
     let ended = perf_at(&format!("amqps://{address}?cacertfile={ca}"), "run --messages 1").await;
     let refused = ended.exit.unwrap_err();
-    assert!(refused.contains("it requires a certificate, and was shown none"), "{refused}");
+    assert!(refused.contains("it requires a certificate, and none was presented"), "{refused}");
     let other = file("other.pem", Authority::new("Other").unwrap().certificate());
     let ended = perf_at(&format!("amqps://{address}?cacertfile={other}"), "run --messages 1").await;
     let refused = ended.exit.unwrap_err();
-    assert!(refused.contains("is not signed by an authority that is known here"), "{refused}");
+    assert!(refused.contains("is not signed by a trusted CA"), "{refused}");
 }

@@ -83,10 +83,10 @@ fn what_is_wrong_is_said_with_the_file() {
     for (told, expected) in [
         (with("none.pem", "node.key"), &["cannot read", "none.pem", "No such file"][..]),
         (with("node.pem", "other.key"), &["other.key", "does not belong to the certificate in", "node.pem"]),
-        (with("node.key", "node.pem"), &["node.key holds no certificate", "swapped"]),
-        (with("node.pem", "ca.pem"), &["ca.pem holds no private key", "but a certificate"]),
-        (with("empty.pem", "node.key"), &["empty.pem holds no certificate", "it is empty"]),
-        (with("text.pem", "node.key"), &["text.pem holds no certificate", "-----BEGIN"]),
+        (with("node.key", "node.pem"), &["node.key contains no certificate", "swapped"]),
+        (with("node.pem", "ca.pem"), &["ca.pem contains no private key", "but a certificate"]),
+        (with("empty.pem", "node.key"), &["empty.pem contains no certificate", "it is empty"]),
+        (with("text.pem", "node.key"), &["text.pem contains no certificate", "-----BEGIN"]),
         (with("damaged.pem", "node.key"), &["damaged.pem cannot be used"]),
     ] {
         assert!(expected.iter().all(|part| told.contains(part)), "{told}");

@@ -41,10 +41,10 @@ async fn nodes_of_one_authority_talk_and_strangers_do_not() {
     stranger.sign("x", &Request::node("node2"));
     stranger.write("ca.pem", site.authority.certificate());
     let (served, connected) = meet(&server, stranger.peer("x").client().unwrap(), "node1").await;
-    assert!(served.as_ref().unwrap_err().contains("not signed by an authority that is known here"), "{served:?}");
-    assert!(connected.as_ref().unwrap_err().contains("does not know the authority"), "{connected:?}");
+    assert!(served.as_ref().unwrap_err().contains("not signed by a trusted CA"), "{served:?}");
+    assert!(connected.as_ref().unwrap_err().contains("does not trust the CA"), "{connected:?}");
     let (served, connected) = meet(&server, anonymous(&site, rustls::ALL_VERSIONS), "node1").await;
-    assert!(served.as_ref().unwrap_err().contains("shows no certificate"), "{served:?}");
+    assert!(served.as_ref().unwrap_err().contains("presented no certificate"), "{served:?}");
     assert!(connected.as_ref().unwrap_err().contains("requires a certificate"), "{connected:?}");
 }
 
@@ -65,7 +65,7 @@ async fn wrong_certificates_of_clients_are_refused_with_the_reason() {
         ("revoked", "its certificate is revoked"),
         ("old", "its certificate has expired"),
         ("early", "is not valid yet"),
-        ("foreign", "not signed by an authority that is known here"),
+        ("foreign", "not signed by a trusted CA"),
     ] {
         let (served, connected) = meet(&server, site.peer(name).client().unwrap(), "node1").await;
         assert!(served.as_ref().unwrap_err().contains(reason), "{name}: {served:?}");
@@ -115,7 +115,7 @@ async fn who_leaves_in_the_middle_of_a_handshake_is_told_from_who_only_looks() {
     assert_eq!(leave_after(&[]).await.kind(), ErrorKind::UnexpectedEof);
     // The head of a handshake record whose rest never comes.
     let error = leave_after(&[0x16, 3, 1, 0, 100]).await;
-    assert!(tls::why(&error).contains("in the middle of the handshake"), "{error}");
+    assert!(tls::why(&error).contains("during the handshake"), "{error}");
 }
 
 #[tokio::test]
@@ -147,7 +147,7 @@ async fn both_versions_are_spoken_unless_one_is_too_old() {
     let server = Identity::load(settings).unwrap();
     let (served, connected) = meet(&server, anonymous(&site, &[&rustls::version::TLS12]), "node1").await;
     assert!(served.as_ref().unwrap_err().contains("tls.version_min"), "{served:?}");
-    assert!(connected.as_ref().unwrap_err().contains("no version of TLS"), "{connected:?}");
+    assert!(connected.as_ref().unwrap_err().contains("none of the offered TLS versions"), "{connected:?}");
 }
 
 #[tokio::test]

@@ -63,7 +63,7 @@ pub(super) fn run(client: &Client, choice: Choice, every: u64) -> Result<()> {
                 view.draw()?;
             }
             Err(TryRecvError::Empty) => {}
-            Err(TryRecvError::Disconnected) => anyhow::bail!("the thread that asks the node has ended"),
+            Err(TryRecvError::Disconnected) => anyhow::bail!("the thread that polls the node has ended"),
         }
         if !is_asking && (is_stale || asked_at.elapsed() >= Duration::from_secs(every)) {
             questions.send(view.choice.clone())?;
@@ -149,8 +149,8 @@ impl View {
     fn lines(&self, height: usize) -> Vec<String> {
         let keys = match (&self.failure, self.is_typing) {
             (_, true) => format!("filter: {}_   (Enter: done, Esc: all queues)", self.choice.filter),
-            (Some(why), false) => format!("these figures are old: {why}   (q: quit)"),
-            (None, false) => "q: quit   s: sort by something else   /: filter by name".to_owned(),
+            (Some(why), false) => format!("these statistics are stale: {why}   (q: quit)"),
+            (None, false) => "q: quit   s: change sort order   /: filter by name".to_owned(),
         };
         let text = screen::text(&self.figures, &self.choice, Format::Table);
         let lines = text.lines().take(height.saturating_sub(1)).map(laid_out);
@@ -224,7 +224,10 @@ mod tests {
         let mut view = View::default();
         view.take(Err(anyhow::anyhow!("no\u{1b}[2J answer")));
         let lines = view.lines(4);
-        assert_eq!((lines.len(), lines[3].as_str()), (4, "these figures are old: no\\u001b[2J answer   (q: quit)"));
+        assert_eq!(
+            (lines.len(), lines[3].as_str()),
+            (4, "these statistics are stale: no\\u001b[2J answer   (q: quit)")
+        );
         view.take(Ok(Figures::default()));
         assert!(view.lines(4)[3].starts_with("q: quit"));
     }

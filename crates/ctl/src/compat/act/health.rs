@@ -138,7 +138,7 @@ pub(crate) fn certificate_expiration(context: &Context<'_>) -> Result<Output> {
         let [protocol, port, file] = ["protocol", "port", "certfile"].map(|name| text(&one[name]));
         let (own, authorities) = (listed(one, "certfile_expires_on"), listed(one, "cacertfile_expires_on"));
         let times: Vec<String> = [own, authorities].into_iter().filter(|times| !times.is_empty()).collect();
-        format!("{protocol} on port {port}, certificates in {file} or its authority expire: {}", times.join(", "))
+        format!("{protocol} on port {port}, certificates in {file} or its CA expire: {}", times.join(", "))
     };
     Err(Failure::unavailable(listeners.iter().map(line).collect::<Vec<_>>().join("\n")))
 }

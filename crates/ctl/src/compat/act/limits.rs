@@ -37,7 +37,7 @@ pub(crate) fn list_user(context: &Context<'_>) -> Result<Output> {
 
 fn set(context: &Context<'_>, kind: &str, name: &str, definition: &str) -> Result<Output> {
     let limits = parsed(definition)?;
-    let limits = limits.as_object().ok_or_else(|| Failure::unavailable("limits have to be a JSON object"))?;
+    let limits = limits.as_object().ok_or_else(|| Failure::unavailable("limits must be a JSON object"))?;
     for (limit, value) in limits {
         context.client.put(&format!("{kind}/{}/{}", part(name), part(limit)), &json!({"value": value}))?;
     }

@@ -52,7 +52,7 @@ fn fraction_of(text: &str) -> Result<f64> {
 
 fn factor_of(text: &str) -> Result<f64> {
     let factor = text.parse().ok().filter(|factor: &f64| *factor >= 0.0 && factor.is_finite());
-    factor.ok_or_else(|| wrong(&format!("'{text}' is not a factor of the memory")))
+    factor.ok_or_else(|| wrong(&format!("'{text}' is not a valid factor for mem_relative")))
 }
 
 fn wrong(why: &str) -> Failure {

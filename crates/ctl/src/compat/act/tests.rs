@@ -287,7 +287,7 @@ fn checks_fail_with_what_the_node_says() {
             "certificate-expiration/2/weeks",
             "No certificates are expiring within 2 weeks.",
             r#"{"status":"failed","expired":[{"protocol":"https","port":15671,"certfile":"c.pem","certfile_expires_on":["2027-01-01"]}]}"#,
-            "https on port 15671, certificates in c.pem or its authority expire: 2027-01-01",
+            "https on port 15671, certificates in c.pem or its CA expire: 2027-01-01",
         ),
     ] {
         let (shown, requests) = run(words, &[ok]);

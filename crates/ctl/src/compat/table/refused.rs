@@ -22,7 +22,7 @@ pub(super) const COMMANDS: &[Command] = &[
     refused("update_cluster_nodes", MEMBERS),
     refused(
         "force_boot",
-        "a cluster starts as soon as a majority of its nodes runs; if a majority is lost for good, use 'quorate recover-lost-majority'",
+        "a cluster starts as soon as a majority of its nodes is running; if a majority is permanently lost, use 'quorate recover-lost-majority'",
     ),
     refused("reset", RESET),
     refused("force_reset", RESET),
