@@ -25,7 +25,7 @@ pub struct Credentials {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SaslError {
     /// The response of PLAIN is not NUL, user, NUL, password.
-    #[error("the response is not one of PLAIN")]
+    #[error("the response is not a valid PLAIN response")]
     Plain,
     /// `LOGIN` or `PASSWORD` is missing.
     #[error("AMQPLAIN auth info is missing LOGIN or PASSWORD field")]
@@ -34,10 +34,10 @@ pub enum SaslError {
     #[error("AMQPLAIN auth info uses unsupported type for LOGIN or PASSWORD field")]
     FieldType,
     /// The second response of RABBIT-CR-DEMO does not begin with `My password is`.
-    #[error("the response is not one of RABBIT-CR-DEMO")]
+    #[error("the response is not a valid RABBIT-CR-DEMO response")]
     Challenge,
     /// A message is not one of SCRAM-SHA-256, or asks for channel binding or to act for another user.
-    #[error("the response is not one of SCRAM-SHA-256 without channel binding")]
+    #[error("the response is not valid SCRAM-SHA-256 without channel binding")]
     Scram,
     /// The user's name is longer than 255 bytes, so no user has it.
     #[error("the user name is longer than 255 bytes")]

@@ -34,7 +34,7 @@ pub enum HashError {
     #[error("password hash is not base64")]
     NotBase64,
     /// The decoded text is not four bytes of salt and a digest of the algorithm's length.
-    #[error("password hash has a length that its algorithm does not give")]
+    #[error("password hash has the wrong length for its algorithm")]
     WrongLength,
     /// The text is not a PHC string of argon2id, or checking a password with it would cost too much.
     #[error("password hash is not a PHC string of argon2id with up to 128 MiB, 10 passes and 16 lanes")]

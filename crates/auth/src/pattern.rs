@@ -17,7 +17,7 @@ const CACHED_MAX: usize = 1024;
 
 /// Why a text cannot be used as a permission pattern: it is no regular expression, or too large a one.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("not a regular expression that can be used as permission: {0}")]
+#[error("not a regular expression that can be used as a permission: {0}")]
 pub struct PatternError(String);
 
 /// A compiled permission pattern.

@@ -112,7 +112,7 @@ impl<V: Clone + Send + Sync + 'static> Cache<V> {
         let request = self.request(key, work);
         let mut answer = std::pin::pin!(async move {
             let outcome = request?.wait_for(Option::is_some).await.ok().and_then(|outcome| outcome.clone());
-            outcome.unwrap_or_else(|| Err(Error::Unavailable("the node stops".to_owned())))
+            outcome.unwrap_or_else(|| Err(Error::Unavailable("the node is shutting down".to_owned())))
         });
         let patience = match (self.service.is_down(), self.is_provisional(key)) {
             (true, _) => Duration::ZERO,
@@ -171,7 +171,7 @@ impl<V: Clone + Send + Sync + 'static> Cache<V> {
             return Ok(under_way.clone());
         }
         if state.under_way.len() >= UNDER_WAY_MAX {
-            return Err(Error::Unavailable(format!("{UNDER_WAY_MAX} requests wait for it")));
+            return Err(Error::Unavailable(format!("{UNDER_WAY_MAX} requests are already in flight")));
         }
         let ((sender, receiver), cache, epoch) = (watch::channel(None), Arc::clone(self), state.epoch);
         state.under_way.insert(key, receiver.clone());

@@ -99,7 +99,7 @@ impl Answer {
     }
 
     pub(crate) fn json(&self) -> Result<Value, Error> {
-        serde_json::from_str(self.text()?).map_err(|_| self.unusable("a text that is not JSON"))
+        serde_json::from_str(self.text()?).map_err(|_| self.unusable("a body that is not JSON"))
     }
 
     /// Returns whether the body is the error document of an OpenStack service, not that of a proxy before it.
@@ -108,7 +108,7 @@ impl Answer {
     }
 
     pub(crate) fn unusable(&self, what: &str) -> Error {
-        Error::Unavailable(format!("{} answered with {what}", self.place))
+        Error::Unavailable(format!("{} responded with {what}", self.place))
     }
 }
 

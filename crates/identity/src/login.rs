@@ -152,7 +152,7 @@ impl Login {
                 Err(_) => continue,
                 Ok(Err(reason)) => return Change::Revoked(reason),
                 Ok(Ok(Some(new))) if new.name != self.identity.name => {
-                    return Change::Revoked(format!("the user is called '{}' now", new.name));
+                    return Change::Revoked(format!("the user was renamed to '{}'", new.name));
                 }
                 Ok(Ok(Some(new))) => self.identity = new,
                 Ok(Ok(None)) => {}

@@ -9,7 +9,7 @@ const CHECKS: &str = "quorate_login_backend_checks_total";
 pub const METRICS: &[Metric] = &[Metric::counter(
     CHECKS,
     Unit::Count,
-    "Logins and permissions that a back end was asked about: allowed, refused, or unavailable",
+    "Login and permission checks sent to a back end, by outcome: allowed, refused or unavailable",
 )
 .by(&["backend", "outcome"])];
 

@@ -76,7 +76,10 @@ impl OAuth2 {
         let Settings { resource_server_id, issuer, algorithms, verify_aud, .. } = &self.settings;
         let header = jsonwebtoken::decode_header(token).map_err(|_| refused("the token has no known algorithm"))?;
         if algorithms.as_ref().is_some_and(|allowed| !allowed.contains(&header.alg)) {
-            return Err(refused(format!("the token is signed with {:?}, which is not among algorithms", header.alg)));
+            return Err(refused(format!(
+                "the token is signed with {:?}, which is not listed in 'algorithms'",
+                header.alg
+            )));
         }
         let mut rules = Validation::new(header.alg);
         (rules.leeway, rules.validate_nbf, rules.validate_aud) = (LEEWAY_S, true, *verify_aud != Some(false));

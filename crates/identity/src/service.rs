@@ -47,7 +47,7 @@ impl Service {
         metrics::checked(&self.name, outcome);
         match (self.is_down.swap(failure.is_some(), Ordering::Relaxed), failure) {
             (false, Some(reason)) => warn!(backend = self.name, reason, "login back end is unavailable"),
-            (true, None) => info!(backend = self.name, "login back end answers again"),
+            (true, None) => info!(backend = self.name, "login back end is available again"),
             _ => {}
         }
         result

@@ -8,7 +8,7 @@ pub const REQUESTS: &str = "quorate_http_requests_total";
 
 /// All metrics of this crate.
 pub const METRICS: &[Metric] =
-    &[Metric::counter(REQUESTS, Unit::Count, "HTTP requests that the node answered").by(&["route", "status"])];
+    &[Metric::counter(REQUESTS, Unit::Count, "HTTP requests served").by(&["route", "status"])];
 
 /// Registers names, units and help texts of this crate's metrics with the recorder.
 pub fn describe() {

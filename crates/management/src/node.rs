@@ -117,7 +117,7 @@ impl View for Node {
         match self.replication.own_state() {
             OwnState::Gone => Err(vec!["this node is no longer a member of the cluster".to_owned()]),
             OwnState::Member(MemberState::Joining) => {
-                Err(vec!["this node joins the cluster: it copies the metadata".to_owned()])
+                Err(vec!["this node is joining the cluster and copying the metadata".to_owned()])
             }
             OwnState::Member(MemberState::Up | MemberState::Draining | MemberState::Leaving) => Ok(()),
         }

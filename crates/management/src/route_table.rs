@@ -166,7 +166,11 @@ impl Routes {
         })
     }
 
+    /// Returns the routes grouped by heading, with the headings in the order of their first use.
     pub(crate) fn into_table(self) -> Vec<Route> {
-        self.entries.into_iter().map(|entry| entry.route).collect()
+        let mut routes: Vec<Route> = self.entries.into_iter().map(|entry| entry.route).collect();
+        let headings: Vec<&'static str> = routes.iter().map(|route| route.heading).collect();
+        routes.sort_by_key(|route| headings.iter().position(|heading| *heading == route.heading));
+        routes
     }
 }

@@ -79,38 +79,38 @@ impl App {
 pub(crate) fn all() -> Routes {
     Routes::new("Health and metrics")
         .at("/health/live")
-        .get(Everybody, "Answers 200 as long as the process answers at all", live)
+        .get(Everybody, "Returns 200 as long as the process responds", live)
         .at("/health/ready")
-        .get(Everybody, "Answers 200 while clients can be sent to the node, else 503 and the reasons", ready)
+        .get(Everybody, "Returns 200 if the node is ready for clients, or 503 with the reasons", ready)
         .at("/healthz/startup")
         .get(
             Everybody,
-            "Answers 200 once the node has its place in the cluster and its data is open, until then 503 and what it waits for",
+            "Returns 200 once the node has joined the cluster and opened its data, or 503 with the reasons",
             started,
         )
         .at("/healthz/ready")
-        .get(Everybody, "Answers as `/health/ready` does", ready)
+        .get(Everybody, "Readiness probe; an alias of `/health/ready`", ready)
         .at("/healthz/live")
-        .get(Everybody, "Answers as `/health/live` does: whatever the state of the cluster", live)
+        .get(Everybody, "Liveness probe; an alias of `/health/live`", live)
         .at("/metrics")
-        .get(Everybody, "Shows the node's metrics in the text format of Prometheus", pages::metrics)
+        .get(Everybody, "Shows the node's metrics in the Prometheus text format", pages::metrics)
         .at("/metrics/per-object")
-        .get(Everybody, "Shows them for each queue, exchange, connection and channel", pages::per_object)
+        .get(Everybody, "Shows metrics for each queue, exchange, connection and channel", pages::per_object)
         .at("/metrics/detailed")
         .get(
             Everybody,
-            "Shows the families of metrics that `family` names, once or several times; of the `vhost`s that it names, and of queues whose names match `queue`",
+            "Shows the metric families given by `family`, filtered by `vhost` (both repeatable) and by the regular expression `queue`",
             pages::detailed,
         )
         .at("/metrics/memory-breakdown")
-        .get(Everybody, "Shows where the node's memory is", pages::memory_breakdown)
+        .get(Everybody, "Shows the node's memory use by category", pages::memory_breakdown)
         .at("/quorate/v1/cluster")
-        .get(Everybody, "Shows the nodes and Raft groups, and what the cluster waits for", cluster)
+        .get(Everybody, "Shows the nodes, the Raft groups, and any pending membership or placement change", cluster)
         .at("/quorate/v1/queues/{vhost}/{name}")
-        .get(Everybody, "Shows which node leads a queue, and which have its replicas", queue)
+        .get(Everybody, "Shows a queue's leader and replicas", queue)
         .merge(Routes::new("Senders").at("/.well-known/jwks.json").get(
             Everybody,
-            "Shows the public keys with which consumers check signed deliveries",
+            "Shows the public keys for verifying signed deliveries",
             api::senders::key_set,
         ))
         .merge(site::routes())

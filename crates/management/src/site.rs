@@ -29,25 +29,25 @@ const POLICY: HeaderValue = HeaderValue::from_static(
 
 /// Returns the routes of this file.
 pub(crate) fn routes() -> Routes {
-    Routes::new("For browsers")
+    Routes::new("Management UI")
         .at("/")
-        .get(Everybody, "Shows the management page", index)
+        .get(Everybody, "Serves the management UI", index)
         .at("/index.html")
-        .get(Everybody, "Shows the management page", index)
+        .get(Everybody, "Serves the management UI", index)
         .at("/icon.svg")
-        .get(Everybody, "Returns the icon of the management page", icon)
+        .get(Everybody, "Serves the icon of the management UI", icon)
         .at("/assets/{*file}")
-        .get(Everybody, "Returns a file of the management page", asset)
+        .get(Everybody, "Serves a static file of the management UI", asset)
         .at("/api")
-        .get(Everybody, "Shows all routes, for people", reference::routes_page)
+        .get(Everybody, "Lists all routes as HTML", reference::routes_page)
         .at("/api/index.html")
-        .get(Everybody, "Shows all routes, for people", reference::routes_page)
+        .get(Everybody, "Lists all routes as HTML", reference::routes_page)
         .at("/cli")
-        .get(Everybody, "Says where to get command line tools", reference::tools_page)
+        .get(Everybody, "Shows where to download command line tools", reference::tools_page)
         .at("/cli/index.html")
-        .get(Everybody, "Says where to get command line tools", reference::tools_page)
+        .get(Everybody, "Shows where to download command line tools", reference::tools_page)
         .at("/cli/rabbitmqadmin")
-        .get(Everybody, "Says where to get `rabbitmqadmin`, which is not served here", reference::no_tool)
+        .get(Everybody, "Returns 404 with the download address of `rabbitmqadmin`", reference::no_tool)
 }
 
 /// Answers with the page itself.

@@ -77,7 +77,7 @@ pub(crate) fn metrics_router(entrance: Arc<Entrance>) -> Router {
 async fn enter_metrics(State(entrance): State<Arc<Entrance>>, request: Request) -> Response {
     match request.uri().path().strip_prefix("/metrics") {
         Some(rest) if rest.is_empty() || rest.starts_with('/') => enter(State((entrance, "".into())), request).await,
-        Some(_) | None => routes::failure(StatusCode::NOT_FOUND, "this port has only /metrics"),
+        Some(_) | None => routes::failure(StatusCode::NOT_FOUND, "this port serves only /metrics"),
     }
 }
 

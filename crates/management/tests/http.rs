@@ -312,7 +312,7 @@ async fn orders_to_the_cluster_are_answered_with_what_was_done_or_why_not() {
             "nodes/node2/drain",
             r#"{"until_restart":true}"#,
             400,
-            json!({"error": "bad_request", "reason": "until_restart: ask the node that is to be drained"}),
+            json!({"error": "bad_request", "reason": "until_restart: send the request to the node that is to be drained"}),
         ),
         ("POST", "nodes/node1/decommission", r#"{"force":true}"#, 200, json!({"answer": "it leaves"})),
         ("POST", "nodes/node1/decommission", "", 400, json!({"error": "bad_request", "reason": "too few"})),

@@ -68,7 +68,7 @@ fn the_page_of_the_http_api_is_what_the_code_says() {
         let row = format!("| {} | `{}` | {} | {} |", route.method, route.path, route.does, route.access.word());
         (route.heading, row)
     });
-    check("http-api.md", &tables("| Method | Path | What it does | Who may |", rows));
+    check("http-api.md", &tables("| Method | Path | Description | Access |", rows));
 }
 
 #[test]

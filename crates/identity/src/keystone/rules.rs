@@ -49,7 +49,7 @@ pub(crate) struct Granted {
 impl Rule {
     pub(super) fn check(&self) -> Result<(), String> {
         if self.project.is_some() == self.system {
-            return Err("a role counts in either a project (\"*\": any) or with system = true: set one".to_owned());
+            return Err("set either a project (\"*\" for any) or system = true, but not both".to_owned());
         }
         let part = serde_json::json!({"name": "n", "id": "i"});
         let example = self.filled_in(&serde_json::json!({"user": part, "project": part}));

@@ -77,7 +77,7 @@ impl Keys {
         let (_, outcome) = tried.get_or_insert_with(|| {
             let outcome = self.fetch(source).map(|keys| *self.fetched.lock() = Some((Instant::now(), keys)));
             if let Err(Error::Unavailable(reason)) = &outcome {
-                warn!(backend = self.backend, reason, "cannot fetch the keys of an issuer of tokens");
+                warn!(backend = self.backend, reason, "cannot fetch the signing keys of a token issuer");
             }
             (Instant::now(), outcome)
         });

@@ -18,13 +18,13 @@ use crate::{
 pub(super) fn routes() -> Routes {
     Routes::new("Logins")
         .at("/auth/attempts/{node}")
-        .get(Monitoring, "Shows how many logins a node has accepted and refused", by_protocol)
-        .delete(Monitoring, "Lets a node count logins from zero again", forget)
+        .get(Monitoring, "Shows the number of accepted and refused logins on a node", by_protocol)
+        .delete(Monitoring, "Resets the login counters of a node", forget)
         .at("/auth/attempts/{node}/source")
-        .get(Monitoring, "Shows the same by address and user, for the last 1,000 of them", by_source)
-        .delete(Monitoring, "Lets a node count logins from zero again", forget)
+        .get(Monitoring, "Shows login counts by address and user, for the 1,000 most recent sources", by_source)
+        .delete(Monitoring, "Resets the login counters of a node", forget)
         .at("/auth/hash_password/{password}")
-        .get(Administrator, "Shows a salted hash of a password, for `password_hash` of a user", hash_password)
+        .get(Administrator, "Returns a salted hash of a password, for use as a user's `password_hash`", hash_password)
 }
 
 async fn by_protocol(State(app): State<App>, Path(node): Path<String>) -> Outcome {

@@ -93,9 +93,9 @@ pub(super) fn routes() -> Routes {
         .get(Vhost, "Shows a binding between exchanges", one)
         .delete(Permitted, "Removes a binding between exchanges", unbind)
         .at("/exchanges/{vhost}/{name}/bindings/source")
-        .get(Vhost, "Lists the bindings that start from an exchange", of_source)
+        .get(Vhost, "Lists the bindings whose source is an exchange", of_source)
         .at("/exchanges/{vhost}/{name}/bindings/destination")
-        .get(Vhost, "Lists the bindings that lead to an exchange", of_destination)
+        .get(Vhost, "Lists the bindings whose destination is an exchange", of_destination)
         .at("/queues/{vhost}/{name}/bindings")
         .get(Vhost, "Lists the bindings of a queue", of_queue)
 }

@@ -184,7 +184,7 @@ impl Caller {
     /// 401 unless the sender may use the API; 503 while the node knows no users.
     pub(super) async fn authenticate(parts: &Parts, app: &App) -> Result<Self, Failure> {
         if is_foreign(&parts.method, &parts.headers) {
-            return Err(Failure::not_authorized("requests from pages of other sites are not taken"));
+            return Err(Failure::not_authorized("cross-site requests are not allowed"));
         }
         let Some(header) = parts.headers.get(header::AUTHORIZATION) else { return Err(Failure::not_logged_in()) };
         let header = header.to_str().ok();

@@ -34,19 +34,19 @@ pub(crate) struct Leader {
 
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
-    Routes::new("The cluster")
+    Routes::new("Cluster")
         .at("/cluster")
-        .get(Monitoring, "Shows the nodes and Raft groups, and what the cluster waits for", status)
+        .get(Monitoring, "Shows the nodes, the Raft groups, and any pending membership or placement change", status)
         .at("/cluster/nodes/{node}/{order}")
         .post(
             Administrator,
-            "Tells a node to `drain` (with `{\"until_restart\": true}` until it is started again), `undrain` or `decommission`, or the others to `forget` it",
+            "Runs `drain`, `undrain`, `decommission` or `forget` for a node; `{\"until_restart\": true}` ends a drain at the next restart",
             order,
         )
         .at("/cluster/rebalance")
-        .post(Administrator, "Spreads the leaders of the groups over the nodes", rebalance)
+        .post(Administrator, "Rebalances the leaders of the Raft groups across the nodes", rebalance)
         .at("/cluster/groups/{group}/leader")
-        .put(Administrator, "Makes a node the leader of a group", transfer_leader)
+        .put(Administrator, "Transfers leadership of a Raft group to a node", transfer_leader)
 }
 
 pub(crate) async fn status(State(app): State<App>) -> Outcome {
@@ -75,7 +75,7 @@ pub(crate) async fn order(
 /// Lets the node that is asked remember how long it is to be drained.
 async fn note_drain(app: &App, node: &str, until_restart: bool) -> Result<(), Failure> {
     if app.view.cluster().node != node {
-        let refused = "until_restart: ask the node that is to be drained";
+        let refused = "until_restart: send the request to the node that is to be drained";
         return if until_restart { Err(Failure::bad_request(refused)) } else { Ok(()) };
     }
     let noted = app.view.note_drain(until_restart).await;

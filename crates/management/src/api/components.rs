@@ -28,7 +28,7 @@ pub(super) fn problems(component: &str, name: &str, value: &Value) -> Vec<String
             let source = (!has_source).then(|| "Must specify 'src-exchange' or 'src-queue'".to_owned());
             source.into_iter().chain(missing(value, &["dest-uri", "src-uri"])).collect()
         }
-        _ => vec![format!("the value of {name} has to be an object or, of an upstream set, a list")],
+        _ => vec![format!("the value of {name} has to be an object, or a list for an upstream set")],
     }
 }
 

@@ -40,17 +40,17 @@ pub(super) fn routes() -> Routes {
     let all = |routes: Routes, path| {
         routes
             .at(path)
-            .get(Administrator, "Exports everything that is declared; `?download=NAME` as a file", export_all)
+            .get(Administrator, "Exports all definitions; `?download=NAME` returns them as a file", export_all)
             .post(
                 Administrator,
-                "Imports an export, also one of RabbitMQ: JSON, or a form with it as `file`",
+                "Imports Quorate or RabbitMQ definitions, as JSON or in the form field `file`",
                 import_all,
             )
     };
     let routes = all(Routes::new("Definitions"), "/definitions")
         .at("/definitions/{vhost}")
-        .get(Administrator, "Exports what is declared in a virtual host", export_vhost)
-        .post(Administrator, "Imports an export of a virtual host into this one", import_vhost);
+        .get(Administrator, "Exports the definitions of a virtual host", export_vhost)
+        .post(Administrator, "Imports definitions into a virtual host", import_vhost);
     all(routes, "/all-configuration").with_bodies_of(super::DEFINITIONS_BYTES_MAX)
 }
 
@@ -171,7 +171,7 @@ impl Kind {
             return Ok(Kind::Json);
         }
         if kind != "multipart/form-data" {
-            let why = "definitions have to come with the header 'content-type: application/json', or as a form";
+            let why = "send definitions with the header 'content-type: application/json', or as a multipart form";
             return Err(Failure::unsupported_media_type(why));
         }
         Ok(Kind::Form)

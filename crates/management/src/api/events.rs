@@ -28,9 +28,9 @@ pub(crate) struct Asked {
 
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
-    Routes::new("For the management page").at("/quorate/events").get(
+    Routes::new("Diagnostics").at("/quorate/events").get(
         Monitoring,
-        "Lists what has happened lately on all nodes; `?since=` with the `next` of the answer before: what came after",
+        "Lists recent events on all nodes; pass a response's `next` as `?since=` to get later ones",
         events,
     )
 }

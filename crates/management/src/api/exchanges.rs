@@ -50,9 +50,9 @@ pub(super) fn routes() -> Routes {
         .at("/exchanges/{vhost}")
         .get(Vhost, "Lists the exchanges of a virtual host", of_vhost)
         .at("/exchanges/{vhost}/{name}")
-        .get(Vhost, "Shows an exchange; the default one is `amq.default`", one)
+        .get(Vhost, "Shows an exchange; the default exchange is `amq.default`", one)
         .put(Permitted, "Declares an exchange", put)
-        .delete(Permitted, "Deletes an exchange; with `?if-unused=true` only one without bindings", delete)
+        .delete(Permitted, "Deletes an exchange; with `?if-unused=true`, only if it has no bindings", delete)
 }
 
 async fn list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {

@@ -21,9 +21,9 @@ use crate::{
 /// The flags of RabbitMQ for what is always there, and what they stand for.
 const ALWAYS: [(&str, &str); 5] = [
     ("detailed_queues_endpoint", "The path /api/queues/detailed"),
-    ("maintenance_mode_status", "Nodes that are drained before they stop"),
+    ("maintenance_mode_status", "Draining nodes for maintenance"),
     ("quorum_queue", "Replicated queues"),
-    ("user_limits", "Limits of connections and channels for a user"),
+    ("user_limits", "Per-user connection and channel limits"),
     ("virtual_host_metadata", "Descriptions and tags of virtual hosts"),
 ];
 
@@ -32,7 +32,7 @@ const TRANSIENT_QUEUES: &str = "transient_nonexcl_queues";
 
 /// What RabbitMQ is going to remove and is allowed here, and what it is.
 const DEPRECATED: [(&str, &str); 2] = [
-    ("global_qos", "A prefetch limit for all consumers of a channel together"),
+    ("global_qos", "A prefetch limit shared by all consumers of a channel"),
     (TRANSIENT_QUEUES, "Queues that are neither durable nor exclusive"),
 ];
 
@@ -40,13 +40,13 @@ const DEPRECATED: [(&str, &str); 2] = [
 pub(super) fn routes() -> Routes {
     Routes::new("Features")
         .at("/feature-flags")
-        .get(Monitoring, "Lists what all nodes have to understand, and whether they do", flags)
+        .get(Monitoring, "Lists the feature flags and their states", flags)
         .at("/feature-flags/{name}/enable")
-        .put(Administrator, "Answers 204 if that is enabled: it is as soon as all nodes understand it", enable)
+        .put(Administrator, "Returns 204 if a flag is enabled, which happens once all nodes support it", enable)
         .at("/deprecated-features")
-        .get(Monitoring, "Lists what RabbitMQ is going to remove; it is allowed here", deprecated)
+        .get(Monitoring, "Lists features that RabbitMQ has deprecated; Quorate permits them", deprecated)
         .at("/deprecated-features/used")
-        .get(Monitoring, "Lists what of it is used, as far as queues show it", deprecated_and_used)
+        .get(Monitoring, "Lists the deprecated features that existing queues use", deprecated_and_used)
 }
 
 async fn flags(State(app): State<App>, query: ListQuery) -> Outcome {

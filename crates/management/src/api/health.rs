@@ -31,85 +31,85 @@ pub(super) fn routes() -> Routes {
 }
 
 fn node() -> Routes {
-    Routes::new("Health checks of RabbitMQ")
+    Routes::new("RabbitMQ health checks")
         .at("/health/checks/alarms")
-        .get(User, "Answers 200 while no alarm stands in the cluster, else 503 and the alarms", alarms::all)
+        .get(User, "Returns 200 if no alarm is active in the cluster, or 503 with the alarms", alarms::all)
         .at("/health/checks/local-alarms")
-        .get(User, "Answers 200 while no alarm stands on the node that is asked, else 503 and its alarms", alarms::local)
+        .get(User, "Returns 200 if no alarm is active on this node, or 503 with the alarms", alarms::local)
         .at("/health/checks/certificate-expiration/{within}/{unit}")
         .get(
             User,
-            "Answers 200 unless a certificate of the node expires within so many `days`, `weeks`, `months` or `years`, else 503 and which",
+            "Returns 503 with the node's certificates that expire within the given `days`, `weeks`, `months` or `years`, or 200 if none do",
             certificates::expiration,
         )
         .at("/health/checks/metadata-store/initialized")
-        .get(User, "Answers 200 once the node has a copy of what is declared", service::has_metadata)
+        .get(User, "Returns 200 once the node has a copy of the metadata", service::has_metadata)
         .at("/health/checks/metadata-store/initialized/with-data")
-        .get(User, "Answers 200 once there is a virtual host in it, too", service::has_vhosts)
+        .get(User, "Returns 200 once the node's metadata contains a virtual host", service::has_vhosts)
         .at("/health/checks/virtual-hosts")
-        .get(User, "Answers 200: a virtual host has no process that could be down", passes)
+        .get(User, "Always returns 200: virtual hosts cannot fail individually", passes)
         .at("/health/checks/reached-target-cluster-size")
-        .get(Everybody, "Answers 200 while all members of the cluster are up, else 503 and how many are", service::is_complete)
+        .get(Everybody, "Returns 200 if all members are up, or 503 with the number that are", service::is_complete)
 }
 
 fn of_clients() -> Routes {
-    Routes::new("Health checks of RabbitMQ")
+    Routes::new("RabbitMQ health checks")
         .at("/health/checks/is-in-service")
-        .get(Everybody, "Answers 200 while clients can be sent to the node, else 503 and the reasons", service::is_in_service)
+        .get(Everybody, "Returns 200 if the node is ready for clients, or 503 with the reasons", service::is_in_service)
         .at("/health/checks/below-node-connection-limit")
         .get(
             Everybody,
-            "Answers 200 while the node has fewer connections than `limits.connections_per_node_max`",
+            "Returns 200 if the node is below its connection limit",
             service::has_room,
         )
         .at("/health/checks/ready-to-serve-clients")
-        .get(Everybody, "Answers 200 when both do, and the node listens for AMQP", service::is_ready)
+        .get(Everybody, "Returns 200 if the node is in service, is below its connection limit, and listens for AMQP", service::is_ready)
         .at("/health/checks/port-listener/{port}")
-        .get(User, "Answers 200 while the node listens on a port, else 503 and its ports", listeners::port)
+        .get(User, "Returns 200 if the node listens on the port, or 503 with its ports", listeners::port)
         .at("/health/checks/protocol-listener/{protocols}")
         .get(
             User,
-            "Answers 200 while the node listens for all these protocols, such as `amqp,https`, else 503 and which are missing",
+            "Returns 200 if the node listens for all given protocols, such as `amqp,https`, or 503 with the missing ones",
             listeners::protocols,
         )
 }
 
 fn of_queues() -> Routes {
-    let routes = Routes::new("Health checks of RabbitMQ")
+    let routes = Routes::new("RabbitMQ health checks")
         .at("/health/checks/node-is-quorum-critical")
         .get(
             User,
-            "Answers 200 while the other nodes are enough for every queue, so that this one may stop, else 503 and the queues that need it",
+            "Returns 200 if every queue keeps its quorum without this node, or 503 with the queues that would not",
             quorum::is_critical,
         )
         .at("/health/checks/node-is-mirror-sync-critical")
-        .get(User, "Answers 200: there are no mirrors", passes);
-    let what = "Answers 200 while each queue has a leader, else 503 and those that have none";
-    let in_vhost = "Answers so for the queues of a virtual host";
+        .get(User, "Always returns 200: queues are not mirrored", passes);
+    let what = "Returns 200 if every queue has a leader, or 503 with the leaderless queues";
+    let in_vhost = "Checks for leaderless queues in a virtual host";
     routes
         .at("/health/checks/quorum-queues-without-elected-leaders/all-vhosts")
         .get(User, what, quorum::leaderless)
         .at("/health/checks/quorum-queues-without-elected-leaders/all-vhosts/pattern/{pattern}")
-        .get(User, "Answers so for the queues whose names match a regular expression", quorum::leaderless_like)
+        .get(User, "Checks for leaderless queues whose names match a regular expression", quorum::leaderless_like)
         .at("/health/checks/quorum-queues-without-elected-leaders/vhost/{vhost}")
         .get(VhostOrMonitoring, in_vhost, quorum::leaderless_in)
         .at("/health/checks/quorum-queues-without-elected-leaders/vhost/{vhost}/pattern/{pattern}")
         .get(
             VhostOrMonitoring,
-            "Answers so for the queues of a virtual host whose names match",
+            "Checks for leaderless queues in a virtual host whose names match a regular expression",
             quorum::leaderless_in_like,
         )
 }
 
 /// What RabbitMQ keeps for older monitoring tools, without a check behind it.
 fn deprecated() -> Routes {
-    Routes::new("Health checks of RabbitMQ")
+    Routes::new("RabbitMQ health checks")
         .at("/aliveness-test/{vhost}")
-        .get(Vhost, "Answers 200, for tools that still ask it", passes)
+        .get(Vhost, "Returns 200 without a check, for older tools", passes)
         .at("/healthchecks/node")
-        .get(User, "Answers 200, for tools that still ask it", passes)
+        .get(User, "Returns 200 without a check, for older tools", passes)
         .at("/healthchecks/node/{node}")
-        .get(User, "Answers 200 if there is such a node", node_passes)
+        .get(User, "Returns 200 if the node exists", node_passes)
 }
 
 /// Answers that a check has passed, with the fields of `more`.

@@ -35,14 +35,14 @@ pub(super) fn routes() -> Routes {
         .get(Access::VhostOrMonitoring, "Shows the limits of a virtual host", of_vhost)
         .at("/vhost-limits/{vhost}/{name}")
         .put(Access::Administrator, "Sets `max-connections` or `max-queues` of a virtual host", put_vhost)
-        .delete(Access::Administrator, "Takes a limit of a virtual host away", clear_vhost)
+        .delete(Access::Administrator, "Removes a limit of a virtual host", clear_vhost)
         .at("/user-limits")
         .get(Access::User, "Lists the limits of all users", user_list)
         .at("/user-limits/{user}")
         .get(Access::User, "Shows the limits of a user", of_user)
         .at("/user-limits/{user}/{name}")
         .put(Access::Administrator, "Sets `max-connections` or `max-channels` of a user", put_user)
-        .delete(Access::Administrator, "Takes a limit of a user away", clear_user)
+        .delete(Access::Administrator, "Removes a limit of a user", clear_user)
 }
 
 pub(crate) async fn vhost_list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {

@@ -14,13 +14,13 @@ use crate::{
 pub(super) fn routes() -> Routes {
     Routes::new("Shovels and federation")
         .at("/shovels")
-        .get(Monitoring, "Lists the shovels that run, of which there are none", none)
+        .get(Monitoring, "Returns an empty list: shovels are not supported", none)
         .at("/shovels/{vhost}")
-        .get(Monitoring, "Lists those of a virtual host", none_of_vhost)
+        .get(Monitoring, "Returns an empty list: shovels are not supported", none_of_vhost)
         .at("/federation-links")
-        .get(Monitoring, "Lists the links of federation, of which there are none", none)
+        .get(Monitoring, "Returns an empty list: federation is not supported", none)
         .at("/federation-links/{vhost}")
-        .get(Monitoring, "Lists those of a virtual host", none_of_vhost)
+        .get(Monitoring, "Returns an empty list: federation is not supported", none_of_vhost)
 }
 
 pub(crate) async fn none() -> Outcome {

@@ -253,7 +253,7 @@ impl FromRequestParts<App> for ListQuery {
 impl ListQuery {
     /// Reads the query of a request that another node has got.
     pub(crate) fn parse(text: &str) -> Result<Self, Failure> {
-        let uri = format!("/?{text}").parse().map_err(|_| Failure::bad_request("the query cannot be read"))?;
+        let uri = format!("/?{text}").parse().map_err(|_| Failure::bad_request("the query string is malformed"))?;
         let query = Query::<Vec<(String, String)>>::try_from_uri(&uri);
         ListQuery::read(&query.map_err(|error| Failure::bad_request(error.body_text()))?.0)
     }

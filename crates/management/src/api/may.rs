@@ -46,9 +46,9 @@ struct Verdict {
 
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
-    Routes::new("For the management page").at("/quorate/may").post(
+    Routes::new("Diagnostics").at("/quorate/may").post(
         User,
-        "Tells whether a user may configure, write and read a queue or an exchange, or use a routing key of a topic exchange; administrators ask for others, too",
+        "Checks a user's permissions on a queue, an exchange or a topic routing key; only administrators can check other users",
         may,
     )
 }

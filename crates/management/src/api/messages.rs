@@ -92,14 +92,14 @@ pub(super) fn routes() -> Routes {
     Routes::new("Exchanges, queues and clients")
         .with_binary_names()
         .at("/exchanges/{vhost}/{name}/publish")
-        .post(Permitted, "Publishes a message, and says whether a queue took it", publish)
+        .post(Permitted, "Publishes a message and reports whether it was routed", publish)
         .with_bodies_of(PUBLISH_BYTES_MAX)
         .at("/queues/{vhost}/{name}/get")
-        .post(Permitted, "Takes messages from a queue, for good or back again", get)
+        .post(Permitted, "Gets messages from a queue, and removes or requeues them", get)
         .at("/quorate/queues/{vhost}/{name}/messages")
-        .get(Permitted, "Shows messages of a queue and leaves them as they are: `?from=POSITION&count=N`", look)
+        .get(Permitted, "Browses a queue's messages without changing them: `?from=POSITION&count=N`", look)
         .at("/quorate/queues/{vhost}/{name}/move")
-        .post(Permitted, "Moves messages to another queue; none is lost", move_on)
+        .post(Permitted, "Moves messages to another queue without losing any", move_on)
 }
 
 async fn publish(
@@ -236,7 +236,8 @@ async fn move_on(
 /// Connects to the broker for the caller, who needs to be a user.
 async fn open(app: &App, caller: &Caller, peer: &Peer, vhost: &ShortStr) -> Result<LocalClient, Failure> {
     let Some(user) = &caller.user else {
-        let why = "messages are published and taken by users: log in with a name and a password, not with a token";
+        let why =
+            "publishing and getting messages requires a user: log in with a name and a password, not with a token";
         return Err(Failure::bad_request(why));
     };
     app.broker.open_client_as(user, caller.identity.clone(), peer.address, vhost).await.map_err(failed)
@@ -254,7 +255,7 @@ fn failed(error: ClientError) -> Failure {
 }
 
 fn count(Whole(count): Whole) -> Result<usize, Failure> {
-    usize::try_from(count).map_err(|_| Failure::bad_request(format!("{count} is less than nothing")))
+    usize::try_from(count).map_err(|_| Failure::bad_request(format!("{count} must not be negative")))
 }
 
 fn is_auto(encoding: &str) -> Result<bool, Failure> {

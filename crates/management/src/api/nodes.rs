@@ -45,21 +45,21 @@ const MEMORY_PARTS: [&str; 25] = [
 
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
-    Routes::new("The node")
+    Routes::new("Nodes")
         .at("/nodes")
-        .get(Monitoring, "Lists the nodes with their memory, disk, files and alarms", list)
+        .get(Monitoring, "Lists the nodes with their resource usage and alarms", list)
         .at("/nodes/{node}")
         .get(Monitoring, "Shows a node", one)
         .at("/nodes/{node}/memory")
         .get(Monitoring, "Shows how much memory a node uses", memory)
         .at("/nodes/{node}/memory/relative")
-        .get(Monitoring, "Shows which part of its limit a node uses, in per cent", memory_share)
+        .get(Monitoring, "Shows a node's memory use as a percentage of its limit", memory_share)
         .at("/nodes/{node}/memory/ets")
-        .get(Monitoring, "Answers that there are no tables of Erlang", no_tables)
+        .get(Monitoring, "Reports no Erlang ETS tables; exists for compatibility", no_tables)
         .at("/nodes/{node}/memory/ets/{filter}")
-        .get(Monitoring, "Answers that there are no tables of Erlang", no_tables)
+        .get(Monitoring, "Reports no Erlang ETS tables; exists for compatibility", no_tables)
         .at("/nodes/{node}/memory/ets/relative")
-        .get(Monitoring, "Answers that there are no tables of Erlang", no_tables)
+        .get(Monitoring, "Reports no Erlang ETS tables; exists for compatibility", no_tables)
 }
 
 async fn list(State(app): State<App>, query: ListQuery) -> Outcome {

@@ -31,19 +31,18 @@ pub(crate) struct Named {
 
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
-    Routes::new("The node")
+    Routes::new("Nodes")
         .at("/overview")
-        .get(User, "Shows the product, its version, how many queues and connections there are, and alarms", overview)
+        .get(User, "Shows the product, its version, object counts and alarms", overview)
         .at("/whoami")
-        .get(User, "Shows who asks, and their tags", whoami)
+        .get(User, "Shows the current user and their tags", whoami)
         .at("/quorate/replicas")
         .get(Administrator, "Shows a hash of the state of each replica on the node", replicas)
-        .merge(
-            Routes::new("The cluster")
-                .at("/cluster-name")
-                .get(User, "Shows the name of the cluster", cluster_name)
-                .put(Administrator, "Sets the name of the cluster that is shown", set_cluster_name),
-        )
+        .merge(Routes::new("Cluster").at("/cluster-name").get(User, "Shows the name of the cluster", cluster_name).put(
+            Administrator,
+            "Sets the display name of the cluster",
+            set_cluster_name,
+        ))
 }
 
 async fn overview(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
@@ -122,7 +121,7 @@ fn listeners(app: &App, cluster: &ClusterView, are_all: bool) -> Vec<Value> {
 fn context(listener: &Value) -> Option<Value> {
     let protocol = listener["protocol"].as_str().filter(|protocol| protocol.starts_with("http"))?;
     Some(json!({
-        "node": listener["node"], "description": "HTTP API and management page", "path": "/",
+        "node": listener["node"], "description": "HTTP API and management UI", "path": "/",
         "ip": listener["ip_address"], "port": listener["port"].to_string(), "protocol": protocol, "ssl_opts": [],
     }))
 }

@@ -58,7 +58,7 @@ pub(super) fn routes() -> Routes {
         .get(Policymaker, "Lists the global parameters", global_list)
         .at("/global-parameters/{name}")
         .get(Policymaker, "Shows a global parameter", global_one)
-        .put(Policymaker, "Sets a global parameter; those that limit the cluster are for administrators", global_put)
+        .put(Policymaker, "Sets a global parameter; only administrators can set cluster limits", global_put)
         .delete(Policymaker, "Deletes a global parameter", global_delete)
 }
 
@@ -143,7 +143,7 @@ pub(crate) async fn delete(State(app): State<App>, caller: Caller, Path((compone
 async fn set_limits(app: &App, caller: &Caller, vhost: &ShortStr, name: &str, value: &Value) -> Outcome {
     caller.administrates()?;
     if name != listed::LIMITS {
-        return Err(invalid(&format!("the parameter of that component is called '{}'", listed::LIMITS)));
+        return Err(invalid(&format!("the parameter of this component must be named '{}'", listed::LIMITS)));
     }
     let wanted: BTreeMap<String, Whole> =
         serde_json::from_value(value.clone()).map_err(|error| invalid(&error.to_string()))?;

@@ -63,17 +63,17 @@ pub(super) fn routes() -> Routes {
         .at("/permissions")
         .get(Administrator, "Lists all permissions", list)
         .at("/permissions/{vhost}/{user}")
-        .get(Administrator, "Shows what a user may do in a virtual host", one)
-        .put(Administrator, "Sets what a user may configure, write and read", put)
-        .delete(Administrator, "Takes a user's permissions in a virtual host away", clear)
+        .get(Administrator, "Shows a user's permissions in a virtual host", one)
+        .put(Administrator, "Sets a user's configure, write and read permissions", put)
+        .delete(Administrator, "Revokes a user's permissions in a virtual host", clear)
         .at("/topic-permissions")
         .get(Administrator, "Lists all topic permissions", topic_list)
         .at("/topic-permissions/{vhost}/{user}")
         .get(Administrator, "Lists a user's topic permissions in a virtual host", topic_one)
         .put(Administrator, "Sets a user's topic permissions for an exchange", topic_put)
-        .delete(Administrator, "Takes a user's topic permissions in a virtual host away", topic_clear)
+        .delete(Administrator, "Revokes a user's topic permissions in a virtual host", topic_clear)
         .at("/topic-permissions/{vhost}/{user}/{exchange}")
-        .delete(Administrator, "Takes a user's topic permissions for an exchange away", topic_clear_exchange)
+        .delete(Administrator, "Revokes a user's topic permissions for an exchange", topic_clear_exchange)
 }
 
 pub(crate) async fn list(State(app): State<App>, query: ListQuery) -> Outcome {

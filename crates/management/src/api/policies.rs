@@ -154,7 +154,7 @@ pub(super) async fn check_matching_time(app: &App, put: &PutPolicy) -> Result<()
         filter.select(exchanges, ShortStr::as_bytes)?;
         filter.queues(&broker, &[vhost]).map(drop)
     });
-    Ok(matching.await.map_err(|_| Failure::unavailable("the search has failed"))??)
+    Ok(matching.await.map_err(|_| Failure::unavailable("the search failed with an internal error"))??)
 }
 
 async fn remove(app: &App, Path((vhost, name)): Named, operator: bool) -> Outcome {

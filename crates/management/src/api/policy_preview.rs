@@ -42,9 +42,9 @@ pub(crate) struct Asked {
 
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
-    Routes::new("For the management page").at("/quorate/policies/preview").post(
+    Routes::new("Diagnostics").at("/quorate/policies/preview").post(
         Policymaker,
-        "Tells which queues and exchanges a policy would match, which of them would get another policy, and what is wrong with it; only administrators ask for operator policies",
+        "Validates a policy and shows the queues and exchanges that it would match, and whose policy would change; only administrators can preview operator policies",
         preview,
     )
 }
@@ -70,7 +70,7 @@ pub(crate) async fn preview(State(app): State<App>, caller: Caller, Body(asked):
     // Names are matched with a pattern, which takes a while when there are many.
     let broker = Arc::clone(&app.broker);
     let matched = app.budgets.searches.run(move || broker.read_metadata().preview_policy(&put, SHOWN_MAX));
-    let matched = matched.await.map_err(|_| Failure::unavailable("the search has failed"))?;
+    let matched = matched.await.map_err(|_| Failure::unavailable("the search failed with an internal error"))?;
     found(&json!({
         "valid": errors.is_empty(),
         "errors": errors,

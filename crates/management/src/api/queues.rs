@@ -61,7 +61,7 @@ pub(super) fn routes() -> Routes {
         .at("/queues")
         .get(User, "Lists the queues with their messages and consumers", list)
         .at("/queues/detailed")
-        .get(User, "Answers as `/api/queues` does", list)
+        .get(User, "Lists the queues; an alias of `/api/queues`", list)
         .at("/queues/{vhost}")
         .get(Vhost, "Lists the queues of a virtual host", of_vhost)
         .at("/queues/{vhost}/{name}")
@@ -69,9 +69,9 @@ pub(super) fn routes() -> Routes {
         .put(Permitted, "Declares a queue", put)
         .delete(Permitted, "Deletes a queue; `?if-unused=true` and `?if-empty=true` set conditions", delete)
         .at("/queues/{vhost}/{name}/contents")
-        .delete(Permitted, "Deletes the messages of a queue that no consumer holds", purge)
+        .delete(Permitted, "Purges a queue's ready messages", purge)
         .at("/queues/{vhost}/{name}/actions")
-        .post(Permitted, "Answers 400: there are no actions on queues", act)
+        .post(Permitted, "Returns 400: queue actions are not supported", act)
 }
 
 async fn list(
@@ -111,7 +111,7 @@ async fn answer(app: App, peer: &Peer, vhosts: Vec<ShortStr>, query: ListQuery) 
         let views = view::several(app, queues[page.cut(queues.len())?].to_vec(), &query);
         Ok(query.answer_page(page, total, queues.len(), views))
     });
-    finding.await.map_err(|_| Failure::unavailable("the list of queues could not be made"))?
+    finding.await.map_err(|_| Failure::unavailable("listing the queues failed with an internal error"))?
 }
 
 async fn one(State(app): State<App>, Names([vhost, name]): Names<2>, query: ListQuery) -> Outcome {

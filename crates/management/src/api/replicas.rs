@@ -23,8 +23,8 @@ use crate::{
     routes::App,
 };
 
-const PLACED: &str = "the cluster places the replicas of queues by itself, those of a group of queues together; \
-                      to take them off a node, decommission it";
+const PLACED: &str =
+    "the cluster places the replicas automatically, by Raft group; to remove them from a node, decommission it";
 
 /// The version of the format that queues are stored in.
 const MACHINE_VERSION: u64 = 1;
@@ -43,15 +43,15 @@ pub(super) fn routes() -> Routes {
         .at("/queues/quorum/{vhost}/{name}/replicas/add")
         .post(
             Administrator,
-            "Answers 204 when the node has a replica of the queue, else 400: the cluster places them",
+            "Returns 204 if the node already has a replica of the queue, or 400: placement is automatic",
             add,
         )
         .at("/queues/quorum/{vhost}/{name}/replicas/delete")
-        .delete(Administrator, "Answers 204 when the node has no replica of the queue, else 400", delete)
+        .delete(Administrator, "Returns 204 if the node has no replica of the queue, or 400", delete)
         .at("/queues/quorum/replicas/on/{node}/grow")
-        .post(Administrator, "Answers 204 when the node has all replicas that it is to have, else 400", grow)
+        .post(Administrator, "Returns 204 if the node has all replicas assigned to it, or 400", grow)
         .at("/queues/quorum/replicas/on/{node}/shrink")
-        .delete(Administrator, "Answers 204 when the node has no replicas, else 400", shrink)
+        .delete(Administrator, "Returns 204 if the node has no replicas, or 400", shrink)
 }
 
 async fn status(State(app): State<App>, Names([vhost, name]): Names<2>) -> Outcome {

@@ -30,10 +30,10 @@ pub(crate) struct Body {
 
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
-    Routes::new("The node")
+    Routes::new("Nodes")
         .at("/resource-limits")
-        .get(Monitoring, "Shows at how much memory and free disk the node blocks publishers", show)
-        .put(Administrator, "Sets these two limits, until the node stops", put)
+        .get(Monitoring, "Shows the memory and free disk limits at which the node blocks publishers", show)
+        .put(Administrator, "Sets the memory and free disk limits until the node restarts", put)
 }
 
 pub(crate) async fn show(State(app): State<App>) -> Outcome {
@@ -53,9 +53,9 @@ pub(crate) async fn put(State(app): State<App>, Json(body): Json<Value>) -> Outc
 fn limits(body: &Body) -> Result<ResourceLimits, &'static str> {
     let memory = match (body.memory_high_watermark, body.memory_high_watermark_bytes) {
         (Some(part), None) if (0.0..=1.0).contains(&part) => Some(Amount::OfMemory(part)),
-        (Some(_), None) => return Err("memory_high_watermark has to be a part of the memory, from 0 to 1"),
+        (Some(_), None) => return Err("memory_high_watermark has to be a fraction from 0 to 1"),
         (None, bytes) => bytes.map(Amount::Bytes),
-        (Some(_), Some(_)) => return Err("set either a part of the memory or an amount in bytes, not both"),
+        (Some(_), Some(_)) => return Err("set the memory limit either as a fraction or in bytes, not both"),
     };
     let disk_free = match (body.disk_free_limit_of_memory, body.disk_free_limit_bytes) {
         (Some(times), None) if times >= 0.0 && times.is_finite() => Some(Amount::OfMemory(times)),

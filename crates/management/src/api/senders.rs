@@ -15,14 +15,14 @@ use crate::{
 pub(super) fn routes() -> Routes {
     Routes::new("Senders")
         .at("/quorate/keys")
-        .get(Administrator, "Lists the keys of signed deliveries, the newest first", list)
-        .post(Administrator, "Makes a new key, which signs from now on; the others stay known", rotate)
+        .get(Administrator, "Lists the keys that sign deliveries, newest first", list)
+        .post(Administrator, "Rotates the signing key; older keys remain valid for verification", rotate)
         .at("/quorate/keys/{name}")
-        .delete(Administrator, "Deletes an old key, so that its signatures count no more", delete)
+        .delete(Administrator, "Deletes an old key, which invalidates its signatures", delete)
         .at("/quorate/audit")
         .get(
             Administrator,
-            "Compares some stored messages between their replicas; `next` has the query for the following ones",
+            "Compares a batch of stored messages across replicas; `next` is the query for the next batch",
             super::stored::verify,
         )
 }

@@ -34,16 +34,16 @@ pub(super) fn routes() -> Routes {
         .at("/login")
         .post(
             Everybody,
-            "Checks `username` and `password` of a form, and answers with the user's name and tags",
+            "Checks the form fields `username` and `password`, and returns the user's name and tags",
             log_in,
         )
-        .delete(Everybody, "Answers 204: the node remembers no logins", log_out)
+        .delete(Everybody, "Returns 204: the node keeps no login sessions", log_out)
         .at("/auth")
-        .get(Everybody, "Says that the page sends nobody to an OAuth 2 issuer to log in", auth)
+        .get(Everybody, "Reports that the management UI does not redirect logins to an OAuth 2.0 issuer", auth)
         .at("/version")
-        .get(Everybody, "Shows the version of RabbitMQ whose API this is", version)
+        .get(Everybody, "Shows the RabbitMQ version that the API is compatible with", version)
         .at("/extensions")
-        .get(User, "Lists the plugins that extend the management page: none", extensions)
+        .get(User, "Returns an empty list: the management UI has no plugins", extensions)
 }
 
 async fn log_in(State(app): State<App>, request: Request) -> Outcome {

@@ -40,9 +40,9 @@ pub(crate) struct Asked {
 
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
-    Routes::new("For the management page").at("/quorate/trace").post(
+    Routes::new("Diagnostics").at("/quorate/trace").post(
         Vhost,
-        "Tells the way that a message would take through exchanges, bindings and policies into queues, or why it goes nowhere; nothing is published",
+        "Shows how a message would be routed, or why it is unroutable, without publishing it",
         trace,
     )
 }
@@ -63,7 +63,11 @@ pub(crate) async fn trace(State(app): State<App>, caller: Caller, Body(asked): B
         };
         app.broker.way_of(&inquiry, &fullness)
     };
-    let way = budgets.searches.run(way).await.map_err(|_| Failure::unavailable("the search has failed"))?;
+    let way = budgets
+        .searches
+        .run(way)
+        .await
+        .map_err(|_| Failure::unavailable("the search failed with an internal error"))?;
     found_or_not(way.as_ref().map(document))
 }
 
@@ -78,7 +82,7 @@ fn inquiry(asked: &Asked) -> Result<Inquiry, Failure> {
         None | Some(Value::Null) => Ok(None),
         Some(Value::String(text)) => short(name, text).map(Some),
         Some(Value::Number(number)) => short(name, &number.to_string()).map(Some),
-        Some(_) => Err(Failure::bad_request(format!("the property {name} has to be a text"))),
+        Some(_) => Err(Failure::bad_request(format!("the property {name} has to be a string"))),
     };
     let timestamp = properties.get("timestamp").filter(|value| !value.is_null());
     let timestamp = timestamp.map(|value| serde_json::from_value::<Whole>(value.clone())).transpose();

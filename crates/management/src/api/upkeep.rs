@@ -16,18 +16,18 @@ use crate::{
 
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
-    Routes::new("The cluster")
+    Routes::new("Cluster")
         .at("/rebalance/queues")
-        .post(Administrator, "Begins to spread the leaders of queues over the nodes, and answers at once", rebalance)
+        .post(Administrator, "Starts rebalancing queue leaders in the background", rebalance)
         // So rabbitmqadmin writes it.
         .at("/rebalance/queues/")
-        .post(Administrator, "Does the same", rebalance)
+        .post(Administrator, "Starts rebalancing queue leaders in the background", rebalance)
         .merge(
-            Routes::new("The node")
+            Routes::new("Nodes")
                 .at("/reset")
-                .delete(Administrator, "Lets all nodes forget how their figures were in the past", reset)
+                .delete(Administrator, "Resets the statistics history on all nodes", reset)
                 .at("/reset/{node}")
-                .delete(Administrator, "Lets one node forget it", reset_node)
+                .delete(Administrator, "Resets the statistics history on one node", reset_node)
                 .at("/config/effective")
                 .get(Administrator, "Shows the node's settings as TOML, without secrets", configuration),
         )
@@ -37,7 +37,7 @@ async fn rebalance(State(app): State<App>) -> Outcome {
     let order = app.view.order(ClusterOrder::Rebalance);
     telemetry::task::spawn(TaskKind::Background, "rebalance", async move {
         if let Err(error) = order.await {
-            tracing::warn!(?error, "cannot spread the leaders of queues over the nodes");
+            tracing::warn!(?error, "cannot rebalance queue leaders");
         }
     });
     no_content()

@@ -54,7 +54,7 @@ pub(super) fn routes() -> Routes {
         .at("/users/without-permissions")
         .get(Administrator, "Lists the users without permissions in any virtual host", without_permissions)
         .at("/users/bulk-delete")
-        .post(Administrator, "Deletes the users that the body names: `{\"users\": [...]}`", bulk_delete)
+        .post(Administrator, "Deletes the users listed in the body: `{\"users\": [...]}`", bulk_delete)
         .at("/users/{user}")
         .get(Administrator, "Shows a user", one)
         .put(Administrator, "Creates or changes a user", put)

@@ -44,14 +44,14 @@ pub(super) fn routes() -> Routes {
         .get(Access::User, "Lists the virtual hosts", list)
         .at("/vhosts/{vhost}")
         .get(Access::Vhost, "Shows a virtual host", one)
-        .put(Access::Administrator, "Creates or changes a virtual host; who creates it has all permissions there", put)
-        .delete(Access::Administrator, "Deletes a virtual host and all that is in it", delete)
+        .put(Access::Administrator, "Creates or changes a virtual host; its creator gets full permissions", put)
+        .delete(Access::Administrator, "Deletes a virtual host and everything in it", delete)
         .at("/vhosts/{vhost}/deletion/protection")
-        .get(Access::Administrator, "Says whether a virtual host is protected from deletion", protection)
+        .get(Access::Administrator, "Shows whether a virtual host is protected from deletion", protection)
         .post(Access::Administrator, "Protects a virtual host from deletion", protect)
-        .delete(Access::Administrator, "Lets a virtual host be deleted again", unprotect)
+        .delete(Access::Administrator, "Removes a virtual host's deletion protection", unprotect)
         .at("/vhosts/{vhost}/start/{node}")
-        .post(Access::Administrator, "Answers 204 if the node runs: it serves every virtual host", start)
+        .post(Access::Administrator, "Returns 204 if the node is running: every node serves all virtual hosts", start)
 }
 
 pub(crate) async fn list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {

@@ -116,7 +116,7 @@ impl Definitions {
                 Ok(imported) => break imported,
                 // What was done is done; again it changes nothing.
                 Err(ImportError::Unavailable(why)) if Instant::now() < give_up => {
-                    tracing::info!(%file, why, "the import of definitions waits for a majority of the cluster");
+                    tracing::info!(%file, why, "waiting for a majority of the cluster before importing definitions");
                     tokio::time::sleep(PAUSE).await;
                 }
                 Err(error) => return Err(error.into()),

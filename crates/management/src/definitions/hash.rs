@@ -18,8 +18,7 @@ pub(crate) struct Hash {
 }
 
 /// What whoever sets a hash that no password fits is told.
-pub(crate) const USELESS: &str =
-    "nobody can log in with this password hash: it has a length that its algorithm does not give";
+pub(crate) const USELESS: &str = "nobody can log in with this password hash: it has the wrong length for its algorithm";
 
 /// Reads a hash. Without the name of its algorithm it is of `default`, unless the text says otherwise. RabbitMQ takes
 /// any text in base64, and documents with hashes of another algorithm than they name have to be taken as a whole.
@@ -28,7 +27,7 @@ pub(crate) const USELESS: &str =
 /// What is wrong with the text.
 pub(crate) fn read(text: &str, algorithm: Option<&str>, default: Algorithm) -> Result<Hash, String> {
     let algorithm = match algorithm {
-        Some(name) => Algorithm::parse(name).ok_or_else(|| format!("no hashing algorithm '{name}'"))?,
+        Some(name) => Algorithm::parse(name).ok_or_else(|| format!("unknown hashing algorithm '{name}'"))?,
         None if Algorithm::of_text(text) == Algorithm::Argon2id => Algorithm::Argon2id,
         None => default,
     };

@@ -7,7 +7,7 @@ use types::FieldTable;
 const KEYS: [(&[&str], &str); 6] = [
     (&["ha-"], "durable queues are always replicated"),
     (&["federation-"], "federation is not supported"),
-    (&["stream-filter-size-bytes"], "filters of streams are exact"),
+    (&["stream-filter-size-bytes"], "stream filters are exact"),
     (&["shards-per-node", "routing-key"], "sharded exchanges are not supported"),
     (&["queue-mode", "queue-version", "max-in-memory-"], "messages of durable queues are always on disk"),
     (&["queue-master-locator"], "its name is 'queue-leader-locator'"),

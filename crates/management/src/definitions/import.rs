@@ -220,7 +220,7 @@ impl Iterator for Planner<'_> {
         }
         let without_vhost = self.frame.without_vhost.get();
         if without_vhost > 0 && !self.is_of_one_vhost {
-            plan.warnings.push(format!("items that name no vhost are for '{HOME}' ({without_vhost})"));
+            plan.warnings.push(format!("items without a vhost were assigned to '{HOME}' ({without_vhost})"));
         }
         plan.tell_generated();
         Some(plan)

@@ -129,7 +129,7 @@ fn an_item_that_cannot_be_understood_is_refused_and_leaves_the_others() {
     let expected = [
         "vhosts: they have to be a list",
         "users[0]: password hash is not base64",
-        "permissions[0]: 'configure': not a regular expression that can be used as permission: unclosed group",
+        "permissions[0]: 'configure': not a regular expression that can be used as a permission: unclosed group",
         "queues[0]: it has to be an object",
         "queues[1]: 'name' is missing",
         "queues[2]: 'durable' has to be true or false",

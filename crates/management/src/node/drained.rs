@@ -36,7 +36,7 @@ pub(super) async fn end(replication: Replication, data_dir: String) {
     let Some(name) = replication.name_of(replication.node()) else { return };
     while replication.own_state() == OwnState::Member(MemberState::Draining) {
         match replication.undrain(&name).await {
-            Ok(_) => tracing::info!("this node was drained until it was started again, it serves clients now"),
+            Ok(_) => tracing::info!("this node was drained until its restart and serves clients again"),
             Err(error) => {
                 tracing::debug!(%error, "cannot end the drain of this node yet");
                 tokio::time::sleep(ROUND).await;
@@ -44,7 +44,7 @@ pub(super) async fn end(replication: Replication, data_dir: String) {
         }
     }
     if let Err(error) = remove(&path) {
-        tracing::warn!(%error, path = %path.display(), "cannot delete the note that this node was drained");
+        tracing::warn!(%error, path = %path.display(), "cannot delete the file that marks this node as drained");
     }
 }
 

@@ -140,7 +140,7 @@ async fn sent(
     write: impl FnOnce(&App, &Wanted, Vec<broker::listing::Connection>, &mut Text) + Send + 'static,
 ) -> Response {
     let Ok(Ok(turn)) = tokio::time::timeout(PATIENCE, LARGE_PAGES.acquire()).await else {
-        return failure(StatusCode::SERVICE_UNAVAILABLE, "others fetch pages with single objects at the moment");
+        return failure(StatusCode::SERVICE_UNAVAILABLE, "too many per-object scrapes are in flight: try again later");
     };
     let is_attached = app.broker.is_attached();
     let connections =

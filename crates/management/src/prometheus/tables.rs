@@ -11,16 +11,20 @@ use telemetry::metrics::Metric;
 
 /// How large published messages are.
 pub(crate) const MESSAGE_SIZES: Metric =
-    Metric::histogram("rabbitmq_message_size_bytes", Unit::Bytes, "Size of the bodies of published messages")
-        .by(&["protocol"]);
+    Metric::histogram("rabbitmq_message_size_bytes", Unit::Bytes, "Body size of published messages").by(&["protocol"]);
 
 /// Which node and cluster the page is of. Dashboards join it to all other metrics.
-pub(crate) const IDENTITY: Metric = Metric::gauge("rabbitmq_identity_info", Unit::Count, "1; its labels name the node")
-    .by(&["rabbitmq_node", "rabbitmq_cluster", "rabbitmq_cluster_permanent_id", "rabbitmq_endpoint"]);
+pub(crate) const IDENTITY: Metric =
+    Metric::gauge("rabbitmq_identity_info", Unit::Count, "Always 1; the labels identify the node and cluster").by(&[
+        "rabbitmq_node",
+        "rabbitmq_cluster",
+        "rabbitmq_cluster_permanent_id",
+        "rabbitmq_endpoint",
+    ]);
 
 /// What runs there.
-pub(crate) const BUILD: Metric = Metric::gauge("rabbitmq_build_info", Unit::Count, "1; its labels tell the versions")
-    .by(&[
+pub(crate) const BUILD: Metric =
+    Metric::gauge("rabbitmq_build_info", Unit::Count, "Always 1; the labels give the versions").by(&[
         "rabbitmq_version",
         "product_name",
         "product_version",
@@ -40,20 +44,20 @@ pub fn all() -> Vec<(&'static str, Vec<Metric>)> {
     let objects = queues.into_iter().flat_map(|family| family.metrics());
     let objects = objects.chain(objects::QUEUE_INFO.metrics()).chain(deliveries.into_iter().flat_map(|f| f.metrics()));
     vec![
-        ("The node's resources and queues", node::OWN.metrics().chain(node::OWN_ALARMS.metrics()).collect()),
-        ("RabbitMQ's names: the node", always.chain(node.into_iter().flat_map(|family| family.metrics())).collect()),
-        ("RabbitMQ's names: messages", global.collect()),
-        ("RabbitMQ's names: queues and exchanges", objects.collect()),
+        ("Node resources and queues", node::OWN.metrics().chain(node::OWN_ALARMS.metrics()).collect()),
+        ("RabbitMQ metrics: node", always.chain(node.into_iter().flat_map(|family| family.metrics())).collect()),
+        ("RabbitMQ metrics: messages", global.collect()),
+        ("RabbitMQ metrics: queues and exchanges", objects.collect()),
         (
-            "RabbitMQ's names: connections and channels",
+            "RabbitMQ metrics: connections and channels",
             clients
                 .chain(clients::CHANNEL_CONSUMERS.metrics())
                 .chain(clients::CHANNELS.metrics())
                 .chain(channels.into_iter().flat_map(|family| family.metrics()))
                 .collect(),
         ),
-        ("RabbitMQ's names: Raft", logs::LOGS.metrics().chain(logs::OLD_NAMES.metrics()).collect()),
-        ("RabbitMQ's names: only in /metrics/detailed", objects::CLUSTER.iter().flat_map(|f| f.metrics()).collect()),
-        ("RabbitMQ's names: only in /metrics/memory-breakdown", node::MEMORY.metrics().collect()),
+        ("RabbitMQ metrics: Raft", logs::LOGS.metrics().chain(logs::OLD_NAMES.metrics()).collect()),
+        ("RabbitMQ metrics: only in /metrics/detailed", objects::CLUSTER.iter().flat_map(|f| f.metrics()).collect()),
+        ("RabbitMQ metrics: only in /metrics/memory-breakdown", node::MEMORY.metrics().collect()),
     ]
 }

@@ -27,13 +27,13 @@ static POLICY: LazyLock<HeaderValue> = LazyLock::new(|| {
 
 static ROUTES: LazyLock<String> = LazyLock::new(|| document("The HTTP API", &tables(&crate::routes())));
 
-const TOOLS: &str = "<p><b>rabbitmqadmin</b> works with this node as it is. Its makers offer it, for each system one file, at \
+const TOOLS: &str = "<p><b>rabbitmqadmin</b> works with Quorate unmodified. Download it from \
     <code>https://github.com/rabbitmq/rabbitmqadmin-ng/releases</code>.</p>\
-    <p><b>quorate ctl</b> needs no download where a node runs: it is the same binary. Linked as <code>rabbitmqctl</code> or \
-    <code>rabbitmq-diagnostics</code> it takes the commands of these.</p>";
+    <p><b>quorate ctl</b> is part of the server's binary. When that is linked as <code>rabbitmqctl</code> or \
+    <code>rabbitmq-diagnostics</code>, it accepts their commands.</p>";
 
 const NO_TOOL: &str =
-    "rabbitmqadmin is not served here. Its makers offer it at https://github.com/rabbitmq/rabbitmqadmin-ng/releases\n";
+    "rabbitmqadmin is not served here. Download it from https://github.com/rabbitmq/rabbitmqadmin-ng/releases\n";
 
 /// Answers with a page that lists all routes.
 pub(super) async fn routes_page() -> Response {
@@ -65,7 +65,7 @@ fn document(title: &str, content: &str) -> String {
 
 fn tables(routes: &[Route]) -> String {
     let mut text = "<p>Names in paths are percent-encoded: the virtual host <code>/</code> is <code>%2F</code>. \
-                    The last column says who may use a route, besides administrators.</p>"
+                    The last column shows the required access. Administrators can use every route.</p>"
         .to_owned();
     for group in routes.chunk_by(|one, next| one.heading == next.heading) {
         let heading = group.first().map_or("", |route| route.heading);
@@ -99,6 +99,13 @@ mod tests {
     #[test]
     fn texts_of_routes_stay_texts() {
         assert_eq!(with_code("a < b `{\"x\": 1}` & c"), "a &lt; b <code>{\"x\": 1}</code> &amp; c");
+    }
+
+    #[test]
+    fn each_heading_appears_once() {
+        for route in crate::routes() {
+            assert_eq!(ROUTES.matches(&format!("<h2>{}</h2>", route.heading)).count(), 1, "{}", route.heading);
+        }
     }
 
     #[test]

@@ -23,7 +23,7 @@ pub(super) fn routes() -> Routes {
         .at("/channels")
         .get(User, "Lists the channels", list)
         .at("/channels/{name}")
-        .get(User, "Shows one of the user's channels, with the tag `monitoring` anybody's", one)
+        .get(User, "Shows a channel; other users' channels require the `monitoring` tag", one)
         .at("/vhosts/{vhost}/channels")
         .get(Vhost, "Lists the channels in a virtual host", of_vhost)
 }

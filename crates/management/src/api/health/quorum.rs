@@ -105,7 +105,7 @@ async fn check_matching(
         let matching = NameFilter::new(|name: &[u8]| pattern.matches(name)).queues(&app.broker, &vhosts)?;
         Ok(check(&app, |_, queue| matching.contains(&queue.id)))
     });
-    checking.await.map_err(|_| Failure::unavailable("the search has failed"))?
+    checking.await.map_err(|_| Failure::unavailable("the search failed with an internal error"))?
 }
 
 fn check(app: &App, is_asked: impl Fn(&Machine, &Queue) -> bool) -> Response {

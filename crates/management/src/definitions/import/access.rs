@@ -53,7 +53,8 @@ pub(super) fn put_vhost(item: &Item<'_>, name: &ShortStr, plan: &mut Plan) -> Re
 
 pub(super) fn vhost_limits(item: &Item<'_>, vhost: &ShortStr, key: &str, plan: &mut Plan) -> Result<()> {
     for (limit, value) in item.limits(key)? {
-        let limit = VhostLimit::parse(limit.as_bytes()).ok_or_else(|| item.error(format!("no limit '{limit}'")))?;
+        let limit =
+            VhostLimit::parse(limit.as_bytes()).ok_or_else(|| item.error(format!("unknown limit '{limit}'")))?;
         let set = SetVhostLimit { vhost: vhost.clone(), limit, value: Some(value) };
         plan.change(format!("limit '{}' of vhost '{vhost}'", limit.as_str()), Command::SetVhostLimit(set));
     }
@@ -75,7 +76,7 @@ pub(super) fn user(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
         }
     }
     for (limit, value) in item.limits("limits")? {
-        let limit = UserLimit::parse(limit.as_bytes()).ok_or_else(|| item.error(format!("no limit '{limit}'")))?;
+        let limit = UserLimit::parse(limit.as_bytes()).ok_or_else(|| item.error(format!("unknown limit '{limit}'")))?;
         let set = SetUserLimit { user: name.clone(), limit, value: Some(value) };
         plan.change(format!("limit '{}' of user '{name}'", limit.as_str()), Command::SetUserLimit(set));
     }

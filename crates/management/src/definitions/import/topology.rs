@@ -63,7 +63,7 @@ pub(super) fn binding(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
         }
         "queue" => Target::Queue(destination),
         "exchange" => Target::Exchange(destination),
-        other => return Err(item.error(format!("no destination type '{other}'"))),
+        other => return Err(item.error(format!("unknown destination type '{other}'"))),
     };
     let routing_key = item.short("routing_key", item.text("routing_key")?.unwrap_or_default())?;
     let arguments = item.table("arguments")?;

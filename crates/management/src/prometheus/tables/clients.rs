@@ -19,8 +19,8 @@ pub(crate) const CONNECTION_BYTES: Family<(u64, u64)> = Family {
     name: "connection_coarse_metrics",
     labels: CONNECTION,
     columns: &[
-        counter("rabbitmq_connection_incoming_bytes_total", "Bytes that came from clients", |bytes| Whole(bytes.0)),
-        counter("rabbitmq_connection_outgoing_bytes_total", "Bytes that went to clients", |bytes| Whole(bytes.1)),
+        counter("rabbitmq_connection_incoming_bytes_total", "Bytes received from clients", |bytes| Whole(bytes.0)),
+        counter("rabbitmq_connection_outgoing_bytes_total", "Bytes sent to clients", |bytes| Whole(bytes.1)),
     ],
 };
 
@@ -45,23 +45,23 @@ pub(crate) const CHANNELS: Family<Channel> = Family {
     name: "channel_metrics",
     labels: CHANNEL,
     columns: &[
-        gauge("rabbitmq_channel_messages_unacked", "Messages that the client has not acknowledged", |channel| {
+        gauge("rabbitmq_channel_messages_unacked", "Delivered messages not yet acknowledged", |channel| {
             Whole(channel.unacknowledged)
         }),
-        gauge("rabbitmq_channel_messages_unconfirmed", "Messages that are not confirmed yet", |channel| {
+        gauge("rabbitmq_channel_messages_unconfirmed", "Published messages not yet confirmed", |channel| {
             Whole(channel.unconfirmed)
         }),
-        gauge(
-            "rabbitmq_channel_acks_uncommitted",
-            "Acknowledgements in a transaction that is not committed",
-            |channel| Whole(channel.uncommitted_acks),
-        ),
-        gauge("rabbitmq_consumer_prefetch", "Most messages that a new consumer may hold; 0: no limit", |channel| {
+        gauge("rabbitmq_channel_acks_uncommitted", "Acknowledgements in an uncommitted transaction", |channel| {
+            Whole(channel.uncommitted_acks)
+        }),
+        gauge("rabbitmq_consumer_prefetch", "Prefetch limit for each new consumer; 0 means no limit", |channel| {
             Whole(channel.prefetch.into())
         }),
-        gauge("rabbitmq_channel_prefetch", "Most messages that all consumers may hold; 0: no limit", |channel| {
-            Whole(channel.shared_prefetch.into())
-        }),
+        gauge(
+            "rabbitmq_channel_prefetch",
+            "Prefetch limit shared by the channel's consumers; 0 means no limit",
+            |channel| Whole(channel.shared_prefetch.into()),
+        ),
     ],
 };
 
@@ -70,22 +70,20 @@ pub(crate) const CHANNEL_EXCHANGES: Family<Activity> = Family {
     name: "channel_exchange_metrics",
     labels: &[],
     columns: &[
-        counter("rabbitmq_channel_messages_published_total", "Messages that clients published", |done| {
+        counter("rabbitmq_channel_messages_published_total", "Messages published by clients", |done| {
             Whole(done.get(Count::Publish))
         }),
-        counter("rabbitmq_channel_messages_confirmed_total", "Messages that were confirmed to publishers", |done| {
+        counter("rabbitmq_channel_messages_confirmed_total", "Messages confirmed to publishers", |done| {
             Whole(done.get(Count::Confirm))
         }),
         counter(
             "rabbitmq_channel_messages_unroutable_returned_total",
-            "Messages that went back, for want of a queue",
+            "Unroutable messages returned to publishers",
             |d| Whole(d.get(Count::ReturnUnroutable)),
         ),
-        counter(
-            "rabbitmq_channel_messages_unroutable_dropped_total",
-            "Messages that were dropped, for want of a queue",
-            |d| Whole(d.get(Count::DropUnroutable)),
-        ),
+        counter("rabbitmq_channel_messages_unroutable_dropped_total", "Unroutable messages dropped", |d| {
+            Whole(d.get(Count::DropUnroutable))
+        }),
     ],
 };
 
@@ -94,33 +92,29 @@ pub(crate) const CHANNEL_QUEUES: Family<Activity> = Family {
     name: "channel_queue_metrics",
     labels: &[],
     columns: &[
-        counter(
-            "rabbitmq_channel_get_ack_total",
-            "Messages that were fetched one by one, to be acknowledged",
-            |done| Whole(done.get(Count::Get)),
-        ),
-        counter(
-            "rabbitmq_channel_get_total",
-            "Messages that were fetched one by one and need no acknowledgement",
-            |done| Whole(done.get(Count::GetNoAck)),
-        ),
+        counter("rabbitmq_channel_get_ack_total", "Messages fetched with basic.get in manual ack mode", |done| {
+            Whole(done.get(Count::Get))
+        }),
+        counter("rabbitmq_channel_get_total", "Messages fetched with basic.get in automatic ack mode", |done| {
+            Whole(done.get(Count::GetNoAck))
+        }),
         counter(
             "rabbitmq_channel_messages_delivered_ack_total",
-            "Messages for consumers that acknowledge them",
+            "Messages delivered to consumers in manual ack mode",
             |done| Whole(done.get(Count::Deliver)),
         ),
         counter(
             "rabbitmq_channel_messages_delivered_total",
-            "Messages for consumers that need not acknowledge",
+            "Messages delivered to consumers in automatic ack mode",
             |done| Whole(done.get(Count::DeliverNoAck)),
         ),
-        counter("rabbitmq_channel_messages_redelivered_total", "Messages that clients got once more", |done| {
+        counter("rabbitmq_channel_messages_redelivered_total", "Messages redelivered", |done| {
             Whole(done.get(Count::Redeliver))
         }),
-        counter("rabbitmq_channel_messages_acked_total", "Messages that clients acknowledged", |done| {
+        counter("rabbitmq_channel_messages_acked_total", "Messages acknowledged by clients", |done| {
             Whole(done.get(Count::Ack))
         }),
-        counter("rabbitmq_channel_get_empty_total", "Times that a client found a queue empty", |done| {
+        counter("rabbitmq_channel_get_empty_total", "Calls of basic.get on an empty queue", |done| {
             Whole(done.get(Count::GetEmpty))
         }),
     ],
@@ -132,7 +126,7 @@ pub(crate) const CHANNEL_ROUTED: Family<Activity> = Family {
     labels: &[],
     columns: &[counter(
         "rabbitmq_queue_messages_published_total",
-        "Published messages, each for every queue it went to",
+        "Messages routed, counted once per destination queue",
         |done| Whole(done.get(Count::PublishOut)),
     )],
 };

@@ -14,12 +14,14 @@ pub(crate) const LOGS: Family<LogFigures> = Family {
     name: "ra_metrics",
     labels: GROUP,
     columns: &[
-        gauge("rabbitmq_raft_term", "Raft's term; it grows with each election", |log| Whole(log.term)),
-        gauge("rabbitmq_raft_last_written_index", "Last entry of the log", |log| Whole(log.last_index)),
-        gauge("rabbitmq_raft_commit_index", "Last entry that a majority has on disk", |log| Whole(log.committed)),
-        gauge("rabbitmq_raft_last_applied", "Last entry that has taken effect here", |log| Whole(log.applied)),
-        gauge("rabbitmq_raft_snapshot_index", "Last entry that a checkpoint covers", |log| Whole(log.snapshot)),
-        gauge("rabbitmq_raft_commit_latency_seconds", "How long the last entry took, from proposal to effect", |log| {
+        gauge("rabbitmq_raft_term", "Current Raft term, which increases with each election", |log| Whole(log.term)),
+        gauge("rabbitmq_raft_last_written_index", "Index of the last log entry", |log| Whole(log.last_index)),
+        gauge("rabbitmq_raft_commit_index", "Index of the last committed entry", |log| Whole(log.committed)),
+        gauge("rabbitmq_raft_last_applied", "Index of the last entry applied on this node", |log| Whole(log.applied)),
+        gauge("rabbitmq_raft_snapshot_index", "Index of the last entry covered by a checkpoint", |log| {
+            Whole(log.snapshot)
+        }),
+        gauge("rabbitmq_raft_commit_latency_seconds", "Time from proposing the last entry to applying it", |log| {
             Part(log.latency.as_secs_f64())
         }),
     ],
@@ -30,16 +32,20 @@ pub(crate) const OLD_NAMES: Family<LogFigures> = Family {
     name: "ra_metrics",
     labels: GROUP,
     columns: &[
-        counter("rabbitmq_raft_term_total", "Raft's term; it grows with each election", |log| Whole(log.term)),
-        gauge("rabbitmq_raft_log_last_written_index", "Last entry of the log", |log| Whole(log.last_index)),
-        gauge("rabbitmq_raft_log_commit_index", "Last entry that a majority has on disk", |log| Whole(log.committed)),
-        gauge("rabbitmq_raft_log_last_applied_index", "Last entry that has taken effect here", |log| {
+        counter("rabbitmq_raft_term_total", "Current Raft term, which increases with each election", |log| {
+            Whole(log.term)
+        }),
+        gauge("rabbitmq_raft_log_last_written_index", "Index of the last log entry", |log| Whole(log.last_index)),
+        gauge("rabbitmq_raft_log_commit_index", "Index of the last committed entry", |log| Whole(log.committed)),
+        gauge("rabbitmq_raft_log_last_applied_index", "Index of the last entry applied on this node", |log| {
             Whole(log.applied)
         }),
-        gauge("rabbitmq_raft_log_snapshot_index", "Last entry that a checkpoint covers", |log| Whole(log.snapshot)),
+        gauge("rabbitmq_raft_log_snapshot_index", "Index of the last entry covered by a checkpoint", |log| {
+            Whole(log.snapshot)
+        }),
         gauge(
             "rabbitmq_raft_entry_commit_latency_seconds",
-            "How long the last entry took, from proposal to effect",
+            "Time from proposing the last entry to applying it",
             |log| Part(log.latency.as_secs_f64()),
         ),
     ],

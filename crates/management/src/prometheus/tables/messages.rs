@@ -15,28 +15,26 @@ pub(crate) const BY_PROTOCOL: Family<(Totals, u64)> = Family {
     name: "",
     labels: PROTOCOL,
     columns: &[
-        counter("rabbitmq_global_messages_received_total", "Messages that clients published", |all| {
+        counter("rabbitmq_global_messages_received_total", "Messages published by clients", |all| {
             of(&all.0, Count::Publish)
         }),
-        counter("rabbitmq_global_messages_received_confirm_total", "Those that were to be confirmed", |all| {
+        counter("rabbitmq_global_messages_received_confirm_total", "Messages published in confirm mode", |all| {
             of(&all.0, Count::PublishConfirm)
         }),
         counter(
             "rabbitmq_global_messages_routed_total",
-            "Published messages, each for every queue it went to",
+            "Messages routed, counted once per destination queue",
             |all| of(&all.0, Count::PublishOut),
         ),
-        counter(
-            "rabbitmq_global_messages_unroutable_dropped_total",
-            "Messages that were dropped, for want of a queue",
-            |a| of(&a.0, Count::DropUnroutable),
-        ),
+        counter("rabbitmq_global_messages_unroutable_dropped_total", "Unroutable messages dropped", |a| {
+            of(&a.0, Count::DropUnroutable)
+        }),
         counter(
             "rabbitmq_global_messages_unroutable_returned_total",
-            "Messages that went back, for want of a queue",
+            "Unroutable messages returned to publishers",
             |a| of(&a.0, Count::ReturnUnroutable),
         ),
-        counter("rabbitmq_global_messages_confirmed_total", "Messages that were confirmed to publishers", |all| {
+        counter("rabbitmq_global_messages_confirmed_total", "Messages confirmed to publishers", |all| {
             of(&all.0, Count::Confirm)
         }),
         gauge("rabbitmq_global_publishers", "Open channels on which a client has published", |all| {
@@ -51,36 +49,38 @@ pub(crate) const BY_TYPE: Family<Activity> = Family {
     name: "",
     labels: TYPE,
     columns: &[
-        counter("rabbitmq_global_messages_delivered_total", "Messages that clients got, in whatever way", |done| {
-            Whole(done.deliver_get())
-        }),
+        counter(
+            "rabbitmq_global_messages_delivered_total",
+            "Messages delivered to consumers or fetched with basic.get",
+            |done| Whole(done.deliver_get()),
+        ),
         counter(
             "rabbitmq_global_messages_delivered_consume_manual_ack_total",
-            "Messages for consumers that acknowledge them",
+            "Messages delivered to consumers in manual ack mode",
             |done| Whole(done.get(Count::Deliver)),
         ),
         counter(
             "rabbitmq_global_messages_delivered_consume_auto_ack_total",
-            "Messages for consumers that need not acknowledge them",
+            "Messages delivered to consumers in automatic ack mode",
             |done| Whole(done.get(Count::DeliverNoAck)),
         ),
         counter(
             "rabbitmq_global_messages_delivered_get_manual_ack_total",
-            "Messages that clients fetched one by one, to be acknowledged",
+            "Messages fetched with basic.get in manual ack mode",
             |done| Whole(done.get(Count::Get)),
         ),
         counter(
             "rabbitmq_global_messages_delivered_get_auto_ack_total",
-            "Messages that clients fetched one by one and need not acknowledge",
+            "Messages fetched with basic.get in automatic ack mode",
             |done| Whole(done.get(Count::GetNoAck)),
         ),
-        counter("rabbitmq_global_messages_get_empty_total", "Times that a client found a queue empty", |done| {
+        counter("rabbitmq_global_messages_get_empty_total", "Calls of basic.get on an empty queue", |done| {
             Whole(done.get(Count::GetEmpty))
         }),
-        counter("rabbitmq_global_messages_redelivered_total", "Messages that clients got once more", |done| {
+        counter("rabbitmq_global_messages_redelivered_total", "Messages redelivered", |done| {
             Whole(done.get(Count::Redeliver))
         }),
-        counter("rabbitmq_global_messages_acknowledged_total", "Messages that clients acknowledged", |done| {
+        counter("rabbitmq_global_messages_acknowledged_total", "Messages acknowledged by clients", |done| {
             Whole(done.get(Count::Ack))
         }),
     ],

@@ -29,25 +29,21 @@ pub(crate) const CHURN: Family<Node> = Family {
     name: "connection_churn_metrics",
     labels: &[],
     columns: &[
-        counter("rabbitmq_connections_opened_total", "Connections that clients opened", |node| {
+        counter("rabbitmq_connections_opened_total", "Connections opened", |node| {
             Whole(node.totals.churn.connections_created)
         }),
-        counter("rabbitmq_connections_closed_total", "Connections that are over", |node| {
+        counter("rabbitmq_connections_closed_total", "Connections closed", |node| {
             Whole(node.totals.churn.connections_closed)
         }),
-        counter("rabbitmq_channels_opened_total", "Channels that clients opened", |node| {
-            Whole(node.totals.churn.channels_created)
-        }),
-        counter("rabbitmq_channels_closed_total", "Channels that are over", |node| {
-            Whole(node.totals.churn.channels_closed)
-        }),
-        counter("rabbitmq_queues_declared_total", "Declarations of queues, also of those that were there", |node| {
+        counter("rabbitmq_channels_opened_total", "Channels opened", |node| Whole(node.totals.churn.channels_created)),
+        counter("rabbitmq_channels_closed_total", "Channels closed", |node| Whole(node.totals.churn.channels_closed)),
+        counter("rabbitmq_queues_declared_total", "Queue declarations, including those of existing queues", |node| {
             Whole(node.totals.churn.queues_declared)
         }),
-        counter("rabbitmq_queues_created_total", "Queues that clients made", |node| {
+        counter("rabbitmq_queues_created_total", "Queues created by clients", |node| {
             Whole(node.totals.churn.queues_created)
         }),
-        counter("rabbitmq_queues_deleted_total", "Queues that clients deleted", |node| {
+        counter("rabbitmq_queues_deleted_total", "Queues deleted by clients", |node| {
             Whole(node.totals.churn.queues_deleted)
         }),
     ],
@@ -58,11 +54,11 @@ pub(crate) const COARSE: Family<Node> = Family {
     name: "node_coarse_metrics",
     labels: &[],
     columns: &[
-        gauge("rabbitmq_process_open_fds", "Files and sockets that the node has open", |node| {
+        gauge("rabbitmq_process_open_fds", "Open file descriptors, including sockets", |node| {
             known(node.process.open_files)
         }),
-        gauge("rabbitmq_process_resident_memory_bytes", "Memory that the node uses", |node| known(node.memory_used)),
-        gauge("rabbitmq_disk_space_available_bytes", "Free space of the file system with the node's data", |node| {
+        gauge("rabbitmq_process_resident_memory_bytes", "Resident memory of the node", |node| known(node.memory_used)),
+        gauge("rabbitmq_disk_space_available_bytes", "Free space on the data directory's file system", |node| {
             known(node.disk_free)
         }),
     ],
@@ -73,22 +69,16 @@ pub(crate) const LIMITS: Family<Node> = Family {
     name: "node_metrics",
     labels: &[],
     columns: &[
-        gauge("rabbitmq_process_max_fds", "Files and sockets that the node may have open", |node| {
-            known(node.process.open_files_max)
+        gauge("rabbitmq_process_max_fds", "Limit on open file descriptors", |node| known(node.process.open_files_max)),
+        gauge("rabbitmq_resident_memory_limit_bytes", "Memory use above which publishers are blocked", |node| {
+            known(node.memory_limit)
         }),
-        gauge(
-            "rabbitmq_resident_memory_limit_bytes",
-            "Publishers are blocked when the node uses more memory",
-            |node| known(node.memory_limit),
-        ),
         gauge(
             "rabbitmq_disk_space_available_limit_bytes",
-            "Publishers are blocked when the node has less free disk space",
+            "Free disk space below which publishers are blocked",
             |node| Whole(node.disk_free_limit),
         ),
-        gauge("rabbitmq_erlang_uptime_seconds", "How long the node's process runs", |node| {
-            Part(node.uptime.as_secs_f64())
-        }),
+        gauge("rabbitmq_erlang_uptime_seconds", "Time since the node started", |node| Part(node.uptime.as_secs_f64())),
     ],
 };
 
@@ -97,14 +87,10 @@ pub(crate) const DISK: Family<Node> = Family {
     name: "node_persister_metrics",
     labels: &[],
     columns: &[
-        counter("rabbitmq_io_read_bytes_total", "Bytes that the node made the disks read", |node| {
-            known(node.process.read_bytes)
-        }),
-        counter("rabbitmq_io_write_bytes_total", "Bytes that the node made the disks write", |node| {
-            known(node.process.written_bytes)
-        }),
+        counter("rabbitmq_io_read_bytes_total", "Bytes read from disk", |node| known(node.process.read_bytes)),
+        counter("rabbitmq_io_write_bytes_total", "Bytes written to disk", |node| known(node.process.written_bytes)),
         counter("rabbitmq_io_sync_ops_total", "Syncs of the node's write-ahead log", |node| known(node.recorded.syncs)),
-        counter("rabbitmq_io_sync_time_seconds_total", "Time that these syncs took", |node| {
+        counter("rabbitmq_io_sync_time_seconds_total", "Time spent syncing the write-ahead log", |node| {
             part(node.recorded.sync_seconds)
         }),
     ],
@@ -115,7 +101,7 @@ pub(crate) const LOGINS: Family<Node> = Family {
     name: "auth_attempt_metrics",
     labels: &["protocol"],
     columns: &[
-        counter("rabbitmq_auth_attempts_total", "Logins that clients tried", |node| {
+        counter("rabbitmq_auth_attempts_total", "Login attempts", |node| {
             Whole(node.recorded.logins_accepted + node.recorded.logins_refused)
         }),
         counter("rabbitmq_auth_attempts_succeeded_total", "Logins that succeeded", |node| {
@@ -133,36 +119,34 @@ pub(crate) const OWN: Family<Node> = Family {
     labels: &[],
     columns: &[
         gauge("quorate_queues", "Queues that the node leads", |node| Whole(node.queues)),
-        gauge("quorate_messages_ready", "Messages that wait for a consumer in queues that the node leads", |node| {
+        gauge("quorate_messages_ready", "Ready messages in queues that the node leads", |node| {
             of(node, |depth| depth.ready)
         }),
-        gauge("quorate_messages_ready_bytes", "Size of these messages' bodies", |node| of(node, |d| d.ready_bytes)),
-        gauge("quorate_messages_unacknowledged", "Messages of these queues that consumers hold", |node| {
+        gauge("quorate_messages_ready_bytes", "Body size of ready messages in queues that the node leads", |node| {
+            of(node, |d| d.ready_bytes)
+        }),
+        gauge("quorate_messages_unacknowledged", "Unacknowledged messages in queues that the node leads", |node| {
             of(node, |depth| depth.unacked)
         }),
-        gauge("quorate_messages_unacknowledged_bytes", "Size of these messages' bodies", |node| {
-            of(node, |depth| depth.unacked_bytes)
-        }),
-        gauge("quorate_memory_used_bytes", "Memory that the node uses", |node| known(node.memory_used)),
-        gauge("quorate_memory_limit_bytes", "Publishers are blocked when the node uses more memory", |node| {
+        gauge(
+            "quorate_messages_unacknowledged_bytes",
+            "Body size of unacknowledged messages in queues that the node leads",
+            |node| of(node, |depth| depth.unacked_bytes),
+        ),
+        gauge("quorate_memory_used_bytes", "Resident memory of the node", |node| known(node.memory_used)),
+        gauge("quorate_memory_limit_bytes", "Memory use above which publishers are blocked", |node| {
             known(node.memory_limit)
         }),
-        gauge("quorate_disk_free_limit_bytes", "Publishers are blocked when the node has less free disk space", |n| {
+        gauge("quorate_disk_free_limit_bytes", "Free disk space below which publishers are blocked", |n| {
             Whole(n.disk_free_limit)
         }),
-        gauge("quorate_open_files", "Files and sockets that the node has open", |node| known(node.process.open_files)),
-        gauge("quorate_open_files_max", "Files and sockets that the node may have open", |node| {
-            known(node.process.open_files_max)
+        gauge("quorate_open_files", "Open file descriptors, including sockets", |node| known(node.process.open_files)),
+        gauge("quorate_open_files_max", "Limit on open file descriptors", |node| known(node.process.open_files_max)),
+        gauge("quorate_uptime_seconds", "Time since the node started", |node| Part(node.uptime.as_secs_f64())),
+        counter("quorate_processor_seconds_total", "CPU time used by the node", |node| part(node.process.cpu_seconds)),
+        gauge("quorate_publishers_blocked", "1 while a resource alarm on any node blocks publishers, else 0", |n| {
+            Whole(n.is_blocked.into())
         }),
-        gauge("quorate_uptime_seconds", "How long the node's process runs", |node| Part(node.uptime.as_secs_f64())),
-        counter("quorate_processor_seconds_total", "Time for which the node kept processors busy", |node| {
-            part(node.process.cpu_seconds)
-        }),
-        gauge(
-            "quorate_publishers_blocked",
-            "1 while publishers wait since some node is low on something, else 0",
-            |n| Whole(n.is_blocked.into()),
-        ),
     ],
 };
 
@@ -180,10 +164,10 @@ pub(crate) const MEMORY: Family<Node> = Family {
     name: "",
     labels: &[],
     columns: &[
-        gauge("rabbitmq_memory_quorum_queue_ets_table_bytes", "Log entries that are not in table files yet", |n| {
+        gauge("rabbitmq_memory_quorum_queue_ets_table_bytes", "Memory used by RocksDB memtables", |n| {
             known(n.recorded.memtable_bytes)
         }),
-        gauge("rabbitmq_memory_code_module_bytes", "Files in memory, such as the program itself", |node| {
+        gauge("rabbitmq_memory_code_module_bytes", "Resident memory backed by files, such as the executable", |node| {
             known(node.process.mapped_files)
         }),
         MEMORY_REST,

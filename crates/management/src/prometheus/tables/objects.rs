@@ -17,9 +17,13 @@ pub(crate) const QUEUE_DEPTHS: Family<Depth> = Family {
     name: "queue_coarse_metrics",
     labels: QUEUE,
     columns: &[
-        gauge("rabbitmq_queue_messages_ready", "Messages that wait for a consumer", |queue| Whole(queue.ready)),
-        gauge("rabbitmq_queue_messages_unacked", "Messages that consumers hold", |queue| Whole(queue.unacked)),
-        gauge("rabbitmq_queue_messages", "Messages that wait or are held", |queue| Whole(queue.ready + queue.unacked)),
+        gauge("rabbitmq_queue_messages_ready", "Messages ready for delivery", |queue| Whole(queue.ready)),
+        gauge("rabbitmq_queue_messages_unacked", "Delivered messages not yet acknowledged", |queue| {
+            Whole(queue.unacked)
+        }),
+        gauge("rabbitmq_queue_messages", "Ready and unacknowledged messages", |queue| {
+            Whole(queue.ready + queue.unacked)
+        }),
     ],
 };
 
@@ -35,15 +39,15 @@ pub(crate) const QUEUES: Family<Depth> = Family {
     name: "queue_metrics",
     labels: QUEUE,
     columns: &[
-        gauge("rabbitmq_queue_messages_bytes", "Size of the messages that wait or are held", |queue| {
+        gauge("rabbitmq_queue_messages_bytes", "Size of ready and unacknowledged messages", |queue| {
             Whole(queue.ready_bytes + queue.unacked_bytes)
         }),
-        gauge("rabbitmq_queue_messages_ready_bytes", "Size of the messages that wait", |q| Whole(q.ready_bytes)),
-        gauge("rabbitmq_queue_messages_unacked_bytes", "Size of the messages that are held", |queue| {
+        gauge("rabbitmq_queue_messages_ready_bytes", "Size of ready messages", |q| Whole(q.ready_bytes)),
+        gauge("rabbitmq_queue_messages_unacked_bytes", "Size of unacknowledged messages", |queue| {
             Whole(queue.unacked_bytes)
         }),
-        gauge("rabbitmq_queue_messages_persistent", "Messages that outlive a restart", |queue| Whole(queue.persistent)),
-        gauge("rabbitmq_queue_messages_persistent_bytes", "Size of the messages that outlive a restart", |queue| {
+        gauge("rabbitmq_queue_messages_persistent", "Messages that survive a restart", |queue| Whole(queue.persistent)),
+        gauge("rabbitmq_queue_messages_persistent_bytes", "Size of the messages that survive a restart", |queue| {
             Whole(queue.persistent_bytes)
         }),
     ],
@@ -55,7 +59,7 @@ pub(crate) const QUEUE_INFO: Family<()> = Family {
     labels: &["vhost", "queue", "queue_type", "membership"],
     columns: &[gauge(
         "rabbitmq_queue_info",
-        "1; its labels tell the queue's type, and whether the node leads it",
+        "Always 1; the labels give the queue's type and whether the node leads it",
         |()| Whole(1),
     )],
 };
@@ -65,31 +69,29 @@ pub(crate) const QUEUE_DELIVERIES: Family<Activity> = Family {
     name: "queue_delivery_metrics",
     labels: QUEUE,
     columns: &[
-        counter("rabbitmq_queue_get_ack_total", "Messages that were fetched one by one, to be acknowledged", |done| {
+        counter("rabbitmq_queue_get_ack_total", "Messages fetched with basic.get in manual ack mode", |done| {
             Whole(done.get(Count::Get))
         }),
-        counter(
-            "rabbitmq_queue_get_total",
-            "Messages that were fetched one by one and need no acknowledgement",
-            |done| Whole(done.get(Count::GetNoAck)),
-        ),
+        counter("rabbitmq_queue_get_total", "Messages fetched with basic.get in automatic ack mode", |done| {
+            Whole(done.get(Count::GetNoAck))
+        }),
         counter(
             "rabbitmq_queue_messages_delivered_ack_total",
-            "Messages for consumers that acknowledge them",
+            "Messages delivered to consumers in manual ack mode",
             |done| Whole(done.get(Count::Deliver)),
         ),
         counter(
             "rabbitmq_queue_messages_delivered_total",
-            "Messages for consumers that need not acknowledge",
+            "Messages delivered to consumers in automatic ack mode",
             |done| Whole(done.get(Count::DeliverNoAck)),
         ),
-        counter("rabbitmq_queue_messages_redelivered_total", "Messages that clients got once more", |done| {
+        counter("rabbitmq_queue_messages_redelivered_total", "Messages redelivered", |done| {
             Whole(done.get(Count::Redeliver))
         }),
-        counter("rabbitmq_queue_messages_acked_total", "Messages that clients acknowledged", |done| {
+        counter("rabbitmq_queue_messages_acked_total", "Messages acknowledged by clients", |done| {
             Whole(done.get(Count::Ack))
         }),
-        counter("rabbitmq_queue_get_empty_total", "Times that a client found the queue empty", |done| {
+        counter("rabbitmq_queue_get_empty_total", "Calls of basic.get on an empty queue", |done| {
             Whole(done.get(Count::GetEmpty))
         }),
     ],
@@ -100,22 +102,20 @@ pub(crate) const EXCHANGES: Family<Activity> = Family {
     name: "exchange_metrics",
     labels: EXCHANGE,
     columns: &[
-        counter("rabbitmq_exchange_messages_published_total", "Messages that clients published", |done| {
+        counter("rabbitmq_exchange_messages_published_total", "Messages published by clients", |done| {
             Whole(done.get(Count::Publish))
         }),
-        counter("rabbitmq_exchange_messages_confirmed_total", "Messages that were confirmed to publishers", |done| {
+        counter("rabbitmq_exchange_messages_confirmed_total", "Messages confirmed to publishers", |done| {
             Whole(done.get(Count::Confirm))
         }),
         counter(
             "rabbitmq_exchange_messages_unroutable_returned_total",
-            "Messages that went back, for want of a queue",
+            "Unroutable messages returned to publishers",
             |d| Whole(d.get(Count::ReturnUnroutable)),
         ),
-        counter(
-            "rabbitmq_exchange_messages_unroutable_dropped_total",
-            "Messages that were dropped, for want of a queue",
-            |d| Whole(d.get(Count::DropUnroutable)),
-        ),
+        counter("rabbitmq_exchange_messages_unroutable_dropped_total", "Unroutable messages dropped", |d| {
+            Whole(d.get(Count::DropUnroutable))
+        }),
     ],
 };
 
@@ -124,7 +124,7 @@ pub(crate) const CLUSTER: [Family<u64>; 3] = [
     Family {
         name: "vhost_status",
         labels: &["vhost"],
-        columns: &[gauge("rabbitmq_cluster_vhost_status", "1 while the vhost can be used", |is| Whole(*is))],
+        columns: &[gauge("rabbitmq_cluster_vhost_status", "1 while the virtual host is available", |is| Whole(*is))],
     },
     Family {
         name: "exchange_names",
@@ -134,7 +134,7 @@ pub(crate) const CLUSTER: [Family<u64>; 3] = [
     Family {
         name: "exchange_bindings",
         labels: TYPED_EXCHANGE,
-        columns: &[gauge("rabbitmq_cluster_exchange_bindings", "Bindings that start from the exchange", |is| {
+        columns: &[gauge("rabbitmq_cluster_exchange_bindings", "Bindings whose source is the exchange", |is| {
             Whole(*is)
         })],
     },
