@@ -65,7 +65,7 @@ test("a wrong password is told, and the right one shows that the cluster is well
   await page.getByLabel("User").fill("guest");
   await page.getByLabel("Password").fill("wrong");
   await page.getByRole("button", { name: "Sign in" }).click();
-  await page.getByText("The name or the password is wrong").waitFor();
+  await page.getByText("Wrong user name or password").waitFor();
   await signIn(page, cluster.url("n1"));
   await page.getByRole("heading", { name: "All is well" }).waitFor();
   expect(await page.locator(".card.node").count()).toBe(3);
@@ -83,7 +83,7 @@ test("a queue is added, published to, looked into, moved, purged and deleted", a
   for (const payload of ['{"order":1}', "<script>window.hacked=1</script>"])
     await act("Publish…", { Message: payload });
 
-  await page.getByRole("button", { name: "Look at messages" }).click();
+  await page.getByRole("button", { name: "Browse messages" }).click();
   await page.getByText("<script>window.hacked=1</script>").waitFor();
   expect(await page.getByLabel("Message 1").textContent()).toBe('{\n  "order": 1\n}');
   const [looked] = (await cluster.api("POST", "queues/%2F/first/get", {
@@ -96,9 +96,9 @@ test("a queue is added, published to, looked into, moved, purged and deleted", a
   expect(looked?.redelivered, "looking leaves no trace").toBe(false);
 
   await cluster.api("PUT", "queues/%2F/second", { durable: true });
-  await act("Move messages…", { "To the queue": "second" });
+  await act("Move messages…", { "Destination queue": "second" });
   await visit(page, ["queues", "/", "second"]);
-  await page.getByRole("region", { name: "Figures" }).getByText("2", { exact: true }).waitFor();
+  await page.getByRole("region", { name: "Statistics" }).getByText("2", { exact: true }).waitFor();
 
   await act("Purge…", { "This cannot be undone": "second" });
   await until(
@@ -137,12 +137,12 @@ test("many queues are searched, sorted and turned over by the server", async () 
 
 test("an exchange shows its bindings, and the way of a message", async () => {
   await visit(page, ["exchanges", "/", "orders"]);
-  const drawn = page.getByRole("region", { name: "Picture of the bindings" });
+  const drawn = page.getByRole("region", { name: "Binding diagram" });
   for (const text of ["orders.eu", "us.*", "audit"]) await drawn.getByText(text, { exact: true }).waitFor();
 
   await page.getByRole("link", { name: "Where would a message go?" }).click();
   await page.getByLabel("Routing key").fill("eu.new");
-  const way = page.getByRole("region", { name: "The way of the message" });
+  const way = page.getByRole("region", { name: "Message route" });
   await way.getByText("orders.eu", { exact: true }).waitFor();
   expect(await way.getByText("orders.us", { exact: true }).count()).toBe(0);
   await picture("where-is-my-message");
@@ -168,13 +168,13 @@ test("a user is made, and tried before the application uses it", async () => {
   await visit(page, ["users"]);
   await act("Add a user…", { Name: "ann", Password: "ann's" });
   await page.getByRole("heading", { name: "ann", level: 1 }).waitFor();
-  await act("Give permissions…", { "Configure:": "^$", "Write:": "^orders", "Read:": ".*" });
-  await page.getByLabel("Its name").fill("invoices");
+  await act("Grant permissions…", { "Configure:": "^$", "Write:": "^orders", "Read:": ".*" });
+  await page.getByLabel("Resource name").fill("invoices");
   await page.getByRole("button", { name: "Test" }).click();
-  await page.getByText("may not bind it").waitFor();
-  await page.getByLabel("Its name").fill("orders.x");
+  await page.getByText("may not bind the queue").waitFor();
+  await page.getByLabel("Resource name").fill("orders.x");
   await page.getByRole("button", { name: "Test" }).click();
-  await page.getByText("may bind it").waitFor();
+  await page.getByText("may bind the queue").waitFor();
 });
 
 test("a client is seen with what it holds, and can be sent away with a reason", async () => {
@@ -215,12 +215,12 @@ test("names stay text on every page, and fit on it", { timeout: 90_000 }, async 
       await page.locator(".facts, .lines").first().waitFor();
       await expectText(place.join(" "));
     }
-    await page.getByRole("button", { name: "Look at messages" }).click();
+    await page.getByRole("button", { name: "Browse messages" }).click();
     expect(await page.getByLabel("Message 1").textContent()).toBe(name);
   }
   const asked = new URLSearchParams({ vhost: HOSTILE.markup, exchange: HOSTILE.markup, key: HOSTILE.markup });
   await visit(page, ["trace"], `?${asked.toString()}`);
-  await page.getByRole("region", { name: "The way of the message" }).waitFor();
+  await page.getByRole("region", { name: "Message route" }).waitFor();
   await expectText("trace");
   for (const list of LISTS) {
     await visit(page, [list]);
@@ -294,7 +294,7 @@ test("a user without tags of an operator sees only what is theirs", async () => 
   await other.page.getByRole("region", { name: "Totals" }).waitFor();
   expect(await other.page.getByRole("navigation").getByText("Users").count()).toBe(0);
   await visit(other.page, ["users"]);
-  await other.page.getByText("You have no right to see this").waitFor();
+  await other.page.getByText("You do not have permission to view this").waitFor();
   await other.page.getByRole("button", { name: "Sign out" }).click();
   await other.page.getByRole("button", { name: "Sign in" }).waitFor();
   const kept = await other.page.evaluate(() => JSON.stringify([sessionStorage, localStorage]));
@@ -310,7 +310,7 @@ test("a node that is killed is seen at once, and so is its return", async () => 
   await page.emulateMedia({ colorScheme: "dark" });
   await expectAccessible(page, "overview in the dark");
   await cluster.kill("n3");
-  await page.getByText("The node n3 does not answer.").waitFor({ timeout: 20_000 });
+  await page.getByText("Node n3 is not responding.").waitFor({ timeout: 20_000 });
   await page.getByText("would stop if one more node failed").waitFor();
   await page.emulateMedia({ colorScheme: "light" });
   cluster.run("n3");
@@ -319,10 +319,10 @@ test("a node that is killed is seen at once, and so is its return", async () => 
 
 test("the page outlives the node that it asks", async () => {
   await cluster.kill("n1");
-  await page.getByText("The page shows what it knew last").waitFor({ timeout: 15_000 });
+  await page.getByText("Showing the last known data").waitFor({ timeout: 15_000 });
   expect(await page.locator(".card.node").count()).toBe(3);
   cluster.run("n1");
-  await page.getByText("The page shows what it knew last").waitFor({ state: "detached", timeout: 30_000 });
+  await page.getByText("Showing the last known data").waitFor({ state: "detached", timeout: 30_000 });
   expect(complaints).toEqual([]);
 });
 
@@ -345,7 +345,7 @@ test("definitions are downloaded, and uploaded again", async () => {
   await page.getByText("save it as UTF-8").waitFor();
   await page.keyboard.press("Escape");
   await upload(Buffer.from(`\ufeff${text}`));
-  await page.getByText("The definitions are taken: 1 queue.").waitFor();
+  await page.getByText("Definitions imported: 1 queue.").waitFor();
   await visit(page, ["queues", "/", "uploaded"]);
   await page.getByRole("heading", { name: "uploaded", level: 1 }).waitFor();
 });
@@ -360,7 +360,7 @@ test("a node is drained, and another one leaves for good", { timeout: 90_000 }, 
     const dialogue = page.getByRole("dialog");
     if (label === "Decommission") {
       await dialogue.getByLabel("This cannot be undone").fill(name);
-      await dialogue.getByLabel("Even if queues then have fewer replicas").check();
+      await dialogue.getByLabel("Proceed even if queues are left with too few replicas").check();
     }
     await dialogue.locator("button[type=submit]").click();
     await dialogue.waitFor({ state: "detached" });

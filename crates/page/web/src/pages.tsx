@@ -38,7 +38,7 @@ const PAGES = new Map<string, Shown>([
   ["policies", { title: "Policies", page: <Policies /> }],
   ["vhosts", { title: "Virtual hosts", page: <Vhosts /> }],
   ["users", { title: "Users", page: <Users /> }],
-  ["may", { title: "What may they do?", page: <May /> }],
+  ["may", { title: "Test permissions", page: <May /> }],
   ["cluster", { title: "Nodes", page: <Cluster /> }],
   // Links that were kept from RabbitMQ's page lead here.
   ["nodes", { title: "Nodes", page: <Cluster /> }],
@@ -67,7 +67,7 @@ export function pageOf([kind = "", first, second]: readonly string[]): Shown {
 function NotFound() {
   return (
     <>
-      <h1>There is no such page</h1>
+      <h1>Page not found</h1>
       <p>
         Go to the <Link to={[]}>overview</Link>.
       </p>

@@ -89,7 +89,7 @@ export async function send(path: string, asked: Asked = {}, header = login.value
     });
   } catch (error) {
     if (asked.signal?.aborted) throw error;
-    throw new RequestError(0, limit.aborted ? "The node takes too long to answer." : "The node does not answer.");
+    throw new RequestError(0, limit.aborted ? "The request timed out." : "The node is not responding.");
   }
   if (response.ok || response.status === asked.accept) {
     // What is asked again and again would warn again and again.
@@ -119,8 +119,8 @@ async function reasonOf(response: Response): Promise<{ text: string; isLogin: bo
     const { error, reason } = JSON.parse(text) as { error?: unknown; reason?: unknown };
     const isLogin = error === "not_authorized" && reason === "Not_Authorized";
     const told = typeof reason === "string" ? reason : typeof error === "string" ? error : "";
-    return { text: told === "" ? `The node answers with status ${response.status}.` : told, isLogin };
+    return { text: told === "" ? `The node returned HTTP status ${response.status}.` : told, isLogin };
   } catch {
-    return { text: text === "" ? `The node answers with status ${response.status}.` : text, isLogin: false };
+    return { text: text === "" ? `The node returned HTTP status ${response.status}.` : text, isLogin: false };
   }
 }

@@ -2,7 +2,7 @@
 // eslint-disable-next-line no-control-regex -- Control characters are among them.
 const FORBIDDEN = /[\u0000-\u001F\u007F-\u009F\u200B-\u200F\u2028-\u202E\u2066-\u2069"*/:<>?\\|]+/g;
 
-/** Gives the user a file. Its name may hold users' text: what a file system cannot have is left out. */
+/** Gives the user a file. Resource name may hold users' text: what a file system cannot have is left out. */
 export function download(name: string, content: BlobPart, type = "application/octet-stream"): void {
   const url = URL.createObjectURL(new Blob([content], { type }));
   const link = document.createElement("a");

@@ -18,8 +18,8 @@ test("a whole cluster has nothing to tell", () => {
 test("with one of three nodes down, no other may stop", () => {
   const told = findings(cluster({ n1: true, n2: true, n3: false }), [], []).map((finding) => finding.text);
   expect(told).toEqual([
-    "The node n3 does not answer.",
-    "1 group of queues would stop if one more node failed: do not stop any now.",
+    "Node n3 is not responding.",
+    "1 Raft group would stop if one more node failed. Do not stop another node.",
   ]);
 });
 

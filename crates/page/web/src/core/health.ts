@@ -38,32 +38,33 @@ export function findings(
   const add = (kind: Finding["kind"], text: string): void => void found.push({ kind, text });
   const live = new Set(cluster.nodes.filter((node) => node.live).map((node) => node.name));
   for (const alarm of alarms) add("error", alarm);
-  for (const node of cluster.nodes) if (!live.has(node.name)) add("error", `The node ${node.name} does not answer.`);
+  for (const node of cluster.nodes) if (!live.has(node.name)) add("error", `Node ${node.name} is not responding.`);
 
   const votes = cluster.groups.map(({ members }) => spareVotes(members, live));
   const lost = votes.filter((spare) => spare < 0).length;
   if (lost > 0)
     add(
       "error",
-      `${plural(lost, "group")} of queues ${lost === 1 ? "has" : "have"} no majority: nothing can be published there.`,
+      `${plural(lost, "Raft group")} ${lost === 1 ? "has" : "have"} no majority: the affected queues are unavailable.`,
     );
   const leaderless = cluster.groups.filter((group, at) => group.leader === null && (votes[at] ?? 0) >= 0).length;
   if (leaderless > 0)
-    add("warning", `${plural(leaderless, "group")} of queues ${leaderless === 1 ? "is" : "are"} choosing a leader.`);
+    add("warning", `${plural(leaderless, "Raft group")} ${leaderless === 1 ? "is" : "are"} electing a leader.`);
   // A cluster of one node never had a spare one.
   const endangered = cluster.groups.filter(({ members }, at) => members.length > 1 && votes[at] === 0).length;
   if (endangered > 0) {
-    add("warning", `${plural(endangered, "group")} of queues would stop if one more node failed: do not stop any now.`);
+    add("warning", `${plural(endangered, "Raft group")} would stop if one more node failed. Do not stop another node.`);
   }
   if (endangered === 0 && critical?.status === "failed") {
-    add("warning", `The node ${cluster.node} must not stop now: ${critical.reason ?? "queues need it"}`);
+    add("warning", `Do not stop node ${cluster.node} now: ${critical.reason ?? "queues need it for a majority"}`);
   }
   for (const node of nodes) {
     const days = nodeDaysLeft(node);
     if (days !== null && days < DAYS_SHORT)
-      add("warning", `The disk of ${node.name} is full in ${shown(days)} at this growth.`);
+      add("warning", `The disk of ${node.name} will be full in ${shown(days)} at the current rate.`);
   }
-  if (cluster.waiting !== null && cluster.waiting !== "") add("warning", `The cluster waits: ${cluster.waiting}`);
+  if (cluster.waiting !== null && cluster.waiting !== "")
+    add("warning", `Cluster change in progress: ${cluster.waiting}`);
   return found;
 }
 

@@ -72,7 +72,7 @@ export function poll<T>(
     stop.abort();
     stop = new AbortController();
     const { signal } = stop;
-    const slow = setTimeout(() => trouble(me, "The node is slow to answer."), SLOW_MS);
+    const slow = setTimeout(() => trouble(me, "The node is responding slowly."), SLOW_MS);
     try {
       tell({ data: await ask(signal) });
       trouble(me, undefined);

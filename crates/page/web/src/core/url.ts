@@ -12,7 +12,7 @@ export class NameError extends Error {
  */
 export function segment(name: string): string {
   if (name === "." || name === "..") {
-    throw new NameError(`A browser cannot ask for something that is called “${name}”. Use the command “quorate ctl”.`);
+    throw new NameError(`Browsers cannot put the name “${name}” in a URL. Use “quorate ctl” instead.`);
   }
   return encodeURIComponent(wellFormed(name));
 }

@@ -10,8 +10,8 @@ test("an object comes back as it was", () => {
 
 test("a value that is not of its kind is told with its key", () => {
   const row = (kind: Row["kind"], value: string): Row => ({ id: 0, key: "size", kind, value });
-  expect(written([row("number", "ten")])).toEqual({ json: "null", error: "The value of “size” is no number." });
-  expect(written([row("number", " ")]).error).toContain("no number");
-  expect(written([row("JSON", "{")]).error).toContain("no valid JSON");
+  expect(written([row("number", "ten")])).toEqual({ json: "null", error: "The value of “size” is not a number." });
+  expect(written([row("number", " ")]).error).toContain("not a number");
+  expect(written([row("JSON", "{")]).error).toContain("not valid JSON");
   expect(written([row("text", "ten")]).values).toEqual({ size: "ten" });
 });

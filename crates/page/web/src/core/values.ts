@@ -1,6 +1,6 @@
 /** Objects whose keys and kinds of values are free, such as arguments, as rows that people edit. */
 
-export type Kind = "text" | "number" | "truth" | "JSON";
+export type Kind = "text" | "number" | "boolean" | "JSON";
 
 export interface Row {
   id: number;
@@ -39,12 +39,12 @@ export function written(rows: readonly Row[]): Written {
 function kindOf(value: unknown): Kind {
   if (typeof value === "string") return "text";
   if (typeof value === "number") return "number";
-  return typeof value === "boolean" ? "truth" : "JSON";
+  return typeof value === "boolean" ? "boolean" : "JSON";
 }
 
 function valueOf({ key, kind, value }: Row): unknown {
   if (kind === "text") return value;
-  if (kind === "truth") return value === "true";
+  if (kind === "boolean") return value === "true";
   if (kind === "number" && value.trim() !== "" && Number.isFinite(Number(value))) return Number(value);
   if (kind === "JSON") {
     try {
@@ -53,5 +53,5 @@ function valueOf({ key, kind, value }: Row): unknown {
       // Told below, as for a number.
     }
   }
-  throw new Error(`The value of “${key}” is no ${kind === "number" ? "number" : "valid JSON"}.`);
+  throw new Error(`The value of “${key}” is not ${kind === "number" ? "a number" : "valid JSON"}.`);
 }

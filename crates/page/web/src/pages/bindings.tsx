@@ -25,7 +25,7 @@ export function Bindings({ of, bindings, changed }: { of: End; bindings: readonl
     <section>
       <h2>Bindings</h2>
       {bindings.length > 0 && <Picture of={of} bindings={bindings.slice(0, DRAWN_MAX)} />}
-      {bindings.length > DRAWN_MAX && <p class="quiet">The picture shows the first {DRAWN_MAX} of them.</p>}
+      {bindings.length > DRAWN_MAX && <p class="quiet">The diagram shows the first {DRAWN_MAX} bindings.</p>}
       <details open={bindings.length < 10}>
         <summary>{plural(bindings.length, "binding")}</summary>
         <Table
@@ -82,7 +82,7 @@ function Picture({ of, bindings }: { of: End; bindings: readonly Binding[] }) {
     if (isIn) return { from: node("exchange", binding.source, 0), to: me, label, why };
     return { from: me, to: node(binding.destination_type, binding.destination, 2), label, why };
   });
-  return <Graph label="Picture of the bindings" nodes={[...nodes.values()]} edges={edges} />;
+  return <Graph label="Binding diagram" nodes={[...nodes.values()]} edges={edges} />;
 }
 
 function pathOf(vhost: string, source: string, kind: "queue" | "exchange", destination: string): string {
@@ -100,13 +100,13 @@ function Unbind({ binding, changed }: { binding: Binding; changed: () => void })
       kind="danger"
       run={async () => {
         await request(`${pathOf(vhost, source, kind, destination)}/${path`${key}`}`, { method: "DELETE" });
-        return "The binding is deleted.";
+        return "Binding deleted.";
       }}
       done={changed}
     >
       <p>
         From <Name name={source} /> to <Name name={destination} />, key{" "}
-        <Name name={binding.routing_key} empty="(empty)" />. Messages no longer take this way.
+        <Name name={binding.routing_key} empty="(empty)" />. Messages will no longer be routed through this binding.
       </p>
     </Action>
   );
@@ -117,7 +117,7 @@ function Bind({ of, changed }: { of: End; changed: () => void }) {
   return (
     <Action
       label="Bind…"
-      title={isQueue ? "Bind this queue to an exchange" : "Bind something to this exchange"}
+      title={isQueue ? "Bind this queue to an exchange" : "Bind a queue or exchange to this exchange"}
       run={async (form) => {
         const other = form.text("other");
         const to = form.text("kind") === "exchange" ? "exchange" : "queue";
@@ -126,13 +126,17 @@ function Bind({ of, changed }: { of: End; changed: () => void }) {
           method: "POST",
           body: { routing_key: form.text("key"), arguments: form.json("arguments") },
         });
-        return "The binding is there.";
+        return "Binding added.";
       }}
       done={changed}
     >
-      {!isQueue && <Choice name="kind" label="To a" options={["queue", "exchange"]} />}
+      {!isQueue && <Choice name="kind" label="Destination type" options={["queue", "exchange"]} />}
       <Field name="other" label={isQueue ? "Exchange" : "Name"} required />
-      <Field name="key" label="Routing key" hint="For a topic exchange * stands for one word and # for any number." />
+      <Field
+        name="key"
+        label="Routing key"
+        hint="In a topic exchange, * matches one word and # matches zero or more."
+      />
       <Values name="arguments" label="Arguments" known={{ "x-match": "text" }} />
     </Action>
   );

@@ -42,8 +42,8 @@ export function Channel({ name }: { name: string }) {
                 ],
                 ["Node", <Name name={data.node} />],
                 ["Mode", data.confirm ? "publisher confirms" : data.transactional ? "transactions" : "plain"],
-                ["Holds unacknowledged", count(data.messages_unacknowledged)],
-                ["Waits for confirms", count(data.messages_unconfirmed)],
+                ["Unacknowledged", count(data.messages_unacknowledged)],
+                ["Unconfirmed", count(data.messages_unconfirmed)],
                 ["Prefetch", data.prefetch_count === 0 ? "unlimited" : count(data.prefetch_count)],
               ]}
             />
@@ -67,7 +67,7 @@ function Flow({ channel: { message_stats: stats } }: { channel: Document }) {
   );
   return (
     <section class="charts">
-      <Chart title="Messages a second" labels={["Published", "Delivered", "Acknowledged"]} data={flow} show={rate} />
+      <Chart title="Messages per second" labels={["Published", "Delivered", "Acknowledged"]} data={flow} show={rate} />
     </section>
   );
 }

@@ -26,19 +26,19 @@ export const CHANNEL_COLUMNS: readonly Column<Channel>[] = [
   },
   { title: "Consumers", sort: "consumer_count", isNumber: true, cell: (channel) => count(channel.consumer_count) },
   {
-    title: "Holds",
+    title: "Unacked",
     sort: "messages_unacknowledged",
     isNumber: true,
     cell: (channel) => count(channel.messages_unacknowledged),
   },
   {
-    title: "Publishes",
+    title: "Published",
     sort: "message_stats.publish_details.rate",
     isNumber: true,
     cell: ({ message_stats: stats }) => rate(stats?.publish_details?.rate ?? 0),
   },
   {
-    title: "Gets",
+    title: "Delivered",
     sort: "message_stats.deliver_get_details.rate",
     isNumber: true,
     cell: ({ message_stats: stats }) => rate(stats?.deliver_get_details?.rate ?? 0),
@@ -54,7 +54,7 @@ export function Channels() {
         path="channels"
         columns={CHANNEL_COLUMNS}
         id={(channel) => channel.name}
-        empty="No client has a channel open."
+        empty="No open channels."
       />
     </>
   );

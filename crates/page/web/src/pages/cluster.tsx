@@ -28,18 +28,18 @@ export function Cluster() {
           <>
             {data.waiting ? (
               <Notice kind="warning">
-                <b>Under way:</b> <Name name={data.waiting} />
+                <b>In progress:</b> <Name name={data.waiting} />
               </Notice>
             ) : (
-              <Notice kind="good">Nothing is under way: every replica is where it belongs.</Notice>
+              <Notice kind="good">No changes are in progress. All replicas are in place.</Notice>
             )}
             {administrates() && (
               <div class="tools">
                 <Join cluster={data} />
                 <Order
-                  label="Spread the leaders"
+                  label="Rebalance leaders"
                   path="cluster/rebalance"
-                  about="Leaders of queues move until each node leads its share. Clients notice a short pause at most."
+                  about="Spreads queue leaders evenly over the nodes. Clients may see a short pause."
                   done={cluster.reload}
                 />
               </div>
@@ -86,7 +86,7 @@ function NodeCard({ member, cluster, node, done }: NodeCardProps) {
           {bytes(node.mem_used)} of {bytes(node.mem_limit)}
         </Meter>
       )}
-      <Meter label={isLeaving ? "Still has" : "Replicas"} value={member.replicas} most={most}>
+      <Meter label={isLeaving ? "Remaining" : "Replicas"} value={member.replicas} most={most}>
         {plural(member.replicas, "replica")}, leads {count(member.leads.length)}
       </Meter>
       <Facts
@@ -96,7 +96,7 @@ function NodeCard({ member, cluster, node, done }: NodeCardProps) {
             "Disk free",
             `${bytes(node.disk_free)}${days === null ? "" : `, ${shown(days)} left`}`,
           ],
-          node?.uptime !== undefined && ["Up for", duration(node.uptime)],
+          node?.uptime !== undefined && ["Uptime", duration(node.uptime)],
           node?.rabbitmq_version !== undefined && ["Version", node.rabbitmq_version],
           node?.fd_used !== undefined && ["Open files", `${count(node.fd_used)} of ${count(node.fd_total)}`],
         ]}
@@ -116,7 +116,7 @@ function Orders({ member: { name, live, state }, done }: { member: Member; done:
           path={to("forget")}
           kind="danger"
           typed={name}
-          about="For a node that will not come back. Its replicas are made on others. It can join again only with an empty disk."
+          about="Removes a node that is permanently lost, and recreates its replicas on other nodes. It can rejoin only with an empty data directory."
           done={done}
         />
       </div>
@@ -128,14 +128,14 @@ function Orders({ member: { name, live, state }, done }: { member: Member; done:
         <Order
           label="Drain"
           path={to("drain")}
-          about="Before work on the machine: the node hands over what it leads and sends its clients to others. It keeps its replicas."
+          about="Prepares the node for maintenance: it transfers leadership and closes its client connections. It keeps its replicas."
           done={done}
         />
       ) : (
         <Order
           label="Undrain"
           path={to("undrain")}
-          about="The node leads queues and takes clients again, and stays in the cluster."
+          about="The node stays in the cluster, and accepts clients and leads queues again."
           done={done}
         />
       )}
@@ -145,7 +145,7 @@ function Orders({ member: { name, live, state }, done }: { member: Member; done:
           path={to("decommission")}
           kind="danger"
           typed={name}
-          about="The node leaves for good: its replicas move to others first, and this page shows how many are left."
+          about="Removes the node permanently, after moving its replicas to other nodes. This page shows the progress."
           canForce
           done={done}
         />
@@ -179,7 +179,7 @@ function Order({ label, path, about, kind = "plain", typed, canForce = false, do
       done={done}
     >
       <p>{about}</p>
-      {canForce && <Check name="force" label="Even if queues then have fewer replicas than they should" />}
+      {canForce && <Check name="force" label="Proceed even if queues are left with too few replicas" />}
     </Action>
   );
 }
@@ -191,7 +191,9 @@ function Join({ cluster }: { cluster: Document }) {
   return (
     <details class="join">
       <summary>Add a node</summary>
-      <p>Start it on another machine, with an empty data directory. It appears here and gets its share by itself.</p>
+      <p>
+        Run this on another machine, with an empty data directory. The node joins and receives replicas automatically.
+      </p>
       <pre>{command}</pre>
     </details>
   );
@@ -201,13 +203,13 @@ function Groups({ cluster }: { cluster: Document }) {
   const live = new Set(cluster.nodes.filter((node) => node.live).map(({ name }) => name));
   return (
     <details>
-      <summary>{plural(cluster.groups.length, "group")} of replicas</summary>
+      <summary>{plural(cluster.groups.length, "Raft group")}</summary>
       <Table<Group>
         label="Groups"
         items={cluster.groups}
         id={(group) => String(group.id)}
         columns={[
-          { title: "Group", cell: ({ id }) => (id === 0 ? "0, definitions" : String(id)) },
+          { title: "Group", cell: ({ id }) => (id === 0 ? "0 (metadata)" : String(id)) },
           {
             title: "Leader",
             cell: ({ leader }) => (leader === null ? <span class="bad">none</span> : <Name name={leader} />),
@@ -222,12 +224,12 @@ function Groups({ cluster }: { cluster: Document }) {
               )),
           },
           {
-            title: "Moves to",
+            title: "Moving to",
             cell: ({ members, wanted }) =>
               wanted.filter((node) => !members.includes(node)).join(", ") || <span class="quiet">–</span>,
           },
           {
-            title: "May lose",
+            title: "Can lose",
             isNumber: true,
             cell: ({ members }) => plural(Math.max(0, spareVotes(members, live)), "node"),
           },

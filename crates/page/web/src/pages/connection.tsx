@@ -38,7 +38,7 @@ export function Connection({ name }: { name: string }) {
             <Traffic connection={data} />
             <Facts
               of={[
-                ["Client’s name", <Name name={givenName(data)} empty="–" />],
+                ["Connection name", <Name name={givenName(data)} empty="–" />],
                 [
                   "User",
                   <>
@@ -46,12 +46,12 @@ export function Connection({ name }: { name: string }) {
                   </>,
                 ],
                 ["Node", <Name name={data.node} />],
-                ["Since", time(data.connected_at)],
+                ["Connected at", time(data.connected_at)],
                 ["Protocol", data.protocol],
                 ["TLS", data.ssl ? `${data.ssl_protocol ?? ""} ${data.ssl_cipher ?? ""}` : "no"],
                 ["Login", data.auth_mechanism ?? "–"],
                 ["Heartbeat", data.timeout ? `${count(data.timeout)} s` : "none"],
-                ["Largest frame", bytes(data.frame_max)],
+                ["Maximum frame size", bytes(data.frame_max)],
                 ["Received", bytes(data.recv_oct)],
                 ["Sent", bytes(data.send_oct)],
                 ["Client", <Pairs of={data.client_properties} />],
@@ -65,7 +65,7 @@ export function Connection({ name }: { name: string }) {
                   items={list}
                   id={(channel) => channel.name}
                   columns={CHANNEL_COLUMNS}
-                  empty="It has no channel open."
+                  empty="No open channels."
                 />
               )}
             </Loaded>
@@ -87,15 +87,12 @@ function Close({ name }: { name: string }) {
         // Headers hold no other characters, and the client is told the reason by one.
         const headers = reason === "" ? {} : { "x-reason": reason.replace(/[^\x20-\x7E]/g, "?") };
         await request(path`connections/${name}`, { method: "DELETE", headers });
-        return "The connection is closed.";
+        return "Connection closed.";
       }}
       done={() => go(["connections"])}
     >
-      <p>
-        The client is told, and most clients connect again at once. What it had not acknowledged goes back to the
-        queues.
-      </p>
-      <Field name="reason" label="Reason, for the client" value="Closed via management page" />
+      <p>Unacknowledged messages are requeued. Most clients reconnect immediately.</p>
+      <Field name="reason" label="Reason (sent to the client)" value="Closed via management UI" />
     </Action>
   );
 }
@@ -111,7 +108,7 @@ function Traffic({ connection }: { connection: Document }) {
   );
   return (
     <section class="charts">
-      <Chart title="Bytes a second" labels={["From client", "To client"]} data={flow} show={byteRate} />
+      <Chart title="Bytes per second" labels={["From client", "To client"]} data={flow} show={byteRate} />
     </section>
   );
 }

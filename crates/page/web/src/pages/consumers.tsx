@@ -9,9 +9,9 @@ import { type Column, Table } from "../ui/table";
 const COLUMNS: readonly Column<Consumer>[] = [
   { title: "Tag", cell: (consumer) => <Name name={consumer.consumer_tag} /> },
   {
-    title: "Holds",
+    title: "Unacked",
     isNumber: true,
-    cell: ({ messages_unacknowledged: held, ack_required }) => (ack_required ? count(held) : "acknowledges nothing"),
+    cell: ({ messages_unacknowledged: held, ack_required }) => (ack_required ? count(held) : "auto-ack"),
   },
   { title: "Prefetch", isNumber: true, cell: ({ prefetch_count: most }) => (most === 0 ? "unlimited" : count(most)) },
   {
@@ -40,7 +40,7 @@ export function Consumers({ of }: { of: readonly Consumer[] }) {
   return (
     <section>
       <h2>Consumers</h2>
-      <Table label="Consumers" items={of} id={idOf} empty="Nobody consumes." columns={[...COLUMNS, ...who]} />
+      <Table label="Consumers" items={of} id={idOf} empty="No consumers." columns={[...COLUMNS, ...who]} />
     </section>
   );
 }
@@ -54,7 +54,7 @@ export function ConsumedQueues({ of }: { of: readonly Consumer[] }) {
   return (
     <section>
       <h2>Consumers</h2>
-      <Table label="Consumers" items={of} id={idOf} empty="It consumes nothing." columns={[queue, ...COLUMNS]} />
+      <Table label="Consumers" items={of} id={idOf} empty="No consumers." columns={[queue, ...COLUMNS]} />
     </section>
   );
 }

@@ -30,8 +30,8 @@ export function Definitions() {
     <>
       <h1>Definitions</h1>
       <p>
-        Virtual hosts, users, permissions, policies, queues, exchanges and bindings, without messages. Files of RabbitMQ
-        are taken, too.
+        Virtual hosts, users, permissions, policies, queues, exchanges and bindings, without messages. You can also
+        upload RabbitMQ exports.
       </p>
       <div class="tools">
         <Action
@@ -42,10 +42,10 @@ export function Definitions() {
             const response = await send(pathOf(form.text("place")));
             const day = new Date().toISOString().slice(0, 10);
             download(`definitions ${day}.json`, await response.blob(), "application/json");
-            return "The definitions are downloaded. They hold hashes of passwords: keep them safe.";
+            return "Definitions downloaded. The file contains password hashes, so keep it private.";
           }}
         >
-          <Choice name="place" label="Of" options={places} />
+          <Choice name="place" label="Export from" options={places} />
         </Action>
         <Action
           label="Upload…"
@@ -60,12 +60,12 @@ export function Definitions() {
               const items = held[part];
               return Array.isArray(items) ? plural(items.length, one, more) : [];
             });
-            return `The definitions are taken: ${parts.join(", ")}.`;
+            return `Definitions imported: ${parts.join(", ")}.`;
           }}
         >
           <Field name="file" label="File" type="file" required />
-          <Choice name="place" label="Into" options={places} />
-          <p>What is there already and differs is changed, but for queues and exchanges. Nothing is deleted.</p>
+          <Choice name="place" label="Import into" options={places} />
+          <p>Existing objects are updated, except queues and exchanges. Nothing is deleted.</p>
         </Action>
       </div>
     </>
@@ -83,9 +83,9 @@ function read(text: string): Record<string, unknown> {
   try {
     value = JSON.parse(text);
   } catch {
-    throw new Error("The file holds no JSON.");
+    throw new Error("The file is not valid JSON.");
   }
   if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw new Error("The file holds no definitions.");
+    throw new Error("The file contains no definitions.");
   return value as Record<string, unknown>;
 }

@@ -68,14 +68,14 @@ export function Events() {
       </div>
       {error !== undefined && <Failure error={error} />}
       {data !== undefined && data.silent.length > 0 && (
-        <Notice kind="warning">Without those of {data.silent.join(", ")}, which did not answer in time.</Notice>
+        <Notice kind="warning">Events from {data.silent.join(", ")} are missing: the request timed out.</Notice>
       )}
       {(data !== undefined || events.length > 0) && (
         <Table
           label="Events"
           items={shown}
           id={idOf}
-          empty={events.length === 0 ? "Nothing has happened since the nodes were started." : "None of them matches."}
+          empty={events.length === 0 ? "No events since the nodes started." : "No events match."}
           columns={[
             { title: "Time", cell: (event) => <span class="name">{time(event.time)}</span> },
             { title: "Node", cell: (event) => <Name name={event.node} /> },
@@ -84,7 +84,7 @@ export function Events() {
               cell: (event) => <Badge kind={event.level === "info" ? "plain" : event.level}>{event.kind}</Badge>,
             },
             {
-              title: "What",
+              title: "Event",
               cell: (event) => (
                 <p class="text">
                   <Name name={event.text} />

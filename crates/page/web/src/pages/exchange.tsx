@@ -60,7 +60,7 @@ export function Exchange({ vhost, name }: { vhost: string; name: string }) {
               ]}
             />
             {isDefault ? (
-              <p>Each queue gets the messages here whose routing key is the queue’s name.</p>
+              <p>The default exchange routes each message to the queue named by its routing key.</p>
             ) : (
               <Loaded of={outgoing}>
                 {(list) => (
@@ -88,11 +88,11 @@ function Delete({ vhost, name }: { vhost: string; name: string }) {
       typed={name}
       run={async () => {
         await request(path`exchanges/${vhost}/${name}`, { method: "DELETE" });
-        return `The exchange ${name} is deleted.`;
+        return `Exchange ${name} deleted.`;
       }}
       done={() => go(["exchanges"])}
     >
-      <p>Its bindings go with it. Who publishes to it gets an error.</p>
+      <p>Its bindings are also deleted. Clients that publish to it will get an error.</p>
     </Action>
   );
 }
@@ -108,7 +108,7 @@ function Curve({ exchange: { message_stats: stats } }: { exchange: Document }) {
   );
   return (
     <section class="charts">
-      <Chart title="Messages a second" labels={["In", "Out"]} data={flow} show={rate} />
+      <Chart title="Messages per second" labels={["In", "Out"]} data={flow} show={rate} />
     </section>
   );
 }

@@ -83,15 +83,15 @@ function AddExchange() {
         };
         await request(path`exchanges/${vhost}/${name}`, { method: "PUT", body });
         go(["exchanges", vhost, name]);
-        return `The exchange ${name} is there.`;
+        return `Exchange ${name} added.`;
       }}
     >
       <VhostField />
       <Field name="name" label="Name" required />
       <Choice name="type" label="Type" options={TYPES} />
-      <Check name="durable" label="Durable: it outlives a restart" checked />
-      <Check name="auto_delete" label="Delete it with its last binding" />
-      <Check name="internal" label="Internal: only other exchanges publish to it" />
+      <Check name="durable" label="Durable: survives a restart" checked />
+      <Check name="auto_delete" label="Auto-delete when its last binding is removed" />
+      <Check name="internal" label="Internal: clients cannot publish to it directly" />
       <Values name="arguments" label="Arguments" known={{ "alternate-exchange": "text" }} />
     </Action>
   );

@@ -58,14 +58,14 @@ function Change({
         const most = form.number("value");
         if (most === undefined) {
           await request(path, { method: "DELETE" });
-          return `There is no limit ${name} any more.`;
+          return `Limit ${name} removed.`;
         }
         await request(path, { method: "PUT", body: { value: most } });
-        return `${name} is ${count(most)} now.`;
+        return `Limit ${name} set to ${count(most)}.`;
       }}
       done={done}
     >
-      <Field name="value" label={name} type="number" value={value} hint="Empty: no limit. 0 lets nothing in." />
+      <Field name="value" label={name} type="number" value={value} hint="Leave empty for no limit. 0 allows none." />
     </Action>
   );
 }

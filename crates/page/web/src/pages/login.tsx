@@ -56,7 +56,7 @@ function told(failure: unknown): string {
   if (!(failure instanceof RequestError)) return String(failure);
   if (failure.status !== 401) return failure.message;
   if (failure.message === "Not_Authorized") {
-    return "The name or the password is wrong, or this user may log in from the node's own machine only.";
+    return "Wrong user name or password, or this user can only log in from localhost.";
   }
-  return `${failure.message}: the user needs one of the tags management, policymaker, monitoring and administrator.`;
+  return `${failure.message}: the user needs one of the tags management, policymaker, monitoring or administrator.`;
 }

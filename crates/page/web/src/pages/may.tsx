@@ -27,8 +27,8 @@ interface Right {
 export function May() {
   return (
     <>
-      <h1>What may they do?</h1>
-      <p>Names need not exist: try what an application will use before it does.</p>
+      <h1>Test permissions</h1>
+      <p>Check what a user is allowed to do. The queue or exchange does not have to exist.</p>
       <Tester />
     </>
   );
@@ -71,7 +71,7 @@ export function Tester({ user }: { user?: string }) {
         <VhostField />
         <Choice
           name="kind"
-          label="What"
+          label="Resource type"
           options={[
             ["queue", "a queue"],
             ["exchange", "an exchange"],
@@ -79,7 +79,7 @@ export function Tester({ user }: { user?: string }) {
           ]}
           onChange={setKind}
         />
-        <Field name="name" label="Its name" />
+        <Field name="name" label="Resource name" />
         {kind === "topic" && <Field name="key" label="Routing key" />}
         <button type="submit" class="primary">
           Test
@@ -89,7 +89,7 @@ export function Tester({ user }: { user?: string }) {
       {answer !== undefined && (
         <ul class="rights" aria-live="polite">
           {answer.configure !== null && <Line what="declare and delete" right={answer.configure} answer={answer} />}
-          <Line what={kind === "queue" ? "bind it" : "publish to"} right={answer.write} answer={answer} />
+          <Line what={kind === "queue" ? "bind the queue" : "publish to"} right={answer.write} answer={answer} />
           <Line what={kind === "queue" ? "consume from" : "bind from"} right={answer.read} answer={answer} />
         </ul>
       )}

@@ -56,24 +56,23 @@ export function Messages({ vhost, name, ready }: { vhost: string; name: string; 
       <h2>Messages</h2>
       <p>
         <button type="button" disabled={state.kind === "busy"} onClick={() => void look()}>
-          {state.kind === "seen" ? "Look again" : "Look at messages"}
+          {state.kind === "seen" ? "Refresh" : "Browse messages"}
         </button>{" "}
-        <span class="quiet">They stay where they are, and consumers notice nothing.</span>
+        <span class="quiet">Browsing leaves messages in the queue and does not affect consumers.</span>
       </p>
       {state.kind === "failed" && <Notice kind="error">{state.why}</Notice>}
       {state.kind === "impossible" && (
         <Notice kind="warning">
           <p>
-            This node cannot show messages without taking them. They can be fetched and put back: consumers then see
-            them as redelivered.
+            This node cannot browse messages. You can get and requeue them instead, which marks them as redelivered.
           </p>
           <button type="button" onClick={() => void take()}>
-            Fetch and put back
+            Get and requeue
           </button>
         </Notice>
       )}
       {state.kind === "seen" && shown.length === 0 && (
-        <p class="quiet empty">There is no message{ready ? " that can be shown" : ""}.</p>
+        <p class="quiet empty">No messages{ready ? " can be shown" : ""}.</p>
       )}
       <ol class="messages">
         {shown.map((message, at) => (

@@ -44,9 +44,9 @@ function State({ alarms }: { alarms: string[] }) {
             >
               <h2>
                 {isBad
-                  ? "Something is wrong"
+                  ? "The cluster has errors"
                   : found.length > 0
-                    ? "The cluster works, but look at this"
+                    ? "The cluster is running with warnings"
                     : "All is well"}
               </h2>
               {found.length > 0 ? (
@@ -61,7 +61,7 @@ function State({ alarms }: { alarms: string[] }) {
                 <p>
                   {data.nodes.length === 1
                     ? "The node is up."
-                    : `All ${data.nodes.length} nodes are up, and any one of them may fail.`}
+                    : `All ${data.nodes.length} nodes are up, and the cluster can tolerate the loss of any one.`}
                 </p>
               )}
             </section>
@@ -172,11 +172,16 @@ function Figures({ data }: { data: Document }) {
         ))}
       </section>
       <section class="charts">
-        <Chart title="Messages a second" labels={["Published", "Delivered", "Acknowledged"]} data={flow} show={rate} />
+        <Chart
+          title="Messages per second"
+          labels={["Published", "Delivered", "Acknowledged"]}
+          data={flow}
+          show={rate}
+        />
         <Chart title="Backlog" labels={["Ready", "Unacknowledged"]} data={backlog} />
       </section>
       <p class="quiet">
-        Quorate {data.product_version ?? ""}, seen from the node <Name name={data.node} />
+        Quorate {data.product_version ?? ""}, reported by node <Name name={data.node} />
       </p>
     </>
   );

@@ -9,7 +9,7 @@ import { Link, Name } from "../ui/name";
 import { Table } from "../ui/table";
 import { VhostField } from "../ui/vhosts";
 
-const HINT = "A regular expression that is looked for in the name. .* is every name, ^$ none.";
+const HINT = "An unanchored regular expression. .* matches every name, and ^$ matches none.";
 
 interface PermissionsProps {
   of: readonly Permission[];
@@ -27,7 +27,11 @@ export function Permissions({ of, user, vhost, changed }: PermissionsProps) {
         label="Permissions"
         items={of}
         id={(permission) => `${permission.vhost}\n${permission.user}`}
-        empty={user === undefined ? "No user may do anything here." : "This user may not enter any virtual host."}
+        empty={
+          user === undefined
+            ? "No user has permissions in this virtual host."
+            : "This user has no access to any virtual host."
+        }
         columns={[
           {
             title: user === undefined ? "User" : "Virtual host",
@@ -47,17 +51,17 @@ export function Permissions({ of, user, vhost, changed }: PermissionsProps) {
               <>
                 <SetPermission label="Change…" of={permission} changed={changed} />{" "}
                 <Action
-                  label="Take away…"
-                  title="Take these permissions away?"
+                  label="Revoke…"
+                  title="Revoke these permissions?"
                   kind="danger"
                   run={async () => {
                     await request(path`permissions/${permission.vhost}/${permission.user}`, { method: "DELETE" });
-                    return "The permissions are taken away.";
+                    return "Permissions revoked.";
                   }}
                   done={changed}
                 >
                   <p>
-                    <Name name={permission.user} /> can then no longer enter <Name name={permission.vhost} />.
+                    <Name name={permission.user} /> will lose access to <Name name={permission.vhost} />.
                   </p>
                 </Action>
               </>
@@ -67,7 +71,7 @@ export function Permissions({ of, user, vhost, changed }: PermissionsProps) {
       />
       <p>
         <SetPermission
-          label="Give permissions…"
+          label="Grant permissions…"
           of={{ ...(user === undefined ? {} : { user }), ...(vhost === undefined ? {} : { vhost }) }}
           changed={changed}
         />
@@ -85,7 +89,7 @@ function SetPermission({ label, of, changed }: { label: string; of: Partial<Perm
         const [user, vhost] = [of.user ?? form.text("user"), of.vhost ?? form.text("vhost")];
         const body = { configure: form.text("configure"), write: form.text("write"), read: form.text("read") };
         await request(path`permissions/${vhost}/${user}`, { method: "PUT", body });
-        return `The permissions of ${user} are set.`;
+        return `Permissions set for ${user}.`;
       }}
       done={changed}
     >
@@ -129,28 +133,28 @@ export function TopicPermissions({
           run={async (form) => {
             const body = { exchange: form.text("exchange"), write: form.text("write"), read: form.text("read") };
             await request(path`topic-permissions/${form.text("vhost")}/${user}`, { method: "PUT", body });
-            return "The topic permissions are set.";
+            return "Topic permissions set.";
           }}
           done={changed}
         >
           <VhostField />
-          <Field name="exchange" label="Exchange" hint="Of the type topic." />
+          <Field name="exchange" label="Exchange" hint="A topic exchange." />
           <Field name="write" label="Write: routing keys to publish with" value=".*" hint={HINT} />
           <Field name="read" label="Read: routing keys to bind with" value=".*" />
         </Action>
         {of.length > 0 && (
           <Action
-            label="Take away…"
-            title="Take topic permissions away?"
+            label="Revoke…"
+            title="Remove topic permissions?"
             kind="danger"
             run={async (form) => {
               await request(path`topic-permissions/${form.text("vhost")}/${user}`, { method: "DELETE" });
-              return "The routing keys are no longer restricted there.";
+              return "Topic permissions removed. Routing keys are no longer restricted.";
             }}
             done={changed}
           >
             <VhostField />
-            <p>All of this user in the virtual host.</p>
+            <p>Removes all of this user’s topic permissions in the virtual host.</p>
           </Action>
         )}
       </div>

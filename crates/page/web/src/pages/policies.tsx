@@ -26,7 +26,7 @@ export function Policies() {
       </div>
       <Section kind="policies" />
       <h2>Operator policies</h2>
-      <p class="quiet">They bound what users and their policies may set for queues.</p>
+      <p class="quiet">Operator policies cap the values that queue arguments and ordinary policies can set.</p>
       <Section kind="operator-policies" />
     </>
   );
@@ -87,12 +87,12 @@ function Delete({ kind, policy: { vhost, name }, done }: { kind: Kind; policy: P
       kind="danger"
       run={async () => {
         await request(`${kind}/${path`${vhost}/${name}`}`, { method: "DELETE" });
-        return `The policy ${name} is deleted.`;
+        return `Policy ${name} deleted.`;
       }}
       done={done}
     >
       <p>
-        What <Name name={name} /> applies to gets the next policy that matches, or none.
+        Queues and exchanges that use <Name name={name} /> switch to the next matching policy, if there is one.
       </p>
     </Action>
   );

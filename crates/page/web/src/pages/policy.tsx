@@ -52,7 +52,7 @@ export function PolicyForm({ kind, of, done }: { kind: Kind; of?: Policy; done: 
           definition: form.json("definition"),
         };
         await request(`${kind}/${path`${vhost}/${name}`}`, { method: "PUT", body });
-        return `The policy ${name} is in force.`;
+        return `Policy ${name} saved.`;
       }}
       done={done}
     >
@@ -91,7 +91,7 @@ function Fields({ kind, of }: { kind: Kind; of: Policy | undefined }) {
         name="pattern"
         label="Pattern"
         value={of?.pattern}
-        hint="A regular expression that is looked for in names: ^orders\. is all that begin with “orders.”."
+        hint="An unanchored regular expression: ^orders\. matches names that begin with “orders.”."
         onInput={(pattern) => set({ pattern })}
       />
       <Choice
@@ -106,7 +106,7 @@ function Fields({ kind, of }: { kind: Kind; of: Policy | undefined }) {
         label="Priority"
         type="number"
         value={of?.priority ?? 0}
-        hint="Of several that match, the highest is in force."
+        hint="If several policies match, the one with the highest priority applies."
         onInput={(priority) => set({ priority })}
       />
       <Values

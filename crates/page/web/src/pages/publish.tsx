@@ -49,8 +49,8 @@ export function Publish({ vhost, exchange, routingKey, done }: PublishProps) {
           method: "POST",
           body,
         });
-        if (!routed) throw new Error("No queue takes a message with this key and these headers: it was dropped.");
-        return "The message is published.";
+        if (!routed) throw new Error("The message was dropped: no queue matches this routing key and these headers.");
+        return "Message published.";
       }}
       done={done}
     >

@@ -74,16 +74,16 @@ function Actions({
             },
           );
           const done = `${plural(moved, "message")} moved to ${to}.`;
-          return stopped === null ? done : `${done} Then it stopped: ${stopped}`;
+          return stopped === null ? done : `${done} The move stopped early: ${stopped}`;
         }}
         done={live.reload}
       >
-        <Field name="to" label="To the queue" required />
+        <Field name="to" label="Destination queue" required />
         <Field
           name="count"
-          label="How many"
+          label="Number of messages"
           type="number"
-          hint={`All that are ready if empty: ${count(messages_ready)} now.`}
+          hint={`Leave empty to move all ready messages (currently ${count(messages_ready)}).`}
         />
       </Action>
       <Action
@@ -93,11 +93,11 @@ function Actions({
         typed={name}
         run={async () => {
           await request(`${way}/contents`, { method: "DELETE" });
-          return "The queue is empty, but for what consumers hold.";
+          return "Queue purged. Unacknowledged messages were kept.";
         }}
         done={live.reload}
       >
-        <p>Messages that consumers hold stay.</p>
+        <p>Unacknowledged messages are not deleted.</p>
       </Action>
       <Action
         label="Delete…"
@@ -106,12 +106,12 @@ function Actions({
         typed={name}
         run={async () => {
           await request(way, { method: "DELETE" });
-          return `The queue ${name} is deleted.`;
+          return `Queue ${name} deleted.`;
         }}
         done={() => go(["queues"])}
       >
         <p>
-          {plural(messages, "message")} and all bindings go with it, and {plural(consumers, "consumer")} will be
+          {plural(messages, "message")} and all bindings will be deleted, and {plural(consumers, "consumer")} will be
           cancelled.
         </p>
       </Action>
@@ -129,7 +129,7 @@ function Numbers({ queue }: { queue: Document }) {
     ["Consumers", count(queue.consumers)],
   ];
   return (
-    <section class="numbers" aria-label="Figures">
+    <section class="numbers" aria-label="Statistics">
       {numbers.map(([label, value]) => (
         <div key={label}>
           <b>{value}</b>
@@ -162,7 +162,7 @@ function Curves({ queue }: { queue: Document }) {
   return (
     <section class="charts">
       <Chart title="Depth" labels={["Ready", "Unacknowledged"]} data={depth} />
-      <Chart title="Messages a second" labels={["In", "Out", "Acknowledged"]} data={flow} show={rate} />
+      <Chart title="Messages per second" labels={["In", "Out", "Acknowledged"]} data={flow} show={rate} />
     </section>
   );
 }
@@ -197,9 +197,7 @@ function About({ queue }: { queue: Document }) {
               {members.length === 0 && "–"}
             </>,
           ],
-          queue.head_message_timestamp
-            ? ["Oldest message is from", time(queue.head_message_timestamp * 1000)]
-            : undefined,
+          queue.head_message_timestamp ? ["Oldest message", time(queue.head_message_timestamp * 1000)] : undefined,
           queue.idle_since !== undefined && ["Idle since", time(Date.parse(queue.idle_since))],
         ]}
       />

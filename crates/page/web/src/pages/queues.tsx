@@ -33,7 +33,7 @@ export const ARGUMENTS = {
   "x-overflow": "text",
   "x-dead-letter-exchange": "text",
   "x-dead-letter-routing-key": "text",
-  "x-single-active-consumer": "truth",
+  "x-single-active-consumer": "boolean",
   "x-max-priority": "number",
   "x-delivery-limit": "number",
 } as const;
@@ -92,7 +92,7 @@ export function Queues() {
         fields={FIELDS}
         columns={vhost === "" ? [...COLUMNS.slice(0, 1), VHOST, ...COLUMNS.slice(1)] : COLUMNS}
         id={(queue) => `${queue.vhost}\n${queue.name}`}
-        empty="There are no queues yet. Clients declare them, or you do here."
+        empty="There are no queues yet. Declare one from a client, or add one here."
       >
         <VhostFilter />
         <span class="grow" />
@@ -118,7 +118,7 @@ function AddQueue() {
         };
         await request(path`queues/${vhost}/${name}`, { method: "PUT", body });
         go(["queues", vhost, name]);
-        return `The queue ${name} is there.`;
+        return `Queue ${name} added.`;
       }}
     >
       <VhostField />
@@ -127,12 +127,12 @@ function AddQueue() {
         name="type"
         label="Type"
         options={[
-          ["", "as the virtual host has it"],
+          ["", "virtual host default"],
           ["quorum", "quorum"],
           ["classic", "classic"],
         ]}
       />
-      <Check name="auto_delete" label="Delete it with its last consumer" />
+      <Check name="auto_delete" label="Auto-delete when its last consumer is cancelled" />
       <Values name="arguments" label="Arguments" known={ARGUMENTS} />
     </Action>
   );

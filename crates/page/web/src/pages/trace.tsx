@@ -72,7 +72,7 @@ export function Trace() {
   return (
     <>
       <h1>Where is my message?</h1>
-      <p>See which way a message takes, or why it goes nowhere. Nothing is published.</p>
+      <p>See how a message would be routed, or why it is unroutable. Nothing is published.</p>
       <form
         class="line card"
         onSubmit={(event) => event.preventDefault()}
@@ -86,7 +86,7 @@ export function Trace() {
           name="exchange"
           label="Exchange"
           value={asked.exchange}
-          hint="Empty: the default one."
+          hint="Leave empty for the default exchange."
           onInput={(exchange) => ask({ exchange })}
         />
         <Field name="key" label="Routing key" value={asked.routing_key} onInput={(key) => ask({ key })} />
@@ -94,7 +94,7 @@ export function Trace() {
           name="user"
           label="Published by"
           value={asked.user}
-          hint="Empty: somebody who may."
+          hint="Leave empty to skip the permission check."
           onInput={(user) => ask({ user })}
         />
         <details>
@@ -145,14 +145,14 @@ function Found({ asked }: { asked: Asked }) {
         <h2>
           <Name name={answer.text} />
         </h2>
-        {answer.reply_code !== 0 && <p>The client gets the code {answer.reply_code}.</p>}
+        {answer.reply_code !== 0 && <p>The client receives reply code {answer.reply_code}.</p>}
       </div>
       <Graph
-        label="The way of the message"
+        label="Message route"
         nodes={answer.nodes.map((stop) => drawn(stop, message.vhost))}
         edges={answer.edges.map((way) => line(way, answer.nodes))}
       />
-      {answer.cut && <p class="quiet">The picture shows the first part of a longer way.</p>}
+      {answer.cut && <p class="quiet">The diagram shows only the first part of the route.</p>}
       <Notes stops={answer.nodes} />
       {answer.near.length > 0 && (
         <section>
@@ -166,7 +166,7 @@ function Found({ asked }: { asked: Asked }) {
               { title: "To", cell: (near) => <Name name={near.destination} /> },
               { title: "Key", cell: (near) => <Name name={near.routing_key} empty="(empty)" /> },
               {
-                title: "Why not",
+                title: "Difference",
                 cell: (near) => (
                   <p class="text">
                     <Name name={near.differs} />
@@ -206,7 +206,7 @@ function drawn(stop: Stop, vhost: string): GraphNode {
 }
 
 function line(way: Way, stops: readonly Stop[]): GraphEdge {
-  const labels = { binding: way.routing_key, default: "", alternate: "alternate", "dead-letter": "if it dies" };
+  const labels = { binding: way.routing_key, default: "", alternate: "alternate", "dead-letter": "dead letter" };
   const isFaint = way.kind === "dead-letter" || stops.find(({ id }) => id === way.from)?.role === "dead-letter";
   return { from: way.from, to: way.to, label: labels[way.kind], why: way.why, isFaint };
 }
@@ -216,7 +216,7 @@ function Notes({ stops }: { stops: readonly Stop[] }) {
   if (noted.length === 0) return null;
   return (
     <section>
-      <h2>On the way</h2>
+      <h2>Notes on the route</h2>
       <ul class="rights">
         {noted.flatMap((stop) =>
           stop.notes.map((note) => (

@@ -35,7 +35,7 @@ export function User({ name }: { name: string }) {
             </Loaded>
             <Loaded of={topics}>{(list) => <TopicPermissions of={list} user={name} changed={topics.reload} />}</Loaded>
             <Limits path={path`user-limits/${name}`} names={["max-connections", "max-channels"]} />
-            <h2>What may they do?</h2>
+            <h2>Test permissions</h2>
             <Tester user={name} />
           </>
         )}
@@ -50,14 +50,14 @@ function Actions({ user, reload }: { user: Document; reload: () => void }) {
     <div class="tools">
       <Action
         label="Change tags…"
-        title="Change what this user is"
+        title="Change this user’s tags"
         run={async (form) => {
           const { password_hash = "", hashing_algorithm } = await request<{
             password_hash?: string;
             hashing_algorithm?: string;
           }>(way);
           await request(way, { method: "PUT", body: { password_hash, hashing_algorithm, tags: chosenTags(form) } });
-          return "The tags are changed.";
+          return "Tags updated.";
         }}
         done={reload}
       >
@@ -67,17 +67,17 @@ function Actions({ user, reload }: { user: Document; reload: () => void }) {
         label="Change the password…"
         title="Change the password"
         run={async (form) => {
-          if (form.text("password") !== form.text("again")) throw new Error("The two passwords differ.");
+          if (form.text("password") !== form.text("again")) throw new Error("The passwords do not match.");
           await request(way, {
             method: "PUT",
             body: { password: form.text("password"), tags: tagsOf(user).join(",") },
           });
-          return "The password is changed. Connections that are open stay.";
+          return "Password changed. Existing connections stay open.";
         }}
         done={reload}
       >
         <Field name="password" label="New password" type="password" required />
-        <Field name="again" label="Once more" type="password" required />
+        <Field name="again" label="Confirm password" type="password" required />
       </Action>
       <Action
         label="Delete…"
@@ -86,7 +86,7 @@ function Actions({ user, reload }: { user: Document; reload: () => void }) {
         typed={user.name}
         run={async () => {
           await request(way, { method: "DELETE" });
-          return `The user ${user.name} is deleted.`;
+          return `User ${user.name} deleted.`;
         }}
         done={() => go(["users"])}
       />

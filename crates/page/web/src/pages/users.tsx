@@ -9,10 +9,10 @@ import { Link, Name } from "../ui/name";
 import { type Column, List } from "../ui/table";
 
 export const TAGS = [
-  ["administrator", "may do everything"],
-  ["monitoring", "sees all of the cluster, and everybody’s connections"],
-  ["policymaker", "sets policies where they have permissions"],
-  ["management", "uses this page, for what they have permissions for"],
+  ["administrator", "has full access"],
+  ["monitoring", "can view the whole cluster, including all connections"],
+  ["policymaker", "can set policies in permitted virtual hosts"],
+  ["management", "can use the management UI in permitted virtual hosts"],
 ] as const;
 
 export function tagsOf(user: User): string[] {
@@ -33,7 +33,7 @@ const COLUMNS: readonly Column<User>[] = [
     title: "Tags",
     cell: (user) => tagsOf(user).map((tag) => <Badge key={tag}>{<Name name={tag} />}</Badge>),
   },
-  { title: "Password", cell: ({ password_hash: hash }) => (hash === "" ? "none: cannot log in with one" : "set") },
+  { title: "Password", cell: ({ password_hash: hash }) => (hash === "" ? "not set" : "set") },
 ];
 
 export function Users() {
@@ -41,7 +41,7 @@ export function Users() {
     <>
       <h1>Users</h1>
       <List<User> what="users" path="users" columns={COLUMNS} id={(user) => user.name}>
-        <Link to={["may"]}>What may they do?</Link>
+        <Link to={["may"]}>Test permissions</Link>
         <span class="grow" />
         <Action
           label="Add a user…"
@@ -54,7 +54,7 @@ export function Users() {
               body: { password: form.text("password"), tags: chosenTags(form) },
             });
             go(["users", name]);
-            return `The user ${name} is there, but has no permissions yet.`;
+            return `User ${name} added, without any permissions yet.`;
           }}
         >
           <Field name="name" label="Name" required />
@@ -84,7 +84,7 @@ export function TagFields({ of }: { of: readonly string[] }) {
           </span>
         </label>
       ))}
-      <Field name="tags" label="Others" value={others.join(",")} />
+      <Field name="tags" label="Other tags" value={others.join(",")} />
     </fieldset>
   );
 }

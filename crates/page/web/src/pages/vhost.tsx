@@ -32,11 +32,11 @@ export function Vhost({ name }: { name: string }) {
               of={[
                 ["Description", <Name name={data.description ?? ""} empty="–" />],
                 ["Tags", <Name name={data.tags?.join(", ") ?? ""} empty="–" />],
-                ["Type of new queues", data.default_queue_type === "undefined" ? "–" : data.default_queue_type],
+                ["Default queue type", data.default_queue_type === "undefined" ? "–" : data.default_queue_type],
                 ["Protected", data.protected_from_deletion === true ? "yes" : "no"],
                 ["Messages", count(data.messages)],
                 [
-                  "Show its",
+                  "Show",
                   <>
                     <Link to={["queues"]} query={{ vhost: name }}>
                       queues
@@ -75,7 +75,7 @@ function Actions({ vhost, reload }: { vhost: Document; reload: () => void }) {
         title="Change this virtual host"
         run={async (form) => {
           await request(way, { method: "PUT", body: vhostOf(form) });
-          return "The virtual host is changed.";
+          return "Virtual host updated.";
         }}
         done={reload}
       >
@@ -88,13 +88,11 @@ function Actions({ vhost, reload }: { vhost: Document; reload: () => void }) {
         typed={vhost.name}
         run={async () => {
           await request(way, { method: "DELETE" });
-          return `The virtual host ${vhost.name} is deleted.`;
+          return `Virtual host ${vhost.name} deleted.`;
         }}
         done={() => go(["vhosts"])}
       >
-        <p>
-          All its queues go with it, with {count(vhost.messages)} messages, and its exchanges, policies and permissions.
-        </p>
+        <p>This also deletes its queues ({count(vhost.messages)} messages), exchanges, policies and permissions.</p>
       </Action>
     </div>
   );

@@ -57,7 +57,7 @@ export function Vhosts() {
               const name = form.text("name");
               await request(path`vhosts/${name}`, { method: "PUT", body: vhostOf(form) });
               go(["vhosts", name]);
-              return `The virtual host ${name} is there. You have all permissions in it.`;
+              return `Virtual host ${name} added. You have full permissions in it.`;
             }}
           >
             <Field name="name" label="Name" required />
@@ -87,12 +87,12 @@ export function VhostFields({ of }: { of?: Vhost }) {
   return (
     <>
       <Field name="description" label="Description" value={of?.description} />
-      <Field name="tags" label="Tags" value={of?.tags?.join(",")} hint="Words with commas between them." />
+      <Field name="tags" label="Tags" value={of?.tags?.join(",")} hint="Separate tags with commas." />
       <Choice
         name="default_queue_type"
-        label="Type of queues that do not say theirs"
+        label="Default queue type"
         value={type === undefined || type === "undefined" ? "" : type}
-        options={[["", "as the cluster has it"], "quorum", "classic"]}
+        options={[["", "cluster default"], "quorum", "classic"]}
       />
       <Check name="protected" label="Protect it from deletion" checked={of?.protected_from_deletion ?? false} />
     </>

@@ -34,7 +34,7 @@ export class Form {
     const value = this.text(name).trim();
     if (value === "") return undefined;
     const number = Number(value);
-    if (!Number.isFinite(number)) throw new Error(`“${value}” is no number.`);
+    if (!Number.isFinite(number)) throw new Error(`“${value}” is not a number.`);
     return number;
   }
 
@@ -46,7 +46,7 @@ export class Form {
   json(name: string): Record<string, unknown> {
     const value = this.text(name);
     const read = value === "" ? {} : (JSON.parse(value) as Record<string, unknown> | null);
-    if (read === null) throw new Error("One of the values is not of its kind.");
+    if (read === null) throw new Error("A value does not match its type.");
     return read;
   }
 
@@ -107,7 +107,7 @@ function Dialogue(props: ActionProps & { close: () => void }) {
         {typed !== undefined && (
           <label class="field">
             <span>
-              This cannot be undone. Type <strong>{<Name name={typed} />}</strong> to go on:
+              This cannot be undone. Type <strong>{<Name name={typed} />}</strong> to confirm:
             </span>
             <input
               value={given}

@@ -91,7 +91,7 @@ export function Chart({ title, labels, data, show = compact }: ChartProps) {
         ))}
       </figcaption>
       <div ref={room} class={hasData ? "plot" : "plot bare"} role="img" aria-label={`${title} over time`} />
-      {!hasData && <p class="quiet over">Figures come in within a few seconds.</p>}
+      {!hasData && <p class="quiet over">Statistics will appear in a few seconds.</p>}
     </figure>
   );
 }

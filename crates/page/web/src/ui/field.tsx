@@ -131,24 +131,24 @@ export function Values({ name, label, known = {}, value = {}, onChange }: Values
             onInput={(event) => {
               const key = event.currentTarget.value;
               const kind = Object.hasOwn(known, key) ? (known[key] ?? row.kind) : row.kind;
-              change(row.id, { key, kind, ...(kind === "truth" && row.value === "" ? { value: "true" } : {}) });
+              change(row.id, { key, kind, ...(kind === "boolean" && row.value === "" ? { value: "true" } : {}) });
             }}
           />
           <select
-            aria-label={`${label}: kind`}
+            aria-label={`${label}: type`}
             value={row.kind}
             onChange={(event) =>
               change(row.id, {
                 kind: event.currentTarget.value as Kind,
-                value: event.currentTarget.value === "truth" ? "true" : row.value,
+                value: event.currentTarget.value === "boolean" ? "true" : row.value,
               })
             }
           >
-            {["text", "number", "truth", "JSON"].map((kind) => (
+            {["text", "number", "boolean", "JSON"].map((kind) => (
               <option key={kind}>{kind}</option>
             ))}
           </select>
-          {row.kind === "truth" ? (
+          {row.kind === "boolean" ? (
             <select
               aria-label={`${label}: value`}
               value={row.value}

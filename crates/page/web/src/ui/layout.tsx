@@ -36,7 +36,7 @@ export function Layout({ children }: { children: ComponentChildren }) {
   return (
     <div class="frame">
       <a class="skip" href="#main" onClick={(event) => (event.preventDefault(), main.current?.focus())}>
-        Skip to the page
+        Skip to content
       </a>
       <header>
         <button
@@ -57,8 +57,8 @@ export function Layout({ children }: { children: ComponentChildren }) {
           type="button"
           class="flat"
           onClick={nextTheme}
-          aria-label={`Colours: ${theme.value}. Change`}
-          title={`Colours: ${theme.value}`}
+          aria-label={`Theme: ${theme.value}. Change`}
+          title={`Theme: ${theme.value}`}
         >
           {{ system: "◐", light: "☀", dark: "☾" }[theme.value]}
         </button>
@@ -66,8 +66,8 @@ export function Layout({ children }: { children: ComponentChildren }) {
           type="button"
           class="flat"
           onClick={() => (areKeysShown.value = true)}
-          aria-label="Keys"
-          title="Keys ( ? )"
+          aria-label="Keyboard shortcuts"
+          title="Keyboard shortcuts ( ? )"
         >
           ?
         </button>
@@ -103,7 +103,7 @@ function Troubles() {
   if (first === undefined) return null;
   return (
     <p class="notice warning" role="alert">
-      {first} The page shows what it knew last and tries again every few seconds.
+      {first} Showing the last known data, and retrying every few seconds.
     </p>
   );
 }
@@ -132,7 +132,7 @@ function Keys() {
           ))}
         </dl>
         <div class="buttons">
-          <a href="licenses.txt">Licences of this page’s libraries</a>
+          <a href="licenses.txt">Third-party licences</a>
           <span class="grow" />
           <button type="submit" class="primary">
             Close

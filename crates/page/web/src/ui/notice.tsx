@@ -11,7 +11,7 @@ export function Notes() {
         <div key={id} class="note">
           {isWarning && <strong>Note: </strong>}
           {text}
-          <button type="button" class="flat" aria-label="Close the note" onClick={() => forget(id)}>
+          <button type="button" class="flat" aria-label="Dismiss" onClick={() => forget(id)}>
             ×
           </button>
         </div>
@@ -37,9 +37,9 @@ export function Notice({
 /** Stands in the place of what could not be asked for. */
 export function Failure({ error, what = "This" }: { error: RequestError; what?: string }) {
   if (error.status === 401 || error.status === 403) {
-    return <Notice kind="warning">You have no right to see this: {error.message}.</Notice>;
+    return <Notice kind="warning">You do not have permission to view this: {error.message}.</Notice>;
   }
-  if (error.status === 404) return <Notice kind="warning">{what} does not exist, or no longer.</Notice>;
+  if (error.status === 404) return <Notice kind="warning">{what} does not exist. It may have been deleted.</Notice>;
   return <Notice kind="error">{error.message}</Notice>;
 }
 

@@ -140,9 +140,7 @@ export function List<T>({ what, path, fields, columns, id, children, empty }: Li
             items={data.items}
             id={id}
             empty={
-              name === ""
-                ? (empty ?? `There are no ${what}.`)
-                : `No name of ${count(data.total_count)} ${what} matches.`
+              name === "" ? (empty ?? `There are no ${what}.`) : `No matches among ${count(data.total_count)} ${what}.`
             }
             sorted={{ by, isReversed, sort }}
           />
@@ -191,7 +189,7 @@ export function Search({ what, hasExpressions = false }: { what: string; hasExpr
           type="button"
           class="toggle"
           aria-pressed={isExpression}
-          title="Take the text for a regular expression"
+          title="Search with a regular expression"
           aria-label="Regular expression"
           onClick={() => ask({ regex: isExpression ? undefined : "true", page: undefined })}
         >
