@@ -1,0 +1,90 @@
+"""Prepares the client examples, with the library versions of the conformance tests.
+
+This runs outside the sandbox, because it may have to download the libraries.
+"""
+
+import os
+import shutil
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from blocks import ROOT
+from pages import CLIENTS, TUTORIAL
+from report import Failure, run
+
+DEPENDENCIES = ROOT / "cluster-tests/conformance/clients"
+CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "quorate"
+OWN_CACHE = CACHE / "manual"
+INSTALL_TIMEOUT_S = 600
+
+
+def install(language: str, file: str, product: str, command: list[str]) -> Path:
+    """Returns the directory with a language's libraries, and installs them unless the conformance tests have."""
+    source = DEPENDENCIES / language / file
+    for folder in CACHE / "conformance" / language, OWN_CACHE / language:
+        if (folder / product).is_dir() and (folder / file).read_bytes() == source.read_bytes():
+            return folder / product
+    folder = OWN_CACHE / language
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    shutil.copy(source, folder)
+    try:
+        run(command, folder, timeout_s=INSTALL_TIMEOUT_S)
+    except Failure:
+        shutil.rmtree(folder)
+        raise
+    return folder / product
+
+
+def python(source: Path) -> list[str]:
+    interpreter = CACHE / "venv/bin/python3"
+    try:
+        run([interpreter, "-c", "import pika"])
+    except Failure:
+        interpreter = OWN_CACHE / "venv/bin/python3"
+        run([sys.executable, "-m", "venv", OWN_CACHE / "venv"])
+        requirements = DEPENDENCIES / "python/requirements.txt"
+        run([interpreter, "-m", "pip", "install", "--quiet", "-r", requirements], timeout_s=INSTALL_TIMEOUT_S)
+    return [str(interpreter), str(source)]
+
+
+def java(source: Path) -> list[str]:
+    jars = install("java", "pom.xml", "target/dependency", ["mvn", "--batch-mode", "--quiet", "compile"])
+    return ["java", "-cp", f"{jars}/*", str(source)]
+
+
+def go(source: Path) -> list[str]:
+    for file in "go.mod", "go.sum":
+        shutil.copy(DEPENDENCIES / "go" / file, source.parent)
+    shared = CACHE / "conformance/go"
+    modules = shared if shared.is_dir() else OWN_CACHE / "go"
+    environment = {**os.environ, "GOPATH": str(modules), "GOFLAGS": "-modcacherw -buildvcs=false"}
+    run(["go", "build", "-o", "hello", source], source.parent, environment, INSTALL_TIMEOUT_S)
+    return [str(source.with_name("hello"))]
+
+
+def javascript(source: Path) -> list[str]:
+    modules = install("node", "package.json", "node_modules", ["npm", "install", "--no-package-lock", "--no-audit"])
+    source.with_name("node_modules").symlink_to(modules)
+    return ["node", str(source)]
+
+
+@dataclass(frozen=True)
+class Example:
+    """The block of a language on a page. `prepare` takes its saved source, and returns the command that runs it."""
+
+    language: str
+    page: str
+    file: str
+    tools: list[str]
+    prepare: Callable[[Path], list[str]]
+
+
+ALL = [
+    Example("python", TUTORIAL, "first.py", [], python),
+    Example("java", CLIENTS, "Hello.java", ["java", "mvn"], java),
+    Example("go", CLIENTS, "hello.go", ["go"], go),
+    Example("javascript", CLIENTS, "hello.mjs", ["node", "npm"], javascript),
+]

@@ -1,0 +1,80 @@
+"""The first process of a sandbox. It runs the shell blocks of one page, or the client examples."""
+
+import json
+import sys
+from functools import partial
+from pathlib import Path
+
+import blocks
+import pages
+import sandbox
+from cluster import Cluster
+from report import Failure, check, fail, retry, run, skip
+
+# The file in the working directory that maps the title of each example to its command.
+EXAMPLES = "examples.json"
+
+
+class Reader:
+    """Follows one page from top to bottom, on a three-node cluster."""
+
+    def __init__(self, page: str) -> None:
+        self.steps = dict(pages.PAGES[page])
+        self.exports = ""
+        self.cluster = Cluster(3)
+        self.cluster.found()
+
+    def follow(self, block: blocks.Block) -> None:
+        for text in [text for text in self.steps if text in block.text]:
+            self.steps.pop(text)(self.cluster)
+        if block.text.startswith("quorate server "):
+            for command in block.text.replace("\\\n", "").splitlines():
+                self.cluster.start_spare(command)
+            return
+        script = partial(run, ["sh", "-ec", self.exports + block.text])
+        # A node can only be forgotten after it has been down for a while.
+        if "cluster forget" in block.text:
+            retry(script)
+        else:
+            script()
+        self.exports += "".join(line for line in block.text.splitlines(keepends=True) if line.startswith("export "))
+
+
+def run_page(page: str) -> bool:
+    runnable = []
+    for block in filter(lambda block: block.is_shell, blocks.read(page)):
+        if why := pages.why_skipped(block):
+            skip(block.title, why)
+        else:
+            runnable.append(block)
+    if not runnable:
+        return True
+    reader = Reader(page)
+    results = [check(block.title, partial(reader.follow, block)) for block in runnable]
+    results += [fail(f"docs/{page}", f"no block contains {text!r}: update pages.py") for text in reader.steps]
+    return all(results)
+
+
+def expect_hello(command: list[str]) -> None:
+    output = run(command).strip()
+    if output != "hello":
+        raise Failure(f"it printed {output!r} instead of 'hello'")
+
+
+def run_examples() -> bool:
+    Cluster(1).found()
+    commands: dict[str, list[str]] = json.loads(Path(EXAMPLES).read_text())
+    results = [check(title, partial(expect_hello, command)) for title, command in commands.items()]
+    return all(results)
+
+
+def main(job: str) -> bool:
+    try:
+        sandbox.furnish()
+        return run_examples() if job == EXAMPLES else run_page(job)
+    except Failure as failure:
+        return fail(job, f"cannot set up: {failure}")
+
+
+if __name__ == "__main__":
+    sys.exit(0 if main(sys.argv[1]) else 1)

@@ -1,0 +1,82 @@
+"""Which pages and blocks run, and the steps that their prose asks the reader to take between blocks."""
+
+import re
+from collections.abc import Callable
+
+from blocks import Block
+from cluster import Cluster
+from report import Failure, retry, run
+
+FOLDERS = ["tutorials", "how-to"]
+TUTORIAL = "tutorials/first-cluster.md"
+CLIENTS = "how-to/connect-a-client.md"
+
+SKIPPED_PAGES = {
+    "how-to/move-to-our-chart.md": "needs Kubernetes",
+    "how-to/run-on-kubernetes.md": "needs Kubernetes",
+    "how-to/run-in-containers.md": "needs Docker",
+    "how-to/replay-a-fault.md": "needs a build and a failed fault test",
+    "how-to/replay-a-simulation-seed.md": "needs a build",
+}
+
+# Patterns that are searched for in each shell block.
+SKIPPED_BLOCKS = {
+    r"^cargo xtask ": "needs a build; an equivalent cluster is started instead",
+    r"pip install ": "needs a package registry",
+    r"^(apt|install|systemctl) ": "needs the installed package and systemd",
+    r"^rabbitmqctl export_definitions ": "needs RabbitMQ",
+    r"^listen quorate": "is a configuration of HAProxy",
+}
+
+
+def why_skipped(block: Block) -> str | None:
+    """Returns why a shell block cannot run here, if it cannot."""
+    if block.page == "how-to/migrate-from-rabbitmq.md" and block.language == "sh":
+        return "needs RabbitMQ; cluster-tests/migration runs it"
+    return next((why for pattern, why in SKIPPED_BLOCKS.items() if re.search(pattern, block.text, re.MULTILINE)), None)
+
+
+Step = Callable[[Cluster], object]
+
+
+def shell(script: str) -> Step:
+    return lambda _: run(["sh", "-ec", script])
+
+
+def lose_node3(cluster: Cluster) -> None:
+    def node4_has_left() -> None:
+        if "node4" in run(["quorate", "ctl", "cluster", "status"]):
+            raise Failure("node4 has not left the cluster")
+
+    retry(node4_has_left)
+    cluster.kill(3)
+
+
+def lose_majority(cluster: Cluster) -> None:
+    cluster.found()
+    cluster.kill(1, 2, 3)
+
+
+PUT = "curl -su guest:guest -X PUT http://localhost:15672/api"
+ADD_ADMIN = "quorate ctl users add admin s3cret --tags administrator"
+ADD_GREETINGS = PUT + """/queues/%2F/greetings -d '{"durable": true}'"""
+ADD_ORDERS = PUT + """/exchanges/%2F/orders -d '{"type": "topic"}'"""
+
+# The pages that run. Each step runs once, before the first block that contains its text.
+PAGES: dict[str, dict[str, Step]] = {
+    TUTORIAL: {"/greetings": shell(ADD_GREETINGS)},
+    CLIENTS: {},
+    "how-to/administer.md": {"QUORATE_CTL_USER=admin": shell(ADD_ADMIN)},
+    "how-to/change-the-cluster.md": {
+        "forget node3": lose_node3,
+        "recover-lost-majority": lose_majority,
+        "forget node2": lambda cluster: cluster.start(1),
+    },
+    "how-to/deploy.md": {},
+    "how-to/migrate-from-rabbitmq.md": {"definitions import": shell("quorate ctl definitions export definitions.json")},
+    "how-to/monitor.md": {},
+    "how-to/run-openstack.md": {},
+    "how-to/secure-a-cluster.md": {},
+    "how-to/troubleshoot.md": {},
+    "how-to/use-the-management-page.md": {"/trace": shell(f"quorate ctl users add ann s3cret; {ADD_ORDERS}")},
+}
