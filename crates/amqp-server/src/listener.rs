@@ -9,7 +9,7 @@ use std::{
 
 use broker::Broker;
 use socket2::{SockRef, TcpKeepalive};
-use telemetry::{Seldom, Shutdown, TaskKind};
+use telemetry::{BoxFuture, Seldom, Shutdown, TaskKind};
 use tokio::{
     net::{TcpListener, TcpSocket, TcpStream},
     sync::{OwnedSemaphorePermit, Semaphore},
@@ -89,7 +89,11 @@ impl Listener {
 
     /// Serves clients until the shutdown. Then returns when all connections are closed, or one second after
     /// [`Config::shutdown_patience`] at the latest.
-    pub async fn run(self, shutdown: Shutdown) {
+    pub fn run(self, shutdown: Shutdown) -> BoxFuture<'static, ()> {
+        Box::pin(self.accept(shutdown))
+    }
+
+    async fn accept(self, shutdown: Shutdown) {
         let places = Arc::new(Semaphore::new(self.config.connections_max));
         let (mut turned_away, mut not_accepted) = (Seldom::default(), Seldom::default());
         loop {

@@ -58,7 +58,7 @@ mod uri;
 mod window;
 mod worker;
 
-use std::process::ExitCode;
+use std::{pin::Pin, process::ExitCode};
 
 pub use args::{Command, ConnectArgs, DeclareArgs, QueueType, RunArgs};
 pub use uri::{Uri, UriError, UriList};
@@ -88,7 +88,12 @@ impl CommandLine {
     ///
     /// # Errors
     /// As [`run()`].
-    pub async fn run(self) -> anyhow::Result<ExitCode> {
+    pub fn run(self) -> Pin<Box<dyn Future<Output = anyhow::Result<ExitCode>>>> {
+        // Boxed, so that it is compiled here and not in the less optimised crate that awaits it.
+        Box::pin(self.measure())
+    }
+
+    async fn measure(self) -> anyhow::Result<ExitCode> {
         match self.measurement {
             Measurement::Basic(command) => run(Args { command }).await,
             Measurement::Agents(args) => agents::run(args).await,

@@ -16,4 +16,4 @@ pub mod task;
 
 pub use seldom::Seldom;
 pub use shutdown::{Cause, Shutdown};
-pub use task::{TaskKind, spawn, spawn_thread};
+pub use task::{BoxFuture, TaskKind, spawn, spawn_thread};

@@ -8,7 +8,7 @@ use std::{
     future::{Future, poll_fn},
     io,
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
-    pin::pin,
+    pin::Pin,
     task::Poll,
     thread,
 };
@@ -17,6 +17,12 @@ use tokio::task::JoinHandle;
 use tracing::error;
 
 use crate::{Shutdown, metrics};
+
+/// A future that is compiled in the crate that creates it.
+///
+/// The body of an `async fn`, with everything generic that it reaches, is compiled in each crate that awaits it and at
+/// that crate's optimisation level. So the large entry points of a crate return this instead.
+pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// What it means for the node when a task ends.
 #[derive(Clone, Debug)]
@@ -47,12 +53,17 @@ impl TaskKind {
 ///
 /// # Panics
 /// Outside a tokio runtime.
-#[expect(clippy::disallowed_methods, reason = "the one place where tasks are started")]
 pub fn spawn<F>(kind: TaskKind, name: impl Into<Cow<'static, str>>, future: F) -> JoinHandle<()>
 where
     F: Future<Output = ()> + Send + 'static,
 {
-    tokio::spawn(supervise(kind, name.into(), future))
+    spawn_boxed(kind, name.into(), Box::pin(future))
+}
+
+/// Not generic, so that tokio's task code is compiled once and not for every future.
+#[expect(clippy::disallowed_methods, reason = "the one place where tasks are started")]
+fn spawn_boxed(kind: TaskKind, name: Cow<'static, str>, future: BoxFuture<'static, ()>) -> JoinHandle<()> {
+    tokio::spawn(supervise(kind, name, future))
 }
 
 /// Starts a named thread. A panic is logged and counted, then passed on to whoever joins the thread.
@@ -74,8 +85,7 @@ where
     })
 }
 
-async fn supervise<F: Future<Output = ()>>(kind: TaskKind, name: Cow<'static, str>, future: F) {
-    let mut future = pin!(future);
+async fn supervise(kind: TaskKind, name: Cow<'static, str>, mut future: BoxFuture<'static, ()>) {
     // After a panic the future is never polled again: the closure returns Ready and poll_fn is done.
     let ended = poll_fn(|cx| match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx))) {
         Ok(Poll::Pending) => Poll::Pending,

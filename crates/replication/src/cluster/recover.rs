@@ -16,6 +16,7 @@ use prost::Message as _;
 use proto::generated::peer::{FoundReply, FoundRequest, Members};
 use sha2::{Digest, Sha256};
 use storage::{Completion, GroupState, LogStore};
+use telemetry::BoxFuture;
 use types::{GroupId, NodeId};
 
 use crate::{
@@ -77,7 +78,16 @@ pub async fn members_up(
 ///
 /// # Errors
 /// When the data directory belongs to no cluster, or the disk fails.
-pub async fn members_up_in(
+pub fn members_up_in<'a>(
+    cluster_name: &'a str,
+    store: &'a Arc<dyn LogStore>,
+    configured: &'a [Founder],
+    network: &'a dyn Network,
+) -> BoxFuture<'a, Result<(Vec<String>, usize), RecoverError>> {
+    Box::pin(ask_members(cluster_name, store, configured, network))
+}
+
+async fn ask_members(
     cluster_name: &str,
     store: &Arc<dyn LogStore>,
     configured: &[Founder],

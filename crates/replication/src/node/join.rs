@@ -3,7 +3,7 @@
 use std::{io, net::SocketAddr, sync::Arc};
 
 use storage::LogStore;
-use telemetry::{Shutdown, task::TaskKind};
+use telemetry::{BoxFuture, Shutdown, task::TaskKind};
 use types::{GroupId, ShortStr};
 
 use super::peer_service::PeerService;
@@ -112,7 +112,18 @@ impl Joined {
     ///
     /// # Errors
     /// As [`Joined::join`].
-    pub async fn join_hinted(
+    pub fn join_hinted(
+        hints: Hints,
+        config: Config,
+        listen: SocketAddr,
+        store: Arc<dyn LogStore>,
+        shutdown: Shutdown,
+        missing: &(dyn Fn(&[String]) + Send + Sync),
+    ) -> BoxFuture<'_, Result<Self, StartError>> {
+        Box::pin(Self::listen_and_join(hints, config, listen, store, shutdown, missing))
+    }
+
+    async fn listen_and_join(
         hints: Hints,
         config: Config,
         listen: SocketAddr,

@@ -12,7 +12,7 @@ use std::{
 
 use parking_lot::{Mutex, RwLock};
 use storage::{GroupState, LogStore};
-use telemetry::{Shutdown, task::TaskKind};
+use telemetry::{BoxFuture, Shutdown, task::TaskKind};
 use types::{GroupId, NodeId};
 
 use super::{
@@ -62,7 +62,15 @@ impl Replication {
     ///
     /// # Errors
     /// When a group's log or checkpoint cannot be read, or the store fails.
-    pub async fn start(
+    pub fn start(
+        joined: Joined,
+        sessions: Arc<dyn Sessions>,
+        observer: Arc<dyn MetadataObserver>,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        Box::pin(Self::start_groups(joined, sessions, observer))
+    }
+
+    async fn start_groups(
         joined: Joined,
         sessions: Arc<dyn Sessions>,
         observer: Arc<dyn MetadataObserver>,
