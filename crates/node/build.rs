@@ -1,11 +1,19 @@
-//! Has the linker compress the line tables, with which backtraces name files and lines: the binary is half as large.
+//! Links the check of the CPU into the binary, if the build uses more than plain x86-64.
 
 use std::env;
 
+const SOURCE: &str = "src/cpu_check.c";
+
 fn main() {
-    println!("cargo::rerun-if-changed=build.rs");
-    // The standard library reads zlib. Other systems keep such tables beside the binary, or have other linkers.
-    if env::var("CARGO_CFG_TARGET_OS").is_ok_and(|os| os == "linux") {
-        println!("cargo::rustc-link-arg-bins=-Wl,--compress-debug-sections=zlib");
+    println!("cargo::rerun-if-changed={SOURCE}");
+    let features = env::var("CARGO_CFG_TARGET_FEATURE").unwrap_or_default();
+    if !features.split(',').any(|feature| feature == "pclmulqdq") {
+        return;
+    }
+    let mut build = cc::Build::new();
+    build.file(SOURCE).inherit_rustflags(false).flag("-march=x86-64").opt_level(0);
+    // As an object, since the linker would leave out a library that nothing refers to.
+    for object in build.compile_intermediates() {
+        println!("cargo::rustc-link-arg-bins={}", object.display());
     }
 }

@@ -6,8 +6,6 @@ mod addresses;
 mod bootstrap;
 mod certificates;
 mod config;
-#[cfg(target_arch = "x86_64")]
-mod cpu;
 mod data_dir;
 mod front;
 mod keys;
@@ -62,7 +60,7 @@ enum Command {
     Perf(perf::CommandLine),
     /// Checks the health of the local node, for exec probes
     Healthcheck(kubernetes::Healthcheck),
-    /// Waits until this node can stop without costing the cluster its quorum; used as a pod's preStop hook
+    /// Waits until this node can stop without the cluster losing quorum; used as a pod's preStop hook
     Prestop(kubernetes::Prestop),
     /// Removes the surplus nodes from the cluster before a StatefulSet is scaled down
     ScaleDown(kubernetes::ScaleDown),
@@ -76,10 +74,6 @@ enum Command {
 
 /// Reads the command line, does what it says, and returns the exit code.
 pub fn main() -> ExitCode {
-    #[cfg(target_arch = "x86_64")]
-    if !cpu::check() {
-        return ExitCode::FAILURE;
-    }
     // Scripts call the binary by links of these names, and clap should not see their arguments.
     if let Some((program, arguments)) = ctl::compat::called_as(env::args_os()) {
         return ctl::compat::run(program, &arguments);
