@@ -56,15 +56,15 @@ pub fn find(
     let after = u64::try_from(after.as_nanos()).unwrap_or(u64::MAX);
     let windows = marks.iter().enumerate().map(|(number, mark)| {
         let next = marks.get(number + 1).map_or(over, |next| next.begin);
-        (mark.begin, mark.end.saturating_add(after).min(next).min(over))
+        (mark.begin, mark.end.saturating_add(after).min(next).min(over), next)
     });
     let windows = windows.collect::<Vec<_>>();
     let mut longest = vec![Gap::default(); marks.len()];
     let mut last: BTreeMap<u16, u64> = BTreeMap::new();
     let mut gap = |from: u64, to: u64| {
-        for ((begin, end), longest) in windows.iter().zip(&mut longest) {
-            // What was before the fault is not its fault.
-            let gap = Gap { begin: from.max(*begin), end: to };
+        for ((begin, end, next), longest) in windows.iter().zip(&mut longest) {
+            // The time before the fault does not count, nor that after the next one has begun.
+            let gap = Gap { begin: from.max(*begin), end: to.min(*next) };
             if from < *end && to > *begin && gap.length() > longest.length() {
                 *longest = gap;
             }
@@ -109,6 +109,11 @@ mod tests {
     #[test]
     fn a_queue_that_is_never_confirmed_again_has_a_gap_until_the_end() {
         assert_eq!(longest(&[mark(100, 200)], 1000, &[90]), [900]);
+    }
+
+    #[test]
+    fn a_gap_that_the_next_fault_causes_counts_for_that_one_only() {
+        assert_eq!(longest(&[mark(100, 145), mark(150, 160)], 200, &[110, 130, 149, 199]), [20, 49]);
     }
 
     #[test]

@@ -15,11 +15,16 @@ pub(super) const SLOW: Scenario =
     Scenario { shimmed: true, ..Scenario::new("S13", "disks are slow", Need::Processes, slow) };
 pub(super) const KILL: Scenario = Scenario {
     shimmed: true,
-    ..Scenario::new("S13-kill", "all disks are slow, and a leader is killed", Need::Processes, kill).quick()
+    ..Scenario::new("S13-kill", "all disks are slow, and a leader is killed", Need::Processes, kill)
+        .with_defaults()
+        .quick()
 };
 
 /// How long the disks are slow, at least and at most. Unit: milliseconds.
 const TIME: (u64, u64) = (3000, 6000);
+/// The time in which leaders move back to a restarted node. The bound is for one election, and a kill during such a
+/// transfer causes a second one.
+const REBALANCING: Duration = Duration::from_secs(7);
 
 fn slow(stage: &mut Stage) -> Result<()> {
     while stage.goes_on() {
@@ -51,7 +56,7 @@ fn slow(stage: &mut Stage) -> Result<()> {
 
 /// Kills a leader while every sync takes longer than the configured election timeouts.
 fn kill(stage: &mut Stage) -> Result<()> {
-    for delay in [400, 1000, 250, 3000].map(Duration::from_millis).into_iter().cycle() {
+    for delay in [400, 3000, 1000, 250].map(Duration::from_millis).into_iter().cycle() {
         if !stage.goes_on() {
             break;
         }
@@ -73,6 +78,9 @@ fn kill(stage: &mut Stage) -> Result<()> {
             flowing?;
             stage.world.restart(&[leader])
         })?;
+        if stage.goes_on() {
+            stage.work_for(REBALANCING);
+        }
     }
     Ok(())
 }

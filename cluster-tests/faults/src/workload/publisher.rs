@@ -66,7 +66,9 @@ impl Publisher<'_> {
                 // What a stall has kept from being published is not made up for.
                 due = (due + interval).max(now.checked_sub(10 * interval).unwrap_or(now));
             }
-            match client.next(if leaving || self.blocked { now + TURN } else { due.min(now + TURN).max(now) })? {
+            // A deadline that has passed would keep the client from reading the confirms that it waits for.
+            let is_waiting = leaving || self.blocked || self.unconfirmed.len() >= WINDOW;
+            match client.next(if is_waiting { now + TURN } else { due.min(now + TURN).max(now) })? {
                 Some(incoming) => {
                     heard = Instant::now();
                     self.take(seat, &incoming)?;
