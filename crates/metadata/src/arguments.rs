@@ -1,8 +1,11 @@
 //! Validation of `queue.declare` arguments. The rules are those of all of RabbitMQ's queue types together, since all
 //! queues work the same here.
 
+mod table;
+
 use types::{FieldTable, FieldValue, ShortStr};
 
+pub use self::table::{QueueArgument, queue_arguments};
 use crate::{InvalidArg, QueueType, Refusal, Resource};
 
 /// The longest time to live that a queue or a message can have. Unit: milliseconds. Ten years, as in RabbitMQ.
@@ -10,42 +13,12 @@ pub(crate) const EXPIRY_MS_MAX: i64 = 315_360_000_000;
 /// The highest priority that `x-max-priority` can name, as in RabbitMQ.
 const PRIORITY_MAX: i64 = 255;
 
-type Check = fn(&FieldValue, &FieldTable) -> Result<(), InvalidArg>;
-
-/// The arguments that are checked, in RabbitMQ's order. Other arguments are accepted and have no effect.
-const CHECKS: [(&str, Check); 20] = [
-    ("x-expires", |value, _| positive(value).and_then(expiry)),
-    ("x-message-ttl", |value, _| integer(value).and_then(expiry)),
-    ("x-dead-letter-exchange", |value, _| long_string(value).map(drop)),
-    ("x-dead-letter-routing-key", dead_letter_key),
-    ("x-dead-letter-strategy", |value, _| word(value, &["at-most-once", "at-least-once"], "invalid_dlx_strategy")),
-    ("x-max-length", |value, _| not_negative(value).map(drop)),
-    ("x-max-length-bytes", |value, _| not_negative(value).map(drop)),
-    ("x-max-priority", |value, _| max_priority(value)),
-    ("x-overflow", |value, _| word(value, &["drop-head", "reject-publish", "reject-publish-dlx"], "invalid_overflow")),
-    ("x-single-active-consumer", |value, _| boolean(value)),
-    ("x-quorum-initial-group-size", |value, _| positive(value).map(drop)),
-    ("x-quorum-target-group-size", |value, _| positive(value).map(drop)),
-    ("x-initial-cluster-size", |value, _| positive(value).map(drop)),
-    ("x-queue-leader-locator", |value, _| word(value, &LOCATORS, "invalid_queue_locator_arg")),
-    ("x-delivery-limit", |value, _| integer(value).map(drop)),
-    ("x-consumer-timeout", |value, _| not_negative(value).map(drop)),
-    ("x-consumer-disconnected-timeout", |value, _| not_negative(value).map(drop)),
-    ("x-delayed-retry-type", |value, _| {
-        word(value, &["disabled", "all", "failed", "returned"], "invalid_delayed_retry_type")
-    }),
-    ("x-delayed-retry-min", |value, _| not_negative(value).map(drop)),
-    ("x-delayed-retry-max", |value, _| not_negative(value).map(drop)),
-];
-
-const LOCATORS: [&str; 5] = ["client-local", "balanced", "min-masters", "random", "least-leaders"];
-
 /// Returns the declared type of a queue: `x-queue-type`, or classic when there is none.
 ///
 /// # Errors
 /// `InvalidArg` when the argument is not a long string or names no known type of queue, as for a stream.
 pub fn declared_queue_type(vhost: &ShortStr, queue: &ShortStr, arguments: &FieldTable) -> Result<QueueType, Refusal> {
-    let name = "x-queue-type";
+    let name = table::TYPE.name;
     let Some(value) = arguments.get(name) else { return Ok(QueueType::Classic) };
     let refuse = |reason| Refusal::InvalidArg { resource: Resource::queue(vhost, queue), arg: name, reason };
     let text = long_string(value).map_err(refuse)?;
@@ -58,7 +31,7 @@ pub fn declared_queue_type(vhost: &ShortStr, queue: &ShortStr, arguments: &Field
 /// # Errors
 /// `InvalidArg`, for the first argument that is not valid.
 pub fn check_queue_arguments(vhost: &ShortStr, queue: &ShortStr, arguments: &FieldTable) -> Result<(), Refusal> {
-    for (name, check) in CHECKS {
+    for QueueArgument { name, check, .. } in table::CHECKED {
         let Some(value) = arguments.get(name) else { continue };
         check(value, arguments).map_err(|reason| Refusal::InvalidArg {
             resource: Resource::queue(vhost, queue),

@@ -38,7 +38,7 @@ mod stream;
 mod user;
 mod vhost;
 
-pub use arguments::{check_queue_arguments, declared_queue_type};
+pub use arguments::{QueueArgument, check_queue_arguments, declared_queue_type, queue_arguments};
 pub use binding::{Binding, BindingRef, Destination};
 pub use cluster::{
     Admission, Cluster, ClusterCommand, ClusterRefusal, Member, MemberState, Observed, Placement, Plan, Step, Zones,

@@ -1,10 +1,11 @@
-//! The tables of the reference that are made of the code: metrics and HTTP routes. Compares the pages with it, or writes them anew.
+//! The tables of the reference that are generated from the code: settings, queue arguments, metrics and HTTP routes.
+//! Compares the pages with it, or writes them anew.
 
 mod monitoring;
 
 use std::{env, fmt::Write as _, fs, path::Path};
 
-use crate::metrics;
+use crate::{config::Config, keys::KEYS, metrics};
 
 /// What stands around the tables of a page.
 const BEGIN: &str = "<!-- These tables are written by `cargo xtask docs`. -->\n";
@@ -48,6 +49,33 @@ fn check(name: &str, tables: &str) {
     panic!("docs/reference/{name} is not what the code says: `cargo xtask docs` writes it anew. Missing: {missing:#?}");
 }
 
+/// Formats one table without a heading.
+fn table(columns: &str, rows: impl Iterator<Item = String>) -> String {
+    let line = "|---".repeat(columns.split('|').count() - 2);
+    format!("\n{columns}\n{line}|\n{}\n\n", rows.collect::<Vec<_>>().join("\n"))
+}
+
+#[test]
+fn the_page_of_settings_is_what_the_code_says() {
+    let defaults = toml::Table::try_from(Config::default()).unwrap();
+    let rows = KEYS.iter().map(|key| {
+        let (section, name) = key.name.split_once('.').unwrap();
+        let default = match key.name {
+            "product.version" => "the release's version".to_owned(),
+            _ => defaults[section][name].to_string(),
+        };
+        format!("| `{}` | {default} | {} |", key.name, key.help)
+    });
+    check("configuration.md", &table("| Key | Default | Description |", rows));
+}
+
+#[test]
+fn the_page_of_queue_arguments_is_what_the_code_says() {
+    let rows =
+        metadata::queue_arguments().map(|one| format!("| `{}` | {} | {} |", one.name, one.value, one.with_policy));
+    check("queue-arguments.md", &table("| Argument | Value | If a policy sets it too |", rows));
+}
+
 #[test]
 fn the_page_of_metrics_is_what_the_code_says() {
     let counted = metrics::TABLES.into_iter().map(|(heading, metrics)| (heading, metrics.to_vec()));
@@ -58,7 +86,7 @@ fn the_page_of_metrics_is_what_the_code_says() {
             (heading, format!("| `{}` | {kind} | {} | {} |", metric.name, labels.join(", "), metric.help))
         })
     });
-    check("metrics.md", &tables("| Metric | Type | Labels | Meaning |", rows));
+    check("metrics.md", &tables("| Metric | Type | Labels | Description |", rows));
 }
 
 #[test]
