@@ -75,7 +75,7 @@ pub(crate) async fn serve(
         if is_stopping {
             supervisor::stopping();
         }
-        tracing::info!(is_stopping, "closing all client connections, clients can connect to other nodes");
+        tracing::info!(is_stopping, "closing all client connections");
         is_serving.store(false, Ordering::Relaxed);
         if is_stopping {
             // Leaders first, so that others serve on while this node says goodbye to its clients.

@@ -4,13 +4,18 @@
 use types::FieldTable;
 
 /// Keys of policies that have no effect, by their beginnings, and why.
-const KEYS: [(&[&str], &str); 6] = [
+const KEYS: [(&[&str], &str); 8] = [
     (&["ha-"], "durable queues are always replicated"),
     (&["federation-"], "federation is not supported"),
     (&["stream-filter-size-bytes"], "stream filters are exact"),
     (&["shards-per-node", "routing-key"], "sharded exchanges are not supported"),
     (&["queue-mode", "queue-version", "max-in-memory-"], "messages of durable queues are always on disk"),
-    (&["queue-master-locator"], "its name is 'queue-leader-locator'"),
+    (&["queue-master-locator", "queue-leader-locator"], "only the argument 'x-queue-leader-locator' places a queue"),
+    (
+        &["target-group-size", "initial-cluster-size"],
+        "a queue has three replicas, or one on each node if there are fewer",
+    ),
+    (&["consumer-disconnected-timeout"], "this timeout is not configurable"),
 ];
 
 /// Returns why a runtime parameter has no effect. None has any.
@@ -57,5 +62,10 @@ mod tests {
                 "'queue-mode' has no effect: messages of durable queues are always on disk",
             ]
         );
+        for key in
+            ["queue-leader-locator", "target-group-size", "initial-cluster-size", "consumer-disconnected-timeout"]
+        {
+            assert_eq!(told(json!({key: 5})).len(), 1, "{key}");
+        }
     }
 }

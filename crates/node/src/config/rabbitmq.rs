@@ -1,8 +1,15 @@
 //! Recognises a configuration of RabbitMQ, whose settings have other names here.
 
 /// Settings of RabbitMQ that begin with these words, and what they are called here. No setting here begins with them.
-const NAMES: [(&str, &str); 28] = [
+const NAMES: [(&str, &str); 35] = [
+    ("listeners.ssl", "listen.amqps"),
     ("listeners", "listen.amqp"),
+    ("ssl_options.cacertfile", "tls.ca"),
+    ("ssl_options.keyfile", "tls.key"),
+    ("ssl_options.verify", "tls.client_certificates"),
+    ("ssl_options.fail_if_no_peer_cert", "tls.client_certificates"),
+    ("ssl_options.versions", "tls.version_min"),
+    ("ssl_options", "tls.certificate"),
     ("management.tcp", "listen.http"),
     ("management.ssl", "listen.https"),
     ("management.load_definitions", "definitions.file"),
@@ -46,7 +53,7 @@ pub(super) fn recognise(text: &str) -> Option<String> {
             |theirs: &str| name.strip_prefix(theirs).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
         if let Some((_, ours)) = NAMES.iter().find(|(theirs, _)| begins(theirs)) {
             return Some(format!(
-                "this is a RabbitMQ configuration file; Quorate uses TOML and different setting names. '{name}' in line {} is {ours}",
+                "this is a RabbitMQ configuration file; Quorate uses TOML and different setting names. '{name}' in line {} corresponds to {ours}",
                 at + 1
             ));
         }
@@ -62,7 +69,9 @@ mod tests {
     #[test]
     fn a_configuration_of_rabbitmq_is_recognised_by_its_first_setting() {
         let told = recognise("# broker\nlisteners.tcp.default = 5672\ndefault_user = guest\n").unwrap();
-        assert!(told.contains("'listeners.tcp.default' in line 2 is listen.amqp"), "{told}");
+        assert!(told.contains("'listeners.tcp.default' in line 2 corresponds to listen.amqp"), "{told}");
+        assert!(recognise("ssl_options.keyfile = /etc/key.pem\n").unwrap().ends_with("to tls.key"));
+        assert!(recognise("listeners.ssl.default = 5671\n").unwrap().ends_with("to listen.amqps"));
         assert!(recognise("%% old\n[{rabbit, [{tcp_listeners, [5672]}]}].\n").unwrap().contains("Erlang"));
         assert_eq!(recognise("[limits]\nframe_max = 4096\n"), None);
         assert_eq!(recognise("limits.frame_max = 4096\n"), None);
