@@ -20,8 +20,9 @@ use test_support::{Expected, Inbox};
 pub(crate) use test_support::{Heard, short};
 use types::{FieldTable, FieldValue, ShortStr, Timestamp};
 
-/// How long an answer may take before a test fails.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// How long an answer may take before a test fails. The fake groups check all their invariants after each command,
+/// unoptimised and on the test's own thread, which takes tens of seconds in the largest tests.
+const PATIENCE: Duration = Duration::from_secs(180);
 const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 /// A client and the server side of its connection.

@@ -6,6 +6,7 @@ use std::{
 };
 
 use amqp_codec::{Method, ReplyCode, methods::connection};
+use aws_lc_rs::pbkdf2;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use broker::{AdminError, Broker, ClientCertificate, Secured, passwords};
 use hmac::{Hmac, Mac};
@@ -216,7 +217,8 @@ fn prove(first: &str, challenge: &str, password: &str) -> (String, String) {
     };
     let part = |name: &str| challenge.split(',').find_map(|part| part.strip_prefix(name)).unwrap();
     let (salt, iterations) = (STANDARD.decode(part("s=")).unwrap(), part("i=").parse().unwrap());
-    let salted: [u8; 32] = pbkdf2::pbkdf2_hmac_array::<Sha256, 32>(password.as_bytes(), &salt, iterations);
+    let mut salted = [0; 32];
+    pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, iterations, &salt, password.as_bytes(), &mut salted);
     let (client_key, server_key) = (mac(&salted, b"Client Key"), mac(&salted, b"Server Key"));
     let unproved = format!("c=biws,r={}", part("r="));
     let signed = format!("{},{challenge},{unproved}", first.strip_prefix("n,,").unwrap());
