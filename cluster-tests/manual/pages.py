@@ -25,7 +25,6 @@ SKIPPED_BLOCKS = {
     r"pip install ": "needs a package registry",
     r"^(apt|install|systemctl) ": "needs the installed package and systemd",
     r"^rabbitmqctl export_definitions ": "needs RabbitMQ",
-    r"^listen quorate": "is a configuration of HAProxy",
 }
 
 

@@ -104,14 +104,15 @@ class TestWithAnswersThatLastAnHour:
             print(part, vhost, done.stderr[-6000:])
             return done.returncode
 
+        serial = list(OSLO_OPTIONS)[-1:] if "QUICK" in os.environ else list(OSLO_OPTIONS)
         # A run sleeps for most of its time, so they run side by side, but for those with fixed ports or tight timing.
         with ThreadPoolExecutor() as pool:
             codes = list(pool.map(run, ["test_functional"] * 3, OSLO_OPTIONS))
             loggers = pool.map(run, ["notify.test_logger"] * 3, OSLO_OPTIONS)
-            codes += [run("test_rabbitmq", vhost) for vhost in OSLO_OPTIONS] + list(loggers)
+            codes += [run("test_rabbitmq", vhost) for vhost in serial] + list(loggers)
         for part in ("MetricsTestCase", "NotifyTestCase.test_simple_batch"):
-            codes += [run(f"test_functional.{part}", vhost) for vhost in OSLO_OPTIONS]
-        assert codes == [0] * 15
+            codes += [run(f"test_functional.{part}", vhost) for vhost in serial]
+        assert codes == [0] * (6 + 3 * len(serial))
 
 
 class TestWithAnswersThatLastASecond:

@@ -108,10 +108,10 @@ fn sorted(rendered: Vec<Result<Rendering>>, checks: &mut Checks) -> Vec<Renderin
 
 fn report(renderings: usize, checks: &Checks) -> Result<()> {
     for line in checks.lines() {
-        println!("FAILED {line}");
+        println!("not ok - {line}");
     }
     let failed = checks.failed();
-    println!("{renderings} renderings, {} checks, {failed} failed", checks.count());
+    println!("in all: {} passed, {failed} failed, in {renderings} renderings", checks.count() - failed);
     if failed > 0 {
         bail!("the chart does not render what it should");
     }

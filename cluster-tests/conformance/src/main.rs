@@ -1,7 +1,11 @@
 //! Runs the conformance tests, on a cluster of their own or against nodes that run already.
 #![expect(clippy::print_stderr, reason = "a command line tool")]
 
-use std::{path::PathBuf, process::ExitCode};
+use std::{
+    path::{Path, PathBuf},
+    process::ExitCode,
+    time::Instant,
+};
 
 use anyhow::{Result, ensure};
 use clap::{Parser, ValueEnum};
@@ -12,13 +16,14 @@ use conformance::{
 use xtask::{
     cluster::{Cluster, ClusterSpec, NODES},
     paths,
+    rabbitmq::RabbitMq,
 };
 
 /// Stock clients, bad input and power loss against three nodes
 #[derive(Debug, Parser)]
 struct Args {
     /// Binary of the broker: a cluster of three nodes is started for the tests and removed afterwards
-    #[arg(long, required_unless_present = "uri")]
+    #[arg(long, required_unless_present_any = ["uri", "rabbitmq"])]
     broker: Option<PathBuf>,
     /// Binary of an older broker: the last node runs it, as in the middle of an upgrade
     #[arg(long, requires = "broker")]
@@ -26,6 +31,9 @@ struct Args {
     /// Nodes that run already, such as amqp://guest:guest@127.0.0.1:5672/%2F; one node is enough
     #[arg(long, conflicts_with = "broker", value_delimiter = ',')]
     uri: Vec<String>,
+    /// Test three nodes of RabbitMQ 4 instead, from conda-forge or from the installation in RABBITMQ_HOME
+    #[arg(long, conflicts_with_all = ["broker", "uri"])]
+    rabbitmq: bool,
     /// Addresses (host:port) of those nodes' HTTP API; without them, what needs it is skipped
     #[arg(long, requires = "uri", value_delimiter = ',')]
     http: Vec<String>,
@@ -41,6 +49,10 @@ struct Args {
     /// All but these parts
     #[arg(long, value_delimiter = ',')]
     except: Vec<Part>,
+    /// Leave out what takes minutes to compile (lapin's own suite, rabbitmqadmin 2), and run the serial tests of
+    /// oslo.messaging with one of their three settings
+    #[arg(long)]
+    quick: bool,
 }
 
 /// The offset between the ports of the nodes with TLS and those of the other cluster.
@@ -90,72 +102,99 @@ fn main() -> ExitCode {
 
 fn run(args: &Args) -> Result<()> {
     let root = paths::root()?;
-    let mut report = Report::default();
-    let wanted = |part| (args.only.is_empty() || args.only.contains(&part)) && !args.except.contains(&part);
+    let is_wanted = |part: &Part| (args.only.is_empty() || args.only.contains(part)) && !args.except.contains(part);
+    let parts: Vec<Part> = Part::value_variants().iter().copied().filter(is_wanted).collect();
     // What is off by default, but is to be tested.
     let settings = "\n[auth]\nmechanisms = [\"PLAIN\", \"AMQPLAIN\", \"RABBIT-CR-DEMO\"]\n".to_owned();
-    let spec = ClusterSpec { settings, ..ClusterSpec::beside(&root, "conformance", args.port_offset) };
+    let mut spec = ClusterSpec { settings, ..ClusterSpec::beside(&root, "conformance", args.port_offset) };
+    // Runs with different ports may be parallel, and a failed part's logs outlast the next run of another part.
+    if let [only] = parts[..] {
+        spec.folder.as_mut_os_string().push(format!("-{}-cluster", only.name()));
+    }
     let cluster = Cluster::new(spec);
+    let rabbitmq =
+        args.rabbitmq.then(|| RabbitMq::start(root.join("target/conformance-rabbitmq"), true)).transpose()?;
     let (uris, https) = if let Some(broker) = &args.broker {
         cluster.clean()?;
         if let Some(old) = &args.old_binary {
             cluster.give_binary(NODES, old)?;
         }
-        cluster.up(broker)?;
+        if parts.iter().any(|part| !part.starts_own_nodes()) {
+            cluster.up(broker)?;
+        }
         (cluster.spec().uris(), cluster.spec().nodes().into_iter().map(|node| node.http).collect())
+    } else if let Some(rabbitmq) = &rabbitmq {
+        (rabbitmq.uris(), rabbitmq.http_addresses())
     } else {
         (args.uri.clone(), args.http.clone())
     };
     ensure!(!uris.is_empty(), "no nodes");
-    let result = (|| {
-        if wanted(Part::Stock) {
-            stock::run(&root, &uris, &mut report)?;
-            rust_client::run(&uris, &mut report);
-        }
-        if wanted(Part::BadInput) {
-            bad_input::run(&uris, &mut report)?;
-        }
-        if wanted(Part::Adversarial) {
-            adversarial::run(&uris, args.broker.is_some().then_some(&cluster), &mut report)?;
-        }
-        if wanted(Part::Edges) {
-            edges::run(&uris, &mut report);
-            sasl::run(&uris, &mut report);
-        }
-        if wanted(Part::Ordinary) {
-            ordinary::run(&uris, args.broker.is_some().then_some(&cluster), &mut report);
-        }
-        if wanted(Part::Behaviours) {
-            behaviours::run(&root, &uris, &https, args.named.as_deref(), &mut report)?;
-        }
-        if wanted(Part::Suites) {
-            suites::run(&root, &uris, &mut report)?;
-        }
-        if let Some(broker) = args.broker.as_ref().filter(|_| wanted(Part::Tools)) {
-            tools::run(&root, broker, &uris, &https[0], &mut report)?;
-        }
-        if let Some(broker) = args.broker.as_ref().filter(|_| wanted(Part::Secure)) {
-            secure::run(&root, broker, args.port_offset + SECURE_PORTS, &mut report)?;
-        }
-        if let Some(broker) = args.broker.as_ref().filter(|_| wanted(Part::Senders)) {
-            senders::run(&root, broker, args.port_offset + LIFE_PORTS, &mut report)?;
-        }
-        if wanted(Part::Minority) && args.broker.is_some() {
-            minority::run(&cluster, &mut report);
-        }
-        if wanted(Part::PowerLoss) && args.broker.is_some() {
-            power_loss::run(&cluster, &mut report);
-        }
-        if let Some(broker) = args.broker.as_ref().filter(|_| wanted(Part::Life)) {
-            // The other nodes are not needed any more, and this needs the machine's cores.
-            cluster.down()?;
-            life::run(&root, broker, args.port_offset + LIFE_PORTS, &mut report)?;
-        }
+    let target = Target { args, root: &root, cluster: &cluster, uris, https };
+    let mut report = if args.quick { Report::quick() } else { Report::default() };
+    let result = parts.into_iter().try_for_each(|part| {
+        let begin = Instant::now();
+        target.run(part, &mut report)?;
+        report.heading(&format!("{} took {:.1} s", part.name(), begin.elapsed().as_secs_f64()));
         Ok(())
-    })();
+    });
     // A cluster with a failed test is stopped too, but its logs and data stay.
     if args.broker.is_some() {
         cluster.down()?;
     }
-    result.and_then(|()| report.finish())
+    result.and_then(|()| report.finish())?;
+    if args.broker.is_some() { cluster.clean() } else { Ok(()) }
+}
+
+impl Part {
+    fn name(self) -> String {
+        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    }
+
+    fn starts_own_nodes(self) -> bool {
+        matches!(self, Part::Secure | Part::Senders | Part::Life)
+    }
+}
+
+/// The nodes that are tested.
+struct Target<'a> {
+    args: &'a Args,
+    root: &'a Path,
+    /// Runs only with `--broker`.
+    cluster: &'a Cluster,
+    uris: Vec<String>,
+    https: Vec<String>,
+}
+
+impl Target<'_> {
+    fn run(&self, part: Part, report: &mut Report) -> Result<()> {
+        let Target { args, root, cluster, uris, https } = self;
+        let own = args.broker.as_ref().map(|_| *cluster);
+        match (part, &args.broker) {
+            (Part::Stock, _) => {
+                stock::run(root, uris, report)?;
+                rust_client::run(uris, report);
+            }
+            (Part::BadInput, _) => bad_input::run(uris, report)?,
+            (Part::Adversarial, _) => adversarial::run(uris, own, report)?,
+            (Part::Edges, _) => {
+                edges::run(uris, report);
+                sasl::run(uris, report);
+            }
+            (Part::Ordinary, _) => ordinary::run(uris, own, report),
+            (Part::Behaviours, _) => behaviours::run(root, uris, https, args.named.as_deref(), report)?,
+            (Part::Suites, _) => suites::run(root, uris, report)?,
+            (_, None) => report.skipped(&format!("{} needs --broker", part.name())),
+            (Part::Tools, Some(broker)) => tools::run(root, broker, uris, &https[0], report)?,
+            (Part::Secure, Some(broker)) => secure::run(root, broker, args.port_offset + SECURE_PORTS, report)?,
+            (Part::Senders, Some(broker)) => senders::run(root, broker, args.port_offset + LIFE_PORTS, report)?,
+            (Part::Minority, Some(_)) => minority::run(cluster, report),
+            (Part::PowerLoss, Some(_)) => power_loss::run(cluster, report),
+            (Part::Life, Some(broker)) => {
+                // The other nodes are not needed any more, and this needs the machine's cores.
+                cluster.down()?;
+                life::run(root, broker, args.port_offset + LIFE_PORTS, report)?;
+            }
+        }
+        Ok(())
+    }
 }

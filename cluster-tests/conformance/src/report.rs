@@ -7,9 +7,25 @@ use anyhow::{Result, ensure};
 pub struct Report {
     passed: u32,
     failed: u32,
+    is_quick: bool,
 }
 
 impl Report {
+    /// Returns the empty report of a run that leaves out the slowest tests.
+    pub fn quick() -> Self {
+        Report { is_quick: true, ..Report::default() }
+    }
+
+    /// Returns whether the run leaves out the slowest tests.
+    pub fn is_quick(&self) -> bool {
+        self.is_quick
+    }
+
+    /// Prints that a quick run leaves out these tests.
+    pub fn left_to_full_run(&mut self, tests: &str) {
+        self.line(&format!("skipped - {tests}: takes minutes to compile, and runs with --full"));
+    }
+
     /// Prints the title of a group of behaviours.
     pub fn heading(&self, text: &str) {
         println!("\n-- {text}");
@@ -33,7 +49,8 @@ impl Report {
         }
     }
 
-    /// Prints that something is not tested, and why. It is not counted.
+    /// Prints that something is not tested because the machine or the command line lacks something. `cargo xtask test`
+    /// counts these lines, and fails on them with `CI=true`.
     pub fn skipped(&self, why: &str) {
         println!("   skipped: {why}");
     }
@@ -68,7 +85,7 @@ mod tests {
         report.record("a", Ok(()));
         report.line("ok - b");
         report.line("some output");
-        assert_eq!(report, Report { passed: 2, failed: 0 });
+        assert_eq!(report, Report { passed: 2, failed: 0, is_quick: false });
         report.finish().unwrap();
         report.record("c", Err(anyhow!("no")));
         assert!(report.finish().is_err());

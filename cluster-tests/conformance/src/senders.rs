@@ -16,8 +16,17 @@ use crate::{
     report::Report,
 };
 
-/// The longest time for all tests of the package, which take about eight minutes.
+/// The longest time for all tests of the package.
 const LIMIT: Duration = Duration::from_secs(1200);
+
+/// The Python programs that are linted and type-checked.
+const PYTHON_FOLDERS: [&str; 5] = [
+    "clients/python",
+    "cluster-tests/compatibility",
+    "cluster-tests/manual",
+    "cluster-tests/migration",
+    "cluster-tests/openstack",
+];
 
 /// Runs all of these.
 ///
@@ -36,7 +45,7 @@ pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) ->
     };
     report.heading("senders");
     for check in ["ruff check", "ruff format --check", "mypy"] {
-        for folder in ["clients/python", "cluster-tests/migration", "cluster-tests/openstack"] {
+        for folder in PYTHON_FOLDERS {
             report.record(
                 &format!("{folder} passes {check}"),
                 shell::quiet(module(check).current_dir(root.join(folder))),
@@ -49,6 +58,7 @@ pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) ->
     let mut command = module("pytest -p pytest_lines -p no:terminal -p no:cacheprovider --capture=sys tests");
     command.env("QUORATE_BINARY", fs::canonicalize(broker)?).env("PYTHONPATH", &suites);
     command.env("SUITE", "senders").env("SKIPPED", suites.join("skipped.txt"));
+    command.envs(report.is_quick().then_some(("QUICK", "1")));
     run_all(vec![Ok(Program { title: "clients/python and logins".to_owned(), command, limit: LIMIT })], report);
     Ok(())
 }

@@ -30,6 +30,8 @@ const PYTHON_SUITES: [(&str, &str, &str); 2] =
     [("kombu", "kombu-5.7.0", "t/integration/test_py_amqp.py"), ("py-amqp", "amqp-5.4.2", "t/integration/test_rmq.py")];
 /// The result backends of Celery that need no other server.
 const CELERY_BACKENDS: [&str; 2] = ["rpc", "database"];
+/// Settings that make lapin's tests quicker to compile.
+const LAPIN_PROFILE: [(&str, &str); 2] = [("CARGO_PROFILE_DEV_DEBUG", "0"), ("CARGO_INCREMENTAL", "0")];
 
 /// The folders of this part, and the nodes.
 #[derive(Debug)]
@@ -63,7 +65,11 @@ pub fn run(root: &Path, uris: &[String], report: &mut Report) -> Result<()> {
         }
         Err(error) => programs.push(Err(error)),
     }
-    programs.extend(lapin(root, &place).unwrap_or_else(|error| vec![Err(error)]));
+    if report.is_quick() {
+        report.left_to_full_run("suite of lapin");
+    } else {
+        programs.extend(lapin(root, &place).unwrap_or_else(|error| vec![Err(error)]));
+    }
     run_all(programs, report);
     Ok(())
 }
@@ -125,7 +131,7 @@ fn lapin(root: &Path, place: &Place<'_>) -> Result<Vec<Result<Program>>> {
         let known = tests.iter().any(|name| name == file) && source.contains(&format!("fn {function}"));
         ensure!(known, "{test}, which is on the list of skipped tests, is no test of {folder}");
     }
-    let mut build = Command::new("cargo");
+    let mut build = shell::low_priority("cargo");
     arguments(&mut build, &copied, &place.cache);
     shell::quiet(build.args(["--tests", "--no-run"]))?;
     let mut script = String::new();
@@ -149,7 +155,7 @@ fn lapin(root: &Path, place: &Place<'_>) -> Result<Vec<Result<Program>>> {
         .current_dir(&copied)
         .env("AMQP_ADDR", &place.uris[0])
         .env("RUST_LOG", "off");
-    command.env("CARGO_TARGET_DIR", place.cache.join("target"));
+    command.env("CARGO_TARGET_DIR", place.cache.join("target")).envs(LAPIN_PROFILE);
     Ok(vec![Ok(Program { title: format!("suite of {folder}"), command, limit: LIMIT })])
 }
 
@@ -171,7 +177,7 @@ run() {
 
 fn arguments(cargo: &mut Command, folder: &Path, cache: &Path) {
     cargo.args(["test", "--quiet", "--no-default-features", "--features", "tokio"]);
-    cargo.current_dir(folder).env("CARGO_TARGET_DIR", cache.join("target"));
+    cargo.current_dir(folder).env("CARGO_TARGET_DIR", cache.join("target")).envs(LAPIN_PROFILE);
 }
 
 /// Returns the folder in which cargo keeps the sources of the crate, in the version that this workspace locks.

@@ -101,6 +101,10 @@ fn alone(place: &Place, broker: &Path, report: &mut Report) {
     thread::scope(|scope| {
         let mut running = Vec::new();
         for tool in TOOLS {
+            if report.is_quick() && tool.needs.contains(&"cargo") {
+                report.left_to_full_run(tool.title);
+                continue;
+            }
             let missing = tool.needs.iter().find(|program| shell::which(program).is_none());
             // One after the other: what is built takes all cores.
             let prepared = missing.map_or_else(|| Ok((tool.prepare)(place)), |missing| Err(*missing));

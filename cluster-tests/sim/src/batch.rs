@@ -93,7 +93,7 @@ fn gather(
         let ended = ended?;
         count += 1;
         if !ended.is_ok {
-            println!("seed {}: failed", ended.seed);
+            println!("not ok - seed {}", ended.seed);
             failed.push(ended);
             if args.mutation.is_some() {
                 next.store(u64::MAX / 2, Ordering::Relaxed);
@@ -104,7 +104,8 @@ fn gather(
             progress(count, failed.len(), begin.elapsed());
         }
     }
-    progress(count, failed.len(), begin.elapsed());
+    let seconds = begin.elapsed().as_secs_f64();
+    println!("in all: {} passed, {} failed, in {seconds:.0} s", count - failed.len() as u64, failed.len());
     failed.sort_by_key(|ended| ended.seed);
     Ok(failed)
 }

@@ -1,6 +1,6 @@
 //! Parts of a node with deliberate bugs, which test the simulation itself.
 
-use std::{ops::Range, sync::Arc};
+use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use broker::Broker;
 use bytes::Bytes;
@@ -34,8 +34,8 @@ pub(crate) fn sessions(bug: Option<InjectedBug>, broker: &Arc<Broker>) -> Arc<dy
 /// Returns the receiver for what the node's sessions send to groups, with the bug if it is one of that.
 pub(crate) fn groups(bug: Option<InjectedBug>, replication: &Replication, broker: &Arc<Broker>) -> Arc<dyn Groups> {
     match bug {
-        Some(InjectedBug::ConfirmBeforeCommit) => {
-            Arc::new(BuggyGroups { replication: replication.clone(), broker: Arc::downgrade(broker) })
+        Some(bug @ (InjectedBug::ConfirmBeforeCommit | InjectedBug::FanoutTargetDropped)) => {
+            Arc::new(BuggyGroups { bug, replication: replication.clone(), broker: Arc::downgrade(broker) })
         }
         _ => Arc::new(replication.clone()),
     }
@@ -139,14 +139,19 @@ impl Sessions for BuggySessions {
     }
 }
 
-/// Answers publishes before anything was done with them.
+/// Answers publishes before anything was done with them, or leaves out one of their queues.
 struct BuggyGroups {
+    bug: InjectedBug,
     replication: Replication,
     broker: std::sync::Weak<Broker>,
 }
 
 impl Groups for BuggyGroups {
-    fn submit(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>, blob: Blob) {
+    fn submit(&self, group: GroupId, session: SessionId, token: u64, mut commands: Vec<Command>, blob: Blob) {
+        if self.bug == InjectedBug::FanoutTargetDropped {
+            commands.iter_mut().for_each(drop_last_target);
+            return self.replication.submit(group, session, token, commands, blob);
+        }
         let are_publishes = commands.iter().all(|command| matches!(command, Command::Enqueue(_)));
         let answers = commands.iter().map(|_| Answer::Reply(Reply::Done)).collect();
         self.replication.submit(group, session, token, commands, blob);
@@ -169,5 +174,15 @@ impl Groups for BuggyGroups {
 
     fn pace(&self, group: GroupId, consumer: ConsumerKey, queue: QueueId, pace: Pace) {
         self.replication.pace(group, consumer, queue, pace);
+    }
+}
+
+/// Removes the last queue from a command that publishes to many queues, as only the fan-out clients do.
+fn drop_last_target(command: &mut Command) {
+    const QUEUES_WITHOUT_FANOUT_MAX: usize = 6;
+    let Command::Enqueue(enqueue) = command else { return };
+    let queues: BTreeSet<QueueId> = enqueue.runs.iter().map(|run| run.queue).collect();
+    if queues.len() > QUEUES_WITHOUT_FANOUT_MAX {
+        enqueue.runs.retain(|run| Some(&run.queue) != queues.last());
     }
 }

@@ -17,6 +17,8 @@ pub(crate) enum InjectedBug {
     AckOfOldTerm,
     /// With each dead entry's bodies the next entry's go, too.
     GcAheadOfAck,
+    /// A batch of messages for many queues does not reach the last of them.
+    FanoutTargetDropped,
 }
 
 impl InjectedBug {

@@ -9,42 +9,52 @@ mod asking;
 mod load;
 mod outcome;
 mod page;
-mod rabbitmq;
 mod replay;
 mod senders;
 mod table;
 mod usage;
 mod work;
 
-use std::{num::NonZeroU32, path::Path};
+use std::{
+    num::NonZeroU32,
+    path::{Path, PathBuf},
+};
 
 use anyhow::{Result, ensure};
 
 use self::{
     load::Generator,
     outcome::{Figure, Outcome, Spread},
-    rabbitmq::RabbitMq,
     work::{Load, WORKS, Work},
 };
 use crate::{
     cargo,
     cluster::{BENCH_PORT_OFFSET as PORT_OFFSET, Cluster, ClusterSpec, NODES},
     paths,
+    rabbitmq::RabbitMq,
 };
 
 /// The value of `--against` that has the task start the other broker.
 const RABBITMQ: &str = "rabbitmq";
+/// The offset of the ports of the cluster that runs `--against-binary`.
+const OTHER_PORT_OFFSET: u16 = PORT_OFFSET + 20;
 
 /// What to measure, and against what.
 #[derive(Clone, Debug, clap::Args)]
 pub struct BenchArgs {
     /// Another broker to run the same works on, such as amqp://guest:guest@127.0.0.1:7672; several nodes with commas.
-    /// Alone, or with `rabbitmq`: three nodes of RabbitMQ, which are started from Debian's package
+    /// Alone, or with `rabbitmq`: three nodes of RabbitMQ 4 from conda-forge, or from the installation in RABBITMQ_HOME
     #[arg(long, value_name = "URI[,URI...]", num_args = 0..=1, default_missing_value = RABBITMQ)]
     against: Option<String>,
     /// Processes of the other broker, for its CPU time
     #[arg(long, value_delimiter = ',', value_name = "PID[,PID...]", requires = "against")]
     against_pids: Vec<u32>,
+    /// Another build of Quorate to run the same works on, such as an earlier version
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["against", "tls", "asked", "senders", "replay"])]
+    against_binary: Option<PathBuf>,
+    /// Measure the build that users get, which takes long to compile, instead of that of the local cluster
+    #[arg(long)]
+    dist: bool,
     /// Measure clients with TLS beside clients without, on the same cluster, whose nodes have TLS between them
     #[arg(long, conflicts_with = "against")]
     tls: bool,
@@ -67,7 +77,7 @@ pub struct BenchArgs {
     /// Only works whose name contains this; may be given several times
     #[arg(long, value_name = "TEXT")]
     only: Vec<String>,
-    /// Write the figures into docs/reference/performance.md, with a plot
+    /// Write the figures into docs/reference/performance.md, with a plot; implies --dist
     #[arg(long, requires = "against", conflicts_with = "only")]
     write: bool,
 }
@@ -112,7 +122,7 @@ impl Series {
 /// When a run fails or loses a message, or the machine does not show how much CPU time and disk processes use.
 pub fn run(args: &BenchArgs) -> Result<()> {
     let root = paths::root()?;
-    let binary = cargo::build_broker(&root)?;
+    let binary = if args.dist || args.write { cargo::build_dist(&root) } else { cargo::build_broker(&root) }?;
     if let Some(messages) = args.replay {
         return replay::run(&root, &binary, args, messages.get());
     }
@@ -124,8 +134,11 @@ pub fn run(args: &BenchArgs) -> Result<()> {
     }
     let cluster = Cluster::new(ClusterSpec::beside(&root, "bench", PORT_OFFSET));
     let mut comparison = String::new();
-    let result = compare(&cluster, &binary, args, &mut series, &mut comparison)
+    let other = Cluster::new(ClusterSpec::beside(&root, "bench-other", OTHER_PORT_OFFSET));
+    let result = compare(&cluster, &other, &binary, args, &mut series, &mut comparison)
+        .and_then(|()| other.clean())
         .and_then(|()| measure_alone(&cluster, &binary, args, &mut series));
+    other.clean()?;
     end(&cluster, &result)?;
     // What was measured before a failure is still worth seeing.
     println!("\n{}", table::render(&series, &comparison));
@@ -145,6 +158,7 @@ fn end(cluster: &Cluster, result: &Result<()>) -> Result<()> {
 /// Runs the loads that any broker can take, and names the brokers in `comparison`.
 fn compare(
     cluster: &Cluster,
+    other: &Cluster,
     binary: &Path,
     args: &BenchArgs,
     series: &mut [Series],
@@ -157,9 +171,11 @@ fn compare(
         (Broker { uris: cluster.spec().secure_uris().join(","), ..named("TLS") }, Some(named("plain")))
     } else if args.asked.is_some() {
         (Broker { asked: args.asked, ..named("asked") }, Some(named("left alone")))
+    } else if let Some(binary) = &args.against_binary {
+        (own, Some(Broker::found_other(other, binary)?))
     } else {
         let given = args.against.clone().map(|uris| Broker::other("other", uris, args.against_pids.clone()));
-        (own, rabbitmq.as_ref().map(RabbitMq::broker).or(given))
+        (own, rabbitmq.as_ref().map(Broker::rabbitmq).transpose()?.or(given))
     };
     *comparison =
         theirs.as_ref().map_or_else(|| ours.name.clone(), |theirs| format!("{} : {}", ours.name, theirs.name));
@@ -204,10 +220,14 @@ fn measure_alone(cluster: &Cluster, binary: &Path, args: &BenchArgs, series: &mu
         println!("\n{}", one.work.name);
         for round in 0..args.rounds {
             one.ours.push(Broker::found(cluster, binary, args.tls)?.measure(cluster, one.work, args.seconds)?);
+            if let Some(other) = &args.against_binary {
+                one.theirs.push(Broker::found_other(cluster, other)?.measure(cluster, one.work, args.seconds)?);
+            }
             // RabbitMQ takes minutes for one round of these, and longer for the 10,000 queues of the other loads.
             if round == 0 && matches!(one.work.load, Load::Agents(_)) {
                 cluster.down()?;
-                let measure = |rabbitmq: RabbitMq| rabbitmq.broker().measure(cluster, one.work, args.seconds);
+                let measure =
+                    |rabbitmq: RabbitMq| Broker::rabbitmq(&rabbitmq)?.measure(cluster, one.work, args.seconds);
                 match start_rabbitmq(cluster, args)?.map(measure).transpose() {
                     Ok(outcome) => one.theirs.extend(outcome),
                     Err(error) => println!("  RabbitMQ: {error:#}"),
@@ -219,7 +239,7 @@ fn measure_alone(cluster: &Cluster, binary: &Path, args: &BenchArgs, series: &mu
 }
 
 fn start_rabbitmq(cluster: &Cluster, args: &BenchArgs) -> Result<Option<RabbitMq>> {
-    let start = || RabbitMq::start(cluster.spec().folder.with_file_name("bench-rabbitmq"));
+    let start = || RabbitMq::start(cluster.spec().folder.with_file_name("bench-rabbitmq"), false);
     (args.against.as_deref() == Some(RABBITMQ)).then(start).transpose()
 }
 
@@ -235,6 +255,15 @@ impl Broker {
         ensure!(pids.len() == NODES, "a node has ended");
         let http = cluster.spec().nodes().into_iter().map(|node| node.http).collect();
         Ok(Broker { http, ..Broker::other("Quorate", cluster.spec().uris().join(","), pids) })
+    }
+
+    /// Founds a cluster anew with the binary of `--against-binary`.
+    fn found_other(cluster: &Cluster, binary: &Path) -> Result<Self> {
+        Ok(Broker { name: "other".to_owned(), ..Broker::found(cluster, binary, false)? })
+    }
+
+    fn rabbitmq(cluster: &RabbitMq) -> Result<Self> {
+        Ok(Broker::other(&cluster.name()?, cluster.uris().join(","), cluster.pids()))
     }
 
     /// A broker that is known by AMQP and its processes alone.

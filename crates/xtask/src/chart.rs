@@ -31,19 +31,23 @@ pub fn run(args: &ChartArgs) -> Result<()> {
     shell::run(&mut tests(&root, &["pods"])?)
 }
 
-/// Runs the part that every change must pass: all renderings, and some scenarios with pods. Where Helm cannot be had, it
-/// says so and passes.
+/// Runs the part that every change must pass, with the binaries that are built: all renderings, and some scenarios with
+/// pods.
 ///
 /// # Errors
 /// When a test fails.
 pub fn bounded(root: &Path) -> Result<()> {
-    cargo::build(root, &[cargo::BROKER, TESTS])?;
+    with_helm(root, &["render"])?;
+    with_helm(root, &["pods", "--quick"])
+}
+
+/// Runs the tests' binary with these arguments, or reports a skip if Helm cannot be installed.
+pub(crate) fn with_helm(root: &Path, arguments: &[&str]) -> Result<()> {
     if let Err(error) = shell::quiet(&mut tests(root, &["helm"])?) {
         println!("skipped: {}", reason(&format!("{error:#}")));
         return Ok(());
     }
-    shell::run(&mut tests(root, &["render"])?)?;
-    shell::run(&mut tests(root, &["pods", "--quick"])?)
+    shell::run(&mut tests(root, arguments)?)
 }
 
 fn tests(root: &Path, arguments: &[&str]) -> Result<Command> {

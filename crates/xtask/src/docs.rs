@@ -8,7 +8,7 @@ use crate::{cargo, paths, rocksdb, shell};
 
 /// The arguments that make cargo run the tests that compare the tables with the code. They can write the tables too:
 /// only the product knows its metrics and routes, and this crate depends on none of it.
-const TESTS: [&str; 5] = ["test", "--release", "--workspace", "--lib", "reference::"];
+const TESTS: [&str; 2] = ["--lib", "reference::the_page_of"];
 /// The variable that tells these tests to write the tables instead of comparing them.
 const WRITES: &str = "WRITE_REFERENCE";
 
@@ -27,5 +27,5 @@ pub fn run() -> Result<()> {
 /// # Errors
 /// As [`run`].
 pub fn write(root: &Path) -> Result<()> {
-    shell::run(cargo::command(root, &TESTS)?.env(WRITES, "1"))
+    shell::run(cargo::for_tests(root, "test")?.args(TESTS).env(WRITES, "1"))
 }

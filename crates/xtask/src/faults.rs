@@ -42,20 +42,34 @@ pub struct FaultsArgs {
     tls: bool,
 }
 
-/// How long each scenario makes faults when it is a step of the tests. Unit: seconds.
+/// How long each scenario makes faults in `cargo xtask test`. Unit: seconds.
 const TEST_SECONDS: u64 = 6;
+/// The same in `cargo xtask test --full`, long enough for every round of a scenario. Unit: seconds.
+const FULL_SECONDS: u64 = 25;
 /// The seed of the tests, always the same: a change must not fail for a bug that was there before it.
 const TEST_SEED: u64 = 1;
 
-/// Runs the part that every change must pass: some scenarios, a few seconds each. The time without confirms is reported
-/// and not judged, since the tests of a change may share their machine.
+/// Runs the part that every change must pass, with the binaries that are built: some scenarios, a few seconds each. The
+/// time without confirms is reported and not judged, since other tests share the machine.
 ///
 /// # Errors
 /// When a guarantee does not hold, or a scenario cannot be run.
 pub fn bounded() -> Result<()> {
-    let bounded =
-        FaultsArgs { seed: TEST_SEED, seconds: TEST_SECONDS, quick: true, untimed: true, ..FaultsArgs::default() };
-    run(&bounded)
+    start(&paths::root()?, &FaultsArgs { quick: true, ..untimed() })
+}
+
+/// Runs the rolling upgrade from this binary as [`bounded`] runs its scenarios.
+pub(crate) fn upgrade(root: &Path, old_binary: PathBuf) -> Result<()> {
+    start(root, &FaultsArgs { scenario: Some("S21-upgrade".to_owned()), old_binary: Some(old_binary), ..untimed() })
+}
+
+/// Runs all scenarios with their time bounds, with the binaries that are built.
+pub(crate) fn full(root: &Path, old_binary: PathBuf) -> Result<()> {
+    start(root, &FaultsArgs { seconds: FULL_SECONDS, untimed: false, old_binary: Some(old_binary), ..untimed() })
+}
+
+fn untimed() -> FaultsArgs {
+    FaultsArgs { seed: TEST_SEED, seconds: TEST_SECONDS, untimed: true, ..FaultsArgs::default() }
 }
 
 /// Runs the tests of the library that makes system calls fail.
@@ -73,10 +87,14 @@ pub fn test_shim(root: &Path) -> Result<()> {
 pub fn run(args: &FaultsArgs) -> Result<()> {
     let root = paths::root()?;
     cargo::build(&root, &[cargo::BROKER, "faults"])?;
-    let broker = cargo::binary(cargo::BROKER)?;
-    cargo::run(&root, &["build", "--release", "--locked", "--manifest-path", SHIM])?;
+    start(&root, args)
+}
+
+fn start(root: &Path, args: &FaultsArgs) -> Result<()> {
+    cargo::run(root, &["build", "--release", "--locked", "--manifest-path", SHIM])?;
+    let (broker, shim) = (cargo::binary(cargo::BROKER)?, paths::target()?.join("release/libshim.so"));
     let mut command = Command::new(cargo::binary("faults")?);
-    command.current_dir(root).arg("--broker").arg(broker).arg("--shim").arg(cargo::binary("libshim.so")?);
+    command.current_dir(root).arg("--broker").arg(broker).arg("--shim").arg(shim);
     command.args(["--seed", &args.seed.to_string(), "--seconds", &args.seconds.to_string()]);
     if let Some(scenario) = &args.scenario {
         command.args(["--scenario", scenario]);

@@ -13,14 +13,14 @@ use std::{
 use anyhow::{Context, Result, bail};
 use clap::Args;
 
-use crate::{cargo, paths, shell};
+use crate::{cargo, paths, rocksdb, shell};
 
-/// The manifest of the fuzz targets, which are a workspace of their own.
+/// The manifest of the fuzz targets.
 pub const MANIFEST: &str = "cluster-tests/fuzz/Cargo.toml";
 const BINARIES: &str = "cluster-tests/fuzz/fuzz_targets";
 const CORPUS: &str = "cluster-tests/fuzz/corpus";
-/// How long each target runs as a step of the tests. Unit: seconds.
-const TEST_SECONDS: u64 = 3;
+/// How long each target runs in `cargo xtask test --full`. Unit: seconds.
+const TEST_SECONDS: u64 = 10;
 /// The seed of the tests, always the same: a change must not fail for a bug that was there before it.
 const TEST_SEED: u32 = 1;
 /// The seed that makes libFuzzer draw one of its own.
@@ -78,13 +78,12 @@ pub fn run(args: &FuzzArgs) -> Result<()> {
     nightly.run(&root, &targets, &paths::cache()?.join("fuzz").join("corpus"), args.seconds, BY_CHANCE)
 }
 
-/// Runs the part that every change must pass: the corpora, and a few seconds of each target, from the same start on
-/// every machine.
+/// Runs libFuzzer for some seconds on each target, from the same start on every machine. The corpora are replayed by
+/// the unit tests.
 ///
 /// # Errors
 /// When the build fails, or an input breaks a target.
 pub fn bounded(root: &Path) -> Result<()> {
-    replay(root)?;
     let Some(nightly) = Nightly::find()? else { return Ok(()) };
     let targets = targets(root)?;
     nightly.build(root, &targets)?;
@@ -97,7 +96,8 @@ pub fn bounded(root: &Path) -> Result<()> {
 
 /// Runs the targets on every file of the corpora, and on changed copies of it, with the usual compiler.
 fn replay(root: &Path) -> Result<()> {
-    cargo::run(root, &["test", "--release", "--locked", "--manifest-path", MANIFEST])
+    rocksdb::ensure(root)?;
+    shell::run(cargo::for_tests(root, "test")?.args(["--test", "replay"]))
 }
 
 /// The names of all targets.
@@ -123,21 +123,21 @@ impl Nightly {
         let list =
             shell::which("rustup").map(|rustup| shell::capture(Command::new(rustup).args(["toolchain", "list"])));
         let Some(host) = list.transpose()?.as_deref().and_then(host) else {
-            println!("no nightly compiler here (rustup toolchain install nightly): only the corpora are replayed");
+            println!("skipped: libFuzzer needs a nightly compiler (rustup toolchain install nightly)");
             return Ok(None);
         };
         Ok(Some(Nightly { host }))
     }
 
     fn build(&self, root: &Path, targets: &[String]) -> Result<()> {
-        let mut args = vec!["build", "--release", "--locked", "--manifest-path", MANIFEST, "--features", "libfuzzer"];
+        let mut args = vec!["build", "--profile", "fuzz", "--locked", "--package", "fuzz", "--features", "libfuzzer"];
         args.extend(["--target", &self.host]);
         args.extend(targets.iter().flat_map(|target| ["--bin", target]));
         shell::run(cargo::nightly(root, &args)?.env("RUSTFLAGS", FLAGS.join(" ")))
     }
 
     fn target(&self, name: &str) -> Result<Command> {
-        let mut command = Command::new(paths::target()?.join(&self.host).join("release").join(name));
+        let mut command = Command::new(paths::target()?.join(&self.host).join("fuzz").join(name));
         // Nothing here can leak but what is meant to live as long as the process.
         command.env("ASAN_OPTIONS", "detect_leaks=0").arg(format!("-timeout={INPUT_SECONDS_MAX}"));
         Ok(command)
@@ -161,7 +161,7 @@ impl Nightly {
             let output = output.with_context(|| format!("cannot run the target {target}"))?;
             let text = String::from_utf8_lossy(&output.stderr);
             if output.status.success() {
-                println!("{target}: {}", summary(&text).unwrap_or_default());
+                println!("ok - {target}: {}", summary(&text).unwrap_or_default());
                 continue;
             }
             let lines: Vec<&str> = text.lines().collect();

@@ -1,55 +1,37 @@
-//! An HTTP client for nodes of a local cluster, which can do a GET over HTTP/1.0 and nothing more.
+//! GET requests to the nodes of a local cluster.
 
-use std::{
-    io::{Read, Write},
-    net::{SocketAddr, TcpStream},
-    time::Duration,
-};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
+use ureq::Agent;
 
-/// How long connecting and each read may take: long enough for a busy node, short enough for a person who waits.
+/// How long a node may take to accept the connection, and again to begin its response.
 const TIMEOUT: Duration = Duration::from_secs(3);
+/// How long the body may take. That of the metrics is large with many queues.
+const BODY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Sends `GET path` to an address; returns status code and body.
+/// Requests `path` from `address` (`host:port`), and returns the status and the body.
 ///
 /// # Errors
-/// When nothing listens there, or what listens does not speak HTTP.
+/// When there is no HTTP response in time.
 pub fn get(address: &str, path: &str) -> Result<(u16, String)> {
     get_with(address, path, &[])
 }
 
-/// As [`get`], with more lines in the request's head, such as `Authorization: ...`.
+/// Does the same as [`get`] with more headers, each written as `Name: value`.
 ///
 /// # Errors
 /// As [`get`].
 pub fn get_with(address: &str, path: &str, headers: &[&str]) -> Result<(u16, String)> {
-    let socket: SocketAddr = address.parse().with_context(|| format!("{address} is not an address"))?;
-    let mut stream = TcpStream::connect_timeout(&socket, TIMEOUT)?;
-    stream.set_read_timeout(Some(TIMEOUT))?;
-    stream.set_write_timeout(Some(TIMEOUT))?;
-    let headers = headers.iter().map(|line| format!("{line}\r\n")).collect::<String>();
-    stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: {address}\r\n{headers}\r\n").as_bytes())?;
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer)?;
-    parse(&String::from_utf8_lossy(&answer)).with_context(|| format!("{address}{path} did not answer in HTTP"))
-}
-
-/// Reads an answer. It ends with the connection and is not chunked, since the request asked for HTTP/1.0.
-fn parse(answer: &str) -> Option<(u16, String)> {
-    let (head, body) = answer.split_once("\r\n\r\n")?;
-    let status = head.strip_prefix("HTTP/1.")?.split_ascii_whitespace().nth(1)?.parse().ok()?;
-    Some((status, body.to_owned()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn status_and_body_are_read_and_anything_else_is_refused() {
-        assert_eq!(parse("HTTP/1.1 503 No\r\nA: b\r\n\r\nnot yet"), Some((503, "not yet".to_owned())));
-        assert_eq!(parse("AMQP\0\0\u{9}\u{1}"), None);
-        assert_eq!(parse("HTTP/1.1 200 OK\r\n"), None);
+    let config = Agent::config_builder().proxy(None).http_status_as_error(false).max_redirects(0);
+    let config = config.timeout_connect(Some(TIMEOUT)).timeout_recv_response(Some(TIMEOUT));
+    let agent = config.timeout_recv_body(Some(BODY_TIMEOUT)).build().new_agent();
+    let mut request = agent.get(format!("http://{address}{path}"));
+    for header in headers {
+        let (name, value) = header.split_once(": ").with_context(|| format!("{header} is not a header"))?;
+        request = request.header(name, value);
     }
+    let mut response = request.call().with_context(|| format!("GET {address}{path} failed"))?;
+    let body = response.body_mut().with_config().lossy_utf8(true).read_to_string();
+    Ok((response.status().as_u16(), body.with_context(|| format!("cannot read the body of {address}{path}"))?))
 }

@@ -50,7 +50,7 @@ pub fn run(args: &ImageArgs) -> Result<()> {
 }
 
 /// Builds the broker for a processor as a program that needs no library of the system it runs on; returns the path of a
-/// copy without symbols.
+/// copy without symbols. They are beside it in `quorate.debug`.
 ///
 /// # Errors
 /// When the build fails, or this machine cannot build for that processor.
@@ -67,7 +67,7 @@ pub fn static_binary(root: &Path, arch: &str) -> Result<PathBuf> {
     fs::set_permissions(&linker, fs::Permissions::from_mode(0o755)).context("cannot make the linker executable")?;
     let linker = format!("linker={}", linker.display());
     let triple = format!("{arch}-unknown-linux-gnu");
-    let mut args = vec!["rustc", "--release", "--locked", "--package", cargo::BROKER, "--bin", cargo::BROKER];
+    let mut args = vec!["rustc", "--profile", "dist", "--locked", "--package", cargo::BROKER, "--bin", cargo::BROKER];
     if is_foreign {
         args.extend(["--target", &triple]);
     }
@@ -84,19 +84,29 @@ pub fn static_binary(root: &Path, arch: &str) -> Result<PathBuf> {
     shell::run(&mut build)?;
     // Cargo has put it where the next build puts one that is not static.
     let (built, binary) = (folder.join("built"), folder.join(cargo::BROKER));
-    let made = if is_foreign {
-        paths::target()?.join(&triple).join("release").join(cargo::BROKER)
-    } else {
-        cargo::binary(cargo::BROKER)?
-    };
+    let made = paths::target()?.join(if is_foreign { &triple } else { "" }).join("dist").join(cargo::BROKER);
     fs::copy(&made, &built).with_context(|| format!("cannot copy {}", made.display()))?;
     if names_a_loader(&fs::read(&built)?) {
         bail!("another build has replaced the static binary; try again");
     }
-    let strip = if is_foreign { format!("{arch}-linux-gnu-strip") } else { "strip".to_owned() };
-    shell::quiet(Command::new(strip).arg("--remove-section=.comment").arg(&built).arg("-o").arg(&binary))?;
+    let objcopy = if is_foreign { format!("{arch}-linux-gnu-objcopy") } else { "objcopy".to_owned() };
+    split_symbols(&objcopy, &built, &binary)?;
     fs::remove_file(&built).context("cannot remove the binary with its symbols")?;
     Ok(binary)
+}
+
+/// Returns the file with the symbols of a binary from [`static_binary`].
+pub(crate) fn symbols(binary: &Path) -> PathBuf {
+    binary.with_extension("debug")
+}
+
+/// Writes `built` to `binary` without its symbols, and those to a file that debuggers and profilers find beside it.
+fn split_symbols(objcopy: &str, built: &Path, binary: &Path) -> Result<()> {
+    let symbols = symbols(binary);
+    shell::quiet(Command::new(objcopy).arg("--only-keep-debug").arg(built).arg(&symbols))?;
+    let mut strip = Command::new(objcopy);
+    strip.args(["--strip-all", "--remove-section=.comment", "--add-gnu-debuglink"]).arg(symbols);
+    shell::quiet(strip.arg(built).arg(binary))
 }
 
 /// Installs the compilers for another processor.
@@ -113,7 +123,7 @@ fn install_compilers(arch: &str) -> Result<()> {
 /// # Errors
 /// When the program cannot be built.
 pub fn packaging(root: &Path, what: &str, binary: &Path, to: &Path) -> Result<Command> {
-    cargo::run(root, &["build", "--release", "--locked", "--package", "packaging"])?;
+    cargo::build(root, &["packaging"])?;
     let mut command = Command::new(cargo::binary("packaging")?);
     command.current_dir(root).arg(what).arg("--binary").arg(binary).arg("--to").arg(to);
     // Sources from elsewhere than a clone have no commit.
@@ -132,6 +142,17 @@ fn names_a_loader(program: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_binary_runs_without_its_symbols_which_are_kept_beside_it() {
+        let folder = tempfile::tempdir().unwrap();
+        let binary = folder.path().join("quorate");
+        split_symbols("objcopy", &env::current_exe().unwrap(), &binary).unwrap();
+        shell::quiet(Command::new(&binary).arg("--list")).unwrap();
+        let names = |file: &Path| Command::new("nm").arg(file).output().unwrap().stdout;
+        assert!(names(&binary).is_empty());
+        assert!(String::from_utf8_lossy(&names(&folder.path().join("quorate.debug"))).contains("split_symbols"));
+    }
 
     #[test]
     fn this_test_needs_a_loader_and_a_text_does_not() {

@@ -3,14 +3,15 @@
 //! Only Debian and its relatives are changed, with `apt-get`; elsewhere the task says what to install.
 
 use std::{
-    env, fs,
+    env,
+    fs::{self, File},
     path::{Path, PathBuf},
     process::Command,
 };
 
 use anyhow::{Context, Result, bail};
 
-use crate::shell;
+use crate::{paths, shell};
 
 /// The folders in which some systems keep libclang.
 const LIBCLANG_FOLDERS: [&str; 9] = [
@@ -58,6 +59,11 @@ pub fn install(packages: &[&str]) -> Result<()> {
         bail!("please install (names as in Debian): {names}");
     }
     println!("installing {names}");
+    // Tests that run in parallel install packages too, and apt-get fails while another runs.
+    let cache = paths::cache()?;
+    fs::create_dir_all(&cache).with_context(|| format!("cannot make {}", cache.display()))?;
+    let lock = File::create(cache.join("apt.lock")).context("cannot create the lock file for apt-get")?;
+    lock.lock().context("cannot wait for another apt-get")?;
     let apt = |args: &[&str]| {
         let mut command = if root { Command::new("apt-get") } else { Command::new("sudo") };
         if !root {

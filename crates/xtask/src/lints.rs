@@ -1,15 +1,19 @@
-//! Format and lints of every workspace of the checkout: the product's, and those of the tests that need other settings.
+//! Format and lints of the workspace, and of the fault injection library, which is a workspace of its own.
 //!
 //! `verify`, `fix` and `test` all use the functions here, so that they check and repair the same files.
 
-use std::path::Path;
+use std::{
+    io::{BufRead, BufReader},
+    path::Path,
+    process::Stdio,
+};
 
-use anyhow::Result;
+use anyhow::{Context, Result, ensure};
 
-use crate::{cargo, faults, fuzz, sim};
+use crate::{cargo, faults};
 
 /// The workspaces of the checkout.
-const MANIFESTS: [&str; 4] = ["Cargo.toml", sim::MANIFEST, fuzz::MANIFEST, faults::SHIM];
+const MANIFESTS: [&str; 2] = ["Cargo.toml", faults::SHIM];
 
 /// Checks the format.
 ///
@@ -29,12 +33,26 @@ pub fn format(root: &Path) -> Result<()> {
     MANIFESTS.iter().try_for_each(|manifest| cargo::run(root, &["fmt", "--all", "--manifest-path", manifest]))
 }
 
-/// Runs clippy on all code, with warnings as errors.
+/// Compiles all code for the tests, and fails if rustc or clippy warns.
 ///
 /// # Errors
-/// When there is a warning.
+/// When there is a warning, or clippy is not installed.
 pub fn check(root: &Path) -> Result<()> {
-    clippy(root, &["--", "-D", "warnings"])
+    ensure!(cargo::has_clippy(), "clippy is not installed: rustup component add clippy");
+    // Warnings are not denied, so that one run shows them all. Cargo repeats those of crates that it does not rebuild.
+    let mut build = cargo::for_tests(root, "build")?;
+    build.args(["--all-targets", "--color", "never"]).stderr(Stdio::piped());
+    let mut build = build.spawn().context("cannot start cargo")?;
+    let mut has_warnings = false;
+    for line in BufReader::new(build.stderr.take().context("cargo has no output")?).lines() {
+        let line = line?;
+        has_warnings |= counts_warnings(&line);
+        println!("{line}");
+    }
+    ensure!(build.wait()?.success(), "the code does not compile");
+    ensure!(!has_warnings, "there are warnings; `cargo xtask fix` repairs some of them");
+    let shim = ["clippy", "--release", "--locked", "--manifest-path", faults::SHIM, "--all-targets"];
+    cargo::run(root, &[&shim[..], &["--", "-D", "warnings"]].concat())
 }
 
 /// Applies what clippy suggests.
@@ -42,12 +60,24 @@ pub fn check(root: &Path) -> Result<()> {
 /// # Errors
 /// When something does not compile.
 pub fn fix(root: &Path) -> Result<()> {
-    clippy(root, &["--fix", "--allow-dirty", "--allow-staged"])
+    let fix = ["clippy", "--all-targets", "--fix", "--allow-dirty", "--allow-staged"];
+    cargo::run(root, &[&fix, cargo::TEST_PACKAGES].concat())?;
+    cargo::run(root, &[&fix[..], &["--release", "--locked", "--manifest-path", faults::SHIM]].concat())
 }
 
-fn clippy(root: &Path, more: &[&str]) -> Result<()> {
-    MANIFESTS.iter().try_for_each(|manifest| {
-        let all = ["clippy", "--release", "--locked", "--manifest-path", manifest, "--workspace", "--all-targets"];
-        cargo::run(root, &[&all, more].concat())
-    })
+/// Returns whether this is the line in which cargo sums up a crate's warnings.
+fn counts_warnings(line: &str) -> bool {
+    line.starts_with("warning: `") && line.contains(") generated ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warnings_about_code_count_and_those_about_the_network_do_not() {
+        assert!(counts_warnings("warning: `queue` (lib test) generated 1 warning (1 duplicate)"));
+        assert!(counts_warnings("warning: `page` (build script) generated 2 warnings"));
+        assert!(!counts_warnings("warning: spurious network error (3 tries remaining): [28] Timeout was reached"));
+    }
 }

@@ -21,8 +21,8 @@ enum Task {
     Image(image::ImageArgs),
     /// Packages with a static binary: .deb, .rpm and an archive
     Package(package::PackageArgs),
-    /// Everything a change must pass
-    Test,
+    /// Everything a change must pass; with --full, everything a release must pass
+    Test(test::TestArgs),
     /// Formatting, lints, tidiness, documentation; changes nothing
     Verify,
     /// Writes generated code, formats, applies what clippy suggests
@@ -53,7 +53,7 @@ fn main() -> ExitCode {
         Task::Install(args) => onto_path::run(args),
         Task::Image(args) => image::run(&args),
         Task::Package(args) => package::run(&args),
-        Task::Test => test::run(),
+        Task::Test(args) => test::run_with(&args),
         Task::Verify => verify::run(),
         Task::Fix => fix::run(),
         Task::Docs => docs::run(),

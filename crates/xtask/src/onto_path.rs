@@ -2,7 +2,7 @@
 //! library that is already built.
 
 use std::{
-    env, fs,
+    env,
     path::{Path, PathBuf},
 };
 
@@ -23,7 +23,7 @@ pub struct InstallArgs {
 /// # Errors
 /// When the build fails, or the folder cannot be written to.
 pub fn run(args: InstallArgs) -> Result<()> {
-    let binary = cargo::build_broker(&paths::root()?)?;
+    let binary = cargo::build_dist(&paths::root()?)?;
     let folder = args.to.map_or_else(standard, Ok)?;
     let file = put(&binary, &folder)?;
     println!("{} is there: {} server", file.display(), cargo::BROKER);
@@ -43,15 +43,15 @@ fn standard() -> Result<PathBuf> {
 
 /// Copies the binary to the folder. It replaces an earlier one even while that runs.
 fn put(binary: &Path, folder: &Path) -> Result<PathBuf> {
-    fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
-    let (file, fresh) = (folder.join(cargo::BROKER), folder.join(format!(".{}.new", cargo::BROKER)));
-    fs::copy(binary, &fresh).with_context(|| format!("cannot write {}", fresh.display()))?;
-    fs::rename(&fresh, &file).with_context(|| format!("cannot write {}", file.display()))?;
+    let file = folder.join(cargo::BROKER);
+    cargo::copy_executable(binary, &file)?;
     Ok(file)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

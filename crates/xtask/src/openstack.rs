@@ -18,16 +18,24 @@ use crate::{
 
 /// The offset of the cluster's ports from the standard ones.
 const PORT_OFFSET: u16 = 3200;
+/// The default number of nova-compute processes.
+const COMPUTES: u8 = 3;
 
 /// The size and the settings of the cloud.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct OpenStackArgs {
     /// Processes of nova-compute, with the fake driver
-    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..))]
+    #[arg(long, default_value_t = COMPUTES, value_parser = clap::value_parser!(u8).range(1..))]
     computes: u8,
     /// Use the bare defaults of oslo.messaging, in place of quorum queues and streams
     #[arg(long)]
     defaults: bool,
+}
+
+impl Default for OpenStackArgs {
+    fn default() -> Self {
+        OpenStackArgs { computes: COMPUTES, defaults: false }
+    }
 }
 
 /// Installs OpenStack from PyPI, runs both works, and prints calls, failures and the longest wait.

@@ -1,17 +1,11 @@
 //! `cargo xtask package`: packages with a static binary, for any distribution. What they have in them is decided in
 //! `crates/packaging`.
 
-use std::{
-    env,
-    path::{Path, PathBuf},
-};
+use std::{env, fs, path::PathBuf};
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 
-use crate::{cargo, image, paths, shell};
-
-/// The version of cargo-deb, which makes the package for Debian.
-const CARGO_DEB: &str = "3.8.0";
+use crate::{cargo, image, paths, shell, tools};
 
 /// What to make.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -34,7 +28,7 @@ pub struct PackageArgs {
 pub fn run(args: &PackageArgs) -> Result<()> {
     let root = paths::root()?;
     let folder = args.to.clone().unwrap_or_else(|| root.join("target/package"));
-    let cargo_deb = cargo_deb(&root)?;
+    let cargo_deb = tools::DEB.program(&root)?;
     let binary = image::static_binary(&root, env::consts::ARCH)?;
     let what = if args.is_trial { "try" } else { "package" };
     let mut command = image::packaging(&root, what, &binary, &folder)?;
@@ -42,18 +36,11 @@ pub fn run(args: &PackageArgs) -> Result<()> {
     if let Some(version) = &args.as_version {
         command.args(["--version", version]);
     }
-    shell::run(&mut command)
-}
-
-/// Installs cargo-deb in the cache folder, once for all clones; returns its path.
-fn cargo_deb(root: &Path) -> Result<PathBuf> {
-    let folder = paths::cache()?.join("tools").join(format!("cargo-deb-{CARGO_DEB}"));
-    let program = folder.join("bin/cargo-deb");
-    if !program.is_file() {
-        println!("installing cargo-deb, once on this machine");
-        let mut install =
-            cargo::command(root, &["install", "cargo-deb", "--locked", "--version", CARGO_DEB, "--root"])?;
-        shell::run(install.arg(&folder))?;
+    shell::run(&mut command)?;
+    if !args.is_trial {
+        let symbols = image::symbols(&folder.join(cargo::BROKER));
+        fs::copy(image::symbols(&binary), &symbols).with_context(|| format!("cannot write {}", symbols.display()))?;
+        println!("{}", symbols.display());
     }
-    Ok(program)
+    Ok(())
 }

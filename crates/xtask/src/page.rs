@@ -25,7 +25,8 @@ pub fn check(root: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Drives the page of a three-node cluster in Chromium, which is installed where that is possible.
+/// Drives the page of a three-node cluster in Chromium, which is installed where that is possible. The broker must be
+/// built.
 ///
 /// # Errors
 /// When a test fails.
@@ -36,7 +37,6 @@ pub fn browser(root: &Path) -> Result<()> {
     {
         println!("Chromium is not here and cannot be installed: {error:#}");
     }
-    cargo::build(root, &[cargo::BROKER])?;
     let broker = cargo::binary(cargo::BROKER)?;
     shell::run(npm(&folder).args(["run", "--silent", "browser", "--", "--broker"]).arg(broker))
 }

@@ -49,6 +49,13 @@ pub fn quiet(command: &mut Command) -> Result<()> {
     Ok(())
 }
 
+/// Prepares a program that gets only the CPU time that others leave, such as a build beside tests with timeouts.
+pub fn low_priority(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new("nice");
+    command.args(["-n", "19"]).arg(program);
+    command
+}
+
 /// Looks for a program in the folders of `PATH`, as a shell does.
 pub fn which(program: &str) -> Option<PathBuf> {
     let path = env::var_os("PATH")?;

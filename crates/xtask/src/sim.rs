@@ -8,14 +8,16 @@ use clap::Args;
 
 use crate::{cargo, paths, shell};
 
-/// The manifest of the simulation, which is a workspace of its own.
+/// The manifest of the simulation.
 pub const MANIFEST: &str = "cluster-tests/sim/Cargo.toml";
 /// The page with the table of deliberate bugs and the seeds that find them.
 const TABLE: &str = "docs/dev/TESTING.md";
-/// How long the simulation runs seeds when it is a step of the tests. Unit: seconds.
-const TEST_SECONDS: &str = "60";
+/// Number of seeds of `cargo xtask test`. Sixteen consecutive seeds cover every kind of plan.
+const TEST_SEEDS: &str = "16";
+/// Number of seeds of `cargo xtask test --full`.
+const FULL_SEEDS: &str = "512";
 /// Number of seeds that a step of the tests runs twice, to compare the traces.
-const TWICE: &str = "3";
+const TWICE: &str = "2";
 
 /// What to run.
 #[derive(Debug, Args)]
@@ -70,20 +72,27 @@ pub fn run(args: &SimArgs) -> Result<()> {
     shell::run(&mut sim)
 }
 
-/// Runs the part that every change must pass: some seeds twice, as many as fit into a minute once, and the deliberate
-/// bugs.
+/// Runs the part that every change must pass, with the unoptimised binary of the tests' build: some seeds twice, one of
+/// each kind of plan, and the deliberate bugs.
 ///
 /// # Errors
-/// When the build fails, or a run breaks an invariant.
+/// When the simulation is not built, or a run breaks an invariant.
 pub fn bounded(root: &Path) -> Result<()> {
-    build(root)?;
-    shell::run(sim()?.args(["batch", "--twice", "--seeds", TWICE]))?;
-    shell::run(sim()?.args(["batch", "--seeds", "1000000", "--seconds", TEST_SECONDS]))?;
+    shell::run(sim()?.args(["batch", "--twice", "--seeds", TWICE, "--jobs", "1"]))?;
+    shell::run(sim()?.args(["batch", "--seeds", TEST_SEEDS, "--jobs", "1"]))?;
     mutations(root)
 }
 
+/// Builds the optimised simulation, and runs the seeds of a release.
+pub(crate) fn full(root: &Path) -> Result<()> {
+    build(root)?;
+    shell::run(sim()?.args(["batch", "--seeds", FULL_SEEDS]))
+}
+
+/// Builds the simulation optimised, with overflow checks and debug assertions.
 fn build(root: &Path) -> Result<()> {
-    cargo::run(root, &["build", "--release", "--locked", "--manifest-path", MANIFEST])
+    let checks = ["--config", "profile.dev.overflow-checks=true", "--config", "profile.dev.debug-assertions=true"];
+    cargo::run(root, &[&["build", "--bin", "sim"], cargo::TEST_PACKAGES, &checks].concat())
 }
 
 fn sim() -> Result<Command> {
@@ -107,7 +116,7 @@ fn mutations(root: &Path) -> Result<()> {
                  (cargo xtask sim --mutation {mutation} --seeds 100 looks for one)"
             );
         };
-        println!("{mutation}: {found}");
+        println!("ok - {mutation} is found: {found}");
     }
     Ok(())
 }

@@ -1,33 +1,68 @@
-//! `cargo xtask test`: runs everything that a change must pass, the cheapest steps first, and stops at the first that
-//! fails.
+//! `cargo xtask test`: runs everything that a change must pass, and ends with a table of the steps.
+//!
+//! `plan` lists the steps. Each runs in a process of its own (`runner`), whose output is logged and counted (`tally`).
 
-use std::{path::Path, process::Command, thread, time::Instant};
+mod plan;
+mod runner;
+mod summary;
+mod tally;
 
-use anyhow::{Context, Result};
+use std::{env, time::Instant};
 
-use crate::{cargo, chart, faults, fuzz, lints, page, paths, rocksdb, shell, sim, tidy};
+use anyhow::{Context, Result, ensure};
 
-/// Runs all steps.
+use self::runner::Runner;
+use crate::paths;
+
+/// Which tests to run.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct TestArgs {
+    /// Also run the slow tests that a release must pass, which takes hours
+    #[arg(long)]
+    full: bool,
+    /// Build, then run only the steps whose name contains this; may be given several times
+    #[arg(long, value_name = "TEXT")]
+    only: Vec<String>,
+    /// Run this step in this process, without building first
+    #[arg(long, hide = true)]
+    step: Option<String>,
+}
+
+/// Runs all steps that a change must pass.
 ///
 /// # Errors
-/// When a step fails.
+/// As [`run_with`].
 pub fn run() -> Result<()> {
+    run_with(&TestArgs::default())
+}
+
+/// Runs the steps that the command line chooses. The run stops after a stage in which a step failed.
+///
+/// # Errors
+/// When a step fails, or with `CI=true` when a test is skipped because the machine lacks something.
+pub fn run_with(args: &TestArgs) -> Result<()> {
     let root = paths::root()?;
-    let begin = Instant::now();
-    step("format", || lints::check_format(&root))?;
-    step("tidy", || tidy::check(&root))?;
-    step("RocksDB", || rocksdb::ensure(&root))?;
-    step("lints", || lints::check(&root))?;
-    step("management page", || page::check(&root))?;
-    step("unit and property tests", || cargo::run(&root, &["test", "--release", "--workspace"]))?;
-    step("simulation and fuzzing, beside senders, logins and oslo.messaging", || side_by_side(&root))?;
-    step("faults", || faults::test_shim(&root).and_then(|()| faults::bounded()))?;
-    step("Helm chart", || chart::bounded(&root))?;
-    step("management page in a browser", || page::browser(&root))?;
-    step("stock clients, bad input and power loss against three nodes", || {
-        shell::run(conformance(&root)?.arg("--except=senders"))
-    })?;
-    println!("\nall steps passed in {:.0} s", begin.elapsed().as_secs_f64());
+    let stages = plan::stages(args.full);
+    if let Some(name) = &args.step {
+        let step = stages.into_iter().flatten().flatten().find(|step| step.name == *name);
+        return step.with_context(|| format!("there is no step \"{name}\""))?.run(&root);
+    }
+    let stages = plan::select(stages, &args.only)?;
+    let runner = Runner::new(root.join("target/test-logs"), args.full)?;
+    let (begin, mut outcomes) = (Instant::now(), Vec::new());
+    let planned = stages.iter().flatten().flatten().count();
+    for stage in &stages {
+        outcomes.extend(runner.run_stage(stage));
+        if outcomes.iter().any(|outcome| outcome.error.is_some()) {
+            break;
+        }
+    }
+    println!("{}", summary::render(&outcomes, planned, begin.elapsed()));
+    let failed: Vec<_> = outcomes.iter().filter(|outcome| outcome.error.is_some()).map(|one| &*one.name).collect();
+    ensure!(failed.is_empty(), "these steps failed: {}", failed.join("; "));
+    let is_complete = outcomes.iter().all(|outcome| outcome.tally.missing.is_empty());
+    let is_ci = env::var_os("CI").is_some_and(|value| value == "true");
+    ensure!(is_complete || !is_ci, "with CI=true no test may be skipped for lack of a tool or permission; see above");
     Ok(())
 }
 
@@ -41,30 +76,4 @@ pub fn step(name: &str, work: impl FnOnce() -> Result<()>) -> Result<()> {
     work().with_context(|| format!("the step \"{name}\" failed"))?;
     println!("== {name}: passed in {:.1} s", begin.elapsed().as_secs_f64());
     Ok(())
-}
-
-/// The tests of senders wait for most of their time. Work that needs no real clock takes the processors meanwhile.
-fn side_by_side(root: &Path) -> Result<()> {
-    let mut senders = conformance(root)?;
-    thread::scope(|scope| {
-        let computing = scope.spawn(|| {
-            // On Linux this holds for the thread and the programs that it starts, elsewhere for the whole process.
-            if cfg!(target_os = "linux") {
-                rustix::process::nice(19)?;
-            }
-            step("simulation", || sim::bounded(root))?;
-            step("fuzzing", || fuzz::bounded(root))
-        });
-        let waiting = shell::run(senders.arg("--only=senders"));
-        computing.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)).and(waiting)
-    })
-}
-
-/// Builds the conformance tests, which start a cluster of their own and end with the line `N passed, N failed`.
-fn conformance(root: &Path) -> Result<Command> {
-    cargo::build(root, &[cargo::BROKER, "conformance"])?;
-    let broker = cargo::binary(cargo::BROKER)?;
-    let mut command = Command::new(cargo::binary("conformance")?);
-    command.current_dir(root).arg("--broker").arg(broker);
-    Ok(command)
 }

@@ -3,6 +3,7 @@
 //! Each rule is a function from the files to findings, which are lines of text. Long files are printed and are not a
 //! finding.
 
+mod builds;
 mod decisions;
 mod layers;
 mod logs;
@@ -44,6 +45,7 @@ pub fn check(root: &Path) -> Result<()> {
         }
     }
     let mut findings = layers::check(root)?;
+    findings.extend(builds::check(root)?);
     findings.extend(sources.iter().flat_map(text::check));
     findings.extend(sources.iter().filter(|source| source.is_rust()).flat_map(logs::check));
     findings.extend(sources.iter().filter(|source| source.is_rust()).flat_map(modules::check));

@@ -1,8 +1,10 @@
 //! `cargo xtask verify`: checks everything that can be checked without running the code. Changes nothing.
 
+use std::path::Path;
+
 use anyhow::Result;
 
-use crate::{cargo, lints, page, paths, rocksdb, shell, test::step, tidy};
+use crate::{cargo, lints, page, paths, rocksdb, shell, test::step, tidy, tools};
 
 /// Runs all steps.
 ///
@@ -12,22 +14,23 @@ pub fn run() -> Result<()> {
     let root = paths::root()?;
     step("format", || lints::check_format(&root))?;
     step("tidy", || tidy::check(&root))?;
-    step("lock file", || {
-        shell::quiet(&mut cargo::command(&root, &["metadata", "--locked", "--format-version", "1"])?)
-    })?;
-    if shell::which("cargo-deny").is_some() {
-        let args = ["deny", "--config", ".deny.toml", "check", "bans", "licenses", "sources"];
-        step("dependencies", || cargo::run(&root, &args))?;
-    } else {
-        println!("\n== dependencies\n== dependencies: skipped: no cargo-deny");
-    }
+    step("dependencies", || dependencies(&root))?;
     step("RocksDB", || rocksdb::ensure(&root))?;
     step("lints", || lints::check(&root))?;
     step("management page", || page::check(&root))?;
-    step("documentation", || {
-        // Private items too: the documentation is for those who work here, and links to what they will read.
-        let args = ["doc", "--release", "--workspace", "--no-deps", "--document-private-items"];
-        let mut doc = cargo::command(&root, &args)?;
-        shell::run(doc.env("RUSTDOCFLAGS", "-D warnings -A rustdoc::private-intra-doc-links"))
-    })
+    step("documentation", || documentation(&root))
+}
+
+/// Checks the licenses and sources of all dependencies, and which crates use them.
+pub(crate) fn dependencies(root: &Path) -> Result<()> {
+    let mut deny = cargo::command(root, &["deny", "--locked", "check", "--config", ".deny.toml"])?;
+    shell::run(deny.args(["bans", "licenses", "sources"]).env("PATH", tools::DENY.search_path(root)?))
+}
+
+/// Runs rustdoc with warnings as errors.
+pub(crate) fn documentation(root: &Path) -> Result<()> {
+    // Private items too: the documentation is for those who work here, and links to what they will read.
+    let mut doc =
+        cargo::command(root, &[&["doc", "--no-deps", "--document-private-items"], cargo::TEST_PACKAGES].concat())?;
+    shell::run(doc.env("RUSTDOCFLAGS", "-D warnings -A rustdoc::private-intra-doc-links"))
 }

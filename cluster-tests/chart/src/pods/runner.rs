@@ -40,7 +40,7 @@ pub(super) fn run(args: &Args) -> Result<()> {
         println!("{}: {}", scenario.name, scenario.about);
         let begin = Instant::now();
         let passed = start(scenario, &setup)?;
-        println!("{}: {} after {:.0?}", scenario.name, if passed { "passed" } else { "FAILED" }, begin.elapsed());
+        println!("{} - {}, after {:.0?}", if passed { "ok" } else { "not ok" }, scenario.name, begin.elapsed());
         if !passed {
             failed.push(scenario.name);
         }

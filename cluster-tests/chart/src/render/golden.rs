@@ -32,7 +32,7 @@ pub(super) fn check(helm: &Helm, folder: &Path, renderings: &[Rendering], write:
         let difference = difference(&then, &now);
         checks.expect(&format!("golden/{name}.yaml"), difference.is_none(), || {
             let what = difference.unwrap_or_default();
-            format!("{what}; if it should be so: cargo run --release -p chart -- render --write")
+            format!("{what}; if it should be so: cargo run --profile test -p chart -- render --write")
         });
     }
     Ok(checks)

@@ -45,7 +45,7 @@ fn by_the_node(client: &Client, nodes: &Nodes, certificates: &Certificates) -> [
     let stranger = if shows_none {
         "the client presented no certificate"
     } else {
-        "its certificate is not signed by an authority that is known here"
+        "its certificate is not signed by a trusted CA"
     };
     [
         Refusal {
@@ -69,7 +69,7 @@ fn by_the_node(client: &Client, nodes: &Nodes, certificates: &Certificates) -> [
         Refusal {
             behaviour: "a client without a certificate is refused where one is required",
             request: Request::new(What::Connect, &nodes.strict, certificates, Login::Password),
-            log: Some("it shows no certificate, and one is required"),
+            log: Some("it presented no certificate, and one is required"),
             client: &["certificaterequired", GO_RACE],
         },
     ]

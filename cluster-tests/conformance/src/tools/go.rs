@@ -131,7 +131,7 @@ fn build(place: &Place, sources: &Path, package: &str, options: &[&str]) -> Resu
     let folder = place.cache.join(sources.file_name().context("the module has no folder")?);
     copy(sources, &folder)?;
     let folder = folder.join(package);
-    let mut build = Command::new("go");
+    let mut build = shell::low_priority("go");
     build.args(["test", "-c", "-vet=off", "-o", "suite"]).args(options).arg(".").current_dir(&folder);
     shell::quiet(go_settings(&mut build)?)?;
     Ok(folder)

@@ -24,7 +24,7 @@ pub(super) fn second(place: &Place) -> Result<Prepared> {
     let folder = place.cache.join(format!("rabbitmqadmin-{SECOND}-unchecked"));
     let program = folder.join("bin/rabbitmqadmin");
     if !program.is_file() {
-        let mut install = Command::new("cargo");
+        let mut install = shell::low_priority("cargo");
         install
             .args(["install", "--locked", "--debug", "--no-default-features", "--version", SECOND, "--root"])
             .arg(&folder);

@@ -60,6 +60,7 @@ pub fn run(command: ClusterCommand) -> Result<()> {
             if cluster.is_secure()? {
                 print_secure_urls(&cluster, &binary);
             }
+            println!("\nManagement UI: http://{}", cluster.spec().node(1).http);
         }
         ClusterCommand::Status => print_status(&cluster)?,
         ClusterCommand::Kill { nodes } => {

@@ -20,10 +20,10 @@ const FILES: u64 = 343;
 /// Builds the library below `work`; returns its path.
 pub(super) fn build(root: &Path, work: &Path) -> Result<PathBuf> {
     let target = work.join("cargo");
-    let mut command = cargo::command(root, &["build", "--release", "--package", "storage"])?;
+    let mut command = cargo::command(root, &["build", "--package", "storage"])?;
     command.env("CARGO_TARGET_DIR", &target).env_remove("ROCKSDB_LIB_DIR").env_remove("ROCKSDB_STATIC");
     let mut build = command.spawn().context("cannot start cargo")?;
-    let builds = target.join("release").join("build");
+    let builds = target.join("debug").join("build");
     let mut progress = Progress::new(FILES);
     let status = loop {
         if let Some(status) = build.try_wait()? {

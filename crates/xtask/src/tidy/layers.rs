@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 31] = [
+const LAYERS: [(&str, u8); 33] = [
     ("types", 0),
     ("patterns", 0),
     ("page", 0),
@@ -38,6 +38,8 @@ const LAYERS: [(&str, u8); 31] = [
     ("chart", DEVELOPMENT + 1),
     ("conformance", DEVELOPMENT + 1),
     ("faults", DEVELOPMENT + 1),
+    ("fuzz", DEVELOPMENT + 1),
+    ("sim", DEVELOPMENT + 1),
     ("packaging", DEVELOPMENT + 1),
 ];
 
@@ -49,7 +51,7 @@ const USERS: [(&str, &[&str]); 4] = [
     ("rocksdb", &["storage"]),
     ("openraft", &["replication"]),
     ("axum", &["management"]),
-    ("tonic", &["proto", "replication"]),
+    ("tonic", &["proto", "replication", "sim"]),
 ];
 
 /// A crate of the workspace and its dependencies, each with whether it is more than a dependency of tests.

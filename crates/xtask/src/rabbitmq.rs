@@ -1,8 +1,10 @@
-//! Three nodes of RabbitMQ on loopback, from Debian's package.
+//! Three nodes of RabbitMQ on loopback, for benchmarks and as the reference in conformance tests.
 //!
-//! The package is unpacked, not installed: that would start a service at the usual ports. Only Erlang is installed.
+//! They run from the installation that `RABBITMQ_HOME` names. Without one, RabbitMQ 4 is installed from conda-forge into
+//! the cache folder, or Debian's older package is unpacked there if micromamba is missing.
 
 use std::{
+    env,
     fs::{self, File},
     net::TcpStream,
     path::{Path, PathBuf},
@@ -13,66 +15,94 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-use super::Broker;
 use crate::{cluster::NODES, install, paths, shell};
 
 const PACKAGE: &str = "rabbitmq-server";
+/// The version that is installed from conda-forge.
+const VERSION: &str = "4.2.5";
 /// The parts of Erlang that the package depends on.
 const ERLANG: &str =
     "base crypto eldap inets mnesia os-mon parsetools public-key runtime-tools ssl syntax-tools tools xmerl";
 /// Node N listens for clients at this port plus N.
 const AMQP_PORT: usize = 8771;
+/// Node N serves the management API, if it is enabled, at this port plus N.
+const HTTP_PORT: usize = 18771;
 /// Node N listens for the others at this port plus N. Erlang's port mapper has the port itself.
 const PEER_PORT: usize = 28771;
 /// How long a node may take to start.
-const PATIENCE: Duration = Duration::from_secs(120);
+const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// The pause between two looks at a node that starts.
 const POLL: Duration = Duration::from_millis(200);
 
 /// A running cluster. Dropping it kills its processes and deletes its data.
-pub(super) struct RabbitMq {
-    /// The folder of the unpacked release, whose name ends with its version.
+#[derive(Debug)]
+pub struct RabbitMq {
+    /// The installation, with the folders `sbin` and `plugins`.
     release: PathBuf,
+    has_management: bool,
     folder: PathBuf,
     mapper: Child,
     nodes: Vec<Child>,
 }
 
 impl RabbitMq {
-    /// Starts the nodes with their data in `folder`, one after the other, so that they form one cluster.
-    pub(super) fn start(folder: PathBuf) -> Result<Self> {
-        let release = unpack()?;
+    /// Starts the nodes with their data in `folder`, one after the other, so that they form one cluster. The management
+    /// plugin costs CPU time for each message, so benchmarks leave it out.
+    ///
+    /// # Errors
+    /// When RabbitMQ cannot be installed, or the cluster does not form.
+    pub fn start(folder: PathBuf, has_management: bool) -> Result<Self> {
+        let release = installation()?;
         if folder.exists() {
             fs::remove_dir_all(&folder)?;
         }
         fs::create_dir_all(&folder)?;
-        let mapper = Command::new("epmd").args(["-address", "127.0.0.1", "-port", &PEER_PORT.to_string()]).spawn();
-        let mapper = mapper.context("cannot start epmd, Erlang's port mapper")?;
-        let mut cluster = RabbitMq { release, folder, mapper, nodes: Vec::new() };
+        fs::write(folder.join("plugins"), if has_management { "[rabbitmq_management]." } else { "[]." })?;
+        let mut mapper = Command::new("epmd");
+        mapper.args(["-address", "127.0.0.1", "-port", &PEER_PORT.to_string()]).env("PATH", search_path(&release));
+        let mapper = mapper.spawn().context("cannot start epmd, Erlang's port mapper")?;
+        let mut cluster = RabbitMq { release, has_management, folder, mapper, nodes: Vec::new() };
         (1..=NODES).try_for_each(|number| cluster.start_node(number))?;
         // Queues of a node that is alone would have one replica, and be faster for it.
-        let mut count = cluster.command("rabbitmqctl", 1);
-        let count = shell::capture(count.args(["eval", "length(mnesia:system_info(running_db_nodes))."]))?;
-        ensure!(count.trim() == NODES.to_string(), "RabbitMQ's cluster has {} nodes, not {NODES}", count.trim());
+        let mut wait = cluster.command("rabbitmqctl", 1);
+        shell::quiet(wait.args(["await_online_nodes", &NODES.to_string(), "--timeout", "60"]))?;
         Ok(cluster)
     }
 
-    /// Returns the cluster as a broker on which loads run.
-    pub(super) fn broker(&self) -> Broker {
-        let uris: Vec<_> = (1..=NODES).map(|n| format!("amqp://guest:guest@127.0.0.1:{}", AMQP_PORT + n)).collect();
-        let release = self.release.to_string_lossy();
-        let name = format!("RabbitMQ {}", release.rsplit('-').next().unwrap_or_default());
-        Broker::other(&name, uris.join(","), self.nodes.iter().map(Child::id).collect())
+    /// Returns the product's name and version.
+    ///
+    /// # Errors
+    /// When `rabbitmqctl` fails.
+    pub fn name(&self) -> Result<String> {
+        Ok(format!("RabbitMQ {}", shell::capture(self.command("rabbitmqctl", 1).arg("version"))?.trim()))
+    }
+
+    /// Returns the nodes' URIs for the default user and vhost.
+    pub fn uris(&self) -> Vec<String> {
+        (1..=NODES).map(|number| format!("amqp://guest:guest@127.0.0.1:{}/%2F", AMQP_PORT + number)).collect()
+    }
+
+    /// Returns the addresses (`host:port`) of the management API, if the cluster was started with it.
+    pub fn http_addresses(&self) -> Vec<String> {
+        (1..=NODES).filter(|_| self.has_management).map(|number| format!("127.0.0.1:{}", HTTP_PORT + number)).collect()
+    }
+
+    /// Returns the nodes' process ids.
+    pub fn pids(&self) -> Vec<u32> {
+        self.nodes.iter().map(Child::id).collect()
     }
 
     fn start_node(&mut self, number: usize) -> Result<()> {
         let address = format!("127.0.0.1:{}", AMQP_PORT + number);
         // Three nodes share the machine's memory.
-        let config = format!(
+        let mut config = format!(
             "listeners.tcp.1 = {address}\nvm_memory_high_watermark.relative = 0.2\nlog.console.level = warning\n\
              cluster_formation.peer_discovery_backend = classic_config\n\
              cluster_formation.classic_config.nodes.1 = bench1@localhost\n"
         );
+        if self.has_management {
+            config += &format!("management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = {}\n", HTTP_PORT + number);
+        }
         fs::write(self.folder.join(format!("{number}.conf")), config)?;
         let path = self.folder.join(format!("{number}.out"));
         let log = File::create(&path)?;
@@ -80,7 +110,7 @@ impl RabbitMq {
         self.nodes.push(server.stdin(Stdio::null()).stderr(log.try_clone()?).stdout(log).spawn()?);
         let since = Instant::now();
         while TcpStream::connect(&address).is_err() {
-            let is_starting = self.nodes[number - 1].try_wait()?.is_none() && since.elapsed() < PATIENCE;
+            let is_starting = self.nodes[number - 1].try_wait()?.is_none() && since.elapsed() < START_TIMEOUT;
             ensure!(is_starting, "node {number} of RabbitMQ has not started:\n{}", fs::read_to_string(&path)?);
             thread::sleep(POLL);
         }
@@ -101,6 +131,7 @@ impl RabbitMq {
             ("RABBITMQ_LOG_BASE", "log".to_owned()),
         ];
         command.envs(files.map(|(name, file)| (name, self.folder.join(file)))).current_dir(&self.folder);
+        command.env("PATH", search_path(&self.release)).env("LANG", "C.UTF-8");
         command.env("RABBITMQ_NODENAME", format!("bench{number}@localhost"));
         command.env("RABBITMQ_DIST_PORT", (PEER_PORT + number).to_string()).env("ERL_EPMD_PORT", PEER_PORT.to_string());
         command.env("ERL_EPMD_ADDRESS", "127.0.0.1").env("ERL_FLAGS", "-kernel inet_dist_use_interface {127,0,0,1}");
@@ -122,7 +153,37 @@ impl Drop for RabbitMq {
     }
 }
 
-/// Returns the folder of the release in the user's cache; fetches it when it is not there.
+/// Returns the folder of the installation, which is fetched if necessary.
+fn installation() -> Result<PathBuf> {
+    if let Some(home) = env::var_os("RABBITMQ_HOME").map(PathBuf::from) {
+        ensure!(
+            home.join("sbin/rabbitmq-server").is_file(),
+            "RABBITMQ_HOME={} has no sbin/rabbitmq-server",
+            home.display()
+        );
+        return Ok(std::path::absolute(home)?);
+    }
+    if shell::which("micromamba").is_none() {
+        println!("micromamba is missing, so Debian's RabbitMQ is used; set RABBITMQ_HOME to use RabbitMQ 4");
+        return unpack();
+    }
+    let prefix = paths::cache()?.join(format!("rabbitmq-{VERSION}"));
+    let release = prefix.join("lib/rabbitmq");
+    if !release.exists() {
+        println!("installing RabbitMQ {VERSION}, once on this machine");
+        let mut create = Command::new("micromamba");
+        create.args(["create", "--yes", "--channel", "conda-forge", &format!("{PACKAGE}={VERSION}"), "--prefix"]);
+        shell::quiet(create.arg(&prefix))?;
+    }
+    Ok(release)
+}
+
+/// Returns `PATH` with the folder in front in which a conda environment has the installation's Erlang.
+fn search_path(release: &Path) -> String {
+    format!("{}:{}", release.join("../../bin").display(), env::var("PATH").unwrap_or_default())
+}
+
+/// Unpacks Debian's package and installs only Erlang: installing the package would start a service at the usual ports.
 fn unpack() -> Result<PathBuf> {
     let cache = paths::cache()?.join("rabbitmq");
     let releases = cache.join("usr/lib/rabbitmq/lib");

@@ -1,0 +1,99 @@
+//! Tests the packages as users get them, outside the checkout.
+
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use anyhow::{Context, Result, ensure};
+
+use crate::{
+    cargo,
+    cluster::{Cluster, ClusterSpec},
+    install, package, paths, rocksdb, shell,
+};
+
+/// The offset of the cluster's ports from the standard ones.
+const PORT_OFFSET: u16 = 3400;
+
+/// Builds the packages, and runs a cluster from the `.deb`, from the archive and from `cargo install --git`.
+pub(crate) fn check(root: &Path) -> Result<()> {
+    let (packages, folder) = (root.join("target/package"), folder()?);
+    for folder in [&packages, &folder] {
+        if folder.exists() {
+            fs::remove_dir_all(folder).with_context(|| format!("cannot remove {}", folder.display()))?;
+        }
+    }
+    package::run(&package::PackageArgs::default())?;
+    let archive = folder.join("archive");
+    fs::create_dir_all(&archive).with_context(|| format!("cannot make {}", archive.display()))?;
+
+    shell::quiet(Command::new("dpkg-deb").arg("--extract").arg(find(&packages, ".deb")?).arg(folder.join("deb")))?;
+    check_cpus(&debian_broker()?)?;
+    run_cluster("the .deb", &debian_broker()?)?;
+
+    let mut unpack = Command::new("tar");
+    unpack.args(["--strip-components=1", "-xf"]).arg(find(&packages, ".tar.zst")?).arg("-C").arg(&archive);
+    shell::quiet(&mut unpack)?;
+    run_cluster("the archive", &archive.join("usr/bin").join(cargo::BROKER))?;
+
+    let mut install = Command::new("cargo");
+    install.args(["install", "--locked", "--git", &format!("file://{}", root.display()), cargo::BROKER, "--root"]);
+    rocksdb::link(root, &mut install)?;
+    shell::run(install.arg(folder.join("cargo")).current_dir(&folder).env_remove("CARGO_TARGET_DIR"))?;
+    run_cluster("cargo install --git", &folder.join("cargo/bin").join(cargo::BROKER))
+}
+
+/// Checks under QEMU that the broker starts on the oldest supported CPU, and names the missing features on older ones.
+pub(crate) fn check_cpus(broker: &Path) -> Result<()> {
+    const QEMU: &str = "qemu-x86_64";
+    if env::consts::ARCH != "x86_64" {
+        println!("skipped - old CPUs: only x86-64 has this check");
+        return Ok(());
+    }
+    if shell::which(QEMU).is_none() {
+        install::install(&["qemu-user"])?;
+    }
+    for (cpu, code, text) in [("qemu64", 1, " sse4_2 "), ("Nehalem", 1, "requires: pclmulqdq\n"), ("Westmere", 0, "")] {
+        let output = Command::new(QEMU).args(["-cpu", cpu]).arg(broker).arg("--version").output()?;
+        let error = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.code() == Some(code) && error.contains(text), "on {cpu}: {}: {error}", output.status);
+        println!("ok - on {cpu} the broker exits with {code}");
+    }
+    Ok(())
+}
+
+/// Returns the static binary out of the `.deb`, after [`check`].
+pub(crate) fn debian_broker() -> Result<PathBuf> {
+    Ok(folder()?.join("deb/usr/bin").join(cargo::BROKER))
+}
+
+fn folder() -> Result<PathBuf> {
+    Ok(paths::cache()?.join("shipped"))
+}
+
+fn find(folder: &Path, ending: &str) -> Result<PathBuf> {
+    let mut files = fs::read_dir(folder)?.flatten().map(|entry| entry.path());
+    files.find(|file| file.to_string_lossy().ends_with(ending)).with_context(|| format!("no {ending} was built"))
+}
+
+/// Starts three nodes, publishes with confirms, kills a node, and consumes the messages. The load generator fails if
+/// one is missing.
+fn run_cluster(source: &str, broker: &Path) -> Result<()> {
+    let cluster = Cluster::new(ClusterSpec::beside(&folder()?, "shipped", PORT_OFFSET));
+    cluster.clean()?;
+    let perf = |node: usize, what: &str| {
+        let mut perf = Command::new(broker);
+        shell::quiet(perf.args(["perf", "run", "--messages", "10000", what, "--uri", &cluster.spec().uris()[node]]))
+    };
+    let result = cluster.up(broker).and_then(|()| {
+        perf(0, "--fill")?;
+        cluster.kill(&[1])?;
+        perf(1, "--drain")
+    });
+    cluster.down()?;
+    result.with_context(|| format!("the broker from {source} failed"))?;
+    println!("ok - a cluster from {source} keeps its messages when a node is killed");
+    Ok(())
+}

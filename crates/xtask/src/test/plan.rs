@@ -1,0 +1,192 @@
+//! The steps of a test run, and which of them run in parallel.
+
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use anyhow::{Result, ensure};
+
+use crate::{cargo, chart, faults, fuzz, lints, openstack, page, released, rocksdb, shell, shipped, sim, tidy, verify};
+
+/// Steps that run one after the other.
+pub(super) type Lane = Vec<Step>;
+/// Lanes that run in parallel. The next stage begins when all have ended.
+pub(super) type Stage = Vec<Lane>;
+
+/// The port offsets of the lanes that run parts of conformance.
+const CLIENT_PORTS: u16 = 1000;
+const SENDER_PORTS: u16 = 1100;
+const TOOL_PORTS: u16 = 1200;
+
+/// A row of the final table.
+pub(super) struct Step {
+    pub(super) name: String,
+    /// Whether later steps need what this one builds.
+    is_build: bool,
+    /// Whether the step has no timeouts, so that it can make do with the CPU time that others leave.
+    pub(super) is_background: bool,
+    work: Work,
+}
+
+type Work = Box<dyn Fn(&Path) -> Result<()> + Sync>;
+
+impl Step {
+    pub(super) fn run(&self, root: &Path) -> Result<()> {
+        (self.work)(root)
+    }
+
+    fn in_background(self) -> Self {
+        Step { is_background: true, ..self }
+    }
+}
+
+/// Returns the stages of a run, with `is_full` those of a release.
+pub(super) fn stages(is_full: bool) -> Vec<Stage> {
+    let alone = |step| vec![vec![step]];
+    let mut stages = vec![
+        vec![vec![step("format", lints::check_format), step("tidy", tidy::check)]],
+        alone(build("RocksDB", rocksdb::ensure)),
+        alone(build("build and lint the tests", lints::check)),
+        vec![
+            vec![step("unit and property tests", unit_tests)],
+            vec![step("simulation", sim::bounded).in_background()],
+            vec![
+                // First, so that the unit tests have started before the build takes cargo's lock.
+                step("management UI", page::check),
+                build("build the broker", |root| cargo::build_broker(root).map(drop)).in_background(),
+            ],
+        ],
+        cluster_tests(is_full),
+        vec![vec![
+            step("rolling upgrade", |root| with_release(root, |old| faults::upgrade(root, old))),
+            // Their time bounds hold on an otherwise idle machine.
+            step("chart: pods", |root| chart::with_helm(root, &["pods", "--quick"])),
+        ]],
+    ];
+    if is_full {
+        stages.push(vec![release_tests()]);
+    }
+    stages
+}
+
+/// Keeps the builds and the steps whose name contains one of `texts`; all steps if there are no texts.
+pub(super) fn select(mut stages: Vec<Stage>, texts: &[String]) -> Result<Vec<Stage>> {
+    for text in texts {
+        let is_known = stages.iter().flatten().flatten().any(|step| step.name.contains(text));
+        ensure!(is_known, "no step has \"{text}\" in its name; docs/dev/TESTING.md lists them");
+    }
+    let is_chosen =
+        |step: &Step| texts.is_empty() || step.is_build || texts.iter().any(|text| step.name.contains(text));
+    stages.iter_mut().flatten().for_each(|lane| lane.retain(is_chosen));
+    stages.iter_mut().for_each(|stage| stage.retain(|lane| !lane.is_empty()));
+    Ok(stages)
+}
+
+/// The tests against real nodes, which mostly wait. Parts of conformance that share a cache folder share a lane.
+fn cluster_tests(is_full: bool) -> Stage {
+    let part = |name, ports| conformance_part(name, ports, is_full);
+    let examples = step("manual: client examples", |root| python(root, "manual", &["--examples"]));
+    // The parts that mostly wait come first, while a new machine is busy installing what the other lanes need.
+    let light = ["minority", "edges", "bad-input", "power-loss", "behaviours", "stock", "suites", "secure"];
+    let demanding = ["ordinary", "adversarial", "life"];
+    vec![
+        light.into_iter().chain(demanding).map(|name| part(name, CLIENT_PORTS)).chain([examples]).collect(),
+        vec![part("senders", SENDER_PORTS)],
+        vec![
+            step("faults", |root| faults::test_shim(root).and_then(|()| faults::bounded())),
+            part("tools", TOOL_PORTS),
+            step("compatibility", |root| python(root, "compatibility", &["--port-offset", &TOOL_PORTS.to_string()])),
+            step("management UI in a browser", page::browser),
+            step("chart: rendering", |root| chart::with_helm(root, &["render"])),
+        ],
+        vec![step("build the last release", |root| released::broker(root).map(drop)).in_background()],
+    ]
+}
+
+/// The additional tests of a release. They have time bounds or need the CPU, so they run one after the other.
+fn release_tests() -> Lane {
+    vec![
+        step("dependencies", verify::dependencies),
+        step("rustdoc", verify::documentation),
+        step("Rust API", released::check_rust_api),
+        step("all faults, with time bounds", |root| with_release(root, |old| faults::full(root, old))),
+        step("chart: all scenarios", |root| {
+            with_release(root, |old| chart::with_helm(root, &["pods", "--old-binary", &old.to_string_lossy()]))
+        }),
+        step("manual: shell blocks", |root| python(root, "manual", &[])),
+        step("old CPUs", |_| shipped::check_cpus(&cargo::binary(cargo::BROKER)?)),
+        step("OpenStack", |_| openstack::run(openstack::OpenStackArgs::default())),
+        step("optimised simulation", sim::full),
+        step("libFuzzer", fuzz::bounded),
+        step("packages", shipped::check),
+        step("conformance of the .deb", |root| shell::run(&mut conformance(root, &shipped::debian_broker()?)?)),
+    ]
+}
+
+fn step(name: &str, work: impl Fn(&Path) -> Result<()> + Sync + 'static) -> Step {
+    Step { name: name.to_owned(), is_build: false, is_background: false, work: Box::new(work) }
+}
+
+fn build(name: &str, work: fn(&Path) -> Result<()>) -> Step {
+    Step { is_build: true, ..step(name, work) }
+}
+
+fn unit_tests(root: &Path) -> Result<()> {
+    shell::run(cargo::for_tests(root, "test")?.arg("--no-fail-fast"))
+}
+
+fn conformance_part(name: &'static str, port_offset: u16, is_full: bool) -> Step {
+    step(&format!("conformance: {name}"), move |root| {
+        let mut command = conformance(root, &cargo::binary(cargo::BROKER)?)?;
+        command.args(["--only", name, "--port-offset", &port_offset.to_string()]);
+        shell::run(command.args((!is_full).then_some("--quick")))
+    })
+}
+
+fn conformance(root: &Path, broker: &Path) -> Result<Command> {
+    let mut command = Command::new(cargo::binary("conformance")?);
+    command.current_dir(root).arg("--broker").arg(broker);
+    Ok(command)
+}
+
+/// Runs a Python program of `cluster-tests` on the broker.
+fn python(root: &Path, program: &str, args: &[&str]) -> Result<()> {
+    if shell::which("python3").is_none() {
+        println!("skipped: no python3");
+        return Ok(());
+    }
+    let mut python = Command::new("python3");
+    python.current_dir(root).arg("-B").arg(Path::new("cluster-tests").join(program));
+    shell::run(python.arg("--broker").arg(cargo::binary(cargo::BROKER)?).args(args))
+}
+
+fn with_release(root: &Path, work: impl FnOnce(PathBuf) -> Result<()>) -> Result<()> {
+    released::broker(root)?.map_or(Ok(()), work)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn names(stages: &[Stage]) -> Vec<&str> {
+        stages.iter().flatten().flatten().map(|step| &*step.name).collect()
+    }
+
+    #[test]
+    fn a_full_run_has_all_steps_of_a_usual_one_and_no_name_twice() {
+        let (usual, full) = (stages(false), stages(true));
+        let all: BTreeSet<_> = names(&full).into_iter().collect();
+        assert_eq!(all.len(), names(&full).len());
+        assert!(names(&usual).iter().all(|name| all.contains(name)));
+    }
+
+    #[test]
+    fn chosen_steps_run_after_the_builds_and_an_unknown_name_is_refused() {
+        let chosen = select(stages(false), &["edges".to_owned()]).unwrap();
+        assert_eq!(names(&chosen), ["RocksDB", "build and lint the tests", "build the broker", "conformance: edges"]);
+        assert!(select(stages(false), &["libFuzzer".to_owned()]).is_err());
+    }
+}

@@ -1,0 +1,154 @@
+//! Runs steps as child processes, and logs and counts their output.
+
+use std::{
+    collections::VecDeque,
+    env,
+    fs::{self, File},
+    io::{BufRead, BufReader, Write},
+    panic,
+    path::PathBuf,
+    process::{Command, Stdio},
+    thread,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, Result, ensure};
+
+use super::{
+    plan::{Stage, Step},
+    tally::Tally,
+};
+use crate::{cargo, shell};
+
+/// Number of last lines of a failed step that the summary repeats.
+const TAIL_LINES: usize = 40;
+/// The pause between two reads of a log that has no new line.
+const POLL: Duration = Duration::from_millis(100);
+
+/// The result of one step.
+#[derive(Debug, Default)]
+pub(super) struct Outcome {
+    pub(super) name: String,
+    pub(super) tally: Tally,
+    pub(super) elapsed: Duration,
+    pub(super) log: PathBuf,
+    /// The last lines of output, without those of passed tests.
+    pub(super) tail: VecDeque<String>,
+    pub(super) error: Option<String>,
+}
+
+/// Starts steps, each as this program with `--step`.
+#[derive(Debug)]
+pub(super) struct Runner {
+    logs: PathBuf,
+    /// A copy of this program, which a build may replace meanwhile.
+    program: PathBuf,
+    is_full: bool,
+}
+
+impl Runner {
+    /// Empties the folder for the logs.
+    pub(super) fn new(logs: PathBuf, is_full: bool) -> Result<Self> {
+        if logs.exists() {
+            fs::remove_dir_all(&logs).with_context(|| format!("cannot remove {}", logs.display()))?;
+        }
+        let program = logs.join(".xtask");
+        cargo::copy_executable(&env::current_exe()?, &program)?;
+        Ok(Runner { logs, program, is_full })
+    }
+
+    /// Runs all steps of a stage. The output of a single lane is shown as it comes; that of several is only logged.
+    pub(super) fn run_stage(&self, stage: &Stage) -> Vec<Outcome> {
+        let is_shown = stage.len() == 1;
+        thread::scope(|scope| {
+            let run = |lane: &[Step]| lane.iter().map(|step| self.run_step(step, is_shown)).collect::<Vec<_>>();
+            let lanes: Vec<_> = stage.iter().map(|lane| scope.spawn(move || run(lane))).collect();
+            lanes.into_iter().flat_map(|lane| lane.join().unwrap_or_else(|panic| panic::resume_unwind(panic))).collect()
+        })
+    }
+
+    fn run_step(&self, step: &Step, is_shown: bool) -> Outcome {
+        let name = &*step.name;
+        let words: Vec<_> = name.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
+        let log = self.logs.join(format!("{}.log", words.join("-").to_lowercase()));
+        let mut outcome = Outcome { name: name.to_owned(), log, ..Outcome::default() };
+        println!("== {name}: started");
+        let begin = Instant::now();
+        let mut command =
+            if step.is_background { shell::low_priority(&self.program) } else { Command::new(&self.program) };
+        command.args(["test", "--step", name]).args(self.is_full.then_some("--full"));
+        // Colours would hide the results from the tally.
+        command.env("NO_COLOR", "1");
+        outcome.error = follow(&mut command, &mut outcome, is_shown).err().map(|error| format!("{error:#}"));
+        outcome.elapsed = begin.elapsed();
+        let verdict = if outcome.error.is_some() { "FAILED" } else { "finished" };
+        println!("== {name}: {verdict} after {:.0} s", outcome.elapsed.as_secs_f64());
+        outcome
+    }
+}
+
+/// Runs a program with its output in the outcome's log, and reads that as it grows. A pipe would stay open as long as
+/// any process that the program leaves behind.
+fn follow(command: &mut Command, outcome: &mut Outcome, is_shown: bool) -> Result<()> {
+    let log = File::options().create(true).append(true).open(&outcome.log);
+    let log = log.with_context(|| format!("cannot write {}", outcome.log.display()))?;
+    let mut reader = BufReader::new(File::open(&outcome.log)?);
+    let mut child = command.stdin(Stdio::null()).stderr(log.try_clone()?).stdout(log).spawn()?;
+    let mut line = Vec::new();
+    let status = loop {
+        let status = child.try_wait()?;
+        while reader.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
+            if is_shown {
+                std::io::stdout().write_all(&line)?;
+            }
+            outcome.add(String::from_utf8_lossy(&line).trim_end());
+            line.clear();
+        }
+        if let Some(status) = status {
+            break status;
+        }
+        thread::sleep(POLL);
+    };
+    outcome.add(&String::from_utf8_lossy(&line));
+    ensure!(status.success(), "it ended with {status}");
+    ensure!(outcome.tally.failed.is_empty(), "it reported failures");
+    Ok(())
+}
+
+impl Outcome {
+    fn add(&mut self, line: &str) {
+        self.tally.add(line);
+        if !(line.is_empty() || line.trim_start().starts_with("ok - ") || line.ends_with("... ok")) {
+            if self.tail.len() == TAIL_LINES {
+                self.tail.pop_front();
+            }
+            self.tail.push_back(line.to_owned());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn run(script: &str) -> (Outcome, Result<()>) {
+        let folder = tempfile::tempdir().unwrap();
+        let mut outcome = Outcome { log: folder.path().join("log"), ..Outcome::default() };
+        let result = follow(Command::new("sh").args(["-c", script]), &mut outcome, false);
+        (outcome, result)
+    }
+
+    #[test]
+    fn both_outputs_are_counted_to_the_last_unfinished_line() {
+        let (outcome, result) = run("echo 'ok - a'; echo 'ok - b' >&2; printf 'skipped: no go'");
+        result.unwrap();
+        assert_eq!(outcome.tally.passed, 2);
+        assert_eq!(outcome.tally.missing, ["skipped: no go"]);
+    }
+
+    #[test]
+    fn a_step_fails_by_its_status_or_by_a_failed_test() {
+        assert!(run("echo 'ok - a'; exit 3").1.is_err());
+        assert!(run("echo 'not ok - a: no'").1.is_err());
+    }
+}

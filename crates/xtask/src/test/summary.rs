@@ -1,0 +1,88 @@
+//! The end of a test run's output: what was skipped, what failed, and the table of steps.
+
+use std::time::Duration;
+
+use comfy_table::{CellAlignment, Table, presets::ASCII_MARKDOWN};
+
+use super::runner::Outcome;
+
+/// Number of failed tests that are named for one step.
+const FAILURES_SHOWN: usize = 20;
+
+/// Returns the summary of a run of `planned` steps, of which `outcomes` ran.
+pub(super) fn render(outcomes: &[Outcome], planned: usize, elapsed: Duration) -> String {
+    let mut lines = Vec::new();
+    let mut list = |heading: &str, tests: fn(&Outcome) -> &[String]| {
+        let named = outcomes.iter().flat_map(|one| tests(one).iter().map(|line| format!("  {}: {line}", one.name)));
+        let named: Vec<_> = named.collect();
+        if !named.is_empty() {
+            lines.push(format!("\n{heading}\n{}", named.join("\n")));
+        }
+    };
+    list("Skipped on every machine:", |outcome| &outcome.tally.excluded);
+    list("Skipped because this machine lacks something:", |outcome| &outcome.tally.missing);
+    for outcome in outcomes {
+        let Some(error) = &outcome.error else { continue };
+        lines.push(format!("\n{} failed: {error}. The end of {}:", outcome.name, outcome.log.display()));
+        let failures = outcome.tally.failed.iter().filter(|line| !outcome.tail.iter().any(|last| last.trim() == *line));
+        lines.extend(failures.take(FAILURES_SHOWN).chain(&outcome.tail).map(|line| format!("  {line}")));
+    }
+    lines.push(format!("\n{}\n", table(outcomes)));
+    lines.push(format!("{} in {:.0} s", verdict(outcomes, planned), elapsed.as_secs_f64()));
+    lines.join("\n")
+}
+
+fn table(outcomes: &[Outcome]) -> Table {
+    let mut table = Table::new();
+    table.load_preset(ASCII_MARKDOWN).set_header(["step", "passed", "failed", "skipped", "seconds"]);
+    for Outcome { name, tally, elapsed, error, .. } in outcomes {
+        let failed = tally.failed.len().max(error.is_some().into());
+        let skipped = tally.excluded.len() + tally.missing.len();
+        // A step that counts no tests, such as a build, is one test.
+        let passed = tally.passed.max((failed + skipped == 0).into());
+        let seconds = format!("{:.0}", elapsed.as_secs_f64());
+        table.add_row([name.clone(), passed.to_string(), failed.to_string(), skipped.to_string(), seconds]);
+    }
+    table.column_iter_mut().skip(1).for_each(|column| column.set_cell_alignment(CellAlignment::Right));
+    table
+}
+
+fn verdict(outcomes: &[Outcome], planned: usize) -> String {
+    let failed = outcomes.iter().filter(|outcome| outcome.error.is_some()).count();
+    let incomplete = outcomes.iter().filter(|outcome| !outcome.tally.missing.is_empty()).count();
+    if failed > 0 {
+        format!("{failed} of {planned} steps failed and {} did not run,", planned - outcomes.len())
+    } else if incomplete > 0 {
+        format!("no step failed, but {incomplete} of {planned} skipped tests for which this machine lacks something,")
+    } else {
+        format!("all {planned} steps passed")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn outcome(name: &str, output: &[&str], error: Option<&str>) -> Outcome {
+        let mut outcome = Outcome { name: name.to_owned(), error: error.map(str::to_owned), ..Outcome::default() };
+        output.iter().for_each(|line| outcome.tally.add(line));
+        outcome
+    }
+
+    #[test]
+    fn a_skip_is_named_and_is_not_a_pass() {
+        let text =
+            render(&[outcome("format", &[], None), outcome("chart", &["skipped: no helm"], None)], 2, Duration::ZERO);
+        assert!(text.contains("  chart: skipped: no helm\n"), "{text}");
+        assert!(text.contains("| format |      1 |      0 |       0 |       0 |"), "{text}");
+        assert!(text.contains("| chart  |      0 |      0 |       1 |       0 |"), "{text}");
+        assert!(!text.contains("steps passed"), "{text}");
+    }
+
+    #[test]
+    fn a_failure_is_repeated_at_the_end_with_the_steps_that_did_not_run() {
+        let text = render(&[outcome("edges", &["ok - a", "not ok - b: no"], Some("exit 1"))], 3, Duration::ZERO);
+        assert!(text.contains("  not ok - b: no\n"), "{text}");
+        assert!(text.ends_with("1 of 3 steps failed and 2 did not run, in 0 s"), "{text}");
+    }
+}
