@@ -23,9 +23,9 @@ pub struct Healthcheck {
 enum Question {
     /// Whether the node has found its cluster and opened its data
     Startup,
-    /// Whether the node can serve clients
+    /// Checks that the node can serve clients
     Ready,
-    /// Whether the process responds, regardless of the cluster's state
+    /// Checks that the process responds, regardless of the cluster's state
     Live,
 }
 

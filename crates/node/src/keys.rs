@@ -230,7 +230,7 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "kubernetes.stateful_set",
-        "StatefulSet that the node's pod belongs to; nodes that no longer have a pod in it are removed from the cluster; empty: none",
+        "StatefulSet that the node's pod belongs to; nodes without a pod in it are removed from the cluster; empty: none",
     ),
     key(
         "kubernetes.remove_after_ms",

@@ -104,8 +104,8 @@ impl Surplus {
             let Ok(Ok(Size::Pods(pods))) = tokio::task::spawn_blocking(move || release.size()).await else { continue };
             for name in due.iter().filter(|name| ordinal(name, &self.prefix).is_some_and(|number| number >= pods)) {
                 match replication.forget(name).await {
-                    Ok(_) => tracing::warn!(node = name, pods, "removed an unreachable node that no longer has a pod"),
-                    Err(error) => tracing::warn!(node = name, %error, "cannot remove a node that no longer has a pod"),
+                    Ok(_) => tracing::warn!(node = name, pods, "removed an unreachable node that has no pod"),
+                    Err(error) => tracing::warn!(node = name, %error, "cannot remove a node that has no pod"),
                 }
             }
         }

@@ -21,7 +21,7 @@ pub(crate) enum Keys {
     List,
     /// Creates a new signing key; existing keys remain valid for verification
     Rotate,
-    /// Deletes an old key, so that its signatures can no longer be verified
+    /// Deletes an old key, which makes its signatures unverifiable
     Delete { id: String },
 }
 

@@ -12,7 +12,7 @@ pub struct QueueArgument {
     pub name: &'static str,
     /// Checks the value, given all arguments of the declaration.
     pub(super) check: fn(&FieldValue, &FieldTable) -> Result<(), InvalidArg>,
-    /// What the value means, in Markdown.
+    /// The description of the value, in Markdown.
     pub value: &'static str,
     /// Which value applies if a policy sets the key too, in Markdown.
     pub with_policy: &'static str,

@@ -22,9 +22,9 @@ const TOOL_PORTS: u16 = 1200;
 /// A row of the final table.
 pub(super) struct Step {
     pub(super) name: String,
-    /// Whether later steps need what this one builds.
+    /// Set for builds, which `--only` runs too because later steps use their output.
     is_build: bool,
-    /// Whether the step has no timeouts, so that it can make do with the CPU time that others leave.
+    /// Set for steps without timeouts, which run at the lowest CPU priority.
     pub(super) is_background: bool,
     work: Work,
 }

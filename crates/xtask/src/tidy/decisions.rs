@@ -50,7 +50,7 @@ mod tests {
         Source { path: format!("{FOLDER}{name}"), text: text.to_owned() }
     }
 
-    /// What is found in complete records of these names, which the index lists.
+    /// Returns the findings for complete records with these names, all listed in the index.
     fn findings(names: &[&str]) -> Vec<String> {
         let listed: String = names.iter().map(|name| format!("| [x]({name}) | a decision |\n")).collect();
         let mut sources: Vec<Source> = names.iter().map(|name| source(name, COMPLETE)).collect();
