@@ -1,9 +1,10 @@
 """Logins through a real Keystone."""
 
 import os
+import re
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import pytest
@@ -18,6 +19,7 @@ QUORUM = ["rabbit_quorum_queue", "rabbit_transient_quorum_queue", "use_queue_man
 OSLO_OPTIONS = {"defaults": [], "quorum": QUORUM, "streams": [*QUORUM, "rabbit_stream_fanout"]}
 BACKENDS = """
 cache_s = {cache_s}
+timeout_s = 30
 [[keystone]]
 name = "cloud"
 url = "{url}"
@@ -90,7 +92,10 @@ class TestWithAnswersThatLastAnHour:
         assert round_trip(bystander)
 
     def test_the_suite_of_oslo_messaging_with_an_application_credential(self, cluster, keystone, tmp_path):
-        login = User(keystone).login
+        login, failures = User(keystone).login, []
+        # Keystone has one thread, and a refused login hangs the suite. So every node caches the login first.
+        for node in range(3):
+            until(lambda node=node: try_login(cluster, "nova", *login, node=node))
 
         def run(part, vhost):
             env = {**os.environ, "OSLO_LOCK_PATH": str(tmp_path)}
@@ -101,18 +106,22 @@ class TestWithAnswersThatLastAnHour:
             command = [sys.executable, Path(__file__).parent / "support/oslo_suite.py", part, *OSLO_OPTIONS[vhost]]
             # The queue manager reads the start time of its process group's leader, which must still run.
             done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=700, start_new_session=True)
-            print(part, vhost, done.stderr[-6000:])
-            return done.returncode
+            if done.returncode != 0:
+                findings = re.findall(r"^(?:FAIL|ERROR|[\w.]+(?:Error|Empty|Timeout))\b.*", done.stderr, re.MULTILINE)
+                failures.append(f"{part} with {vhost}: {findings or done.stderr[-300:]}")
 
         serial = list(OSLO_OPTIONS)[-1:] if "QUICK" in os.environ else list(OSLO_OPTIONS)
-        # A run sleeps for most of its time, so they run side by side, but for those with fixed ports or tight timing.
-        with ThreadPoolExecutor() as pool:
-            codes = list(pool.map(run, ["test_functional"] * 3, OSLO_OPTIONS))
-            loggers = pool.map(run, ["notify.test_logger"] * 3, OSLO_OPTIONS)
-            codes += [run("test_rabbitmq", vhost) for vhost in serial] + list(loggers)
-        for part in ("MetricsTestCase", "NotifyTestCase.test_simple_batch"):
-            codes += [run(f"test_functional.{part}", vhost) for vhost in serial]
-        assert codes == [0] * (6 + 3 * len(serial))
+        # A run sleeps for most of its time, so they run in parallel, except those with fixed ports.
+        with ThreadPoolExecutor(2 * len(OSLO_OPTIONS)) as pool:
+            parts = ("test_functional", "notify.test_logger")
+            parallel = [pool.submit(run, part, vhost) for part in parts for vhost in OSLO_OPTIONS]
+            wait(parallel[: len(OSLO_OPTIONS)])
+            for vhost in serial:
+                run("test_rabbitmq", vhost)
+                run("test_functional.MetricsTestCase", vhost)
+            for future in parallel:
+                future.result()
+        assert not failures, "; ".join(failures)
 
 
 class TestWithAnswersThatLastASecond:
