@@ -16,6 +16,7 @@ mod usage;
 mod work;
 
 use std::{
+    env,
     num::NonZeroU32,
     path::{Path, PathBuf},
 };
@@ -30,7 +31,7 @@ use self::{
 use crate::{
     cargo,
     cluster::{BENCH_PORT_OFFSET as PORT_OFFSET, Cluster, ClusterSpec, NODES},
-    paths,
+    image, paths,
     rabbitmq::RabbitMq,
 };
 
@@ -122,7 +123,8 @@ impl Series {
 /// When a run fails or loses a message, or the machine does not show how much CPU time and disk processes use.
 pub fn run(args: &BenchArgs) -> Result<()> {
     let root = paths::root()?;
-    let binary = if args.dist || args.write { cargo::build_dist(&root) } else { cargo::build_broker(&root) }?;
+    let is_dist = args.dist || args.write;
+    let binary = if is_dist { image::static_binary(&root, env::consts::ARCH) } else { cargo::build_broker(&root) }?;
     if let Some(messages) = args.replay {
         return replay::run(&root, &binary, args, messages.get());
     }

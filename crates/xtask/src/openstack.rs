@@ -43,8 +43,13 @@ impl Default for OpenStackArgs {
 /// # Errors
 /// When something cannot be installed or started, or a call or a boot fails.
 pub fn run(args: OpenStackArgs) -> Result<()> {
+    run_on(&cargo::build_broker(&paths::root()?)?, args)
+}
+
+/// Does the same as [`run`] with a broker that is built.
+pub(crate) fn run_on(binary: &Path, args: OpenStackArgs) -> Result<()> {
     let root = paths::root()?;
-    let (binary, tests) = (cargo::build_broker(&root)?, root.join("cluster-tests"));
+    let tests = root.join("cluster-tests");
     let requirements = fs::read_to_string(tests.join("openstack/requirements.txt"))?;
     let python = python::environment(&paths::cache()?.join("openstack"), &requirements.lines().collect::<Vec<_>>())?;
     if shell::which("mariadbd").is_none() && !Path::new("/usr/sbin/mariadbd").exists() {
@@ -53,7 +58,7 @@ pub fn run(args: OpenStackArgs) -> Result<()> {
     }
     let cluster = Cluster::new(ClusterSpec::beside(&root, "openstack", PORT_OFFSET));
     cluster.clean()?;
-    cluster.up(&binary)?;
+    cluster.up(binary)?;
     let mut command = Command::new(python);
     command.arg("-B").arg(tests.join("openstack")).current_dir(&cluster.spec().folder);
     command.arg(format!("--computes={}", args.computes)).args(args.defaults.then_some("--defaults"));

@@ -17,8 +17,8 @@ use crate::{
 /// The offset of the cluster's ports from the standard ones.
 const PORT_OFFSET: u16 = 3400;
 
-/// Builds the packages, and runs a cluster from the `.deb`, from the archive and from `cargo install --git`.
-pub(crate) fn check(root: &Path) -> Result<()> {
+/// Builds the packages, and runs a cluster from the `.deb` and from the archive.
+pub(crate) fn check_packages(root: &Path) -> Result<()> {
     let (packages, folder) = (root.join("target/package"), folder()?);
     for folder in [&packages, &folder] {
         if folder.exists() {
@@ -36,17 +36,24 @@ pub(crate) fn check(root: &Path) -> Result<()> {
     let mut unpack = Command::new("tar");
     unpack.args(["--strip-components=1", "-xf"]).arg(find(&packages, ".tar.zst")?).arg("-C").arg(&archive);
     shell::quiet(&mut unpack)?;
-    run_cluster("the archive", &archive.join("usr/bin").join(cargo::BROKER))?;
+    run_cluster("the archive", &archive.join("usr/bin").join(cargo::BROKER))
+}
 
+/// Installs the checkout's last commit with `cargo install --git`, and runs a cluster from it.
+pub(crate) fn check_cargo_install(root: &Path) -> Result<()> {
+    let folder = folder()?;
+    fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
     let mut install = Command::new("cargo");
-    install.args(["install", "--locked", "--git", &format!("file://{}", root.display()), cargo::BROKER, "--root"]);
+    install.args(["install", "--force", "--locked", "--git", &format!("file://{}", root.display()), cargo::BROKER]);
+    // Its own target folder keeps the dependencies for the next run, and leaves `release/quorate` alone.
+    install.arg("--target-dir").arg(paths::target()?.join("installed")).arg("--root").arg(folder.join("cargo"));
     rocksdb::link(root, &mut install)?;
-    shell::run(install.arg(folder.join("cargo")).current_dir(&folder).env_remove("CARGO_TARGET_DIR"))?;
+    shell::run(install.current_dir(&folder))?;
     run_cluster("cargo install --git", &folder.join("cargo/bin").join(cargo::BROKER))
 }
 
 /// Checks under QEMU that the broker starts on the oldest supported CPU, and names the missing features on older ones.
-pub(crate) fn check_cpus(broker: &Path) -> Result<()> {
+fn check_cpus(broker: &Path) -> Result<()> {
     const QEMU: &str = "qemu-x86_64";
     if env::consts::ARCH != "x86_64" {
         println!("skipped - old CPUs: only x86-64 has this check");
@@ -64,7 +71,7 @@ pub(crate) fn check_cpus(broker: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Returns the static binary out of the `.deb`, after [`check`].
+/// Returns the static binary out of the `.deb`, after [`check_packages`].
 pub(crate) fn debian_broker() -> Result<PathBuf> {
     Ok(folder()?.join("deb/usr/bin").join(cargo::BROKER))
 }

@@ -44,30 +44,24 @@ impl Step {
 /// Returns the stages of a run, with `is_full` those of a release.
 pub(super) fn stages(is_full: bool) -> Vec<Stage> {
     let alone = |step| vec![vec![step]];
-    let mut stages = vec![
+    let mut builds = vec![
+        // First, so that the unit tests have started before the build takes cargo's lock.
+        step("management UI", page::check),
+        build("build the broker", |root| cargo::build_broker(root).map(drop)).in_background(),
+    ];
+    builds.extend(is_full.then(|| build("packages", shipped::check_packages).in_background()));
+    vec![
         vec![vec![step("format", lints::check_format), step("tidy", tidy::check)]],
         alone(build("RocksDB", rocksdb::ensure)),
         alone(build("build and lint the tests", lints::check)),
         vec![
             vec![step("unit and property tests", unit_tests)],
             vec![step("simulation", sim::bounded).in_background()],
-            vec![
-                // First, so that the unit tests have started before the build takes cargo's lock.
-                step("management UI", page::check),
-                build("build the broker", |root| cargo::build_broker(root).map(drop)).in_background(),
-            ],
+            builds,
         ],
         cluster_tests(is_full),
-        vec![vec![
-            step("rolling upgrade", |root| with_release(root, |old| faults::upgrade(root, old))),
-            // Their time bounds hold on an otherwise idle machine.
-            step("chart: pods", |root| chart::with_helm(root, &["pods", "--quick"])),
-        ]],
-    ];
-    if is_full {
-        stages.push(vec![release_tests()]);
-    }
-    stages
+        if is_full { release_tests() } else { vec![vec![rolling_upgrade(), quick_pods()]] },
+    ]
 }
 
 /// Keeps the builds and the steps whose name contains one of `texts`; all steps if there are no texts.
@@ -90,38 +84,52 @@ fn cluster_tests(is_full: bool) -> Stage {
     // The parts that mostly wait come first, while a new machine is busy installing what the other lanes need.
     let light = ["minority", "edges", "bad-input", "power-loss", "behaviours", "stock", "suites", "secure"];
     let demanding = ["ordinary", "adversarial", "life"];
+    let others = [
+        part("tools", TOOL_PORTS),
+        step("compatibility", |root| python(root, "compatibility", &["--port-offset", &TOOL_PORTS.to_string()])),
+        step("management UI in a browser", page::browser),
+        step("chart: rendering", |root| chart::with_helm(root, &["render"])),
+    ];
+    let first = if is_full {
+        step("OpenStack", |_| openstack::run_on(&shipped::debian_broker()?, openstack::OpenStackArgs::default()))
+    } else {
+        step("faults", |root| faults::test_shim(root).and_then(|()| faults::bounded()))
+    };
     vec![
         light.into_iter().chain(demanding).map(|name| part(name, CLIENT_PORTS)).chain([examples]).collect(),
         vec![part("senders", SENDER_PORTS)],
-        vec![
-            step("faults", |root| faults::test_shim(root).and_then(|()| faults::bounded())),
-            part("tools", TOOL_PORTS),
-            step("compatibility", |root| python(root, "compatibility", &["--port-offset", &TOOL_PORTS.to_string()])),
-            step("management UI in a browser", page::browser),
-            step("chart: rendering", |root| chart::with_helm(root, &["render"])),
-        ],
+        [first].into_iter().chain(others).collect(),
         vec![step("build the last release", |root| released::broker(root).map(drop)).in_background()],
     ]
 }
 
-/// The additional tests of a release. They have time bounds or need the CPU, so they run one after the other.
-fn release_tests() -> Lane {
-    vec![
+/// The last stage of a release: the tests with time bounds, and beside them those that only need the CPU.
+fn release_tests() -> Stage {
+    let timed = vec![
+        rolling_upgrade(),
+        step("chart: pods", |root| {
+            with_release(root, |old| chart::with_helm(root, &["pods", "--old-binary", &old.to_string_lossy()]))
+        }),
+        step("faults", |root| faults::test_shim(root).and_then(|()| with_release(root, |old| faults::full(root, old)))),
+        step("manual: shell blocks", |root| python(root, "manual", &[])),
+    ];
+    let computing = [
         step("dependencies", verify::dependencies),
         step("rustdoc", verify::documentation),
         step("Rust API", released::check_rust_api),
-        step("all faults, with time bounds", |root| with_release(root, |old| faults::full(root, old))),
-        step("chart: all scenarios", |root| {
-            with_release(root, |old| chart::with_helm(root, &["pods", "--old-binary", &old.to_string_lossy()]))
-        }),
-        step("manual: shell blocks", |root| python(root, "manual", &[])),
-        step("old CPUs", |_| shipped::check_cpus(&cargo::binary(cargo::BROKER)?)),
-        step("OpenStack", |_| openstack::run(openstack::OpenStackArgs::default())),
         step("optimised simulation", sim::full),
         step("libFuzzer", fuzz::bounded),
-        step("packages", shipped::check),
-        step("conformance of the .deb", |root| shell::run(&mut conformance(root, &shipped::debian_broker()?)?)),
-    ]
+        step("cargo install --git", shipped::check_cargo_install),
+    ];
+    vec![timed, computing.into_iter().map(Step::in_background).collect()]
+}
+
+fn rolling_upgrade() -> Step {
+    step("rolling upgrade", |root| with_release(root, |old| faults::upgrade(root, old)))
+}
+
+fn quick_pods() -> Step {
+    step("chart: pods", |root| chart::with_helm(root, &["pods", "--quick"]))
 }
 
 fn step(name: &str, work: impl Fn(&Path) -> Result<()> + Sync + 'static) -> Step {
@@ -136,18 +144,15 @@ fn unit_tests(root: &Path) -> Result<()> {
     shell::run(cargo::for_tests(root, "test")?.arg("--no-fail-fast"))
 }
 
+/// A release tests the static binary that users get.
 fn conformance_part(name: &'static str, port_offset: u16, is_full: bool) -> Step {
     step(&format!("conformance: {name}"), move |root| {
-        let mut command = conformance(root, &cargo::binary(cargo::BROKER)?)?;
+        let broker = if is_full { shipped::debian_broker() } else { cargo::binary(cargo::BROKER) }?;
+        let mut command = Command::new(cargo::binary("conformance")?);
+        command.current_dir(root).arg("--broker").arg(broker);
         command.args(["--only", name, "--port-offset", &port_offset.to_string()]);
         shell::run(command.args((!is_full).then_some("--quick")))
     })
-}
-
-fn conformance(root: &Path, broker: &Path) -> Result<Command> {
-    let mut command = Command::new(cargo::binary("conformance")?);
-    command.current_dir(root).arg("--broker").arg(broker);
-    Ok(command)
 }
 
 /// Runs a Python program of `cluster-tests` on the broker.
