@@ -8,6 +8,7 @@ mod field_table;
 mod ids;
 mod message;
 mod short_str;
+pub mod text;
 
 pub use field_table::{FieldTable, FieldValue};
 pub use ids::{ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SeqRange, SessionId, Timestamp};
