@@ -97,6 +97,17 @@ impl Api {
         self.answer(name, request.send(patch.to_string()))
     }
 
+    /// Creates an object, and fails if one of that name exists with different values.
+    ///
+    /// This is a server-side apply, because a Role can restrict it to one name, which it cannot do for a POST. Each call
+    /// is a field manager of its own, so concurrent calls conflict and do not overwrite each other.
+    pub(crate) fn create(&self, group: &str, name: &str, object: &Value) -> Result<Value, Error> {
+        let path = format!("{}?fieldManager=quorate-{:016x}", self.path(group, name), rand::random::<u64>());
+        let request = self.agent.patch(path).header("authorization", self.bearer()?);
+        let request = request.header("content-type", "application/apply-patch+yaml");
+        self.answer(name, request.send(object.to_string()))
+    }
+
     fn path(&self, group: &str, name: &str) -> String {
         format!("{}/{name}", self.url.replace("{group}", group))
     }
@@ -121,7 +132,10 @@ pub(crate) fn document(name: &str, status: u16, text: &str) -> Result<Value, Err
         (200..=299, parsed) => parsed.map_err(|error| Error::Unavailable(format!("{name}: {error}"))),
         // A 404 that is not JSON comes from something in front of the API, and says nothing about the object.
         (401 | 403, _) | (404, Ok(Value::Object(_))) => Err(Error::Refused { path: name.to_owned(), status }),
-        _ => Err(Error::Unavailable(format!("{name}: status {status}"))),
+        (_, parsed) => {
+            let reason = parsed.ok().and_then(|body| body["message"].as_str().map(|message| format!(": {message}")));
+            Err(Error::Unavailable(format!("{name}: status {status}{}", reason.unwrap_or_default())))
+        }
     }
 }
 

@@ -1,8 +1,8 @@
 //! What a pod needs of the binary: the release that it belongs to, and the commands that its probes and hooks call, since an
 //! image without a shell has nothing else to run.
 //!
-//! Architecture invariant: this crate knows the cluster through the nodes' HTTP API, and Kubernetes through the two objects
-//! of the release that nodes may see. Without Kubernetes the same commands work on any machine.
+//! Architecture invariant: this crate knows the cluster through the nodes' HTTP API, and Kubernetes through the objects that
+//! the chart's Roles name. Except for `create-secrets`, the commands also work without Kubernetes.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "the commands print what they do")]
 
@@ -13,6 +13,7 @@ mod members;
 mod prestop;
 mod release;
 mod scale_down;
+mod secrets;
 mod time;
 
 pub use self::{
@@ -23,4 +24,5 @@ pub use self::{
     prestop::Prestop,
     release::{Release, Size},
     scale_down::ScaleDown,
+    secrets::CreateSecrets,
 };

@@ -5,11 +5,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use anyhow::Context as _;
 use ctl::{Client, Target, part};
 use serde_json::json;
 
 use crate::{
     members::{Member, members, ordinal},
+    release::{Release, Size},
     time::{parse, wait},
 };
 
@@ -28,6 +30,9 @@ pub struct ScaleDown {
     /// Maximum time to wait; after that, the command fails, but the removal continues
     #[arg(long, value_name = "TIME", value_parser = parse, default_value = "10min")]
     within: Duration,
+    /// Does nothing unless this StatefulSet, in the pod's namespace, has more replicas than --to
+    #[arg(long, value_name = "NAME", env = "QUORATE_SCALE_DOWN_STATEFUL_SET", hide_env_values = true)]
+    stateful_set: Option<String>,
     #[command(flatten)]
     target: Target,
 }
@@ -36,8 +41,15 @@ impl ScaleDown {
     /// Removes the nodes and waits until they are gone.
     ///
     /// # Errors
-    /// When the address of the node cannot be used.
+    /// When the address of the node cannot be used, or the StatefulSet cannot be read.
     pub fn run(&self) -> anyhow::Result<ExitCode> {
+        // This comes first, so that a sync that removes no node works while the cluster is down or not yet installed.
+        if let Some(name) = &self.stateful_set
+            && !shrinks(size_of_set(name)?, self.to)
+        {
+            println!("the StatefulSet {name} has no more than {} replicas, so no node is removed", self.to);
+            return Ok(ExitCode::SUCCESS);
+        }
         let end = Instant::now() + self.within;
         let client = Client::direct(&self.target, TIMEOUT)?;
         let mut told = String::new();
@@ -80,6 +92,17 @@ impl ScaleDown {
     }
 }
 
+/// Reads the size of a StatefulSet. Errors are retried, because a new RoleBinding takes a moment to apply.
+fn size_of_set(name: &str) -> anyhow::Result<Size> {
+    let release = Release::new("", name)?;
+    let size = wait(Instant::now() + TIMEOUT, || release.size().ok());
+    size.map_or_else(|| release.size(), Ok).with_context(|| format!("cannot read the StatefulSet {name}"))
+}
+
+fn shrinks(size: Size, to: u64) -> bool {
+    matches!(size, Size::Pods(pods) if pods > to)
+}
+
 /// The members that are pods with a number from `to` on, the highest first.
 fn surplus(members: Vec<Member>, prefix: &str, to: u64) -> Vec<Member> {
     let numbered = members.into_iter().filter_map(|member| Some((ordinal(&member.name, prefix)?, member)));
@@ -91,6 +114,12 @@ fn surplus(members: Vec<Member>, prefix: &str, to: u64) -> Vec<Member> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_running_set_with_more_replicas_shrinks() {
+        assert!(shrinks(Size::Pods(4), 3));
+        assert!(!shrinks(Size::Pods(3), 3) && !shrinks(Size::Pods(1), 3) && !shrinks(Size::None, 3));
+    }
 
     #[test]
     fn the_nodes_beyond_the_new_size_leave_the_highest_first() {

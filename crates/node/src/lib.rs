@@ -64,6 +64,8 @@ enum Command {
     Prestop(kubernetes::Prestop),
     /// Removes the surplus nodes from the cluster before a StatefulSet is scaled down
     ScaleDown(kubernetes::ScaleDown),
+    /// Generates the Helm chart's password and certificates in Kubernetes, and keeps those that exist
+    CreateSecrets(kubernetes::CreateSecrets),
     /// Publishes and consumes test messages, and checks that permissions are enforced
     HelmTest(kubernetes::HelmTest),
     /// Prints a shell completion script
@@ -96,6 +98,7 @@ pub fn main() -> ExitCode {
         Command::Healthcheck(args) => args.run(),
         Command::Prestop(args) => args.run(),
         Command::ScaleDown(args) => args.run(),
+        Command::CreateSecrets(args) => args.run(),
         Command::HelmTest(args) => runtime().and_then(|runtime| runtime.block_on(args.run())),
         Command::Completions(args) => Ok(args.run(Cli::command())),
         Command::Man(args) => args.run(Cli::command()),
