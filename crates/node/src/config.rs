@@ -4,9 +4,11 @@ mod address;
 mod defaults;
 mod file;
 mod load;
+mod names;
 mod nesting;
 mod quantity;
 mod rabbitmq;
+mod rabbitmq_variables;
 mod security;
 mod spelling;
 mod stream;
@@ -33,6 +35,7 @@ use serde::{Deserialize, Serialize};
 use self::vhosts::{DefaultLimitsSection, DefaultPoliciesSection};
 pub(crate) use self::{
     address::NOWHERE,
+    rabbitmq_variables::PREFIX as RABBITMQ_PREFIX,
     security::SendersSection,
     spelling::is_slip,
     stream::{StreamPort, StreamSection},
@@ -69,6 +72,12 @@ pub(crate) struct Config {
     /// What is to be told about variables, once there is a log.
     #[serde(skip)]
     pub notes: Vec<String>,
+    /// Warnings about settings, for the log.
+    #[serde(skip)]
+    pub warnings: Vec<String>,
+    /// Mistakes that stop a node without data; see [`Config::check_first_start`].
+    #[serde(skip)]
+    pub first_start_errors: Vec<String>,
 }
 
 /// `[node]`
@@ -392,10 +401,13 @@ impl Config {
         }
     }
 
-    /// Tells in the log what is to be known about variables.
+    /// Logs the warnings about variables and settings.
     pub(crate) fn tell_notes(&self) {
         for note in &self.notes {
             tracing::warn!(note, "environment variables may not do what was intended");
+        }
+        for note in &self.warnings {
+            tracing::warn!(note, "settings may not do what was intended");
         }
     }
 

@@ -85,17 +85,32 @@ fn listen(
     Ok(listens_on)
 }
 
-/// What a node says that has not found its cluster yet.
-pub(crate) fn whom_it_waits_for(missing: &[String]) -> String {
-    match missing {
+/// What a node says that has not found its cluster yet. `why_new` is the reason why it has moved its store aside.
+pub(crate) fn whom_it_waits_for(why_new: Option<&str>, missing: &[String]) -> String {
+    let waiting = match missing {
         [] => "looking for a member of the cluster".to_owned(),
         missing => format!("waiting for the other nodes of the cluster: {}", missing.join(", ")),
+    };
+    match why_new {
+        Some(reason) => format!("{reason}, so it joins as a new member and copies the data from the others; {waiting}"),
+        None => waiting,
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_that_moved_its_store_aside_gives_that_reason_first() {
+        let missing = ["node2".to_owned()];
+        assert_eq!(whom_it_waits_for(None, &missing), "waiting for the other nodes of the cluster: node2");
+        let reason = whom_it_waits_for(Some("an old copy"), &missing);
+        assert!(
+            reason.starts_with("an old copy, so it joins as a new member") && reason.ends_with("node2"),
+            "{reason}"
+        );
+    }
 
     #[test]
     fn settings_are_shown_without_the_password() {

@@ -8,10 +8,11 @@ use clap::{
     builder::{OsStringValueParser, TypedValueParser},
     parser::ValueSource,
 };
+use toml::{Table, Value};
 
-use crate::config;
+use crate::config::{self, Config};
 
-/// One key and what it is about. Its default and its type are those of [`Config::default`](crate::config::Config).
+/// One key and what it is about. Its default and its type are those of [`Config::default`].
 pub(crate) struct Key {
     /// `section.key`
     pub name: &'static str,
@@ -174,7 +175,7 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "auth.backends_file",
-        "TOML file that configures login back ends: OAuth 2.0 issuers, Keystone and HTTP services",
+        "TOML file that configures login back ends: OAuth 2.0 issuers, LDAP, Keystone and HTTP services",
     ),
     key(
         "auth.default_exchange_checks_queue",
@@ -269,6 +270,8 @@ pub(crate) struct Flags {
     pub given: Vec<Given>,
     /// Names and values of variables that begin like ours.
     pub strangers: Vec<(String, String)>,
+    /// Names and values of RabbitMQ's variables.
+    pub rabbitmq: Vec<(String, String)>,
 }
 
 /// A key that a flag or a variable sets.
@@ -291,7 +294,8 @@ impl Args for Flags {
             // An empty variable is not set.
             .value_parser(OsStringValueParser::new().map(PathBuf::from))
             .help("TOML configuration file");
-        command.arg(file).args(KEYS.iter().map(argument))
+        let defaults = Table::try_from(Config::default()).unwrap_or_default();
+        command.arg(file).args(KEYS.iter().map(|key| argument(key, &defaults)))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -311,11 +315,10 @@ impl FromArgMatches for Flags {
         // Variables that are no text are not ours: clap refuses ours.
         let variables =
             env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
-        Ok(Flags {
-            config: config.filter(is_set),
-            given: given.collect(),
-            strangers: variables.filter(|(name, _)| config::is_of_interest(name)).collect(),
-        })
+        let (rabbitmq, mut strangers): (Vec<_>, Vec<_>) =
+            variables.partition(|(name, _)| name.starts_with(config::RABBITMQ_PREFIX));
+        strangers.retain(|(name, _)| config::is_of_interest(name));
+        Ok(Flags { config: config.filter(is_set), given: given.collect(), strangers, rabbitmq })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -324,11 +327,27 @@ impl FromArgMatches for Flags {
     }
 }
 
-fn argument(key: &Key) -> Arg {
-    let argument = Arg::new(key.name).long(flag(key.name)).env(variable(key.name)).value_name("VALUE").help(key.help);
+fn argument(key: &Key, defaults: &Table) -> Arg {
+    // A default that clap knew would override the file, so it is only part of the help.
+    let default = key.name.split_once('.').and_then(|(section, name)| defaults.get(section)?.get(name)).map(shown);
+    let help = match default.filter(|default| !default.is_empty()) {
+        Some(default) => format!("{} [default: {default}]", key.help),
+        None => key.help.to_owned(),
+    };
+    let argument = Arg::new(key.name).long(flag(key.name)).env(variable(key.name)).value_name("VALUE").help(help);
+    let argument = argument.hide_env_values(key.name == "defaults.password");
     match SHORT.iter().find(|(name, _)| *name == key.name) {
         Some((_, short)) => argument.visible_alias(*short),
         None => argument,
+    }
+}
+
+/// Formats a value as it is written after a flag.
+fn shown(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Array(items) => items.iter().map(shown).collect::<Vec<_>>().join(","),
+        other => other.to_string(),
     }
 }
 
@@ -346,10 +365,7 @@ pub(crate) fn variable(name: &str) -> String {
 mod tests {
     use std::collections::BTreeSet;
 
-    use toml::{Table, Value};
-
     use super::*;
-    use crate::config::Config;
 
     fn defaults() -> Table {
         Table::try_from(Config::default()).unwrap()
@@ -363,6 +379,18 @@ mod tests {
         });
         let keys = KEYS.iter().map(|key| key.name.to_owned());
         assert_eq!(settings.collect::<BTreeSet<_>>(), keys.collect());
+    }
+
+    #[test]
+    fn the_help_shows_defaults_and_hides_the_password() {
+        let command = Flags::augment_args(Command::new("server"));
+        let argument = |name: &str| command.get_arguments().find(|argument| argument.get_id() == name).unwrap();
+        let help = |name: &str| argument(name).get_help().unwrap().to_string();
+        assert!(help("listen.amqp").ends_with("[default: localhost:5672]"));
+        assert!(help("limits.heartbeat_s").ends_with("[default: 60]"));
+        assert!(help("auth.mechanisms").ends_with("[default: PLAIN,AMQPLAIN]"));
+        assert!(!help("tls.key").contains("[default"));
+        assert!(argument("defaults.password").is_hide_env_values_set());
     }
 
     #[test]

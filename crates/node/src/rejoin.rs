@@ -24,21 +24,22 @@ fn note(data_dir: &Path) -> PathBuf {
 }
 
 /// Moves the store aside if it was found to be an old copy, or if the node was removed from its cluster and `may_rejoin`. The
-/// next cluster that it finds lets it in as a new member.
+/// next cluster that it finds lets it in as a new member. Returns the reason, if the node joins anew.
 ///
 /// # Errors
 /// When the store cannot be moved.
-pub(crate) fn begin(data_dir: &Path, may_rejoin: bool) -> anyhow::Result<()> {
-    if may_rejoin {
-        move_aside(data_dir, &note(data_dir), "this node was removed from its cluster")?;
+pub(crate) fn begin(data_dir: &Path, may_rejoin: bool) -> anyhow::Result<Option<&'static str>> {
+    let removed = may_rejoin.then(|| (note(data_dir), "this node was removed from its cluster"));
+    let reverted = (data_dir.join(REVERTED), "this node's store was an old copy");
+    let mut why_new = None;
+    for (note, reason) in removed.into_iter().chain([reverted]).filter(|(note, _)| note.exists()) {
+        move_aside(data_dir, &note, reason)?;
+        why_new = Some(reason);
     }
-    move_aside(data_dir, &data_dir.join(REVERTED), "this node's store was an old copy")
+    Ok(why_new)
 }
 
 fn move_aside(data_dir: &Path, note: &Path, reason: &str) -> anyhow::Result<()> {
-    if !note.exists() {
-        return Ok(());
-    }
     if damage::store(data_dir).exists() {
         let kept = damage::set_aside(data_dir, true)?;
         tracing::warn!(kept = %kept.display(), reason, "the old store was moved aside, this node joins as a new node");
@@ -137,7 +138,7 @@ mod tests {
         let data = folder.path();
         fs::create_dir(damage::store(data)).unwrap();
         fs::write(data.join(REVERTED), "").unwrap();
-        begin(data, false).unwrap();
+        assert_eq!(begin(data, false).unwrap(), Some("this node's store was an old copy"));
         let left: Vec<_> = fs::read_dir(data).unwrap().map(|entry| entry.unwrap().path()).collect();
         assert!(matches!(&left[..], [kept] if kept.is_dir() && *kept != damage::store(data)), "{left:?}");
     }

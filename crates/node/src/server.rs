@@ -47,7 +47,9 @@ const FLUSH: Duration = Duration::from_secs(10);
 
 /// Runs a node until it is told to stop.
 pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
-    let config = Config::load(flags)?;
+    let mut config = Config::load(flags)?;
+    let has_data = damage::store(&config.node.data_dir).exists();
+    config.check_first_start(has_data)?;
     logging::start_node(&config.log)?;
     config.tell_notes();
     memory::return_freed_memory();
@@ -81,11 +83,13 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     certificates.clone().watch(&root)?;
     let peer = wait_for_predecessor(&config, &front)?;
     front.waits_for("opening the store");
-    rejoin::begin(&config.node.data_dir, config.cluster.rejoin)?;
+    let why_new = rejoin::begin(&config.node.data_dir, config.cluster.rejoin)?;
     let store = open_store(&config, files.store, &root)?;
     let mut stop_signal = StopSignal::listen()?;
+    let waits_for = |missing: &[String]| report_waiting(&front, why_new, missing);
+    front.waits_for("joining the cluster");
     let joined = tokio::select! {
-        joined = join(&config, &certificates, peer, &store, &front, &root) => joined?,
+        joined = join(&config, &certificates, peer, &store, &waits_for, &root) => joined?,
         () = stop_signal.come(&root) => return Ok(ExitCode::SUCCESS),
     };
     front.waits_for("opening the queues");
@@ -153,27 +157,28 @@ fn wait_for_predecessor(config: &Config, front: &Server) -> anyhow::Result<Socke
     Ok(peer)
 }
 
-/// Finds this node's cluster. Whoever watches the node hears for whom it waits.
+/// Finds this node's cluster, and calls `waits_for` with the nodes that are missing meanwhile.
 async fn join(
     config: &Config,
     certificates: &Certificates,
     peer: SocketAddr,
     store: &Arc<RocksStore>,
-    front: &Server,
+    waits_for: &(dyn Fn(&[String]) + Send + Sync),
     root: &Shutdown,
 ) -> Result<Joined, StartError> {
-    front.waits_for("joining the cluster");
-    let missing = |missing: &[String]| {
-        let whom = front::whom_it_waits_for(missing);
-        supervisor::status(&whom);
-        if !missing.is_empty() {
-            supervisor::started();
-        }
-        front.waits_for(whom);
-    };
     let (settings, store) = (replication_config(config, certificates), Arc::clone(store));
     let hints = Hints::default().founded(&config.cluster.id).zone(config.node.zone.trim());
-    Joined::join_hinted(hints, settings, peer, store, root.clone(), &missing).await
+    Joined::join_hinted(hints, settings, peer, store, root.clone(), waits_for).await
+}
+
+/// Reports to probes and to systemd why the node has not joined yet.
+fn report_waiting(front: &Server, why_new: Option<&str>, missing: &[String]) {
+    let whom = front::whom_it_waits_for(why_new, missing);
+    supervisor::status(&whom);
+    if !missing.is_empty() {
+        supervisor::started();
+    }
+    front.waits_for(whom);
 }
 
 /// Makes the data directory, and in it the token of who administers the node: from the first moment on somebody may ask for it.

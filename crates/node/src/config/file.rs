@@ -4,6 +4,7 @@ use std::{ops::Range, path::Path};
 
 use anyhow::{Context, bail};
 use toml::{Spanned, Table, Value, de::DeTable};
+use types::text::line_at;
 
 use super::{nesting, rabbitmq, spelling, text, values};
 
@@ -12,22 +13,22 @@ use super::{nesting, rabbitmq, spelling, text, values};
 /// # Errors
 /// When the file cannot be read, or for the first thing in it that is no setting or no value of one.
 pub(super) fn read(path: &Path, defaults: &Table) -> anyhow::Result<Table> {
-    let bytes = text::read(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let settings = text::decode(&bytes).and_then(|text| settings(&text, defaults));
-    settings.with_context(|| format!("{} is not a valid configuration", path.display()))
+    let text = text::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    settings(&text, defaults).with_context(|| format!("{} is not a valid configuration", path.display()))
 }
 
-fn settings(text: &str, defaults: &Table) -> anyhow::Result<Table> {
+/// Returns the settings in the text of a file, each of its type.
+pub(super) fn settings(text: &str, defaults: &Table) -> anyhow::Result<Table> {
     if let Some(told) = rabbitmq::recognise(text) {
         bail!(told);
     }
     nesting::check(text)?;
-    let table: Table = toml::from_str(text).map_err(with_hint)?;
+    let table: Table = toml::from_str(text).map_err(|error| with_hint(&error, text))?;
     let places = DeTable::parse(text)?;
     let mut settings = Table::new();
     for (section, keys) in table {
         let place = places.get_ref().get_key_value(section.as_str()).context("both have read the same text")?;
-        let line = |span: Range<usize>| text::line_at(text.as_bytes(), span.start);
+        let line = |span: Range<usize>| line_at(text.as_bytes(), span.start);
         let Some(known) = defaults.get(&section).and_then(Value::as_table) else {
             let what = if keys.is_table() { "section" } else { "setting" };
             bail!(
@@ -56,11 +57,16 @@ fn settings(text: &str, defaults: &Table) -> anyhow::Result<Table> {
 }
 
 /// TOML's error, and what is behind it as a rule.
-fn with_hint(error: toml::de::Error) -> anyhow::Error {
+fn with_hint(error: &toml::de::Error, text: &str) -> anyhow::Error {
+    let line = error.span().and_then(|span| text.lines().nth(line_at(text.as_bytes(), span.start) - 1));
     let is_value = ["string", "number", "float", "integer", "mantissa", "digit", "newline", "value"];
     let is_unquoted = is_value.iter().any(|word| error.message().contains(word));
     let error = anyhow::Error::msg(error.to_string().trim_end().to_owned());
-    if is_unquoted { error.context("strings, addresses and numbers with units must be in quotes") } else { error }
+    match line.and_then(text::paste_hint) {
+        Some(hint) => error.context(hint),
+        None if is_unquoted => error.context("strings, addresses and numbers with units must be in quotes"),
+        None => error,
+    }
 }
 
 /// Which section was meant, or where the setting belongs.
@@ -128,7 +134,9 @@ mod tests {
             ("[cluster]\nheal_after_ms = 10s\n", &["line 2", "in quotes"]),
             ("[listen]\namqp = 0.0.0.0:5672\n", &["line 2", "in quotes"]),
             ("[node]\nname = \u{201c}a\u{201d}\n", &["line 2", "in quotes"]),
-            ("listeners.tcp.default = 5672\n", &["RabbitMQ", "listen.amqp"]),
+            ("listeners.tcp.default = 5672\n", &["RabbitMQ", "listen.amqp", "quorate config convert"]),
+            ("```toml\n[node]\n```\n", &["line 1", "Markdown"]),
+            ("[node]\nname =\u{a0}\"a\"\n", &["line 2", "no-break space"]),
         ] {
             let error = read(text).unwrap_err();
             assert!(said.iter().all(|said| error.contains(said)), "{text}: {error}");

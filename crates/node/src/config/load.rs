@@ -3,7 +3,7 @@
 use anyhow::{Context, bail};
 use toml::{Table, Value};
 
-use super::{Config, file, values, variables};
+use super::{Config, file, rabbitmq_variables, values, variables};
 use crate::keys::{Flags, Given, flag, variable};
 
 /// Lists for which an empty variable has a meaning: no user is kept to this machine.
@@ -17,14 +17,25 @@ impl Config {
             Some(path) => file::read(path, &defaults)?,
             None => Table::new(),
         };
+        let empty_file = flags.config.as_ref().filter(|_| table.is_empty());
         for given in &flags.given {
             if counts(given, &table) {
                 lay_over(&mut table, &defaults, given)?;
             }
         }
-        let notes = notes(flags, &defaults, &table)?;
-        let mut config: Config = table.try_into().context("flags or variables are not valid")?;
-        config.notes = notes;
+        let mut notes = notes(flags, &defaults, &table)?;
+        let findings = rabbitmq_variables::apply(&flags.rabbitmq, &mut table);
+        notes.extend(findings.notes);
+        let mut config = Config::from_settings(table)?;
+        (config.notes, config.first_start_errors) = (notes, findings.errors);
+        config.warnings.extend(empty_file.map(|path| format!("{} has no settings", path.display())));
+        config.check_names();
+        Ok(config)
+    }
+
+    /// Makes and checks the configuration from settings that have their types.
+    pub(super) fn from_settings(settings: Table) -> anyhow::Result<Self> {
+        let mut config: Config = settings.try_into().context("flags or variables are not valid")?;
         config.fill_in();
         config.check()?;
         Ok(config)
@@ -171,6 +182,13 @@ mod tests {
         assert_eq!(error, "QUORATE_CLUSTER_NODE is not a setting, did you mean QUORATE_CLUSTER_NODES?");
         assert!(load("QUORATE_VERSION").unwrap().notes[0].contains("QUORATE_VERSION"));
         assert!(load("QUORATE_SERVICE_HOST").unwrap().notes.is_empty());
+    }
+
+    #[test]
+    fn a_file_without_settings_causes_a_warning() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let config = Config::load(&Flags { config: Some(file.path().to_owned()), ..Flags::default() }).unwrap();
+        assert!(config.warnings[0].ends_with("has no settings"));
     }
 
     #[test]

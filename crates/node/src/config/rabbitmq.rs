@@ -1,9 +1,11 @@
 //! Recognises a configuration of RabbitMQ, whose settings have other names here.
 
 /// Settings of RabbitMQ that begin with these words, and what they are called here. No setting here begins with them.
-const NAMES: [(&str, &str); 35] = [
+const NAMES: &[(&str, &str)] = &[
     ("listeners.ssl", "listen.amqps"),
     ("listeners", "listen.amqp"),
+    ("stream.listeners.ssl", "listen.stream_tls"),
+    ("stream.listeners", "listen.stream"),
     ("ssl_options.cacertfile", "tls.ca"),
     ("ssl_options.keyfile", "tls.key"),
     ("ssl_options.verify", "tls.client_certificates"),
@@ -11,6 +13,7 @@ const NAMES: [(&str, &str); 35] = [
     ("ssl_options.versions", "tls.version_min"),
     ("ssl_options", "tls.certificate"),
     ("management.tcp", "listen.http"),
+    ("management.listener", "listen.http"),
     ("management.ssl", "listen.https"),
     ("management.load_definitions", "definitions.file"),
     ("prometheus.tcp", "listen.prometheus"),
@@ -35,6 +38,7 @@ const NAMES: [(&str, &str); 35] = [
     ("auth_mechanisms", "auth.mechanisms"),
     ("auth_backends", "auth.backends_file"),
     ("auth_oauth2", "auth.backends_file"),
+    ("auth_ldap", "auth.backends_file"),
     ("auth_http", "auth.backends_file"),
     ("anonymous_login_user", "auth.anonymous_user"),
 ];
@@ -53,7 +57,7 @@ pub(super) fn recognise(text: &str) -> Option<String> {
             |theirs: &str| name.strip_prefix(theirs).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
         if let Some((_, ours)) = NAMES.iter().find(|(theirs, _)| begins(theirs)) {
             return Some(format!(
-                "this is a RabbitMQ configuration file; Quorate uses TOML and different setting names. '{name}' in line {} corresponds to {ours}",
+                "this is a RabbitMQ configuration file; convert it with 'quorate config convert'. '{name}' in line {} corresponds to {ours}",
                 at + 1
             ));
         }
@@ -79,7 +83,7 @@ mod tests {
 
     #[test]
     fn settings_of_rabbitmq_are_told_settings_that_there_are() {
-        for (theirs, ours) in NAMES {
+        for &(theirs, ours) in NAMES {
             assert!(KEYS.iter().any(|key| key.name == ours), "{theirs} is told {ours}");
             let section = format!("{theirs}.");
             assert!(!KEYS.iter().any(|key| key.name.starts_with(&section)), "{theirs} is a section here");

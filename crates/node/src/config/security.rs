@@ -30,7 +30,7 @@ impl Config {
         security.checks_default_exchange = self.auth.default_exchange_checks_queue;
         if !path.as_os_str().is_empty() {
             let read = || {
-                let text = text::decode(&text::read(path)?)?;
+                let text = text::read(path)?;
                 nesting::check(&text)?;
                 Chain::parse(&text).map_err(anyhow::Error::msg)
             };
