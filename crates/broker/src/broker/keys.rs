@@ -36,7 +36,11 @@ impl Broker {
         let created_s = old.first().map_or(0, |key| key.created_s + 1).max(clock::now().0 / 1000);
         let new = Key::new(rand::random(), created_s);
         self.change(put(&new)).await?;
-        tracing::info!(key = new.id(), "rotated the signing key");
+        if old.is_empty() {
+            tracing::info!(key_id = new.id(), "created the key that signs the senders of messages");
+        } else {
+            tracing::info!(key_id = new.id(), "rotated the signing key");
+        }
         for (place, key) in (1..).zip(&old) {
             if place >= KEYS_MAX {
                 self.change(Command::DeleteGlobalParameter { name: name(key) }).await?;

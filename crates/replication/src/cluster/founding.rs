@@ -227,9 +227,9 @@ impl Founding {
                 self.check_name(store)?;
                 *self.record.write() = Some(record.clone());
                 let identity = self.identity(&record, store)?;
-                let joined = record.founders.is_empty();
+                let role = if record.founders.is_empty() { "new member" } else { "founder" };
                 let node = &self.config.name;
-                tracing::info!(node, id = %identity.node, members = identity.members.len(), joined, "this node is a member of the cluster");
+                tracing::info!(node, id = %identity.node, members = identity.members.len(), role, "this node is a member of the cluster");
                 return Ok(identity);
             }
             tell(&missing);
