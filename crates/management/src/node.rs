@@ -43,6 +43,8 @@ pub struct Node {
     pub is_serving: Arc<AtomicBool>,
     /// Brings the gauges of the node's store up to date.
     pub refresh_store_metrics: Box<dyn Fn() + Send + Sync>,
+    /// Returns the format of the data directory.
+    pub data_format: Box<dyn Fn() -> u32 + Send + Sync>,
 }
 
 /// The facts about the node's process that do not change while it runs.

@@ -104,7 +104,7 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     let answers = Answers { name: config.node.name.clone(), broker: Arc::clone(&broker), turn: Arc::clone(&turn) };
     replication.answer_with(Arc::new(Informed { answers, statistics }));
     let is_serving = Arc::new(AtomicBool::new(false));
-    let gauged = Arc::clone(&store);
+    let (gauged, formatted) = (Arc::clone(&store), Arc::clone(&store));
     let node = Node {
         replication: replication.clone(),
         resources,
@@ -112,6 +112,7 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
         process: process(&config, &http, &prometheus, peer)?,
         is_serving: Arc::clone(&is_serving),
         refresh_store_metrics: Box::new(move || gauged.publish_metrics()),
+        data_format: Box::new(move || formatted.data_format()),
     };
     front.of_cluster(&release::hex(&cluster_id)).open(Arc::new(node), Arc::clone(&broker), admin_token);
     let ready = async {

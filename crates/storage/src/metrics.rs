@@ -25,6 +25,7 @@ const TABLE_FILES: &str = "quorate_storage_table_files_bytes";
 const MEMTABLES: &str = "quorate_storage_memtable_bytes";
 const FREE: &str = "quorate_storage_disk_free_bytes";
 const NEEDED: &str = "quorate_storage_disk_needed_bytes";
+const DATA_FORMAT: &str = "quorate_storage_data_format";
 
 /// All metrics of this crate.
 pub const METRICS: &[Metric] = &[
@@ -58,6 +59,7 @@ pub const METRICS: &[Metric] = &[
     ),
     Metric::gauge(FREE, Unit::Bytes, "Free space of the file system that holds the data directory"),
     Metric::gauge(NEEDED, Unit::Bytes, "Disk space that the store needs to write out the data it has already accepted"),
+    Metric::gauge(DATA_FORMAT, Unit::Count, "Format of the data directory; versions that predate it cannot open it"),
 ];
 
 /// Hands names, units and help of this crate's metrics to the recorder.
@@ -104,7 +106,8 @@ impl StoreMetrics {
 }
 
 /// Publishes what RocksDB counts, and the disk space. Called before a scrape.
-pub(crate) fn publish(statistics: &StorageStatistics, space: Option<Space>) {
+pub(crate) fn publish(statistics: &StorageStatistics, space: Option<Space>, data_format: u32) {
+    gauge!(DATA_FORMAT).set(data_format);
     counter!(WAL).absolute(statistics.wal_bytes);
     counter!(FLUSH).absolute(statistics.flush_bytes);
     counter!(COMPACTION_READ).absolute(statistics.compaction_read_bytes);

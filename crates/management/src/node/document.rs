@@ -19,11 +19,11 @@ impl Node {
         let (process, cluster) = (self.process(), self.cluster());
         let own = self.replication.node();
         let stands = |kind| self.replication.alarms().contains(&(own, kind));
-        let state = self.replication.own_state();
+        let (state, data_format) = (self.replication.own_state(), (self.data_format)());
         let mut document = json!({
             "name": cluster.node, "type": "disc", "running": true,
             "being_drained": state == OwnState::Member(MemberState::Draining),
-            "os_pid": process.pid.to_string(), "uptime": process.uptime_ms,
+            "os_pid": process.pid.to_string(), "uptime": process.uptime_ms, "data_format": data_format,
             "data_dir": process.data_dir, "db_dir": process.data_dir, "config_files": [], "log_files": ["stderr"],
             "mem_used": process.memory_used, "mem_limit": process.memory_limit, "mem_alarm": stands(AlarmKind::Memory),
             "mem_calculation_strategy": "rss",

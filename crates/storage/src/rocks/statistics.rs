@@ -40,9 +40,14 @@ impl RocksStore {
         self.disk.statistics()
     }
 
+    /// Returns the format of the data directory, which never falls.
+    pub fn data_format(&self) -> u32 {
+        *self.format.lock()
+    }
+
     /// Publishes the metrics that RocksDB and the file system keep. Called before a scrape.
     pub fn publish_metrics(&self) {
-        metrics::publish(&self.statistics(), self.space().ok());
+        metrics::publish(&self.statistics(), self.space().ok(), self.data_format());
     }
 
     /// Size of everything that the store has on the disk, log files that wait to be used again included. Unit: bytes.

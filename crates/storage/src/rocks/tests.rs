@@ -62,7 +62,9 @@ fn a_folder_of_another_format_is_refused_with_both_versions() {
     {
         let store = open(folder.path()).unwrap();
         assert_eq!(store.disk.db.get(keys::FORMAT_KEY).unwrap().unwrap(), b"2");
+        assert_eq!(store.data_format(), 2);
         store.mark_target_sets().unwrap();
+        assert_eq!(store.data_format(), 3);
     }
     {
         let store = open(folder.path()).unwrap();
