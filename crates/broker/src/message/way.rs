@@ -107,6 +107,8 @@ pub enum PlaceKind {
     MissingExchange,
     /// A queue of that type.
     Queue(QueueType),
+    /// A stream.
+    Stream,
 }
 
 /// Something to be known about a message at a place.
@@ -257,9 +259,9 @@ impl Way {
 }
 
 impl Place {
-    /// Returns whether this is a queue that the message comes to without dying before.
+    /// Returns whether this is a queue or stream that the message comes to without dying before.
     pub fn is_destination(&self) -> bool {
-        matches!(self.kind, PlaceKind::Queue(_)) && !self.is_after_death
+        matches!(self.kind, PlaceKind::Queue(_) | PlaceKind::Stream) && !self.is_after_death
     }
 }
 

@@ -147,6 +147,7 @@ fn node((id, place): (usize, &Place)) -> Value {
         PlaceKind::Exchange(kind) => ("exchange", kind.as_str()),
         PlaceKind::MissingExchange => ("exchange", ""),
         PlaceKind::Queue(kind) => ("queue", kind.as_str()),
+        PlaceKind::Stream => ("queue", "stream"),
     };
     let note = |Note { weight, code, text }: &Note| {
         let level = match weight {

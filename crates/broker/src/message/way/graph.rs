@@ -111,6 +111,10 @@ impl<'a> Graph<'a> {
 
     /// Notes what a queue does with the message. Returns the queues that get it if it dies there.
     fn look_into(&mut self, place: usize, queue: &Queue, ttl_ms: Option<u64>, keys: &Keys) -> Vec<(QueueId, Keys)> {
+        if let Some(settings) = self.machine.effective_stream(queue) {
+            self.add_notes(place, notes::of_stream(&settings));
+            return Vec::new();
+        }
         let settings = self.machine.effective_queue(queue);
         let (notes, keeps) = notes::of_queue(&settings, ttl_ms, (self.here.fullness)(queue));
         self.add_notes(place, notes);
@@ -255,7 +259,7 @@ impl<'a> Graph<'a> {
         let queue = self.machine.queue_by_id(id)?;
         let applied = self.machine.applied_to_queue(queue);
         let place = self.place(Place {
-            kind: PlaceKind::Queue(queue.declared_type),
+            kind: if queue.is_stream() { PlaceKind::Stream } else { PlaceKind::Queue(queue.declared_type) },
             name: queue.name.clone(),
             level,
             is_after_death,

@@ -1,6 +1,6 @@
 //! What is to be known about a message at an exchange or in a queue.
 
-use metadata::{Exchange, Overflow, QueueSettings};
+use metadata::{Exchange, Overflow, QueueSettings, StreamSettings};
 use routing::{ExchangeKind, Stop};
 
 use super::{Fullness, Note, Weight};
@@ -95,6 +95,14 @@ pub(super) fn of_queue(settings: &QueueSettings, ttl_ms: Option<u64>, fullness: 
         notes.push(note(Weight::Info, "expires", format!("the queue is deleted after it has been unused for {ms} ms")));
     }
     (notes, keeps)
+}
+
+/// Returns how long a stream retains the message. A stream is never full, and ignores a message's TTL.
+pub(super) fn of_stream(settings: &StreamSettings) -> Vec<Note> {
+    let by_age = settings.max_age_ms.map(|ms| format!("the stream drops the message after {} s", ms / 1000));
+    let by_size =
+        settings.max_length_bytes.map(|most| format!("beyond {most} bytes the stream drops its oldest segments"));
+    by_age.into_iter().chain(by_size).map(|text| note(Weight::Info, "retention", text)).collect()
 }
 
 /// What the limit of the queue's length means for one more message.

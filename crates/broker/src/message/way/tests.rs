@@ -239,6 +239,23 @@ fn queues_that_cannot_keep_the_message_say_so() {
 }
 
 #[test]
+fn a_stream_keeps_the_message_until_retention_drops_it() {
+    let mut site = Site::new();
+    // A cluster accepts streams once it has a signing key.
+    let name = ShortStr::from_bytes(Bytes::from([metadata::senders::KEY_PREFIX, b"1"].concat())).unwrap();
+    site.apply(Command::PutGlobalParameter(metadata::PutGlobalParameter { name, value: "{}".to_owned() }));
+    let arguments =
+        [("x-queue-type", text("stream")), ("x-max-age", text("1h")), ("x-max-length-bytes", FieldValue::I64(100))];
+    site.queue("events", table(&arguments));
+    let short_lived = Inquiry { expiration: Some(s("0")), ..to("", "events") };
+    let way = site.ask(&short_lived, Some(Fullness { ready: 9, ready_bytes: 900, consumers: 0 }));
+    assert_eq!((way.fate(), codes(&way)), (Fate::Queued, vec!["retention", "retention"]));
+    let stream = way.places.iter().find(|place| place.is_destination()).unwrap();
+    assert_eq!(stream.kind, PlaceKind::Stream);
+    assert_eq!(stream.notes[0].text, "the stream drops the message after 3600 s");
+}
+
+#[test]
 fn the_way_after_death_is_followed_also_in_circles() {
     let mut site = Site::new();
     site.exchange("dead", "direct", FieldTable::default());
