@@ -94,6 +94,7 @@ async fn enter(State((entrance, prefix)): State<(Arc<Entrance>, Arc<str>)>, mut 
         }
         Some(_) | None => {}
     }
+    restore_escapes(&mut request);
     drop_slash(&mut request);
     let router = entrance.up.get().unwrap_or(&entrance.starting).clone();
     let is_options = request.method() == Method::OPTIONS;
@@ -101,6 +102,17 @@ async fn enter(State((entrance, prefix)): State<(Arc<Entrance>, Arc<str>)>, mut 
         Ok(response) if is_options => rules::options(response),
         Ok(response) => response,
         Err(never) => match never {},
+    }
+}
+
+/// Reads each `~` in an API path as `%` if the query has `escape=tilde`. Some proxies decode `%2F`, and then merge
+/// slashes and resolve `..`, so that the request names another object. They leave `~2F` alone.
+fn restore_escapes(request: &mut Request) {
+    let uri = request.uri();
+    let is_escaped = uri.query().is_some_and(|query| query.split('&').any(|pair| pair == "escape=tilde"));
+    if is_escaped && uri.path().starts_with("/api/") {
+        let path = uri.path().replace('~', "%");
+        set_path(request, &path);
     }
 }
 

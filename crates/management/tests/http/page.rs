@@ -27,6 +27,22 @@ async fn the_page_is_served_without_a_login_and_may_ask_nobody_else() {
 }
 
 #[tokio::test]
+async fn a_tilde_stands_for_a_percent_sign_if_the_query_says_so() {
+    let (_fake, server) = site().await;
+    let admin = Some(("administrator /", "pw"));
+    assert_eq!(ask(&server, admin, "PUT /api/queues/~2F/a~2F..~2Fb~7E?escape=tilde", "{}").await.0, 201);
+    for (route, status) in [
+        ("GET /api/queues/%2F/a%2F..%2Fb~", 200),
+        ("GET /api/queues/~2F/a~2F..~2Fb~7E?columns=name&escape=tilde", 200),
+        ("GET /api/queues/%2F/a~2F..~2Fb~7E", 404),
+    ] {
+        assert_eq!(ask(&server, admin, route, "").await.0, status, "{route}");
+    }
+    let stranger = Some(("management other", "pw"));
+    assert_eq!(ask(&server, stranger, "GET /api/queues/~2F?escape=tilde", "").await.0, 401);
+}
+
+#[tokio::test]
 async fn a_message_that_nobody_publishes_is_followed() {
     let (_fake, server) = site().await;
     let admin = "administrator /";
