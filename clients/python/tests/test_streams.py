@@ -58,6 +58,7 @@ def depth(channel):
 def test_each_kind_of_offset_on_every_node(cluster, vhost, channel, node):
     publish(channel, "abc", expiration="0", headers={"x-stream-offset": 77})
     starts = {"first": 0, "last": 2, "next": 3, None: 3, 1: 1, 99: 3, "1h": 0}
+    starts |= {-1: 0, b"first": 0}
     starts |= {datetime(2000, 1, 1): 0, datetime(2100, 1, 1): 3}
     readers = [(Reader(cluster.channel(vhost, node=node), offset), first) for offset, first in starts.items()]
     publish(channel, "d", priority=9)

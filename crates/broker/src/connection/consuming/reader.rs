@@ -96,16 +96,43 @@ impl Consuming {
     }
 }
 
-/// Reads `x-stream-offset`. The end of the stream is not known yet.
+/// Reads `x-stream-offset`. A negative offset is before the start of the stream. The end is not known yet.
 fn start(argument: Option<&FieldValue>) -> Option<StreamStart> {
     let end = u64::MAX;
     let since = |ms| StreamStart::Time { since: Timestamp(ms), end };
-    Some(match (argument, argument.and_then(FieldValue::as_str)) {
+    let text = match argument {
+        Some(FieldValue::LongStr(text) | FieldValue::Bytes(text)) => str::from_utf8(text).ok(),
+        _ => None,
+    };
+    Some(match (argument, text) {
         (None, _) | (_, Some("next")) => StreamStart::Offset(end),
         (_, Some("first")) => StreamStart::Offset(0),
         (_, Some("last")) => StreamStart::Last { end },
         (_, Some(interval)) => since(clock::now().0.saturating_sub(metadata::interval_ms(interval)?)),
         (Some(FieldValue::Timestamp(seconds)), _) => since(seconds.saturating_mul(1000)),
-        (Some(number), _) => StreamStart::Offset(number.as_i64()?.try_into().ok()?),
+        (Some(number), _) => StreamStart::Offset(number.as_i64()?.max(0).unsigned_abs()),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_negative_offset_is_the_start() {
+        for offset in [FieldValue::I8(-1), FieldValue::I32(-1), FieldValue::I64(i64::MIN)] {
+            assert_eq!(start(Some(&offset)), Some(StreamStart::Offset(0)), "{offset:?}");
+        }
+        assert_eq!(start(Some(&FieldValue::I64(7))), Some(StreamStart::Offset(7)));
+    }
+
+    #[test]
+    fn a_byte_array_is_read_like_a_string() {
+        let of = |bytes: &'static [u8]| start(Some(&FieldValue::Bytes(Bytes::from_static(bytes))));
+        assert_eq!(of(b"first"), Some(StreamStart::Offset(0)));
+        assert_eq!(of(b"last"), Some(StreamStart::Last { end: u64::MAX }));
+        assert_eq!(of(b"next"), start(None));
+        assert!(matches!(of(b"1h"), Some(StreamStart::Time { .. })));
+        assert_eq!((of(b"yesterday"), of(b"\xff")), (None, None));
+    }
 }
