@@ -31,7 +31,7 @@ pub fn declared_queue_type(vhost: &ShortStr, queue: &ShortStr, arguments: &Field
 /// # Errors
 /// `InvalidArg`, for the first argument that is not valid.
 pub fn check_queue_arguments(vhost: &ShortStr, queue: &ShortStr, arguments: &FieldTable) -> Result<(), Refusal> {
-    for QueueArgument { name, check, .. } in table::CHECKED {
+    for (QueueArgument { name, .. }, check) in table::CHECKED {
         let Some(value) = arguments.get(name) else { continue };
         check(value, arguments).map_err(|reason| Refusal::InvalidArg {
             resource: Resource::queue(vhost, queue),
