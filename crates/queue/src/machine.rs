@@ -12,7 +12,7 @@ use std::{
     sync::Arc,
 };
 
-use types::{NodeId, QueueId, Timestamp};
+use types::{NodeId, QueueId, SessionId, Timestamp};
 
 use crate::{
     Chunk, ChunkReply, ChunkResult, ConsumerInfo, NodePresence, Outcome, Producer, QueueEnded, QueueStats,
@@ -191,6 +191,16 @@ impl Machine {
             presence.session_serial_max = Some(greatest);
         }
         nodes.into_values().collect()
+    }
+
+    /// The sessions of a node, paired with each queue in which they have consumers or have fetched messages, ascending.
+    pub fn sessions_of(&self, node: NodeId) -> impl Iterator<Item = (SessionId, QueueId)> + '_ {
+        self.sessions.of_node(node)
+    }
+
+    /// Returns whether a session has consumers, or has fetched messages, in any queue.
+    pub fn has_session(&self, session: SessionId) -> bool {
+        self.sessions.contains(session)
     }
 
     /// Does what is due in a queue, then calls `work` with it. Releases what the queue gives up, and marks the queue

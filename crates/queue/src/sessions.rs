@@ -32,6 +32,17 @@ impl Sessions {
         self.take(SessionId { node, serial: 0 }, SessionId { node, serial: serial_max })
     }
 
+    /// A node's sessions, each with one of its queues, ascending.
+    pub(crate) fn of_node(&self, node: NodeId) -> impl Iterator<Item = (SessionId, QueueId)> + '_ {
+        let (first, last) = (SessionId { node, serial: 0 }, SessionId { node, serial: u64::MAX });
+        self.pairs.range((first, QueueId(0))..=(last, QueueId(u64::MAX))).copied()
+    }
+
+    /// Returns whether the session is in the index.
+    pub(crate) fn contains(&self, session: SessionId) -> bool {
+        self.pairs.range((session, QueueId(0))..=(session, QueueId(u64::MAX))).next().is_some()
+    }
+
     /// Each node that has sessions here, ascending, with the least and the greatest serial of its sessions.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = (NodeId, u64, u64)> {
         let mut last = self.last_up_to(NodeId(u64::MAX));

@@ -8,6 +8,7 @@
 pub(crate) mod chores;
 pub(crate) mod client;
 pub(crate) mod deadlines;
+pub(crate) mod disconnected;
 pub(crate) mod effects;
 pub(crate) mod local;
 pub(crate) mod reconcile;

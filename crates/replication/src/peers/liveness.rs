@@ -184,6 +184,11 @@ impl Liveness {
         }
     }
 
+    /// Returns for how long the link to a node has been down; `None` when it is up, or was never tried.
+    pub(crate) fn unreachable_for(&self, node: NodeId) -> Option<Duration> {
+        self.peers.lock().get(&node).filter(|peer| !peer.up).map(|peer| peer.down_since.elapsed())
+    }
+
     /// Waits for the next change. Cancel safe.
     pub(crate) async fn changed(&self) {
         self.changed.notified().await;

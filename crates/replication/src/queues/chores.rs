@@ -1,15 +1,19 @@
 //! The periodic duties of a shard group's leader: it ends the sessions of nodes that are gone, and keeps the group's
 //! queues in line with the metadata.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use queue::{Chunk, Command, Producer};
-use types::{Blob, SessionId};
+use types::{Blob, NodeId, SessionId};
 
 use crate::{
     meta::supervisor::{Chores, Supervisor},
     peers::liveness::Verdict,
-    queues::{reconcile::Reconcile, shard::ShardMachine},
+    queues::{
+        disconnected::{NodeStatus, Proposals, Timeouts},
+        reconcile::Reconcile,
+        shard::ShardMachine,
+    },
     raft::batcher::Submission,
 };
 
@@ -27,7 +31,11 @@ pub(crate) fn first_session_serial(boot: u64) -> u64 {
 impl Chores for Supervisor<ShardMachine, Reconcile> {
     async fn lead(&mut self) {
         // First what others wait for: a change of the voters may take seconds.
-        self.push(&self.nodes_over());
+        let Proposals { of_group, of_sessions } = self.nodes_over();
+        self.push(&of_group);
+        for (session, command) in of_sessions {
+            self.group.batcher.push(chunk_for(session, vec![command]));
+        }
         // Before metadata says otherwise, the group has no learners.
         self.reconfigure(BTreeSet::clone).await;
         let mut commands = Vec::new();
@@ -58,15 +66,35 @@ impl Supervisor<ShardMachine, Reconcile> {
         }
     }
 
-    /// Returns the commands that end the sessions of nodes that are gone or have started anew.
-    fn nodes_over(&self) -> Vec<Command> {
-        let nodes = self.group.machine.lock().queues().nodes();
-        let verdict = |node| match node == self.node {
+    /// Returns the commands that end the sessions of nodes that are gone or have started anew, and the consumers of
+    /// nodes that have been unreachable for too long.
+    fn nodes_over(&self) -> Proposals {
+        let meta = self.meta.read();
+        let timeout = |queue| {
+            let settings = meta.effective_queue(meta.queue_by_id(queue)?);
+            settings.consumer_disconnected_timeout_ms.map(Duration::from_millis)
+        };
+        let timeouts = Timeouts { of_queue: &timeout, grace: self.timers.peer_grace };
+        let mut machine = self.group.machine.lock();
+        let (disconnected, queues) = machine.disconnected();
+        let mut proposals = Proposals::default();
+        for known in queues.nodes() {
+            disconnected.check(known, self.node_status(known.node), &timeouts, queues, &mut proposals);
+        }
+        proposals
+    }
+
+    fn node_status(&self, node: NodeId) -> NodeStatus {
+        let verdict = match node == self.node {
             true => Verdict::Here { boot: self.boot },
             false if self.meta.members().is_gone(node) => Verdict::Gone,
-            false => self.liveness.verdict(node, self.timers.peer_grace),
+            // The grace period is applied for each queue.
+            false => self.liveness.verdict(node, Duration::MAX),
         };
-        nodes.into_iter().filter_map(|known| node_over(known, verdict(known.node))).collect()
+        match self.liveness.unreachable_for(node) {
+            Some(elapsed) if verdict == Verdict::Unknown => NodeStatus::Unreachable(elapsed),
+            Some(_) | None => NodeStatus::Judged(verdict),
+        }
     }
 }
 
@@ -95,14 +123,17 @@ pub(crate) fn node_over(known: queue::NodePresence, verdict: Verdict) -> Option<
 
 /// Encodes a chunk of the group's own commands. It belongs to no node, so it has no number.
 pub(crate) fn system_chunk(commands: Vec<Command>) -> Submission {
-    let chunk = Chunk { producer: Producer::default(), seq: 0, session: SessionId::default(), commands, slots: 0 };
+    chunk_for(SessionId::default(), commands)
+}
+
+/// Encodes commands that the leader proposes on behalf of a session. The session gets no reply.
+fn chunk_for(session: SessionId, commands: Vec<Command>) -> Submission {
+    let chunk = Chunk { producer: Producer::default(), seq: 0, session, commands, slots: 0 };
     Submission { chunk: proto::chunk::encode(&chunk), blob: Blob::default() }
 }
 
 #[cfg(test)]
 mod tests {
-    use types::NodeId;
-
     use super::*;
 
     #[test]

@@ -15,6 +15,7 @@ use crate::{
     metrics,
     queues::{
         deadlines::{self, Deadlines},
+        disconnected::Disconnected,
         effects::{Effect, EffectQueue, MESSAGE_OVERHEAD, PART_BYTES},
         trim::Ledger,
     },
@@ -37,6 +38,7 @@ pub(crate) struct ShardMachine {
     watched: BTreeMap<QueueId, watch::Sender<()>>,
     /// What the commands have cost since other tasks were last given the thread. Unit: bytes.
     cost: usize,
+    disconnected: Disconnected,
 }
 
 impl std::fmt::Debug for ShardMachine {
@@ -64,6 +66,7 @@ impl ShardMachine {
             awaited: BTreeMap::new(),
             watched: BTreeMap::new(),
             cost: 0,
+            disconnected: Disconnected::default(),
         }
     }
 
@@ -105,6 +108,11 @@ impl ShardMachine {
     /// Returns the queue machine, for reading.
     pub(crate) fn queues(&self) -> &queue::Machine {
         &self.queues
+    }
+
+    /// Returns the state of disconnected consumers, with the queue machine that it refers to.
+    pub(crate) fn disconnected(&mut self) -> (&mut Disconnected, &queue::Machine) {
+        (&mut self.disconnected, &self.queues)
     }
 
     /// Returns what is known about the entries whose blobs may need trimming.
@@ -162,6 +170,7 @@ impl Machine for ShardMachine {
             decode(batch).expect("a committed entry has the layout of a version this node knows");
         let mut outcome = Outcome::default();
         self.queues.apply_entry(At { index: at.index, proposed_at }, &chunks, &mut outcome);
+        self.disconnected.applied(&chunks, &self.queues);
         if !self.awaited.is_empty() || !self.watched.is_empty() {
             self.wake_readers(&chunks);
         }
@@ -210,6 +219,7 @@ impl Machine for ShardMachine {
             proto::DecodeError::new("queue machine checkpoint")
         })?;
         self.awaited.clear();
+        self.disconnected.note_fenced(&self.queues);
         Ok(())
     }
 

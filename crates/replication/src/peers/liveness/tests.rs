@@ -80,6 +80,19 @@ fn a_peer_that_was_never_heard_of_may_live_at_another_address() {
     assert_eq!(liveness.verdict(PEER, LONG), Verdict::Gone);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_peer_is_unreachable_from_the_first_failure_until_its_link_is_up() {
+    let liveness = Liveness::default();
+    liveness.up(PEER, 7, Features::OWN);
+    tokio::time::advance(LONG).await;
+    liveness.down(PEER, Down::Unreachable);
+    tokio::time::advance(LONG).await;
+    liveness.down(PEER, Down::Unreachable);
+    assert_eq!(liveness.unreachable_for(PEER), Some(LONG));
+    liveness.up(PEER, 7, Features::OWN);
+    assert_eq!(liveness.unreachable_for(PEER), None);
+}
+
 #[test]
 fn a_peer_out_of_reach_is_gone_after_the_grace() {
     let liveness = Liveness::default();
