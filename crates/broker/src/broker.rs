@@ -9,6 +9,7 @@ mod local_client;
 mod local_queues;
 mod logins;
 mod messages;
+mod queue_warnings;
 mod rights;
 mod way;
 
@@ -51,6 +52,7 @@ pub struct Broker {
     ended: Arc<EndedQueues>,
     dead_letters: Arc<Inbox>,
     events: Events,
+    queue_warnings: queue_warnings::QueueWarnings,
 }
 
 impl std::fmt::Debug for Broker {
@@ -72,6 +74,7 @@ impl Broker {
             ended: Arc::default(),
             dead_letters: Arc::default(),
             events: Events::default(),
+            queue_warnings: queue_warnings::QueueWarnings::default(),
         })
     }
 
@@ -238,6 +241,7 @@ impl MetadataObserver for Broker {
             self.services.access().changed();
         }
         self.follow_local_queues(machine, events);
+        self.queue_warnings.check(&self.services, machine, events);
         self.close_orphans(events);
         for vhost in events.iter().filter_map(changed_vhost) {
             self.services.traced_vhosts().follow_one(machine, vhost);

@@ -8,6 +8,6 @@ mod placement;
 mod propose;
 
 pub(crate) use self::{
-    ended_queues::EndedQueues, exclusive_queues::delete_exclusive, history::Follow, placement::choose_group,
+    ended_queues::EndedQueues, exclusive_queues::delete_exclusive, history::Follow, placement::place_queue,
     propose::propose,
 };

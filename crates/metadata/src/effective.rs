@@ -45,15 +45,17 @@ pub struct QueueSettings {
     /// How long a consumer may hold a message. Unit: milliseconds. `None`: this queue sets no limit (0 is taken as
     /// `None`).
     pub consumer_timeout_ms: Option<u64>,
-    /// How long messages are asked to be kept for a consumer whose node is gone. Nothing acts on this setting. Unit:
-    /// milliseconds.
+    /// How long a consumer keeps its messages while its node is unreachable. Unit: milliseconds. `None`: the cluster's
+    /// grace period.
     pub consumer_disconnected_timeout_ms: Option<u64>,
     /// Whether the queue is deleted when its last consumer ends.
     pub auto_delete: bool,
-    /// Where the queue's leader is asked to be. Nothing acts on this setting: a new queue is placed by its declared
-    /// argument alone.
+    /// Where the queue's leader is placed when the queue is created.
     pub leader_locator: LeaderLocator,
-    /// Number of replicas that the queue asks for. Nothing acts on this setting: a queue has the replicas of its group.
+    /// Number of replicas that the queue asks to start with. A queue has those of its group; the broker warns about a
+    /// difference.
+    pub initial_group_size: Option<u32>,
+    /// Number of replicas that the queue asks to grow to. It is treated like `initial_group_size`.
     pub target_group_size: Option<u32>,
     /// Name of the policy that applies, for listings.
     pub policy: Option<ShortStr>,

@@ -27,6 +27,7 @@ mod history;
 mod limits;
 mod look_around;
 mod machine;
+mod no_effect;
 mod pattern;
 mod policy;
 mod queue;
@@ -59,11 +60,12 @@ pub use machine::{
     ChangedPolicy, Counts, InvariantBroken, Machine, ParameterRef, PolicyPreview, Previewed, Record, RestoreError,
     TopicPermissionsRef,
 };
+pub use no_effect::POLICY_KEYS_WITHOUT_EFFECT;
 pub use pattern::{Pattern, PatternError};
-pub use policy::{AppliedPolicies, ApplyTo, Policy};
+pub use policy::{AppliedPolicies, ApplyTo, Policy, policy_keys};
 pub use queue::{ConnectionId, Home, Queue, QueueType};
 pub use refusal::{BindingInvalid, ExchangeInvalid, Inequivalence, InvalidArg, LimitReached, Refusal, Resource, Shown};
 pub use reply::{Change, Reply};
-pub use stream::{StreamSettings, interval_ms};
+pub use stream::{ARGUMENTS as STREAM_ARGUMENTS, StreamSettings, interval_ms};
 pub use user::{HashAlgorithm, PasswordHash, Permissions, TopicPermissions, User};
 pub use vhost::Vhost;

@@ -12,6 +12,7 @@ use crate::{Pattern, QueueType};
 mod definition;
 mod index;
 
+pub use definition::policy_keys;
 pub(crate) use definition::{check as check_definition, delivery_limit_of_two};
 pub(crate) use index::{Policies, common_prefix};
 

@@ -4,8 +4,8 @@ use types::{FieldTable, FieldValue};
 
 use crate::{DeclareQueue, InvalidArg, Machine, Queue, Refusal, Resource, policy::Subject};
 
-/// The arguments that a redeclare of a stream must repeat, beside those of queues.
-pub(crate) const ARGUMENTS: [&str; 3] = ["x-max-age", "x-stream-max-segment-size-bytes", "x-stream-filter-size-bytes"];
+/// The arguments that only streams have. A redeclare must repeat them, beside those of queues.
+pub const ARGUMENTS: [&str; 3] = ["x-max-age", "x-stream-max-segment-size-bytes", "x-stream-filter-size-bytes"];
 
 /// The arguments of queues that a stream cannot honour.
 const OF_QUEUES: [&str; 10] = [

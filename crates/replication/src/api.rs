@@ -36,6 +36,11 @@ pub trait Groups: Send + Sync + 'static {
     /// in another node's memory, so as not to wait in vain.
     fn is_node_up(&self, node: NodeId) -> bool;
 
+    /// Returns the number of replicas that a shard group is placed on; `None` when it is not known.
+    fn replica_count(&self, _group: GroupId) -> Option<usize> {
+        None
+    }
+
     /// Returns whether the cluster has other members than this node.
     fn has_peers(&self) -> bool {
         false

@@ -296,6 +296,10 @@ impl Groups for Replication {
         self.read_stored(group, from)
     }
 
+    fn replica_count(&self, group: GroupId) -> Option<usize> {
+        self.0.members.replica_count(group)
+    }
+
     fn has_peers(&self) -> bool {
         self.0.members.nodes().len() > 1
     }

@@ -6,7 +6,7 @@ use replication::Answer;
 use types::{Blob, FieldTable, GroupId, QueueId, ShortStr};
 
 use super::Broker;
-use crate::changes::{Follow, choose_group};
+use crate::changes::{Follow, place_queue};
 
 /// How often a group is asked whose answers are lost: each time its leader has changed.
 pub(super) const ASKED_MAX: u32 = 8;
@@ -96,12 +96,8 @@ impl Broker {
     /// # Errors
     /// When it is refused (also when it is there and differs), or no majority answers.
     pub async fn declare_queue(&self, new: NewQueue) -> Result<bool, AdminError> {
-        let group = {
-            let machine = self.read_metadata();
-            choose_group(self.services.groups(), &machine, &new.arguments)
-        };
         let NewQueue { vhost, name, durable, auto_delete, arguments } = new;
-        let declare = DeclareQueue {
+        let mut declare = DeclareQueue {
             vhost,
             name,
             server_named: false,
@@ -112,8 +108,9 @@ impl Broker {
             arguments,
             connection: ConnectionId { node: self.config().node, serial: 0 },
             home: self.config().home(),
-            group: group.filter(|_| durable).unwrap_or_else(|| GroupId::local(self.config().node)),
+            group: GroupId::local(self.config().node),
         };
+        place_queue(self.services.groups(), &self.read_metadata(), &mut declare);
         let reply = self.change(metadata::Command::DeclareQueue(declare)).await?;
         let MetadataReply::Queue { queue, group, created } = reply else { return Err(AdminError::Unavailable) };
         let config = replication::queue_config(&self.read_metadata(), queue);

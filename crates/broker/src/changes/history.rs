@@ -9,14 +9,14 @@ use std::collections::BTreeMap;
 
 use amqp_codec::properties::PropertiesView;
 use bytes::Bytes;
-use metadata::{Change, Command as Declare, ExchangeKind, Reply as Declared, Target};
+use metadata::{Change, Command as Declare, ExchangeKind, LeaderLocator, Reply as Declared, Target};
 use queue::{Command, Delay, EnqueueOptions};
 use replication::{Answer, MetadataUnavailable, PeekedRecords, queue_config};
 use routing::{Message, RouteOutcome, Routes};
 use tracing::warn;
-use types::{Blob, FieldTable, GroupId, MessageRecord, QueueId, RecordParts, ShortStr};
+use types::{Blob, GroupId, MessageRecord, QueueId, RecordParts, ShortStr};
 
-use super::choose_group;
+use super::placement::choose_group;
 use crate::{
     message::{
         batch::Batch,
@@ -48,7 +48,7 @@ impl Follow {
         match command {
             Declare::DeclareExchange(c) if c.kind == ExchangeKind::RecentHistory.as_str() => {
                 let machine = backend.metadata.read();
-                c.history = choose_group(&*backend.groups, &machine, &FieldTable::default());
+                c.history = choose_group(&*backend.groups, &machine, LeaderLocator::ClientLocal);
                 Follow::Create { vhost: c.vhost.clone(), exchange: c.name.clone() }
             }
             Declare::Bind(c) => {

@@ -1,22 +1,27 @@
 //! Where a new queue is to live.
 
-use metadata::Machine;
+use metadata::{DeclareQueue, LeaderLocator, Machine};
 use rand::Rng;
 use replication::Groups;
-use types::{FieldTable, FieldValue, GroupId};
+use types::GroupId;
 
-/// Chooses a replicated group: by `x-queue-leader-locator` one that this node leads (`client-local`, the default), or
-/// any (`balanced`). Of two that are drawn at random, the one with fewer queues: that is nearly as even as the best of
-/// all, and many nodes that choose at once do not all choose the same.
+/// Sets the group of a queue that is to be replicated, by the leader locator of its arguments or its policy. While the
+/// cluster has no queue groups, the command keeps its group.
+pub(crate) fn place_queue(groups: &dyn Groups, machine: &Machine, declare: &mut DeclareQueue) {
+    if declare.durable && !declare.exclusive {
+        let locator = machine.effective_declared_queue(declare).map(|settings| settings.leader_locator);
+        declare.group = choose_group(groups, machine, locator.unwrap_or_default()).unwrap_or(declare.group);
+    }
+}
+
+/// Chooses a replicated group: one that this node leads (`client-local`), or any (`balanced`). Of two that are drawn at
+/// random, the one with fewer queues: that is nearly as even as the best of all, and many nodes that choose at once do
+/// not all choose the same.
 ///
 /// `None` when the cluster has no queue groups (yet).
-pub(crate) fn choose_group(groups: &dyn Groups, machine: &Machine, arguments: &FieldTable) -> Option<GroupId> {
+pub(super) fn choose_group(groups: &dyn Groups, machine: &Machine, locator: LeaderLocator) -> Option<GroupId> {
     let mut candidates = groups.shards();
-    let is_balanced = matches!(
-        arguments.get("x-queue-leader-locator"),
-        Some(FieldValue::LongStr(locator)) if &locator[..] != b"client-local"
-    );
-    if !is_balanced {
+    if locator == LeaderLocator::ClientLocal {
         let led: Vec<GroupId> = candidates.iter().copied().filter(|group| groups.is_leader(*group)).collect();
         if !led.is_empty() {
             candidates = led;

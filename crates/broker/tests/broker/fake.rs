@@ -432,6 +432,10 @@ impl Groups for Fake {
         SHARDS.to_vec()
     }
 
+    fn replica_count(&self, _: GroupId) -> Option<usize> {
+        Some(3)
+    }
+
     fn is_node_up(&self, node: NodeId) -> bool {
         node == NODE
     }

@@ -32,6 +32,7 @@ mod order;
 mod parts;
 mod pipelined_declares;
 mod pipelined_or_sequential;
+mod placement;
 mod publish;
 mod qos;
 mod reply_to;

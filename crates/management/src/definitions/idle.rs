@@ -1,22 +1,8 @@
 //! Settings of RabbitMQ's definitions that have no effect here. They are kept, so that they can be exported again, and
 //! the operator is told.
 
+use metadata::POLICY_KEYS_WITHOUT_EFFECT;
 use types::FieldTable;
-
-/// Keys of policies that have no effect, by their beginnings, and why.
-const KEYS: [(&[&str], &str); 8] = [
-    (&["ha-"], "durable queues are always replicated"),
-    (&["federation-"], "federation is not supported"),
-    (&["stream-filter-size-bytes"], "stream filters are exact"),
-    (&["shards-per-node", "routing-key"], "sharded exchanges are not supported"),
-    (&["queue-mode", "queue-version", "max-in-memory-"], "messages of durable queues are always on disk"),
-    (&["queue-master-locator", "queue-leader-locator"], "only the argument 'x-queue-leader-locator' places a queue"),
-    (
-        &["target-group-size", "initial-cluster-size"],
-        "a queue has three replicas, or one on each node if there are fewer",
-    ),
-    (&["consumer-disconnected-timeout"], "this timeout is not configurable"),
-];
 
 /// Returns why a runtime parameter has no effect. None has any.
 pub(crate) fn parameter(component: &[u8]) -> &'static str {
@@ -32,7 +18,7 @@ pub(crate) fn parameter(component: &[u8]) -> &'static str {
 /// Returns which settings of a policy have no effect, and why.
 pub(crate) fn policy(definition: &FieldTable) -> Vec<String> {
     let mut texts = Vec::new();
-    for (beginnings, why) in KEYS {
+    for (beginnings, why) in POLICY_KEYS_WITHOUT_EFFECT {
         let names = definition.0.iter().map(|(name, _)| name.to_string());
         let idle: Vec<String> = names.filter(|name| beginnings.iter().any(|start| name.starts_with(start))).collect();
         match &idle[..] {
@@ -62,10 +48,9 @@ mod tests {
                 "'queue-mode' has no effect: messages of durable queues are always on disk",
             ]
         );
-        for key in
-            ["queue-leader-locator", "target-group-size", "initial-cluster-size", "consumer-disconnected-timeout"]
-        {
+        for key in ["target-group-size", "initial-cluster-size"] {
             assert_eq!(told(json!({key: 5})).len(), 1, "{key}");
         }
+        assert_eq!(told(json!({"queue-leader-locator": "balanced", "consumer-disconnected-timeout": 5})), [""; 0]);
     }
 }

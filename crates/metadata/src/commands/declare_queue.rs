@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use types::{FieldTable, FieldValue, GroupId, ShortStr, Timestamp};
+use types::{FieldTable, FieldValue, GroupId, QueueId, ShortStr, Timestamp};
 
 use crate::{
     Event, Machine, Queue, QueueType, Refusal, Reply, Resource, Vhost, arguments, command::DeclareQueue, compact,
@@ -30,10 +30,29 @@ pub(crate) fn apply(
         Action::Known(queue) => return Ok(Reply::Queue { queue: queue.id, group: queue.group, created: false }),
         Action::Create(arguments, declared_type) => (compact::table(&arguments), declared_type),
     };
+    let queue = new_queue(c, machine.take_queue_id(), arguments, declared_type, now);
+    let reply = Reply::Queue { queue: queue.id, group: queue.group, created: true };
+    machine.insert_queue(queue, events);
+    Ok(reply)
+}
+
+/// Returns the queue that a declare would create in a vhost, without an id. The declare is not validated.
+pub(crate) fn preview(vhost: &Vhost, c: &DeclareQueue) -> Queue {
+    let arguments = with_default_type(default_type(vhost, c), c).into_owned();
+    let named = arguments.get("x-queue-type").and_then(FieldValue::as_str);
+    let declared_type = if stream::is_asked(&arguments) {
+        QueueType::Quorum
+    } else {
+        named.and_then(|name| QueueType::parse(name.as_bytes())).unwrap_or(QueueType::Classic)
+    };
+    new_queue(c, QueueId(0), arguments, declared_type, Timestamp::default())
+}
+
+fn new_queue(c: &DeclareQueue, id: QueueId, arguments: FieldTable, declared_type: QueueType, now: Timestamp) -> Queue {
     let durable = is_durable(c);
     let group = if durable && c.group.local_node().is_none() { c.group } else { GroupId::local(c.home.node) };
-    let queue = Queue {
-        id: machine.take_queue_id(),
+    Queue {
+        id,
         vhost: c.vhost.clone(),
         name: c.name.compact(),
         durable,
@@ -45,10 +64,7 @@ pub(crate) fn apply(
         home: c.home,
         created_at: now,
         is_history: false,
-    };
-    let reply = Reply::Queue { queue: queue.id, group, created: true };
-    machine.insert_queue(queue, events);
-    Ok(reply)
+    }
 }
 
 pub(crate) fn known(machine: &Machine, c: &DeclareQueue) -> Option<Reply> {

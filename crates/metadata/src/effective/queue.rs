@@ -23,15 +23,16 @@ const DELAYED_RETRY_MAX: Names = Names("x-delayed-retry-max", "delayed-retry-max
 const CONSUMER_TIMEOUT: Names = Names("x-consumer-timeout", "consumer-timeout");
 const DISCONNECTED_TIMEOUT: Names = Names("x-consumer-disconnected-timeout", "consumer-disconnected-timeout");
 const LEADER_LOCATOR: Names = Names("x-queue-leader-locator", "queue-leader-locator");
+const INITIAL_CLUSTER_SIZE: Names = Names("x-initial-cluster-size", "initial-cluster-size");
 const TARGET_GROUP_SIZE: Names = Names("x-quorum-target-group-size", "target-group-size");
 
 /// The delivery limit of queues that were declared `quorum` when nothing else is set, as in RabbitMQ.
 const DELIVERY_LIMIT_QUORUM: i64 = 20;
 
 pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> QueueSettings {
-    // A stream has settings of its own.
-    let none = FieldTable::default();
-    let sources = if queue.is_stream() { Sources::new(&none, None) } else { Sources::new(&queue.arguments, applied) };
+    // A stream shares only the settings for placement and for disconnected consumers.
+    let (none, shared) = (FieldTable::default(), Sources::new(&queue.arguments, applied));
+    let sources = if queue.is_stream() { Sources::new(&none, None) } else { shared };
     let overflow = overflow(&sources, queue.declared_type);
     let dead_letter_exchange = name(&sources, DEAD_LETTER_EXCHANGE);
     let dead_letter_strategy = strategy(&sources, overflow, dead_letter_exchange.is_some());
@@ -49,10 +50,11 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
         delivery_limit: delivery_limit(&sources, queue.declared_type).filter(|_| !queue.is_stream()),
         delayed_retry: delayed_retry(&sources),
         consumer_timeout_ms: milliseconds(&sources, CONSUMER_TIMEOUT, the_arguments).filter(|ms| *ms > 0),
-        consumer_disconnected_timeout_ms: milliseconds(&sources, DISCONNECTED_TIMEOUT, the_arguments),
+        consumer_disconnected_timeout_ms: milliseconds(&shared, DISCONNECTED_TIMEOUT, the_arguments),
         auto_delete: queue.auto_delete,
-        leader_locator: leader_locator(&sources),
-        target_group_size: sources.number(TARGET_GROUP_SIZE, i64::max).and_then(|size| u32::try_from(size).ok()),
+        leader_locator: leader_locator(&shared),
+        initial_group_size: initial_group_size(&shared),
+        target_group_size: shared.number(TARGET_GROUP_SIZE, i64::max).map(group_size),
         policy: applied.and_then(|applied| applied.policy_name().cloned()),
         operator_policy: applied.and_then(|applied| applied.operator_name().cloned()),
     }
@@ -124,6 +126,15 @@ fn delayed_retry(sources: &Sources<'_>) -> Option<DelayedRetry> {
     let min_ms = milliseconds(sources, DELAYED_RETRY_MIN, i64::max).filter(|ms| *ms > 0)?;
     let max_ms = milliseconds(sources, DELAYED_RETRY_MAX, i64::min);
     Some(DelayedRetry { kind, min_ms, max_ms })
+}
+
+fn initial_group_size(sources: &Sources<'_>) -> Option<u32> {
+    let of_quorum_queue = sources.argument("x-quorum-initial-group-size").and_then(FieldValue::as_i64);
+    of_quorum_queue.or_else(|| sources.number(INITIAL_CLUSTER_SIZE, the_arguments)).map(group_size)
+}
+
+fn group_size(size: i64) -> u32 {
+    u32::try_from(size).unwrap_or(u32::MAX)
 }
 
 fn leader_locator(sources: &Sources<'_>) -> LeaderLocator {

@@ -10,7 +10,9 @@ use types::{QueueId, ShortStr};
 
 use super::{Machine, VhostState, with_prefix};
 use crate::{
-    AppliedPolicies, Event, Exchange, ExchangeSettings, Policy, Queue, QueueSettings, effective,
+    AppliedPolicies, DeclareQueue, Event, Exchange, ExchangeSettings, Policy, Queue, QueueSettings,
+    commands::declare_queue,
+    effective,
     policy::{Policies, Subject, common_prefix},
 };
 
@@ -25,6 +27,17 @@ impl Machine {
     /// Returns the settings that are in force for a queue of this machine: its arguments, merged with its policies.
     pub fn effective_queue(&self, queue: &Queue) -> QueueSettings {
         effective::queue_settings(queue, self.applied_to_queue(queue))
+    }
+
+    /// Returns the settings that a declared queue has or would have; `None` when its vhost does not exist.
+    pub fn effective_declared_queue(&self, declare: &DeclareQueue) -> Option<QueueSettings> {
+        if let Some(queue) = self.queue(declare.vhost.as_bytes(), declare.name.as_bytes()) {
+            return Some(self.effective_queue(queue));
+        }
+        let state = self.vhosts.get(&declare.vhost)?;
+        let queue = declare_queue::preview(&state.vhost, declare);
+        let applied = state.policies.applied(queue.subject(), queue.name.as_bytes());
+        Some(effective::queue_settings(&queue, applied.as_ref()))
     }
 
     /// Returns the settings that are in force for an exchange of this machine: its arguments, merged with its policies.

@@ -72,6 +72,11 @@ const KEYS: [Key; 39] = [
     Key("ha-promote-on-failure", None, is_anything, ""),
 ];
 
+/// Returns the keys that a policy may have.
+pub fn policy_keys() -> impl Iterator<Item = &'static str> {
+    KEYS.into_iter().map(|key| key.0)
+}
+
 /// Checks a definition.
 ///
 /// # Errors

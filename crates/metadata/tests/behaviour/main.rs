@@ -12,5 +12,6 @@ mod properties;
 mod queues;
 mod redeclare;
 mod settings;
+mod unread;
 mod users;
 mod world;

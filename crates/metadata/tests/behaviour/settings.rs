@@ -2,7 +2,7 @@
 
 use metadata::{
     Command, DeadLetterStrategy, DeclareQueue, DelayedRetry, DelayedRetryKind, LeaderLocator, Overflow, PutPolicy,
-    QueueSettings,
+    QueueSettings, QueueType,
 };
 use types::FieldValue;
 
@@ -86,6 +86,7 @@ fn a_plain_queue_has_no_limits_but_a_quorum_queues_delivery_limit() {
         consumer_disconnected_timeout_ms: None,
         auto_delete: false,
         leader_locator: LeaderLocator::ClientLocal,
+        initial_group_size: None,
         target_group_size: None,
         policy: None,
         operator_policy: None,
@@ -217,6 +218,33 @@ fn leaders_and_replicas_are_placed_as_policies_say() {
     assert_eq!((both.leader_locator, both.target_group_size), (LeaderLocator::Balanced, Some(5)));
     let old = arguments(&[("x-queue-leader-locator", text("least-leaders"))]).settings();
     assert_eq!(old.leader_locator, LeaderLocator::Balanced);
+}
+
+#[test]
+fn a_queue_that_is_not_declared_yet_has_the_policy_of_its_type() {
+    let mut world = World::new();
+    for (name, apply_to) in [("quorum", "quorum_queues"), ("stream", "streams")] {
+        world.apply(Command::PutPolicy(PutPolicy {
+            vhost: VHOST,
+            name: s(name),
+            pattern: "^q$".to_owned(),
+            priority: 0,
+            apply_to: s(apply_to),
+            definition: table(&[("queue-leader-locator", text("balanced"))]),
+            operator: false,
+        }));
+    }
+    let of = |declare: DeclareQueue| {
+        let settings = world.machine.effective_declared_queue(&declare).unwrap();
+        (settings.policy, settings.leader_locator)
+    };
+    let typed = |name, kind| DeclareQueue { arguments: table(&[("x-queue-type", text(kind))]), ..queue(name) };
+    assert_eq!(of(queue("q")), (None, LeaderLocator::ClientLocal));
+    assert_eq!(of(typed("other", "quorum")), (None, LeaderLocator::ClientLocal));
+    assert_eq!(of(typed("q", "quorum")), (Some(s("quorum")), LeaderLocator::Balanced));
+    assert_eq!(of(typed("q", "stream")), (Some(s("stream")), LeaderLocator::Balanced));
+    let by_default = DeclareQueue { default_type: Some(QueueType::Quorum), ..queue("q") };
+    assert_eq!(of(by_default), (Some(s("quorum")), LeaderLocator::Balanced));
 }
 
 #[test]

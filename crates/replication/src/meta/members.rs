@@ -112,6 +112,11 @@ impl Members {
         table.cluster.placements.get(&group).filter(|_| table.is_recorded).cloned()
     }
 
+    /// Returns the number of voters that a group is to have.
+    pub(crate) fn replica_count(&self, group: GroupId) -> Option<usize> {
+        self.table.read().cluster.placements.get(&group).map(|placement| placement.wanted.len())
+    }
+
     /// Returns the node that should lead the group when all nodes are up.
     pub(crate) fn preferred(&self, group: GroupId) -> Option<NodeId> {
         self.table.read().leaders.get(&group).copied()

@@ -10,7 +10,7 @@ use super::{
     DeclaringQueue, Place,
     prepared::{Prepared, There},
 };
-use crate::{changes::choose_group, failure::Failure, names};
+use crate::{changes::place_queue, failure::Failure, names};
 
 /// Checks `queue.declare`, and looks up what is there of the queue.
 pub(crate) fn declare(cx: &mut Context<'_>, declare: methods::Declare) -> Result<Prepared, Failure> {
@@ -63,12 +63,8 @@ pub(crate) fn declare_passively(cx: &mut Context<'_>, name: ShortStr, no_wait: b
 fn look_up(cx: &Context<'_>, command: &mut DeclareQueue) -> Result<There<Place>, Failure> {
     let groups = cx.shared.services.groups();
     let machine = cx.shared.services.metadata().read();
-    if command.durable && !command.exclusive {
-        // Without shards yet, the local group stands: the metadata machine decides whether that can be.
-        if let Some(group) = choose_group(groups, &machine, &command.arguments) {
-            command.group = group;
-        }
-    }
+    // Without shards yet, the local group stands: the metadata machine decides whether that can be.
+    place_queue(groups, &machine, command);
     let proposed = metadata::Command::DeclareQueue(command.clone());
     match machine.refusal_now(&proposed) {
         // A node that is cut off may not know yet that what differs is gone: a majority decides.

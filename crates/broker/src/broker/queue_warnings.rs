@@ -1,0 +1,62 @@
+//! Log warnings about the settings of new queues that are not honoured.
+
+use std::{collections::BTreeMap, time::Instant};
+
+use metadata::{Event, Machine, Queue};
+use parking_lot::Mutex;
+use telemetry::Seldom;
+use tracing::warn;
+
+use crate::services::Services;
+
+/// The key under which warnings about replica counts are limited.
+const REPLICAS: &str = "replicas";
+
+/// Limits the rate of the warnings for each setting, since clients may declare thousands of equal queues.
+#[derive(Debug, Default)]
+pub(super) struct QueueWarnings(Mutex<BTreeMap<&'static str, Seldom>>);
+
+impl QueueWarnings {
+    /// Warns about the queues that were created through this process. Other nodes, and a replay of the log after a
+    /// restart, do not repeat the warning.
+    pub(super) fn check(&self, services: &Services, machine: &Machine, events: &[Event]) {
+        let Some(backend) = services.attached() else { return };
+        let created = events.iter().filter_map(|event| match event {
+            Event::QueueDeclared { queue, .. } => machine.queue_by_id(*queue),
+            _ => None,
+        });
+        for queue in created.filter(|queue| queue.home == services.config().home()) {
+            self.check_arguments(queue);
+            if !queue.is_local()
+                && let Some(replicas) = backend.groups.replica_count(queue.group)
+            {
+                self.check_replicas(machine, queue, replicas);
+            }
+        }
+    }
+
+    fn check_arguments(&self, queue: &Queue) {
+        for (argument, reason) in queue.arguments_without_effect() {
+            if let Some(times) = self.happened(argument) {
+                let (vhost, queue) = (queue.vhost.to_string_lossy(), queue.name.to_string_lossy());
+                warn!(?vhost, ?queue, argument, reason, times, "an argument of a new queue has no effect");
+            }
+        }
+    }
+
+    fn check_replicas(&self, machine: &Machine, queue: &Queue, replicas: usize) {
+        let settings = machine.effective_queue(queue);
+        let mut counts = [settings.initial_group_size, settings.target_group_size].into_iter().flatten();
+        if let Some(requested) = counts.find(|count| usize::try_from(*count) != Ok(replicas))
+            && let Some(times) = self.happened(REPLICAS)
+        {
+            let (vhost, queue) = (queue.vhost.to_string_lossy(), queue.name.to_string_lossy());
+            warn!(?vhost, ?queue, requested, replicas, times, "the replica count of a new queue is not honoured");
+        }
+    }
+
+    /// Counts a queue. If a line is due, returns the number of queues since the last one.
+    fn happened(&self, setting: &'static str) -> Option<u64> {
+        self.0.lock().entry(setting).or_default().happened(Instant::now())
+    }
+}

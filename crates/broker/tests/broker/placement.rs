@@ -1,0 +1,86 @@
+//! The group of a new queue, and the warnings about settings that it does not honour.
+
+use amqp_codec::methods::queue;
+use broker::NewQueue;
+use metadata::{Command, PutPolicy};
+use replication::Metadata;
+use types::{FieldTable, FieldValue, GroupId};
+
+use crate::{
+    client::{Client, short},
+    fake::{Fake, SHARDS},
+    log::Log,
+};
+
+fn table(name: &str, value: FieldValue) -> FieldTable {
+    FieldTable(vec![(short(name), value)])
+}
+
+async fn declare(client: &mut Client, name: &str, durable: bool, arguments: FieldTable) {
+    client.send(1, queue::Declare { queue: short(name), durable, arguments, ..queue::Declare::default() });
+    client.expect::<queue::DeclareOk>().await;
+}
+
+fn group_of(fake: &Fake, name: &str) -> GroupId {
+    Metadata::read(fake).queue(b"/", name.as_bytes()).unwrap().group
+}
+
+fn warnings(log: &Log) -> Vec<String> {
+    log.lines().into_iter().filter(|line| line.starts_with("WARN")).collect()
+}
+
+#[tokio::test]
+async fn the_leader_locator_of_a_policy_places_the_queues_that_it_matches() {
+    let (fake, broker) = Fake::start();
+    fake.change(Command::PutPolicy(PutPolicy {
+        vhost: short("/"),
+        name: short("p"),
+        pattern: "^spread".to_owned(),
+        priority: 0,
+        apply_to: short("queues"),
+        definition: table("queue-leader-locator", FieldValue::LongStr("balanced".into())),
+        operator: false,
+    }));
+    let mut client = Client::connect(&broker).await;
+    let [led_here, emptier] = SHARDS;
+    for (name, group) in [("a", led_here), ("b", led_here), ("c", led_here), ("spread-1", emptier)] {
+        declare(&mut client, name, true, FieldTable::default()).await;
+        assert_eq!(group_of(&fake, name), group, "{name}");
+    }
+    let arguments = table("x-queue-leader-locator", FieldValue::LongStr("client-local".into()));
+    let new = NewQueue { vhost: short("/"), name: short("spread-2"), durable: true, auto_delete: false, arguments };
+    broker.declare_queue(new).await.unwrap();
+    assert_eq!(group_of(&fake, "spread-2"), emptier, "the policy wins");
+}
+
+#[tokio::test]
+async fn a_replica_count_that_is_not_honoured_is_warned_about_but_not_for_each_queue() {
+    for argument in ["x-quorum-initial-group-size", "x-quorum-target-group-size", "x-initial-cluster-size"] {
+        let (log, _guard) = Log::start();
+        let (_fake, broker) = Fake::start();
+        let mut client = Client::connect(&broker).await;
+        declare(&mut client, "honoured", true, table(argument, FieldValue::I32(3))).await;
+        for number in 0..20 {
+            declare(&mut client, &format!("q{number}"), true, table(argument, FieldValue::I32(5))).await;
+        }
+        let fields = r#"vhost="/" queue="q0" requested=5 replicas=3 times=1"#;
+        let lines = warnings(&log);
+        assert_eq!(lines[0], format!("WARN the replica count of a new queue is not honoured {fields}"));
+        assert!(lines.len() < 20, "{lines:?}");
+    }
+}
+
+#[tokio::test]
+async fn an_argument_that_a_queue_in_memory_cannot_use_is_warned_about() {
+    let (log, _guard) = Log::start();
+    let (_fake, broker) = Fake::start();
+    let mut client = Client::connect(&broker).await;
+    let timeout = table("x-consumer-disconnected-timeout", FieldValue::I32(5));
+    declare(&mut client, "replicated", true, timeout.clone()).await;
+    let locator = table("x-queue-leader-locator", FieldValue::LongStr("client-local".into()));
+    declare(&mut client, "local", false, locator).await;
+    declare(&mut client, "q", false, timeout).await;
+    let lines = warnings(&log);
+    let [line] = &lines[..] else { panic!("{lines:?}") };
+    assert!(line.contains(r#"queue="q" argument="x-consumer-disconnected-timeout""#), "{line}");
+}
