@@ -1,4 +1,4 @@
-//! Commands for users and their passwords, and the one that changes a virtual host's metadata.
+//! Commands for users and their passwords, and those that change or delete a virtual host.
 
 use std::io;
 
@@ -79,8 +79,29 @@ pub(crate) fn update_vhost(context: &Context<'_>) -> Result<Output> {
             body[key] = text.into();
         }
     }
+    if let Some(text) = context.call.option("protected-from-deletion") {
+        let is_protected = text.parse::<bool>();
+        let wrong = |_| Failure::usage(format!("--protected-from-deletion must be true or false, not '{text}'"));
+        body["protected_from_deletion"] = is_protected.map_err(wrong)?.into();
+    }
     context.client.put(&path, &body)?;
     Ok(Output::Nothing)
+}
+
+pub(crate) fn protect_vhost(context: &Context<'_>) -> Result<Output> {
+    context.client.post_for(&context.call.path("vhosts/{0}/deletion/protection"), &json!({}))?;
+    Ok(Output::Nothing)
+}
+
+pub(crate) fn delete_vhost(context: &Context<'_>) -> Result<Output> {
+    match context.client.delete(&context.call.path("vhosts/{0}"), None) {
+        Ok(()) => Ok(Output::Nothing),
+        Err(Error::Failed { status: 412, .. }) => Err(Failure::new(
+            DATA,
+            "Cannot delete this virtual host: it is protected from deletion. To lift the protection, inspect and update its metadata",
+        )),
+        Err(error) => Err(error.into()),
+    }
 }
 
 fn user(name: &str) -> String {

@@ -96,6 +96,18 @@ fn a_vhost_is_put_with_what_was_said_of_it() {
 }
 
 #[test]
+fn deletion_protection_of_a_vhost_is_set_lifted_and_reported() {
+    let path = "/api/vhosts/v/deletion/protection";
+    assert_eq!(run(&["enable_vhost_deletion_protection", "v"], &[(204, "")]).1, [format!("POST {path} {{}}")]);
+    assert_eq!(run(&["disable_vhost_deletion_protection", "v"], &[(204, "")]).1, [format!("DELETE {path}")]);
+    let (_, requests) = run(&["update_vhost_metadata", "v", "--protected-from-deletion", "true"], &[VHOST, (204, "")]);
+    assert_eq!(requests[1], r#"PUT /api/vhosts/v {"protected_from_deletion":true}"#);
+    let (code, text) = run(&["delete_vhost", "v"], &[(412, r#"{"reason":"protected"}"#)]).0.unwrap_err();
+    assert_eq!(code, 65);
+    assert!(text.contains("it is protected from deletion"), "{text}");
+}
+
+#[test]
 fn a_user_that_is_there_is_not_added_again() {
     let (shown, requests) = run(&["add_user", "u1", "pw"], &[(200, r#"{"name":"u1"}"#)]);
     assert_eq!(shown, Err((70, "Error:\nUser \"u1\" already exists".to_owned())));

@@ -12,6 +12,7 @@ use crate::compat::{
 };
 
 const NO_SUCH_USER: &str = "User \"{0}\" does not exist";
+const NO_SUCH_VHOST: &str = "Virtual host '{0}' does not exist";
 const PASSWORD: Extra = Extra::Optional("password");
 
 const USERS: Listing =
@@ -96,10 +97,29 @@ pub(super) const COMMANDS: &[Command] = &[
     )
     .options(&[Opt::value("description"), Opt::value("tags"), Opt::value("default-queue-type")]),
     command("update_vhost_metadata", &["vhost"], "Updating metadata of vhost \"{0}\" ...", Run(access::update_vhost))
-        .options(&[Opt::value("description"), Opt::value("tags"), Opt::value("default-queue-type")])
-        .missing(DATA, "Virtual host '{0}' does not exist"),
-    command("delete_vhost", &["vhost"], "Deleting vhost \"{0}\" ...", Delete("vhosts/{0}"))
-        .missing(DATA, "Virtual host '{0}' does not exist"),
+        .options(&[
+            Opt::value("description"),
+            Opt::value("tags"),
+            Opt::value("default-queue-type"),
+            Opt::value("protected-from-deletion"),
+        ])
+        .missing(DATA, NO_SUCH_VHOST),
+    command("delete_vhost", &["vhost"], "Deleting vhost \"{0}\" ...", Run(access::delete_vhost))
+        .missing(DATA, NO_SUCH_VHOST),
+    command(
+        "enable_vhost_deletion_protection",
+        &["vhost"],
+        "Protecting virtual host \"{0}\" from removal by updating its metadata...",
+        Run(access::protect_vhost),
+    )
+    .missing(DATA, NO_SUCH_VHOST),
+    command(
+        "disable_vhost_deletion_protection",
+        &["vhost"],
+        "Removing deletion protection from virtual host \"{0}\" by updating its metadata...",
+        Delete("vhosts/{0}/deletion/protection"),
+    )
+    .missing(DATA, NO_SUCH_VHOST),
     command("list_vhosts", &[], "Listing vhosts ...", List(&VHOSTS)).extra(Extra::Many("column")).scope(Scope::Both),
     command(
         "set_permissions",
