@@ -2,7 +2,6 @@
 #![expect(clippy::print_stdout, reason = "a command line tool")]
 
 use std::{
-    fs,
     io::ErrorKind,
     path::{Path, PathBuf},
     process::ExitCode,
@@ -142,15 +141,14 @@ fn sign(args: &Args, name: &str, mut request: Request) -> anyhow::Result<(Pair, 
 /// Writes a list of what was revoked before and of these.
 fn revoke(folder: &Path, names: &[String]) -> anyhow::Result<String> {
     let (authority, path) = (load(folder)?, folder.join(REVOKED));
-    let mut serials = match fs::read_to_string(&path) {
+    let mut serials = match files::read(&path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
         text => Serial::revoked(&text.with_context(|| format!("cannot read {}", path.display()))?)?,
     };
     for name in names {
         let is_path = name.contains('/') || Path::new(name).extension().is_some_and(|ending| ending == "pem");
         let certificate = if is_path { PathBuf::from(name) } else { Pair::new(folder, name)?.certificate };
-        let text =
-            fs::read_to_string(&certificate).with_context(|| format!("cannot read {}", certificate.display()))?;
+        let text = files::read(&certificate).with_context(|| format!("cannot read {}", certificate.display()))?;
         let serial = Serial::of(&text).with_context(|| certificate.display().to_string())?;
         if !serials.contains(&serial) {
             serials.push(serial);
@@ -166,7 +164,7 @@ fn load(folder: &Path) -> anyhow::Result<Authority> {
         if !path.exists() {
             bail!("there is no {}: create a CA with `{}`", path.display(), advice::command(folder, "ca"));
         }
-        fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
+        files::read(path).with_context(|| format!("cannot read {}", path.display()))
     };
     let (certificate, key) = (read(&files.certificate)?, read(&files.key)?);
     let authority = Authority::load(&certificate, &key)

@@ -1,4 +1,4 @@
-//! Writes certificates and keys into a folder. A key is never readable for others, and nothing is overwritten unasked.
+//! Reads and writes the certificates and keys in a folder. A key is never readable for others, and nothing is overwritten unasked.
 
 use std::{
     fs::{self, OpenOptions},
@@ -48,6 +48,12 @@ impl Pair {
         write(&self.key, key, true)?;
         write(&self.certificate, certificate, false)
     }
+}
+
+/// Reads a file in PEM, which is ASCII. Dropping all other bytes decodes UTF-16 and removes byte order marks.
+pub(crate) fn read(path: &Path) -> io::Result<String> {
+    let ascii = fs::read(path)?.into_iter().filter(|byte| matches!(byte, 1..=0x7f));
+    Ok(ascii.map(|byte| if byte == b'\r' { '\n' } else { char::from(byte) }).collect())
 }
 
 /// Links that lead nowhere are there, too.
@@ -117,6 +123,14 @@ mod tests {
         assert_eq!(fs::read_to_string(&pair.key).unwrap(), "other key");
         assert_eq!(mode(&pair.key), 0o600);
         assert_eq!(fs::read_dir(pair.key.parent().unwrap()).unwrap().count(), 2, "nothing is left beside them");
+    }
+
+    #[test]
+    fn utf16_and_carriage_returns_are_read_as_plain_text() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("ca.pem");
+        fs::write(&path, b"\xff\xfea\0\r\0b\0").unwrap();
+        assert_eq!(read(&path).unwrap(), "a\nb");
     }
 
     #[test]

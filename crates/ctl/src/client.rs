@@ -106,11 +106,9 @@ impl Client {
             .proxy(target.user.as_ref().and_then(|_| proxy(&url)))
             .timeout_global(Some(timeout))
             .timeout_connect(Some(CONNECT_TIMEOUT.min(timeout)))
-            .http_status_as_error(false)
-            .tls_config(target.tls.config(&node).map_err(Error::Setting)?)
-            .build();
+            .http_status_as_error(false);
         Ok(Client {
-            agent: config.into(),
+            agent: target.tls.agent(&node, config).map_err(Error::Setting)?,
             base: url.trim_end_matches('/').to_owned(),
             node: node.trim_end_matches('/').to_owned(),
             authorization: target.authorization(),

@@ -1,17 +1,21 @@
-//! TLS to a node: whom to believe, and what to show.
+//! TLS to a node: which CAs to trust, and which client certificate to present.
+
+mod connector;
 
 use std::{
-    env, fs,
+    env,
     path::{Path, PathBuf},
     sync::Arc,
 };
 
-use rustls::{
-    ClientConfig, RootCertStore,
-    crypto::aws_lc_rs::default_provider,
-    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
+use rustls::crypto::aws_lc_rs::default_provider;
+use tls::ServerTrust;
+use ureq::{
+    Agent, ProxyProtocol,
+    config::ConfigBuilder,
+    tls::{RootCerts, TlsConfig},
+    typestate::AgentScope,
 };
-use ureq::tls::{Certificate, ClientCert, PemItem, PrivateKey, RootCerts, TlsConfig, parse_pem};
 
 /// Files in PEM for connections with TLS.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -48,68 +52,36 @@ impl Certificates {
         given(self.ca.as_ref())
     }
 
-    /// Reads the files, as far as `node` needs them.
+    /// Returns an HTTP client for `node`. The files are read only if its URL has TLS.
     ///
     /// # Errors
     /// Says in words which file is wrong, or which is missing.
-    pub(crate) fn config(&self, node: &str) -> Result<TlsConfig, String> {
+    pub(crate) fn agent(&self, node: &str, config: ConfigBuilder<AgentScope>) -> Result<Agent, String> {
+        // Without TLS no CA is read, so a redirect to an address with TLS fails.
+        let no_trust = TlsConfig::builder().unversioned_rustls_crypto_provider(Arc::new(default_provider()));
+        let config = config.tls_config(no_trust.root_certs(RootCerts::new_with_certs(&[])).build()).build();
+        if config.proxy().is_some_and(|proxy| !matches!(proxy.protocol(), ProxyProtocol::Http | ProxyProtocol::Https)) {
+            return Err(format!(
+                "the proxy for {node} is a SOCKS proxy, which is not supported: add the host to NO_PROXY"
+            ));
+        }
         let is_secure = node.get(..8).is_some_and(|scheme| scheme.eq_ignore_ascii_case("https://"));
-        // Without TLS nothing is read, but a node that answers with an address with TLS must not be believed.
-        let builder = TlsConfig::builder().unversioned_rustls_crypto_provider(Arc::new(default_provider()));
         if !is_secure {
-            return Ok(builder.root_certs(RootCerts::new_with_certs(&[])).build());
+            return Ok(config.into());
         }
         let ca = self.authority().ok_or_else(|| {
             format!(
                 "{node} needs --ca FILE (or QUORATE_CTL_CA) with the CA that signed the node's certificate, such as certs/ca.pem"
             )
         })?;
-        let authorities = certificates(ca)?;
-        let shown = match given(self.certificate.as_ref()) {
-            Some(path) => Some(client(path, given(self.key.as_ref()).unwrap_or(path))?),
-            None => None,
-        };
-        Ok(builder.root_certs(RootCerts::new_with_certs(&authorities)).client_cert(shown).build())
+        let own = given(self.certificate.as_ref()).map(|path| (path, given(self.key.as_ref()).unwrap_or(path)));
+        let secure = tls::client_config(ServerTrust::File(ca), own).map_err(|error| error.with_cause())?;
+        Ok(connector::agent(config, secure))
     }
 }
 
 fn given(path: Option<&PathBuf>) -> Option<&Path> {
     path.map(PathBuf::as_path).filter(|path| !path.as_os_str().is_empty())
-}
-
-fn read(path: &Path) -> Result<Vec<u8>, String> {
-    fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
-}
-
-fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, String> {
-    let bytes = read(path)?;
-    let all = parse_pem(&bytes).filter_map(|item| match item {
-        Ok(PemItem::Certificate(certificate)) => Some(certificate),
-        _ => None,
-    });
-    let all = all.collect::<Vec<_>>();
-    if all.is_empty() { Err(format!("{} contains no certificate in PEM format", path.display())) } else { Ok(all) }
-}
-
-/// A certificate and its key. They are tried here, since the HTTP client would panic over a key of another certificate.
-fn client(certificate: &Path, key: &Path) -> Result<ClientCert, String> {
-    let chain = certificates(certificate)?;
-    let bytes = read(key)?;
-    let wrong = |why: &dyn std::fmt::Display| {
-        format!(
-            "cannot use {} and {} as a certificate and its private key: {why}",
-            certificate.display(),
-            key.display()
-        )
-    };
-    let own = PrivateKeyDer::from_pem_slice(&bytes).map_err(|error| wrong(&error))?;
-    let ders = chain.iter().map(|one| CertificateDer::from(one.der().to_vec())).collect();
-    ClientConfig::builder_with_provider(Arc::new(default_provider()))
-        .with_safe_default_protocol_versions()
-        .and_then(|builder| builder.with_root_certificates(RootCertStore::empty()).with_client_auth_cert(ders, own))
-        .map_err(|error| wrong(&error))?;
-    let key = PrivateKey::from_pem(&bytes).map_err(|error| wrong(&error))?;
-    Ok(ClientCert::new_with_certs(&chain, key))
 }
 
 #[cfg(test)]

@@ -57,7 +57,12 @@ impl Certificates {
     fn check_names(&self, whose: &str, identity: &Identity) {
         let (certificate, file) = (&identity.certificates()[0], identity.settings().certificate.display().to_string());
         let is_for = certificate.hosts();
-        if is_for.is_empty() {
+        if is_for.is_empty() && whose != PEERS {
+            tracing::warn!(
+                file,
+                "the certificate has no subject alternative name, so browsers, Go clients and quorate ctl reject it: create one with quorate certs node, or sign it with openssl x509 -req -extfile <(echo subjectAltName=DNS:HOST)"
+            );
+        } else if is_for.is_empty() {
             tracing::error!(
                 whose,
                 file,
@@ -115,7 +120,7 @@ impl Certificates {
                     Refreshed::Refused(error) => {
                         tracing::error!(
                             whose,
-                            error = chain(&error),
+                            error = error.with_cause(),
                             "new certificates cannot be used, the old ones stay in use"
                         );
                     }
@@ -134,15 +139,4 @@ impl Certificates {
             tls::metrics::expires(whose, identity.expires_s());
         }
     }
-}
-
-/// An error with its causes.
-fn chain(error: &tls::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = std::error::Error::source(error);
-    while let Some(next) = cause {
-        text = format!("{text}: {next}");
-        cause = next.source();
-    }
-    text
 }

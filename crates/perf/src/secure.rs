@@ -2,12 +2,8 @@
 
 use std::{fmt, path::Path, sync::Arc};
 
-use rustls::{
-    ClientConfig, RootCertStore,
-    client::WebPkiServerVerifier,
-    crypto::aws_lc_rs::default_provider,
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
-};
+use rustls::{ClientConfig, pki_types::ServerName};
+use tls::ServerTrust;
 
 use crate::uri::Uri;
 
@@ -57,21 +53,9 @@ fn config(
     certificate: Option<&str>,
     key: Option<&str>,
 ) -> Result<ClientConfig, String> {
-    let provider = Arc::new(default_provider());
-    let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
-    let builder = builder.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
-    let builder = match (verify, authorities) {
-        (Some("verify_none"), _) => {
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(tls::AnyServer::new(&provider)))
-        }
-        (None | Some("verify_peer"), Some(path)) => {
-            let mut roots = RootCertStore::empty();
-            for authority in certificates(path)? {
-                roots.add(authority).map_err(|error| format!("{path}: {error}"))?;
-            }
-            let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
-            builder.with_webpki_verifier(verifier.map_err(|error| format!("{path}: {error}"))?)
-        }
+    let trust = match (verify, authorities) {
+        (Some("verify_none"), _) => ServerTrust::Unverified,
+        (None | Some("verify_peer"), Some(path)) => ServerTrust::File(Path::new(path)),
         (None | Some("verify_peer"), None) => {
             return Err(
                 "add ?cacertfile=FILE with the CA that signed the broker's certificate, or ?verify=verify_none"
@@ -80,21 +64,8 @@ fn config(
         }
         (Some(other), _) => return Err(format!("verify must be verify_peer or verify_none, not '{other}'")),
     };
-    let Some(path) = certificate else { return Ok(builder.with_no_client_auth()) };
-    let key_path = key.unwrap_or(path);
-    let key =
-        PrivateKeyDer::from_pem_file(key_path).map_err(|error| format!("no private key in {key_path}: {error}"))?;
-    let both = builder.with_client_auth_cert(certificates(path)?, key);
-    both.map_err(|error| format!("{path} and {key_path} do not belong together: {error}"))
-}
-
-fn certificates(path: &str) -> Result<Vec<CertificateDer<'static>>, String> {
-    let all = CertificateDer::pem_file_iter(Path::new(path)).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    match all {
-        Ok(all) if all.is_empty() => Err(format!("there is no certificate in {path}")),
-        Ok(all) => Ok(all),
-        Err(error) => Err(format!("cannot read certificates from {path}: {error}")),
-    }
+    let own = certificate.map(|path| (Path::new(path), Path::new(key.unwrap_or(path))));
+    tls::client_config(trust, own).map_err(|error| error.with_cause())
 }
 
 impl PartialEq for Secure {

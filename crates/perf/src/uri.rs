@@ -262,11 +262,11 @@ mod tests {
     fn parameters_that_do_not_work_are_refused_in_words() {
         for (query, why) in [
             ("", "add ?cacertfile=FILE"),
-            ("?cacertfile=/nowhere/ca.pem", "cannot read certificates from /nowhere/ca.pem"),
+            ("?cacertfile=/nowhere/ca.pem", "cannot read /nowhere/ca.pem"),
             ("?verify=maybe", "verify must be verify_peer or verify_none"),
             ("?heartbeat=5", "unknown parameter 'heartbeat'"),
             ("?verify=verify_none&auth_mechanism=scram", "auth_mechanism must be plain or external"),
-            ("?verify=verify_none&certfile=/nowhere/a.pem", "no private key in /nowhere/a.pem"),
+            ("?verify=verify_none&certfile=/nowhere/a.pem", "cannot read /nowhere/a.pem"),
         ] {
             let error = format!("amqps://me:secret@a{query}").parse::<UriList>().unwrap_err().to_string();
             assert!(error.contains(why) && !error.contains("secret"), "{query}: {error}");

@@ -26,7 +26,9 @@ pub struct Certificate {
     pub not_after_s: i64,
     /// Whether it may be shown by a server. Those of clients may not, as a rule.
     pub is_for_servers: bool,
-    der: CertificateDer<'static>,
+    pub(crate) der: CertificateDer<'static>,
+    /// Its SubjectPublicKeyInfo in DER.
+    pub(crate) public_key: Vec<u8>,
 }
 
 /// An alternative name of a certificate.
@@ -64,6 +66,7 @@ impl Certificate {
                 .flatten()
                 .is_none_or(|usage| usage.value.server_auth || usage.value.any),
             der: der.clone().into_owned(),
+            public_key: parsed.public_key().raw.to_vec(),
         })
     }
 

@@ -77,3 +77,13 @@ pub enum Error {
     #[error("{0}")]
     Rustls(#[from] rustls::Error),
 }
+
+impl Error {
+    /// Returns the message, followed by the system's reason if a file cannot be read.
+    pub fn with_cause(&self) -> String {
+        match self {
+            Error::Read { source, .. } => format!("{self}: {source}"),
+            _ => self.to_string(),
+        }
+    }
+}

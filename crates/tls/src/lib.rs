@@ -3,11 +3,13 @@
 //!
 //! An [`Identity`] is made from [`Settings`]. Whoever accepts or opens a connection asks it for the configuration of
 //! that moment ([`Identity::server`], [`Identity::client`]), so that new certificates count for new connections and no
-//! connection ends because of them. [`why`] puts a failed handshake into words.
+//! connection ends because of them. [`why`] puts a failed handshake into words. Command line tools read the same kinds
+//! of files with [`client_config`].
 //!
 //! Architecture invariant: this crate knows files and rustls, and nothing of AMQP, HTTP or the cluster.
 
 mod certificate;
+mod client;
 mod distinguished_name;
 mod error;
 mod files;
@@ -29,6 +31,7 @@ mod version1;
 mod words;
 
 pub use certificate::{Certificate, Name};
+pub use client::{ServerTrust, client_config};
 pub use error::Error;
 pub use identity::{Expiring, Identity, Refreshed};
 pub use lenient::AnyServer;

@@ -14,6 +14,7 @@ use crate::Error;
 
 /// The certificates of a file, in its order; at least one.
 pub(crate) fn certificates(path: &Path, bytes: &[u8]) -> Result<Vec<CertificateDer<'static>>, Error> {
+    refuse_pkcs12(path, bytes, "certificate")?;
     if is_der(bytes) {
         return Ok(vec![CertificateDer::from(bytes.to_vec())]);
     }
@@ -25,6 +26,7 @@ pub(crate) fn certificates(path: &Path, bytes: &[u8]) -> Result<Vec<CertificateD
 
 /// The first private key of a file.
 pub(crate) fn key(path: &Path, bytes: &[u8]) -> Result<PrivateKeyDer<'static>, Error> {
+    refuse_pkcs12(path, bytes, "private key")?;
     if is_der(bytes) {
         let key = PrivateKeyDer::try_from(bytes.to_vec());
         return key.map_err(|why| Error::Unusable {
@@ -53,23 +55,25 @@ pub(crate) fn revocations(path: &Path, bytes: &[u8]) -> Result<Vec<CertificateRe
     if all.is_empty() { Err(missing(path, &text, "revocation list")) } else { Ok(all) }
 }
 
-/// DER begins with a sequence, whose length takes two bytes or more for everything that is read here.
+/// DER begins with a sequence. Only elliptic curve keys are short enough for a length of one byte; their version follows.
 fn is_der(bytes: &[u8]) -> bool {
-    matches!(bytes, [0x30, 0x81..=0x84, ..])
+    matches!(bytes, [0x30, 0x81..=0x84, ..] | [0x30, _, 0x02, 0x01, 0 | 1, ..])
+}
+
+/// PKCS#12 is a sequence that begins with the version 3.
+fn refuse_pkcs12(path: &Path, bytes: &[u8], wanted: &'static str) -> Result<(), Error> {
+    if matches!(bytes, [0x30, 0x82, _, _, 0x02, 0x01, 3, ..] | [0x30, 0x80, 0x02, 0x01, 3, ..]) {
+        let found = " in PEM, it is PKCS#12: convert it with `openssl pkcs12 -nodes -in FILE -out FILE.pem`";
+        return Err(Error::Missing { path: path.to_owned(), wanted, found });
+    }
+    Ok(())
 }
 
 /// The text with one block line on each line.
 fn text(bytes: &[u8]) -> String {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
-        char::decode_utf16(units).map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
-    };
-    let text: String = match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        [0xef, 0xbb, 0xbf, rest @ ..] => String::from_utf8_lossy(rest).into_owned(),
-        _ => String::from_utf8_lossy(bytes).into_owned(),
-    };
+    // PEM is ASCII. Dropping all other bytes decodes UTF-16 and removes byte order marks, also in the middle of a file that
+    // was joined from several.
+    let text: String = bytes.iter().copied().filter(|byte| matches!(byte, 1..=0x7f)).map(char::from).collect();
     // Files that lack their last line end stick together when they are joined.
     let text = text.replace("----------BEGIN", "-----\n-----BEGIN").replace("X509 CERTIFICATE", "CERTIFICATE");
     let lines = text.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty());
@@ -80,14 +84,20 @@ fn text(bytes: &[u8]) -> String {
 fn missing(path: &Path, text: &str, wanted: &'static str) -> Error {
     let found = if text.trim().is_empty() {
         ", it is empty"
+    } else if text.contains("BEGIN OPENSSH PRIVATE KEY") {
+        ", but an SSH key"
     } else if text.contains("PRIVATE KEY-----") {
         ", but a private key: were the files swapped?"
     } else if text.contains("BEGIN CERTIFICATE REQUEST") || text.contains("BEGIN NEW CERTIFICATE REQUEST") {
         ", but a certificate signing request: a CA must sign it first"
     } else if text.contains("BEGIN CERTIFICATE-----") {
         ", but a certificate"
+    } else if text.contains("BEGIN PKCS7") {
+        ", but PKCS#7: convert it with `openssl pkcs7 -print_certs -in FILE`"
     } else if text.contains("-----BEGIN") {
         ", but something else"
+    } else if text.starts_with("LS0tLS1CRUdJT") {
+        ", but PEM in base64, as in a Kubernetes Secret: decode it with `base64 -d`"
     } else {
         ": it must be PEM, which begins with -----BEGIN"
     };
@@ -95,5 +105,14 @@ fn missing(path: &Path, text: &str, wanted: &'static str) -> Error {
 }
 
 fn unusable(path: &Path, what: &'static str, error: &pem::Error) -> Error {
-    Error::Unusable { path: path.to_owned(), what, why: error.to_string() }
+    let why = match error {
+        pem::Error::MissingSectionEnd { .. } => {
+            "its -----END line is missing: the file is cut short, or has lost its line breaks"
+        }
+        pem::Error::IllegalSectionStart { .. } => {
+            "its -----BEGIN line is damaged, or the file has lost its line breaks"
+        }
+        _ => "the lines between -----BEGIN and -----END are not base64",
+    };
+    Error::Unusable { path: path.to_owned(), what, why: why.to_owned() }
 }

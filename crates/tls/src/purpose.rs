@@ -6,7 +6,7 @@ use rustls::{
     ClientConfig, ServerConfig, SupportedProtocolVersion,
     client::{WebPkiServerVerifier, danger::ServerCertVerifier},
     crypto::{CryptoProvider, aws_lc_rs},
-    server::{VerifierBuilderError, WebPkiClientVerifier, danger::ClientCertVerifier},
+    server::{ParsedCertificate, VerifierBuilderError, WebPkiClientVerifier, danger::ClientCertVerifier},
     version::{TLS12, TLS13},
 };
 
@@ -18,6 +18,7 @@ use crate::{
     server_keys::{ByName, Own},
     trust::Trust,
     verifiers::{ClientVerifier, ServerVerifier},
+    words,
 };
 
 const CLIENTS_NEED_CA: &str =
@@ -38,7 +39,8 @@ pub(crate) struct Made {
 /// Makes the configurations.
 pub(crate) fn make(settings: &Settings, files: &Files) -> Result<Made, Error> {
     let provider = Arc::new(aws_lc_rs::default_provider());
-    let own = |at, key_at| Own::read(files, &provider, at, key_at);
+    let authorities = roots::certificates(settings, files)?;
+    let own = |at, key_at| Own::read(files, &provider, at, key_at, &authorities);
     let first = own(&settings.certificate, &settings.key)?;
     let others = settings.others.iter().map(|path| own(path, path)).collect::<Result<Vec<_>, _>>()?;
     let all: Vec<Own> = [first].into_iter().chain(others).collect();
@@ -57,7 +59,6 @@ pub(crate) fn make(settings: &Settings, files: &Files) -> Result<Made, Error> {
     };
     let mut server = server.with_cert_resolver(Arc::new(ByName(all.clone())));
     server.ticketer = aws_lc_rs::Ticketer::new()?;
-    let authorities = roots::certificates(settings, files)?;
     Ok(Made { own: all, authorities, server: Arc::new(server), client })
 }
 
@@ -96,6 +97,12 @@ fn peers(
     own: &Own,
     provider: &Arc<CryptoProvider>,
 ) -> Result<(Arc<dyn ClientCertVerifier>, ClientConfig), Error> {
+    // Other nodes would refuse it in every handshake.
+    ParsedCertificate::try_from(&own.certificate.der).map_err(|error| Error::Unusable {
+        path: settings.certificate.clone(),
+        what: "the certificate",
+        why: format!("other nodes would report that {}", words::of(&error)),
+    })?;
     let trust = Trust::read(settings, files, provider, PEERS_NEED_CA)?;
     let inner = WebPkiClientVerifier::builder_with_provider(trust.store(), Arc::clone(provider)).build();
     let inner = inner.map_err(|error| refused(settings, &error))?;

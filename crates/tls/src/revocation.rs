@@ -11,6 +11,7 @@ use rustls::{
     pki_types::{CertificateRevocationListDer, SubjectPublicKeyInfoDer},
 };
 use webpki::{CertRevocationList, OwnedCertRevocationList};
+use x509_parser::parse_x509_crl;
 
 use crate::{
     Error, Settings,
@@ -57,7 +58,7 @@ impl Revocations {
                 let entries = OwnedCertRevocationList::from_der(&der).map_err(|error| Error::Unusable {
                     path: path.clone(),
                     what: "a revocation list",
-                    why: error.to_string(),
+                    why: why_unusable(&der, &error).to_owned(),
                 })?;
                 let entries = CertRevocationList::from(entries);
                 let signer = roots.iter().find(|root| root.has_signed(entries.issuer(), &der, algorithms));
@@ -119,6 +120,18 @@ impl Revocations {
         self.lists.iter().filter(move |list| {
             list.entries.issuer() == issuer && list.root_key.as_ref().zip(key).is_none_or(|(signer, key)| signer == key)
         })
+    }
+}
+
+fn why_unusable(der: &[u8], error: &webpki::Error) -> &'static str {
+    match error {
+        webpki::Error::UnsupportedDeltaCrl => "it is a delta CRL: use the CA's complete list",
+        webpki::Error::UnsupportedIndirectCrl => "it is an indirect CRL: use the list that the CA signs itself",
+        _ if parse_x509_crl(der).is_ok_and(|(_, list)| list.extensions().is_empty()) => {
+            "it has no CRL number, as lists of version 1 do: set `crlnumber` in the CA's openssl.cnf, and run \
+             `openssl ca -gencrl` again"
+        }
+        _ => "it is damaged, lacks the time of the next update, or has an extension that is not supported",
     }
 }
 

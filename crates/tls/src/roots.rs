@@ -10,6 +10,7 @@ use crate::{
     files::Files,
     pem,
     signed::{Algorithms, is_signed_by, name_content},
+    words,
 };
 
 /// A certificate of the CA file. It may be that of an intermediate CA, which the CA above it can revoke.
@@ -23,7 +24,9 @@ pub(crate) struct Root {
 
 impl Root {
     fn parse(der: CertificateDer<'static>) -> Result<Self, String> {
-        let anchor = webpki::anchor_from_trusted_cert(&der).map_err(|error| error.to_string())?.to_owned();
+        let anchor = webpki::anchor_from_trusted_cert(&der)
+            .map_err(|error| format!("it {}", words::of_webpki(&error)))?
+            .to_owned();
         let (_, parsed) = X509Certificate::from_der(&der).map_err(|error| error.to_string())?;
         let (issuer, serial) = (name_content(parsed.issuer()).to_vec(), parsed.raw_serial().to_vec());
         Ok(Root { anchor, der, issuer, serial })

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rustls::{
-    DigitallySignedStruct, DistinguishedName, Error, SignatureScheme,
+    CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     crypto::WebPkiSupportedAlgorithms,
     pki_types::{CertificateDer, ServerName, UnixTime},
@@ -57,7 +57,13 @@ impl ClientCertVerifier for ClientVerifier {
     ) -> Result<ClientCertVerified, Error> {
         match self.inner.verify_client_cert(end_entity, intermediates, now) {
             Ok(_) => self.trust.check_revocation(end_entity, intermediates, now, KeyUsage::client_auth())?,
-            Err(error) => self.trust.verify_version1(&self.as_version1(end_entity, error)?.0, now)?,
+            Err(error) => match self.trust.verify_version1(&self.as_version1(end_entity, error.clone())?.0, now) {
+                // The path may be valid, but it cannot be followed from a certificate of version 1.
+                Err(Error::InvalidCertificate(CertificateError::UnknownIssuer)) if !intermediates.is_empty() => {
+                    return Err(error);
+                }
+                verified => verified?,
+            },
         }
         Ok(ClientCertVerified::assertion())
     }

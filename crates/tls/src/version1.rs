@@ -1,4 +1,4 @@
-//! Client certificates of X.509 version 1, which `openssl x509 -req` makes without extensions before OpenSSL 3.2.
+//! Certificates of X.509 version 1, which `openssl x509 -req` makes without extensions before OpenSSL 3.2.
 //!
 //! `webpki` reads only version 3. Version 1 has no extensions, so issuer, signature, validity and revocation are all that
 //! there is to check. It is never accepted from a CA or from another node, whose roles depend on extensions.
@@ -46,7 +46,7 @@ impl<'a> Version1<'a> {
         }
     }
 
-    /// Verifies the client's proof that it has the key. In TLS 1.2 a scheme can stand for several curves.
+    /// Verifies the other side's proof that it has the key. In TLS 1.2 a scheme can stand for several curves.
     pub(crate) fn verify_tls12_signature(
         &self,
         message: &[u8],
@@ -63,7 +63,7 @@ impl<'a> Version1<'a> {
         Err(CertificateError::BadSignature.into())
     }
 
-    /// Verifies the client's proof that it has the key.
+    /// Verifies the other side's proof that it has the key.
     pub(crate) fn verify_tls13_signature(
         &self,
         message: &[u8],

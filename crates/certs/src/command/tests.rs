@@ -1,6 +1,6 @@
 //! Certificates as the command writes them, in handshakes that the product's own library verifies.
 
-use std::sync::Arc;
+use std::{fs, sync::Arc};
 
 use clap::Parser;
 use rustls::{

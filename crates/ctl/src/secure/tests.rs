@@ -1,6 +1,7 @@
 //! Requests to a node with TLS, right and wrong.
 
 use std::{
+    fs,
     io::{Read, Write},
     net::TcpListener,
     thread::{self, JoinHandle},
@@ -8,7 +9,11 @@ use std::{
 };
 
 use certs::{Authority, Request, Signed};
-use rustls::{ServerConfig, ServerConnection, StreamOwned, server::WebPkiClientVerifier};
+use rustls::{
+    RootCertStore, ServerConfig, ServerConnection, StreamOwned,
+    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
+    server::WebPkiClientVerifier,
+};
 
 use super::*;
 use crate::{client::Client, target::Target};
@@ -82,6 +87,19 @@ fn both_sides_show_their_certificates() {
 }
 
 #[test]
+fn a_self_signed_certificate_is_its_own_ca() {
+    let authority = Authority::new("127.0.0.1").unwrap();
+    let client = authority.sign(&Request::client("admin")).unwrap();
+    let node = Signed { certificate: authority.certificate().to_owned(), key: authority.key(), serial: client.serial };
+    let files = Files::new(&[("self.pem", &node.certificate), ("admin.pem", &(client.certificate + &client.key))]);
+    let (address, server) = serve(&authority, &node);
+    let tls = Certificates { ca: files.at("self.pem"), certificate: files.at("admin.pem"), key: None };
+    let client = Client::new(&target(address, tls), Duration::from_secs(60)).unwrap();
+    assert_eq!(client.get("overview").unwrap()["a"], 1);
+    server.join().unwrap();
+}
+
+#[test]
 fn a_node_of_another_authority_is_not_believed() {
     let [authority, other] = ["CA", "Other"].map(|name| Authority::new(name).unwrap());
     let node = authority.sign(&Request::node("n1").names(["127.0.0.1"])).unwrap();
@@ -103,12 +121,14 @@ fn what_is_missing_or_wrong_is_said_before_anything_is_sent() {
         ("bob.key", &bob.key),
         ("empty", ""),
     ]);
-    let refused = |tls: Certificates| tls.config("https://h").unwrap_err();
+    let refused = |tls: Certificates| tls.agent("https://h", Agent::config_builder()).unwrap_err();
     let ca = |name| Certificates { ca: files.at(name), ..Certificates::default() };
     assert!(refused(Certificates::default()).contains("https://h needs --ca FILE"));
     assert!(refused(ca("nowhere.pem")).contains("cannot read"));
     assert!(refused(ca("empty")).contains("contains no certificate"));
     let swapped = Certificates { certificate: files.at("alice.pem"), key: files.at("bob.key"), ..ca("ca.pem") };
-    assert!(refused(swapped).contains("as a certificate and its private key"));
-    assert!(Certificates::default().config("http://h").is_ok());
+    assert!(refused(swapped).contains("does not belong to the certificate"));
+    assert!(Certificates::default().agent("http://h", Agent::config_builder()).is_ok());
+    let socks = Agent::config_builder().proxy(Some(ureq::Proxy::new("socks5://127.0.0.1:1").unwrap()));
+    assert!(Certificates::default().agent("http://h", socks).unwrap_err().contains("SOCKS"));
 }

@@ -20,7 +20,7 @@ fn certificates_are_read_however_they_were_saved() {
     let site = Site::new();
     let signed = site.sign("node", &Request::node("node1"));
     let certs::Signed { certificate, key, .. } = signed;
-    let forms: [fn(&str) -> Vec<u8>; 7] = [
+    let forms: [fn(&str) -> Vec<u8>; 9] = [
         |text| text.replace('\n', "\r\n").into_bytes(),
         |text| text.replace('\n', "\r").into_bytes(),
         |text| format!("\u{feff}{text}").into_bytes(),
@@ -28,6 +28,8 @@ fn certificates_are_read_however_they_were_saved() {
         |text| text.trim_end().as_bytes().to_vec(),
         |text| format!("\n\n{}\n\n", text.replace('\n', "  \n")).into_bytes(),
         utf16,
+        |text| text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        |text| format!("another file\n\u{feff}{text}").into_bytes(),
     ];
     for (number, form) in forms.into_iter().enumerate() {
         site.write("node.pem", form(&certificate));
@@ -80,6 +82,9 @@ fn what_is_wrong_is_said_with_the_file() {
     site.write("empty.pem", "");
     site.write("text.pem", "hello");
     site.write("damaged.pem", signed.certificate.replace("MII", "M!I"));
+    site.write("cut.pem", signed.certificate.replace("-----END CERTIFICATE-----", ""));
+    site.write("secret.pem", "LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0t");
+    site.write("node.pfx", [0x30, 0x82, 9, 9, 2, 1, 3, 0x30]);
     for (told, expected) in [
         (with("none.pem", "node.key"), &["cannot read", "none.pem", "No such file"][..]),
         (with("node.pem", "other.key"), &["other.key", "does not belong to the certificate in", "node.pem"]),
@@ -87,6 +92,9 @@ fn what_is_wrong_is_said_with_the_file() {
         (with("node.pem", "ca.pem"), &["ca.pem contains no private key", "but a certificate"]),
         (with("empty.pem", "node.key"), &["empty.pem contains no certificate", "it is empty"]),
         (with("text.pem", "node.key"), &["text.pem contains no certificate", "-----BEGIN"]),
+        (with("cut.pem", "node.key"), &["cut.pem", "-----END line is missing"]),
+        (with("secret.pem", "node.key"), &["secret.pem", "base64 -d"]),
+        (with("node.pfx", "node.pfx"), &["node.pfx", "openssl pkcs12"]),
         (with("damaged.pem", "node.key"), &["damaged.pem cannot be used"]),
     ] {
         assert!(expected.iter().all(|part| told.contains(part)), "{told}");

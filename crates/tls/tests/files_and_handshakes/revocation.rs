@@ -138,7 +138,7 @@ async fn a_client_certificate_of_version_1_passes_the_same_checks() {
             (&own, &[], CLIENTS, ["version1_expired.pem", "version1.key"], "has expired"),
             (&own, &[], CLIENTS, ["version1.pem", "version1_ca.key"], "is not signed"),
             (&impostor, &[], CLIENTS, good, "is not signed"),
-            (&own, &[], PEERS, good, "is not valid"),
+            (&own, &[], PEERS, good, "is X.509 version 1"),
         ] {
             let (served, _) = meet(&node(site, lists, purpose), client(site, files, version), "node").await;
             assert!(served.as_ref().is_err_and(|why| why.contains(reason)), "{files:?}: {served:?}");
