@@ -91,6 +91,11 @@ impl Piece<'_> {
 }
 
 impl Backlog {
+    /// Allocated memory, beside that of the value itself. Unit: bytes.
+    pub(crate) fn allocated(&self) -> usize {
+        crate::stats::memory::sum(self.segments.iter(), |segment| segment.allocated())
+    }
+
     /// Number of messages.
     pub(crate) fn messages(&self) -> u64 {
         self.messages

@@ -110,6 +110,11 @@ impl Default for HeldMessages {
 }
 
 impl HeldMessages {
+    /// Allocated memory, beside that of the value itself. Unit: bytes.
+    pub(crate) fn allocated(&self) -> usize {
+        self.dense.capacity() * size_of::<Option<Taken>>() + self.sparse.len() * size_of::<(u64, Taken)>()
+    }
+
     /// The messages that a consumer held when a snapshot was taken. Their numbers must be below `next_seq`.
     pub(crate) fn restored(next_seq: u64, held: BTreeMap<u64, Taken>) -> Self {
         let count = number::count(held.len());

@@ -80,6 +80,11 @@ impl Default for Letters {
 }
 
 impl Letters {
+    /// Allocated memory, with that of the value itself. Unit: bytes.
+    pub(crate) fn allocated(&self) -> usize {
+        size_of::<Self>() + self.pending.allocated() + self.retries.capacity() * size_of::<(Timestamp, Letter)>()
+    }
+
     /// Number of letters, on their way or waiting.
     pub(crate) fn count(&self) -> u64 {
         self.pending.len() + number::count(self.retries.len())

@@ -33,6 +33,13 @@ pub(crate) struct Rows<const N: usize, const HAS_DEADLINES: bool = false> {
 }
 
 impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
+    /// Allocated memory, beside that of the value itself. Unit: bytes.
+    pub(crate) fn allocated(&self) -> usize {
+        let index =
+            self.blocks.len() * size_of::<(Key, Arc<Block<N>>)>() + self.deadlines.len() * size_of::<(u64, Key)>();
+        index + crate::stats::memory::sum(self.blocks.values(), |block| block.allocated())
+    }
+
     /// Number of rows.
     pub(crate) fn len(&self) -> u64 {
         self.len

@@ -119,6 +119,19 @@ fn assert_linear(size: usize, job: impl Fn(u64)) {
 }
 
 #[test]
+fn the_memory_of_a_queue_follows_how_its_messages_are_stored() {
+    let memory = |options: fn(u64) -> EnqueueOptions| {
+        let mut group = Group::new(QueueConfig::default());
+        assert_eq!(group.machine.memory(QUEUE), Some(crate::number::count(Machine::EMPTY_QUEUE_BYTES)));
+        group.publish(5000, options);
+        group.machine.memory(QUEUE).unwrap()
+    };
+    let (in_runs, delayed) = (memory(|_| EnqueueOptions::default()), memory(own_delay));
+    assert!(in_runs > crate::number::count(Machine::EMPTY_QUEUE_BYTES), "{in_runs}");
+    assert!(delayed > 5000 * 4 && delayed > in_runs, "{delayed} and {in_runs}");
+}
+
+#[test]
 fn messages_with_ttls_of_their_own_come_and_expire_in_linear_work() {
     assert_linear(2000, |count| {
         let mut group = Group::new(QueueConfig::default());

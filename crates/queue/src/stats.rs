@@ -1,5 +1,7 @@
 //! What a machine tells about itself: depths and counters of queues, their consumers, and the nodes that it knows.
 
+pub(crate) mod memory;
+
 use std::ops::Bound;
 
 use types::{ConsumerKey, NodeId, QueueId};

@@ -89,6 +89,11 @@ pub(crate) struct Stream {
 }
 
 impl Stream {
+    /// Allocated memory, with that of the value itself. Unit: bytes.
+    pub(crate) fn allocated(&self) -> usize {
+        size_of::<Self>() + crate::stats::memory::sum(self.blocks.iter(), |block| block.capacity() * size_of::<Run>())
+    }
+
     /// Returns whether the next run begins a segment.
     pub(crate) fn is_segment_full(&self, retention: &Retention) -> bool {
         self.open_weight >= retention.segment_bytes

@@ -43,6 +43,14 @@ struct Run {
 const _: () = assert!(size_of::<Run>() == 24);
 
 impl Segment {
+    /// Allocated memory, with that of the segment itself. Unit: bytes.
+    pub(super) fn allocated(&self) -> usize {
+        size_of::<Self>()
+            + self.runs.capacity() * size_of::<Run>()
+            + self.sizes.capacity() * size_of::<u32>()
+            + self.expiries.capacity() * size_of::<Timestamp>()
+    }
+
     /// Creates a segment without runs, whose positions count from `base`.
     pub(super) fn new(base: u64) -> Self {
         Segment { base, ..Segment::default() }

@@ -12,6 +12,11 @@ use crate::{
 pub(crate) struct Loose(Option<Box<Rows<{ Taken::COLUMNS }, true>>>);
 
 impl Loose {
+    /// Allocated memory, beside that of the value itself. Unit: bytes.
+    pub(crate) fn allocated(&self) -> usize {
+        self.0.as_ref().map_or(0, |rows| rows.allocated())
+    }
+
     /// Whether there are no messages.
     #[inline]
     pub(super) fn is_empty(&self) -> bool {

@@ -28,6 +28,11 @@ pub(crate) struct Delayed {
 const TAIL: u64 = u64::MAX;
 
 impl Delayed {
+    /// Allocated memory, with that of the value itself. Unit: bytes.
+    pub(crate) fn allocated(&self) -> usize {
+        size_of::<Self>() + self.parked.allocated()
+    }
+
     /// Number of delayed messages.
     pub(crate) fn count(&self) -> u64 {
         self.parked.len()

@@ -24,6 +24,11 @@ pub(super) struct Block<const N: usize> {
 }
 
 impl<const N: usize> Block<N> {
+    /// Allocated memory, with that of the block itself. Unit: bytes.
+    pub(super) fn allocated(&self) -> usize {
+        size_of::<Self>() + self.bytes.capacity()
+    }
+
     /// Packs rows. Each column gets room for as much again as its values span, half of it on either side, so that
     /// further rows rarely make the block be packed again.
     pub(super) fn pack(rows: &[[u64; N]]) -> Self {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::async_runtime::WatchReceiver;
-use types::{GroupId, NodeId};
+use types::{GroupId, NodeId, QueueId};
 
 use crate::{
     api::PeerAsk,
@@ -52,6 +52,21 @@ impl Replication {
     pub fn log_figures(&self) -> Vec<LogFigures> {
         let (meta, shards) = self.groups();
         meta.iter().map(|group| figures(group)).chain(shards.iter().map(|group| figures(group))).collect()
+    }
+
+    /// Returns the memory of this node's replica of a queue, with the message bodies if the queue is not replicated;
+    /// `None` when this node has no replica of it. Unit: bytes.
+    pub fn queue_memory(&self, group: GroupId, queue: QueueId) -> Option<u64> {
+        if group == GroupId::local(self.0.identity.node) {
+            let machine = self.0.local_machine.lock();
+            let stats = machine.stats(queue)?;
+            let bodies =
+                stats.ready_bytes + stats.unacked_bytes + stats.delayed_bytes + stats.dead_letters.waiting_bytes;
+            return Some(machine.memory(queue)? + bodies);
+        }
+        let group = self.0.shards.read().get(&group).cloned()?;
+        let machine = group.machine.lock();
+        machine.queues().memory(queue)
     }
 
     /// Returns how far the replicas of a group are, as far as the nodes answer. Waits for them, for at most two seconds.
