@@ -168,6 +168,25 @@ fn a_file_is_imported_once_for_each_content() {
 }
 
 #[test]
+fn the_files_of_a_directory_are_imported_in_order_and_overlooked_changes_are_logged() {
+    let mut nodes = Nodes::new(1);
+    let folder = nodes.file();
+    fs::create_dir(&folder).unwrap();
+    let write = |name: &str, content: &str| fs::write(folder.join(name), content).unwrap();
+    write("1.json", r#"{"vhosts": [{"name": "v"}], "users": [{"name": "guest"}]}"#);
+    write("2.json", r#"{"queues": [{"name": "jobs", "vhost": "v"}]}"#);
+    nodes.start();
+    assert!(nodes.has_queue(0, "jobs"));
+    assert!(!nodes.logged(0).contains("warning about a definition"), "{}", nodes.logged(0));
+    nodes.ctl(0, &["users", "delete", "guest"]);
+    nodes.stop();
+    write("3.json", r#"{"global_parameters": [{"name": "cluster_name", "value": "old"}]}"#);
+    nodes.start();
+    let log = nodes.logged(0);
+    assert!(log.contains("users delete guest") && log.contains("clear-global cluster_name"), "{log}");
+}
+
+#[test]
 fn of_three_nodes_with_the_same_file_one_imports_it() {
     let mut nodes = Nodes::new(3);
     nodes.write(&queues(&["one", "two", "three"], 10));

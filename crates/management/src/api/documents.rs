@@ -89,8 +89,9 @@ fn export(app: &App, only: Option<&str>) -> Outcome {
     if only.is_none() {
         document.put("original_cluster_name", cluster);
     }
+    let warnings = definitions::refused_by_rabbitmq(&machine, only);
     drop(machine);
-    Ok(json_text(StatusCode::OK, document.into_bytes().into()))
+    with_warnings(Ok(json_text(StatusCode::OK, document.into_bytes().into())), &warnings)
 }
 
 /// Lets a browser save the answer as a file, if that is wanted.
@@ -180,11 +181,9 @@ impl Kind {
 
 /// Imports the document. The answer lists the refused items.
 async fn import(app: &App, caller: &Caller, document: &Bytes, vhost: Option<&ShortStr>) -> Outcome {
-    if document.trim_ascii().is_empty() {
-        return no_content();
-    }
-    let document = definitions::read_text(document);
-    let document = document.map_err(|why| Failure::bad_request(format!("definitions: {why}")))?;
+    let unreadable = |why: String| Failure::bad_request(format!("definitions: {why}"));
+    let document = definitions::to_utf8(document).map_err(unreadable)?;
+    let document = definitions::read_text(&document).map_err(unreadable)?;
     let imported = definitions::import_text(&app.broker, document, vhost).await;
     let imported = imported.map_err(|error| match error {
         ImportError::Refused(why) => Failure::bad_request(why),

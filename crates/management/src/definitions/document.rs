@@ -44,7 +44,7 @@ impl<'a> Text<'a> {
     }
 
     /// Returns the fields whose keys are wanted, if this is an object. Of a repeated key the last value counts.
-    pub(super) fn fields(self, is_wanted: impl Fn(&str) -> bool) -> Option<BTreeMap<String, Text<'a>>> {
+    pub(super) fn fields(self, mut is_wanted: impl FnMut(&str) -> bool) -> Option<BTreeMap<String, Text<'a>>> {
         let mut elements = self.is_object().then_some(Elements { rest: self.0 })?;
         let mut fields = BTreeMap::new();
         while let Some((key, value)) = elements.next().zip(elements.next()) {

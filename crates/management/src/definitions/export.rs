@@ -6,6 +6,7 @@ use auth::Algorithm;
 use broker::{SCRAM_SECRET, passwords};
 use metadata::{
     BindingRef, Destination, Exchange, Machine, PasswordHash, Policy, Queue, QueueType, User, UserLimit, Vhost,
+    senders::{REQUIRED, VIEW},
 };
 use serde::Serializer;
 use serde_json::{Map, Value, json};
@@ -100,6 +101,35 @@ pub(crate) fn export(
     let bindings = names().flat_map(|vhost| machine.bindings(vhost.as_bytes()).map(move |one| (vhost, one)));
     document.put_list("bindings", bindings.filter_map(|(vhost, one)| binding_definition(machine, vhost, one)));
     document
+}
+
+/// Returns the reasons why RabbitMQ would refuse the export of all definitions, or of one vhost.
+pub(crate) fn refused_by_rabbitmq(machine: &Machine, only: Option<&str>) -> Vec<String> {
+    let mut warnings = Vec::new();
+    let is_argon2id = |user: &&User| user.password.as_ref().map(passwords::algorithm) == Some(Algorithm::Argon2id);
+    let mut users = machine.users().filter(|_| only.is_none()).filter(is_argon2id);
+    if let Some(first) = users.next() {
+        warnings.push(format!(
+            "RabbitMQ would refuse this whole export: it cannot read argon2id password hashes. For RabbitMQ, set \
+             auth.password_hashing = rabbit_password_hashing_sha256 and set the passwords of these users again ({}), \
+             such as '{}'",
+            users.count() + 1,
+            first.name
+        ));
+    }
+    let vhosts = machine.vhosts().filter(|vhost| only.is_none_or(|name| vhost.name == name));
+    let mut policies = vhosts.flat_map(|vhost| {
+        [false, true].into_iter().flat_map(move |operator| machine.policies(vhost.name.as_bytes(), operator))
+    });
+    if let Some(policy) =
+        policies.find(|policy| [VIEW, REQUIRED].iter().any(|key| policy.definition.get(key).is_some()))
+    {
+        warnings.push(format!(
+            "RabbitMQ would refuse policies with the keys '{VIEW}' and '{REQUIRED}', such as '{}' in vhost '{}'",
+            policy.name, policy.vhost
+        ));
+    }
+    warnings
 }
 
 fn permissions(machine: &Machine) -> impl Iterator<Item = Value> {

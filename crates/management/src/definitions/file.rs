@@ -1,5 +1,5 @@
 //! The file of definitions that a node imports when it starts, after the cluster is founded and before clients are let
-//! in.
+//! in. The files of a directory are imported one after another, and count as one for everything below.
 //!
 //! A file that is not JSON ends the start. Of others each item that is refused is logged, and the rest is imported, unless
 //! the settings are strict: then the node starts with all of it or not at all.
@@ -7,7 +7,12 @@
 //! A file whose content was imported last by the cluster is not imported again, so that three nodes with the same file
 //! import it once, and what operators change stays changed over restarts.
 
-use std::{fs, io, path::PathBuf, time::Duration};
+use std::{
+    borrow::Cow,
+    fs, io,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use broker::{AdminError, Broker};
 use metadata::{Command, PutGlobalParameter};
@@ -18,7 +23,7 @@ use telemetry::audit::{self, Who};
 use tokio::time::Instant;
 use types::ShortStr;
 
-use super::{HASH, ImportError, import_text, read_text, run::check_text, turn::Turn};
+use super::{HASH, ImportError, import_text, read_text, run::check_text, source, to_utf8, turn::Turn};
 
 /// Pause between two looks at what other nodes do, and between two tries.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
@@ -28,7 +33,7 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(600);
 /// The file that a node imports when it starts, and how.
 #[derive(Clone, Debug)]
 pub struct DefinitionsFile {
-    /// Path of the file.
+    /// Path of the file, or of a directory with such files.
     pub path: PathBuf,
     /// Whether to leave out a file that the cluster has imported last.
     pub skip_if_unchanged: bool,
@@ -40,9 +45,16 @@ pub struct DefinitionsFile {
 #[derive(Debug)]
 pub struct Definitions {
     file: DefinitionsFile,
-    content: Vec<u8>,
+    documents: Vec<Document>,
     /// As JSON, since that is what a parameter holds.
     hash: String,
+}
+
+/// One file, in UTF-8.
+#[derive(Debug)]
+struct Document {
+    path: PathBuf,
+    content: Vec<u8>,
 }
 
 /// The error of a definitions file that cannot be read or imported. Names the file; its source says what is wrong.
@@ -66,16 +78,30 @@ enum Cause {
     Hash(#[source] AdminError),
 }
 
+impl DefinitionsError {
+    fn new(path: &Path, cause: impl Into<Cause>) -> Self {
+        DefinitionsError { path: path.to_owned(), cause: cause.into() }
+    }
+}
+
 impl Definitions {
-    /// Reads the file.
+    /// Reads the file, or the files of the directory.
     ///
     /// # Errors
     /// When it cannot be read or is not JSON, or the settings are strict and it has an item that cannot be understood.
     pub fn read(file: DefinitionsFile) -> Result<Self, DefinitionsError> {
-        match understood(&file) {
-            Ok((content, hash)) => Ok(Definitions { file, content, hash }),
-            Err(cause) => Err(DefinitionsError { path: file.path, cause }),
+        let paths = source::files(&file.path).map_err(|error| DefinitionsError::new(&file.path, error))?;
+        let (mut documents, mut hash) = (Vec::new(), Sha256::new());
+        for path in paths {
+            let content = fs::read(&path).map_err(|error| DefinitionsError::new(&path, error))?;
+            // Each file is a whole JSON object, so their contents need no separator.
+            hash.update(&content);
+            let content =
+                checked(content, file.strict).map_err(|why| DefinitionsError::new(&path, Cause::Wrong(why)))?;
+            documents.push(Document { path, content });
         }
+        let hash: String = hash.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+        Ok(Definitions { file, documents, hash: Value::String(hash).to_string() })
     }
 
     /// Imports the definitions, when it is this node's turn and they are news.
@@ -98,7 +124,7 @@ impl Definitions {
             self.import_now(broker, replication).await
         };
         turn.end();
-        imported.map_err(|cause| DefinitionsError { path: self.file.path.clone(), cause })
+        imported
     }
 
     /// Whether the cluster has imported just this last, and that is enough.
@@ -107,8 +133,26 @@ impl Definitions {
         self.file.skip_if_unchanged && machine.global_parameter(HASH.as_bytes()) == Some(self.hash.as_str())
     }
 
-    async fn import_now(&self, broker: &Broker, replication: &Replication) -> Result<(), Cause> {
-        let file = self.file.path.display();
+    async fn import_now(&self, broker: &Broker, replication: &Replication) -> Result<(), DefinitionsError> {
+        let mut refused = 0;
+        for document in &self.documents {
+            let imported = document.import(broker, self.file.strict).await;
+            refused += imported.map_err(|cause| DefinitionsError::new(&document.path, cause))?;
+        }
+        if refused > 0 && replication.without_senders().is_some() {
+            // It may be taken when all nodes are upgraded, so the next one that starts tries again.
+            return Ok(());
+        }
+        let put = PutGlobalParameter { name: ShortStr::from_static(HASH), value: self.hash.clone() };
+        let saved = broker.change(Command::PutGlobalParameter(put)).await;
+        saved.map(drop).map_err(|error| DefinitionsError::new(&self.file.path, Cause::Hash(error)))
+    }
+}
+
+impl Document {
+    /// Imports the file, and returns the number of refused items.
+    async fn import(&self, broker: &Broker, strict: bool) -> Result<usize, Cause> {
+        let file = self.path.display();
         let give_up = Instant::now() + PATIENCE;
         let document = read_text(&self.content).map_err(Cause::Wrong)?;
         let imported = loop {
@@ -125,31 +169,28 @@ impl Definitions {
         imported.log(&file.to_string());
         let detail = format!("{file}: {} items, {} refused", imported.items, imported.refused_count());
         audit::changed(&Who::node(), "import definitions", &detail, Ok(()));
-        if self.file.strict {
+        if strict {
             imported.whole()?;
         }
-        if !imported.refused.is_empty() && replication.without_senders().is_some() {
-            // It may be taken when all nodes are upgraded, so the next one that starts tries again.
-            return Ok(());
-        }
-        let put = PutGlobalParameter { name: ShortStr::from_static(HASH), value: self.hash.clone() };
-        broker.change(Command::PutGlobalParameter(put)).await.map_err(Cause::Hash)?;
-        Ok(())
+        Ok(imported.refused_count())
     }
 }
 
-/// Returns the content of the file, once it has been checked, and its hash.
-fn understood(file: &DefinitionsFile) -> Result<(Vec<u8>, String), Cause> {
-    let content = fs::read(&file.path)?;
-    let document = read_text(&content).map_err(Cause::Wrong)?;
+/// Returns the content of a file in UTF-8, once it has been checked.
+fn checked(content: Vec<u8>, strict: bool) -> Result<Vec<u8>, String> {
+    let converted = match to_utf8(&content)? {
+        Cow::Owned(converted) => Some(converted),
+        Cow::Borrowed(_) => None,
+    };
+    let content = converted.unwrap_or(content);
+    let document = read_text(&content)?;
     if !document.is_object() {
-        return Err(Cause::Wrong("definitions have to be a JSON object".to_owned()));
+        return Err("definitions have to be a JSON object".to_owned());
     }
-    if file.strict {
-        check_text(document).map_err(Cause::Wrong)?;
+    if strict {
+        check_text(document)?;
     }
-    let hash: String = Sha256::digest(&content).iter().map(|byte| format!("{byte:02x}")).collect();
-    Ok((content, Value::String(hash).to_string()))
+    Ok(content)
 }
 
 #[cfg(test)]
@@ -180,6 +221,33 @@ mod tests {
         let missing = DefinitionsFile { path: PathBuf::from("/nowhere.json"), skip_if_unchanged: true, strict: false };
         let error = Definitions::read(missing).unwrap_err();
         assert_eq!(error.to_string(), "definitions.file /nowhere.json");
+    }
+
+    #[test]
+    fn json_without_definitions_stops_only_a_strict_node() {
+        assert!(read("{}", false).is_ok());
+        let cause = read("{}", true).unwrap_err().source().unwrap().to_string();
+        assert!(cause.contains("none of the sections"), "{cause}");
+    }
+
+    #[test]
+    fn a_directory_stands_for_its_json_files_in_the_order_of_their_names() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = DefinitionsFile { path: folder.path().to_owned(), skip_if_unchanged: true, strict: false };
+        let write = |name: &str, content: &[u8]| fs::write(folder.path().join(name), content).unwrap();
+        write("README", b"text");
+        write(".hidden.json", b"text");
+        let error = Definitions::read(file.clone()).unwrap_err();
+        assert_eq!(error.source().unwrap().to_string(), "the directory has no .json files");
+        write("20.JSON", b"\xff\xfe{\0}\0");
+        write("10.json", b"{ }");
+        let before = Definitions::read(file.clone()).unwrap();
+        let contents: Vec<&[u8]> = before.documents.iter().map(|document| document.content.as_slice()).collect();
+        assert_eq!(contents, [&b"{ }"[..], &b"{}"[..]]);
+        write("20.JSON", b"{  }");
+        assert_ne!(Definitions::read(file.clone()).unwrap().hash, before.hash);
+        write("30.json", b"");
+        assert!(Definitions::read(file).unwrap_err().to_string().ends_with("30.json"));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 mod access;
 mod item;
+mod sections;
 mod settings;
 mod topology;
 
@@ -17,6 +18,7 @@ use super::{
     document::{Elements, Text},
 };
 use item::{Frame, Item, Result};
+use sections::UnknownKeys;
 
 /// The vhost of items that name none, in a document that does not say which vhost it is from.
 const HOME: &str = "/";
@@ -121,10 +123,11 @@ const ORIGIN_KEYS: [&str; 3] = ["original_vhost_name", "rabbit_version", "rabbit
 const VHOST_KEYS: [&str; 7] =
     ["default_queue_type", "description", "limits", "metadata", "protected_from_deletion", "tags", "tracing"];
 
-/// Yields the plan of one item after another, and at the end one with the warnings about the whole document.
+/// Yields the plan of one item after another, and at the end one with what concerns the whole document.
 #[derive(Debug)]
 pub(crate) struct Planner<'a> {
     fields: BTreeMap<String, Text<'a>>,
+    unknown: UnknownKeys,
     frame: Frame<'a>,
     is_of_one_vhost: bool,
     /// Whether the settings of that vhost have yet to be read.
@@ -144,13 +147,22 @@ impl<'a> Planner<'a> {
     /// # Errors
     /// When the document is not an object. Anything else that is wrong is in the plans, item by item.
     pub(crate) fn new(document: Text<'a>, only: Option<&'a ShortStr>) -> Result<Self> {
+        let mut unknown = UnknownKeys::default();
         let is_known = |key: &str| {
-            ORIGIN_KEYS.contains(&key) || VHOST_KEYS.contains(&key) || LISTS.iter().any(|(list, _)| *list == key)
+            let is_read =
+                ORIGIN_KEYS.contains(&key) || VHOST_KEYS.contains(&key) || LISTS.iter().any(|(list, _)| *list == key);
+            if !is_read {
+                unknown.add(key);
+            }
+            is_read
         };
         let fields =
             document.fields(is_known).ok_or_else(|| refused("definitions", "they have to be a JSON object"))?;
         let [original, version, newer_version] = ORIGIN_KEYS.map(|key| fields.get(key)?.string());
         let original = original.and_then(|name| ShortStr::copy_from(&name).ok());
+        if only.is_none() && original.as_ref().is_some_and(ShortStr::is_empty) {
+            return Err(refused("definitions", "'original_vhost_name' is empty"));
+        }
         let is_of_one_vhost = original.is_some();
         let frame = Frame {
             only,
@@ -160,6 +172,7 @@ impl<'a> Planner<'a> {
         };
         Ok(Planner {
             fields,
+            unknown,
             frame,
             is_of_one_vhost,
             has_vhost_settings: is_of_one_vhost && only.is_none(),
@@ -223,6 +236,7 @@ impl Iterator for Planner<'_> {
             plan.warnings.push(format!("items without a vhost were assigned to '{HOME}' ({without_vhost})"));
         }
         plan.tell_generated();
+        self.check_sections(&mut plan);
         Some(plan)
     }
 }

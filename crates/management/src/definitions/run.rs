@@ -1,8 +1,10 @@
 //! Carries out an import, item by item.
 
+use std::mem;
+
 use auth::Credentials;
 use broker::{AdminError, Broker, NewQueue};
-use metadata::{Change, Command, PutUser, Reply};
+use metadata::{Change, Command, Machine, PutUser, Reply};
 use serde::Serialize;
 use serde_json::Value;
 use types::ShortStr;
@@ -15,6 +17,12 @@ const NOT_FOUND: u16 = 404;
 const REFUSED_SHOWN_MAX: usize = 20;
 /// Most refused items, and most warnings, that are kept of one document. Nobody reads more of them one by one.
 const KEPT_MAX: usize = 1000;
+
+const GUEST: &str = "guest";
+const GUEST_CREATED: &str = "user 'guest' did not exist and was created with the password, tags and permissions in the \
+                             definitions. To remove it: quorate ctl users delete guest";
+const RENAMED: &str = "the definitions set 'cluster_name', which replaces the cluster's name in the management UI, the API and \
+                       the labels of metrics. To show cluster.name again: quorate ctl parameters clear-global cluster_name";
 
 /// An item of a document that was not imported.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, thiserror::Error)]
@@ -35,8 +43,8 @@ pub struct Imported {
     pub new_vhosts: Vec<ShortStr>,
     /// The items that were not imported, up to a thousand.
     pub refused: Vec<Refused>,
-    /// In words: imported settings that have no effect, items that were left out on purpose, and things that existed
-    /// and were not changed. Up to a thousand.
+    /// In words: changes that are easily overlooked, imported settings that have no effect, items that were left out on
+    /// purpose, and things that existed and were not changed. Up to a thousand.
     pub warnings: Vec<String>,
     /// Number of refused items beyond those that are listed.
     pub more_refused: usize,
@@ -71,7 +79,7 @@ impl Imported {
     /// Logs the refused items, the warnings and the totals. `from` says where the document came from.
     pub fn log(&self, from: &str) {
         for warning in &self.warnings {
-            tracing::warn!(from, warning, "a definition has no effect");
+            tracing::warn!(from, warning, "warning about a definition");
         }
         for Refused { item, reason } in &self.refused {
             tracing::warn!(from, item, reason, "definition refused");
@@ -143,15 +151,23 @@ pub(crate) async fn import_text(
     let plans = Planner::new(document, vhost).map_err(|error| ImportError::Refused(error.to_string()))?;
     // What is wrong with the document is listed before what the cluster has refused.
     let (mut read, mut done) = (Imported::default(), Imported::default());
+    let mut notices: Vec<&str> = Vec::new();
     for plan in plans {
         read.note(plan.refused, plan.warnings);
         for step in plan.steps {
-            carry_out(broker, step, &mut done).await?;
+            if let Some(notice) = carry_out(broker, step, &mut done).await?
+                && !notices.contains(&notice)
+            {
+                notices.push(notice);
+            }
         }
         // Items that are refused or change nothing never wait, and there may be millions.
         tokio::task::coop::consume_budget().await;
     }
     read.note(done.refused, done.warnings);
+    // They come first, since an answer shows only the first few warnings.
+    let others = mem::replace(&mut read.warnings, notices.into_iter().map(str::to_owned).collect());
+    read.note(Vec::new(), others);
     Ok(Imported {
         items: done.items,
         new_vhosts: done.new_vhosts,
@@ -161,12 +177,12 @@ pub(crate) async fn import_text(
     })
 }
 
-/// Carries out one step, and notes its outcome.
+/// Carries out one step, and notes its outcome. Returns a notice if it made a change that is easily overlooked.
 async fn carry_out(
     broker: &Broker,
     Planned { what, step }: Planned,
     imported: &mut Imported,
-) -> Result<(), ImportError> {
+) -> Result<Option<&'static str>, ImportError> {
     let subject = Subject::of(&step);
     let done = match step {
         Step::Change(command) => broker.change(*command).await,
@@ -183,8 +199,11 @@ async fn carry_out(
     match (done, subject) {
         (Ok(reply), subject) => {
             imported.items += 1;
-            if let (Reply::Done(Change::Created), Subject::Vhost(name)) = (reply, subject) {
-                imported.new_vhosts.push(name);
+            match (reply, subject) {
+                (Reply::Done(Change::Created), Subject::Vhost(name)) => imported.new_vhosts.push(name),
+                (Reply::Done(Change::Created), Subject::Guest) => return Ok(Some(GUEST_CREATED)),
+                (Reply::Done(Change::Created | Change::Updated), Subject::ClusterName) => return Ok(Some(RENAMED)),
+                _ => {}
             }
         }
         (Err(AdminError::Unavailable), _) => {
@@ -195,7 +214,7 @@ async fn carry_out(
             None => imported.note(vec![Refused { item: what, reason: text }], Vec::new()),
         },
     }
-    Ok(())
+    Ok(None)
 }
 
 /// Appends to `kept` up to its limit, and returns how many are left out.
@@ -212,6 +231,9 @@ enum Subject {
     Exchange(ShortStr, ShortStr),
     Queue(ShortStr, ShortStr),
     Binding,
+    /// The default user, which most exports contain and most operators have deleted.
+    Guest,
+    ClusterName,
     Other,
 }
 
@@ -223,8 +245,11 @@ impl Subject {
                 Command::PutVhost(c) => Subject::Vhost(c.vhost.clone()),
                 Command::DeclareExchange(c) => Subject::Exchange(c.vhost.clone(), c.name.clone()),
                 Command::Bind(_) => Subject::Binding,
+                Command::PutUser(c) if c.user == GUEST => Subject::Guest,
+                Command::PutGlobalParameter(c) if c.name == Machine::CLUSTER_NAME => Subject::ClusterName,
                 _ => Subject::Other,
             },
+            Step::User(credentials, _) if credentials.user == GUEST => Subject::Guest,
             Step::User(..) => Subject::Other,
         }
     }
@@ -238,7 +263,7 @@ impl Subject {
             Subject::Queue(vhost, name) => machine.queue(vhost.as_bytes(), name.as_bytes()).is_some(),
             // RabbitMQ exports the bindings of exclusive queues, but not these queues.
             Subject::Binding => return (code == NOT_FOUND).then_some("it was skipped"),
-            Subject::Vhost(_) | Subject::Other => false,
+            Subject::Vhost(_) | Subject::Guest | Subject::ClusterName | Subject::Other => false,
         };
         is_there.then_some("it exists already and was not changed")
     }

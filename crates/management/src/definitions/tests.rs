@@ -253,3 +253,87 @@ fn what_people_leave_out_has_a_default() {
     assert_eq!(machine.exchange(b"/", b"x").unwrap().kind.as_str(), "direct");
     assert_eq!(machine.bindings(b"/").count(), 1);
 }
+
+#[test]
+fn deletion_protection_is_read_from_the_metadata_and_survives_an_export() {
+    let protection = json!({"protected_from_deletion": true});
+    for document in [
+        json!({"vhosts": [{"name": "v", "metadata": protection}]}),
+        json!({"vhosts": [{"name": "v", "protected_from_deletion": true}]}),
+        json!({"vhosts": [{"name": "v", "protected_from_deletion": false, "metadata": protection}]}),
+        json!({"original_vhost_name": "v", "metadata": protection}),
+    ] {
+        let mut machine = imported(&exported(&imported(&document)));
+        import(&mut machine, &json!({"vhosts": [{"name": "v"}]}));
+        assert!(machine.vhost(b"v").unwrap().protected, "{document}");
+    }
+}
+
+#[test]
+fn sections_that_are_not_read_are_reported() {
+    let (_, refused, warnings) = planned(&json!({"rabbit_version": "4.2.5", "product_name": "x", "Queues": []}));
+    assert!(refused[0].starts_with("definitions: they have none of the sections vhosts, users"), "{refused:?}");
+    assert_eq!(warnings, ["unknown sections were skipped (1): 'Queues'"]);
+    assert_eq!(plan(&json!({"queues": []}), None), Ok(Default::default()));
+    let document = json!({"vhosts": [], "users": [{"name": "u"}]});
+    let warnings = plan(&document, Some(&ShortStr::from_static("v"))).unwrap().warnings;
+    assert_eq!(warnings, ["an import into vhost 'v' skips these sections: users"]);
+    let document = json!({"queues": [], "metadata": {"protected_from_deletion": true}});
+    let warnings = plan(&document, Some(&ShortStr::from_static("v"))).unwrap().warnings;
+    assert_eq!(warnings, ["an import into vhost 'v' does not change its protection from deletion"]);
+}
+
+#[test]
+fn an_empty_name_is_refused_or_reported() {
+    let bind = |key: &str| json!({"source": "", "vhost": "/", "destination": "q", "routing_key": key});
+    let (steps, refused, warnings) = planned(&json!({
+        "vhosts": [{"name": ""}],
+        "users": [{"name": ""}],
+        "exchanges": [{"name": "", "vhost": "/"}],
+        "queues": [{"name": "", "vhost": "/"}, {"name": "q", "vhost": ""}],
+        "bindings": [bind("q"), bind("other")],
+    }));
+    let expected = [
+        "vhosts[0]: 'name' is empty",
+        "users[0]: 'name' is empty",
+        "queues[0]: 'name' is empty",
+        "queues[1]: 'vhost' is empty",
+    ];
+    assert_eq!(refused, expected);
+    assert_eq!((steps.len(), warnings.len()), (0, 2), "{warnings:?}");
+}
+
+#[test]
+fn numbers_as_text_or_with_a_point_give_the_same_result() {
+    let with = |ten: Value, yes: Value| {
+        exported(&imported(&json!({
+            "vhosts": [{"name": "/", "limits": {"max-queues": ten}}],
+            "global_parameters": [{"name": "vhost_max", "value": ten}],
+            "policies": [{"name": "p", "pattern": "", "priority": ten, "definition": {"max-length": ten}}],
+            "queues": [{"name": "q", "durable": yes, "arguments": {
+                "x-message-ttl": ten, "x-single-active-consumer": yes,
+                "x-dead-letter-exchange": "x", "x-dead-letter-routing-key": "10",
+            }}],
+        })))
+    };
+    let plain = with(json!(10), json!(true));
+    assert_eq!(plain["queues"][0]["arguments"]["x-dead-letter-routing-key"], "10");
+    assert_eq!(with(json!("10"), json!("True")), plain);
+    assert_eq!(with(json!(10.0), json!("true")), plain);
+    assert_eq!(lenient::integer(&json!(10.5)), None);
+}
+
+#[test]
+fn an_export_that_rabbitmq_would_refuse_has_a_warning() {
+    assert_eq!(refused_by_rabbitmq(&imported(&serde_json::from_str(EXPORTED).unwrap()), None), [""; 0]);
+    let hash = auth::encode_hash(&auth::hash_password(auth::Algorithm::Argon2id, b"secret"));
+    let machine = imported(&json!({
+        "vhosts": [{"name": "/"}, {"name": "other"}],
+        "users": [{"name": "u", "password_hash": hash}],
+        "policies": [{"name": "p", "pattern": "", "definition": {"sender-identity": "headers"}}],
+    }));
+    let warnings = refused_by_rabbitmq(&machine, None);
+    assert!(warnings[0].contains("argon2id") && warnings[0].ends_with("(1), such as 'u'"), "{warnings:?}");
+    assert!(warnings[1].ends_with("such as 'p' in vhost '/'"), "{warnings:?}");
+    assert_eq!(refused_by_rabbitmq(&machine, Some("other")), [""; 0]);
+}

@@ -97,7 +97,7 @@ async fn a_change_has_an_entry_with_what_was_set_and_no_secrets() {
         ),
         (
             "POST /api/definitions",
-            "{}",
+            r#"{"queues": []}"#,
             r#"INFO audit: change WHO action="POST /api/definitions" detail="0 items, 0 refused" outcome="ok""#,
         ),
     ] {

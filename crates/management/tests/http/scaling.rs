@@ -269,7 +269,8 @@ fn json_that_is_nested_too_deeply_is_refused_with_the_limit() {
 fn a_body_in_tiny_chunks_takes_no_more_memory_than_in_one() {
     let head = "POST /api/definitions HTTP/1.1\r\nhost: x\r\nauthorization: Bearer secret\r\n\
                 content-type: application/json\r\ntransfer-encoding: chunked\r\n\r\n";
-    let answer = Node::start().send(&format!("{head}{}2\r\n{{}}\r\n0\r\n\r\n", "1\r\n \r\n".repeat(60_000)));
+    let answer =
+        Node::start().send(&format!("{head}{}c\r\n{{\"users\":[]}}\r\n0\r\n\r\n", "1\r\n \r\n".repeat(60_000)));
     assert_eq!(answer.status, 204);
     assert!(answer.cost.peak_bytes < 1536 * KIB, "{:?}", answer.cost);
 }

@@ -38,13 +38,20 @@ pub(super) fn put_vhost(item: &Item<'_>, name: &ShortStr, plan: &mut Plan) -> Re
         Some(tags) => Some(tags),
         None => item.tags(inner)?,
     };
+    let metadata = Item { what: item.what.clone(), fields: inner, frame: item.frame };
+    // RabbitMQ reads and exports it only in `metadata`. Our exports have it in both places, and one may have been edited.
+    let flags = (metadata.flag("protected_from_deletion")?, item.flag("protected_from_deletion")?);
+    if matches!(flags, (Some(inside), Some(outside)) if inside != outside) {
+        plan.warn(&what, "'protected_from_deletion' differs from that in 'metadata', so the vhost is protected");
+    }
+    let protected = flags.0.max(flags.1);
     let put = PutVhost {
         vhost: name.clone(),
         description: either("description").map(str::to_owned),
         tags,
         default_queue_type,
         tracing: item.flag("tracing")?,
-        protected: item.flag("protected_from_deletion")?,
+        protected,
         defaults: VhostDefaults::default(),
     };
     plan.change(what, Command::PutVhost(put));
@@ -107,7 +114,7 @@ pub(super) fn permissions(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
 }
 
 pub(super) fn topic_permissions(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
-    let (user, vhost, exchange) = (item.name("user")?, item.vhost()?, item.name("exchange")?);
+    let (user, vhost, exchange) = (item.name("user")?, item.vhost()?, item.name_or_empty("exchange")?);
     let permissions = TopicPermissions { write: topic_pattern(item, "write")?, read: topic_pattern(item, "read")? };
     let what = format!("topic permissions of user '{user}' in vhost '{vhost}'");
     let set = SetTopicPermissions { user, vhost, exchange, permissions };

@@ -6,7 +6,10 @@ use serde_json::{Map, Value};
 use types::{FieldTable, ShortStr};
 
 use super::Refused;
-use crate::{definitions::bounds, fields};
+use crate::{
+    definitions::{bounds, lenient},
+    fields,
+};
 
 pub(super) type Result<T> = std::result::Result<T, Refused>;
 
@@ -49,7 +52,14 @@ impl Item<'_> {
         self.text(key)?.ok_or_else(|| self.error(format!("'{key}' is missing")))
     }
 
+    /// Returns a name. An empty one is most likely an unset variable in a template, and no route could address it.
     pub(super) fn name(&self, key: &str) -> Result<ShortStr> {
+        let name = self.name_or_empty(key)?;
+        if name.is_empty() { Err(self.error(format!("'{key}' is empty"))) } else { Ok(name) }
+    }
+
+    /// Returns the name of an exchange, which is empty for the default exchange.
+    pub(super) fn name_or_empty(&self, key: &str) -> Result<ShortStr> {
         self.short(key, self.needed(key)?)
     }
 
@@ -60,7 +70,7 @@ impl Item<'_> {
     pub(super) fn vhost(&self) -> Result<ShortStr> {
         match (self.frame.only, self.text("vhost")?) {
             (Some(vhost), _) => Ok(vhost.clone()),
-            (None, Some(name)) => self.short("vhost", name),
+            (None, Some(_)) => self.name("vhost"),
             (None, None) => {
                 self.frame.without_vhost.set(self.frame.without_vhost.get() + 1);
                 Ok(self.frame.home.clone())
@@ -70,13 +80,12 @@ impl Item<'_> {
 
     /// Returns a truth value. It may also be text, since scripts write it so.
     pub(super) fn flag(&self, key: &str) -> Result<Option<bool>> {
-        match self.fields.get(key) {
-            Some(Value::Bool(value)) => Ok(Some(*value)),
-            Some(Value::String(text)) if text == "true" => Ok(Some(true)),
-            Some(Value::String(text)) if text == "false" => Ok(Some(false)),
-            Some(Value::Null) | None => Ok(None),
-            Some(_) => Err(self.error(format!("'{key}' has to be true or false"))),
-        }
+        let flag = match self.fields.get(key) {
+            Some(Value::Null) | None => return Ok(None),
+            Some(Value::String(text)) => lenient::flag(text),
+            Some(other) => other.as_bool(),
+        };
+        flag.map(Some).ok_or_else(|| self.error(format!("'{key}' has to be true or false")))
     }
 
     pub(super) fn table(&self, key: &str) -> Result<FieldTable> {
@@ -111,12 +120,13 @@ impl Item<'_> {
                 });
                 limits.collect()
             }
-            _ => Ok(Vec::new()),
+            None | Some(Value::Null) => Ok(Vec::new()),
+            Some(_) => Err(self.error(format!("'{key}' has to be an object with limits"))),
         }
     }
 
     fn limit<'a>(&self, name: &'a str, value: Option<&Value>) -> Result<(&'a str, i64)> {
-        let value = value.and_then(Value::as_i64);
+        let value = value.and_then(lenient::integer);
         value.map(|value| (name, value)).ok_or_else(|| self.error(format!("'{name}' has to be a number")))
     }
 

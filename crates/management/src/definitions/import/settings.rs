@@ -9,7 +9,7 @@ use super::{
     Plan, access,
     item::{Item, Result},
 };
-use crate::definitions::{HASH, idle};
+use crate::definitions::{HASH, idle, lenient};
 
 pub(super) fn global_parameter(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
     let name = item.name("name")?;
@@ -20,10 +20,11 @@ pub(super) fn global_parameter(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
     }
     let is_limit =
         [ClusterLimit::Queues, ClusterLimit::Exchanges, ClusterLimit::Vhosts].iter().any(|l| name == l.as_str());
-    if is_limit && item.fields.get("value").is_some_and(|value| value.as_i64().is_none()) {
-        return Err(item.error("a limit has to be a number"));
-    }
-    let put = PutGlobalParameter { name: name.clone(), value: item.json()? };
+    let value = match item.fields.get("value").filter(|_| is_limit) {
+        Some(limit) => lenient::integer(limit).ok_or_else(|| item.error("a limit has to be a number"))?.to_string(),
+        None => item.json()?,
+    };
+    let put = PutGlobalParameter { name: name.clone(), value };
     plan.change(format!("global parameter '{name}'"), Command::PutGlobalParameter(put));
     Ok(())
 }
@@ -55,7 +56,7 @@ pub(super) fn policy(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
 fn put_policy(item: &Item<'_>, vhost: ShortStr, name: ShortStr, operator: bool, plan: &mut Plan) -> Result<()> {
     let priority = match item.fields.get("priority") {
         None | Some(Value::Null) => 0,
-        Some(value) => value.as_i64().ok_or_else(|| item.error("'priority' has to be a number"))?,
+        Some(value) => lenient::integer(value).ok_or_else(|| item.error("'priority' has to be a number"))?,
     };
     let apply_to = item.short("apply-to", item.text("apply-to")?.unwrap_or("all"))?;
     let what = format!("{} '{name}' in vhost '{vhost}'", if operator { "operator policy" } else { "policy" });
@@ -65,7 +66,7 @@ fn put_policy(item: &Item<'_>, vhost: ShortStr, name: ShortStr, operator: bool, 
         pattern: item.needed("pattern")?.to_owned(),
         priority,
         apply_to,
-        definition: item.table("definition")?,
+        definition: lenient::settings(item.table("definition")?),
         operator,
     };
     for text in idle::policy(&put.definition) {

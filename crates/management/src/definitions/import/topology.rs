@@ -7,11 +7,16 @@ use super::{
     Plan, Planned, QueueDefinition, Step,
     item::{Item, Result},
 };
+use crate::definitions::lenient;
 
 pub(super) fn exchange(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
-    let (vhost, name) = (item.vhost()?, item.name("name")?);
-    // Every vhost has the predeclared exchanges already; the default exchange cannot be declared.
-    if name.is_empty() || is_reserved(&name) {
+    let (vhost, name) = (item.vhost()?, item.name_or_empty("name")?);
+    if name.is_empty() {
+        plan.warn(&item.what, "it was skipped: 'name' is empty, and the default exchange cannot be declared");
+        return Ok(());
+    }
+    // Every vhost has the predeclared exchanges already.
+    if is_reserved(&name) {
         return Ok(());
     }
     let what = format!("exchange '{name}' in vhost '{vhost}'");
@@ -35,7 +40,7 @@ pub(super) fn queue(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
         name: item.name("name")?,
         durable: item.flag("durable")?.unwrap_or(true),
         auto_delete: item.flag("auto_delete")?.unwrap_or(false),
-        arguments: item.table("arguments")?,
+        arguments: lenient::settings(item.table("arguments")?),
     };
     if is_reserved(&definition.name) {
         plan.generated.queues += 1;
@@ -48,11 +53,15 @@ pub(super) fn queue(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
 }
 
 pub(super) fn binding(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
-    let (vhost, source, destination) = (item.vhost()?, item.name("source")?, item.name("destination")?);
+    let (vhost, source, destination) = (item.vhost()?, item.name_or_empty("source")?, item.name("destination")?);
     let kind = item.text("destination_type")?.unwrap_or("queue");
     let what = format!("binding from '{source}' to {kind} '{destination}' in vhost '{vhost}'");
-    // Bindings of the default exchange are implicit.
+    let routing_key = item.short("routing_key", item.text("routing_key")?.unwrap_or_default())?;
     if source.is_empty() {
+        // The default exchange implicitly binds each queue by its name.
+        if routing_key != destination {
+            plan.warn(&what, "it was skipped: 'source' is empty, and the default exchange cannot have bindings");
+        }
         return Ok(());
     }
     let destination = match kind {
@@ -65,7 +74,6 @@ pub(super) fn binding(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
         "exchange" => Target::Exchange(destination),
         other => return Err(item.error(format!("unknown destination type '{other}'"))),
     };
-    let routing_key = item.short("routing_key", item.text("routing_key")?.unwrap_or_default())?;
     let arguments = item.table("arguments")?;
     let bind = Bind { vhost, source, destination, routing_key, arguments, connection: ConnectionId::default() };
     plan.change(what, Command::Bind(bind));
