@@ -15,6 +15,7 @@ use crate::{
     client::Client,
     http::Http,
     keystone::Keystone,
+    ldap::{Ldap, Shared},
     login::{Backend, Verify},
     oauth2::OAuth2,
     rights::Rights,
@@ -35,6 +36,8 @@ pub struct Chain {
     of_internal: Option<Arc<Http>>,
     /// The virtual hosts and exchanges to which Keystone sends notifications.
     notified: Vec<(String, String)>,
+    /// The values of `iss` that the OAuth 2.0 back ends accept, quoted for the log.
+    issuers: Vec<String>,
 }
 
 impl Chain {
@@ -54,12 +57,19 @@ impl Chain {
         }
         for own in settings.oauth2 {
             let (service, rights) = (service(&own.name), chain.rights(own.authorize_by.as_deref())?);
+            chain.issuers.extend(own.issuers().map(|issuer| format!("'{}'", redacted(issuer))));
             chain.add(OAuth2::new(own, &client, times).map_err(of(&service))?, service, rights, times)?;
         }
         for own in settings.keystone {
             let (service, rights) = (service(&own.name), chain.rights(own.authorize_by.as_deref())?);
             chain.notified.extend(own.notified());
             chain.add(Keystone::new(own, &client).map_err(of(&service))?, service, rights, times)?;
+        }
+        let shared =
+            Shared { ca: settings.ca.as_deref(), allows_plain: settings.allow_plain_ldap, timeout: times.timeout };
+        for own in settings.ldap {
+            let (service, rights) = (service(&own.name), chain.rights(own.authorize_by.as_deref())?);
+            chain.add(Ldap::new(own, shared).map_err(of(&service))?, service, rights, times)?;
         }
         for http in chain.authorizers.clone() {
             let (service, rights) = (Arc::clone(&http.answers.service), chain.rights(http.authorized_by())?);
@@ -84,14 +94,17 @@ impl Chain {
     }
 
     /// Asks the back ends that take such credentials, in turn. The secret of one kind of back end is never shown to
-    /// another kind.
+    /// another kind, except that LDAP and HTTP back ends both check passwords.
     ///
     /// # Errors
     /// Says for the log which back ends were asked, and why none has let the client in.
     pub async fn log_in(&self, credentials: &Credentials) -> Result<Login, String> {
         let (mut reasons, mut kind) = (Vec::new(), None);
         for backend in self.backends.iter().filter(|backend| backend.verifier.takes(credentials)) {
-            let authority = backend.verifier.authority();
+            let authority = match backend.verifier.authority() {
+                Authority::Ldap => Authority::Http,
+                other => other,
+            };
             if *kind.get_or_insert(authority) != authority {
                 break;
             }
@@ -100,7 +113,7 @@ impl Chain {
                 Err(error) => reasons.push(backend.describe(&error)),
             }
         }
-        Err(if reasons.is_empty() { not_taken(credentials) } else { reasons.join("; ") })
+        Err(if reasons.is_empty() { self.not_taken(credentials) } else { reasons.join("; ") })
     }
 
     /// Returns a login for one of the cluster's own users, if another service decides what they may do.
@@ -140,6 +153,19 @@ impl Chain {
         Ok(())
     }
 
+    /// Describes credentials for which there is no back end.
+    fn not_taken(&self, credentials: &Credentials) -> String {
+        let claims: Value = insecure_decode_claims(&credentials.password).unwrap_or_default();
+        let mut reason = "no back end takes such credentials".to_owned();
+        if let Some(issuer) = claims["iss"].as_str() {
+            reason += &format!(": the token's issuer is '{}'", ShortStr::truncated(&redacted(issuer)));
+            if !self.issuers.is_empty() {
+                reason += &format!(", not {}; if you trust it, add it to accepted_issuers", self.issuers.join(" or "));
+            }
+        }
+        reason
+    }
+
     /// Returns the rights that `authorize_by` stands for.
     fn rights(&self, authorize_by: Option<&str>) -> Result<Option<Rights>, String> {
         let Some(name) = authorize_by else { return Ok(None) };
@@ -157,14 +183,6 @@ impl fmt::Debug for Chain {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list().entries(self.backends.iter().map(|backend| &backend.logins.service.name)).finish()
     }
-}
-
-/// Describes credentials for which there is no back end.
-fn not_taken(credentials: &Credentials) -> String {
-    let claims: Value = insecure_decode_claims(&credentials.password).unwrap_or_default();
-    let issuer = claims["iss"].as_str().map(|issuer| ShortStr::truncated(&redacted(issuer)));
-    let detail = issuer.map(|issuer| format!(": the token's issuer is '{issuer}'")).unwrap_or_default();
-    format!("no back end takes such credentials{detail}")
 }
 
 fn of(service: &Service) -> impl Fn(String) -> String {
@@ -216,7 +234,33 @@ mod tests {
         }
         assert!(chain.takes(&credentials("bob", &foreign)));
         let reason = chain.log_in(&credentials("bob", &foreign)).await.unwrap_err();
-        assert!(reason.ends_with("the token's issuer is 'https://other.example'"), "{reason}");
+        assert!(reason.contains("issuer is 'https://other.example', not 'https://corp.example'"), "{reason}");
+    }
+
+    #[test]
+    fn accepted_issuers_are_compared_exactly() {
+        let (more, keys) = ("accepted_issuers = ['https://sts.example/a/']", "jwks_uri = 'https://corp.example'");
+        let without_issuer = CORP.replace("issuer = 'https://corp.example'", keys);
+        for (section, issuer, expected) in [
+            (CORP, "https://corp.example", Some("corp")),
+            (CORP, "https://sts.example/a/", Some("corp")),
+            (CORP, "https://sts.example/a", None),
+            (without_issuer.as_str(), "https://sts.example/a/", Some("corp")),
+            (without_issuer.as_str(), "https://sts.example/b/", None),
+        ] {
+            let chain = Chain::parse(&format!("{WEB}{section}{more}")).unwrap();
+            assert_eq!(taker(&chain, "bob", &jwt(&format!(r#"{{"iss":"{issuer}"}}"#))), expected, "{issuer}");
+        }
+    }
+
+    #[test]
+    fn a_directory_gets_passwords_and_no_tokens() {
+        let directory = "[[ldap]]\nname = 'dir'\nservers = 'ldap://localhost'\nauthorize_by = 'internal'\n";
+        let chain = Chain::parse(&format!("{CLOUD}{directory}user_dn_pattern = 'uid={{username}}'")).unwrap();
+        assert_eq!(taker(&chain, "bob", "password"), Some("dir"));
+        assert_eq!(taker(&chain, "appcred-1", "secret"), Some("cloud"));
+        assert_eq!(taker(&chain, "bob", &jwt("{}")), None);
+        assert_eq!(taker(&chain, "", "password"), None);
     }
 
     #[test]

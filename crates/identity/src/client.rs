@@ -1,10 +1,9 @@
 //! The HTTP client of the back ends. It blocks, follows no redirect and uses no proxy: secrets go only where the
 //! settings say.
 
-use std::{fs, net::IpAddr, path::Path, sync::Arc};
+use std::{net::IpAddr, sync::Arc};
 
 use auth::url::redacted;
-use rustls::pki_types::{CertificateDer, pem::PemObject};
 use serde_json::Value;
 use ureq::{
     Agent,
@@ -12,7 +11,7 @@ use ureq::{
     tls::{Certificate, RootCerts, TlsConfig},
 };
 
-use crate::{Error, settings::Settings};
+use crate::{Error, files, settings::Settings};
 
 /// Largest answer that is read. A set of keys or a token without its catalog has a few KiB. Unit: bytes.
 const ANSWER_BYTES_MAX: u64 = 1024 * 1024;
@@ -36,10 +35,7 @@ pub(crate) struct Answer {
 
 impl Client {
     pub(crate) fn new(settings: &Settings) -> Result<Self, String> {
-        let roots = match &settings.ca {
-            Some(path) => authorities(path)?,
-            None => rustls_native_certs::load_native_certs().certs,
-        };
+        let roots = files::roots(settings.ca.as_deref())?;
         let roots: Vec<_> = roots.iter().map(|root| Certificate::from_der(root).to_owned()).collect();
         let tls = TlsConfig::builder()
             .unversioned_rustls_crypto_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
@@ -60,8 +56,7 @@ impl Client {
     pub(crate) fn check(&self, url: &str) -> Result<(), String> {
         let shown = redacted(url);
         let uri: Uri = url.parse().map_err(|_| format!("'{shown}' is not a URL"))?;
-        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-        let is_local = host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback());
+        let is_local = uri.host().is_some_and(is_loopback);
         match uri.scheme_str() {
             Some("https") => Ok(()),
             Some("http") if is_local || self.allows_plain => Ok(()),
@@ -122,15 +117,9 @@ pub(crate) fn encoded(value: &[u8]) -> String {
     form_urlencoded::byte_serialize(value).collect::<String>().replace('+', "%20")
 }
 
-/// Reads a file that a setting names, without the mark that some editors put first.
-pub(crate) fn read(path: &Path) -> Result<String, String> {
-    let text = fs::read_to_string(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
-}
-
-fn authorities(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
-    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(read(path)?.as_bytes()).collect();
-    all.ok().filter(|all| !all.is_empty()).ok_or_else(|| format!("ca: {} holds no certificate in PEM", path.display()))
+/// Returns whether the host of a URL is this machine.
+pub(crate) fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.trim_matches(['[', ']']).parse().is_ok_and(|address: IpAddr| address.is_loopback())
 }
 
 #[cfg(test)]

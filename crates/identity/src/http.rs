@@ -17,6 +17,7 @@ use crate::{
     service::Service,
     settings::Times,
     token::contains_token,
+    values,
 };
 
 /// Most tags of a user, and most characters of a refusal's reason. Both are kept in the cache.
@@ -27,9 +28,11 @@ const REASON_MAX: usize = 200;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Settings {
+    #[serde(deserialize_with = "values::text")]
     pub name: String,
     authorize_by: Option<String>,
     /// Whether passwords that are tokens are sent to it. By default they are not if any back end checks tokens.
+    #[serde(default, deserialize_with = "values::switch")]
     pub accept_tokens: Option<bool>,
     #[serde(default)]
     http_method: Method,

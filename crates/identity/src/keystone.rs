@@ -3,7 +3,7 @@
 //! Keystone lets a token validate itself, so the broker needs no account there.
 
 pub(crate) mod notifications;
-pub(crate) mod rules;
+mod rules;
 
 use std::sync::Arc;
 
@@ -14,14 +14,16 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 
-use self::rules::{Granted, Rule};
+use self::rules::Rule;
 use crate::{
     Error, Identity,
     client::Client,
+    grants::Granted,
     login::{Verify, user_name},
     refused,
     rights::Rights,
     token::{FERNET, contains_jwt},
+    values,
 };
 
 /// A user name begins with one of these before the id of an application credential. The first needs no escape in a URL.
@@ -34,10 +36,13 @@ const DEPENDS_ON: [&str; 6] =
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Settings {
+    #[serde(deserialize_with = "values::text")]
     pub name: String,
     pub authorize_by: Option<String>,
     url: String,
+    #[serde(default, deserialize_with = "values::text")]
     notifications_vhost: Option<String>,
+    #[serde(default, deserialize_with = "values::text")]
     notifications_exchange: Option<String>,
     #[serde(default)]
     rule: Vec<Rule>,
@@ -113,7 +118,7 @@ impl Verify for Keystone {
         if token["application_credential"]["access_rules"].as_array().is_some_and(|rules| !rules.is_empty()) {
             return Err(refused(format!("the credential of '{name}' is limited to certain API calls by access rules")));
         }
-        let granted = Granted::of(&self.settings.rule, &token, &self.patterns);
+        let granted = Granted::new(rules::grants(&self.settings.rule, &token), &self.patterns);
         if granted.is_empty() && !self.settings.rule.is_empty() {
             let (project, roles) = (text(&token, "/project/name"), rules::roles(&token).collect::<Vec<_>>());
             return Err(refused(format!("no rule applies to '{name}' with roles {roles:?} in project '{project}'")));

@@ -1,4 +1,4 @@
-//! Logins through other services: issuers of OAuth 2.0 tokens, Keystone, and RabbitMQ's HTTP back end (ADR 0049).
+//! Logins through other services: issuers of OAuth 2.0 tokens, Keystone, LDAP, and RabbitMQ's HTTP back end (ADR 0049).
 //!
 //! A [`Chain`] is made from the text of its settings. It turns a name and a secret into a [`Login`], which has an
 //! [`Identity`] and tells when that changes, expires or is revoked.
@@ -9,8 +9,11 @@
 mod cache;
 mod chain;
 mod client;
+mod files;
+mod grants;
 mod http;
 mod keystone;
+mod ldap;
 mod login;
 pub mod metrics;
 mod oauth2;
@@ -18,6 +21,7 @@ mod rights;
 mod service;
 mod settings;
 mod token;
+mod values;
 
 pub use chain::Chain;
 pub use keystone::notifications::Doubts;

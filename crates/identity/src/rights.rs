@@ -5,7 +5,7 @@ use std::{net::IpAddr, sync::Arc};
 use auth::{Access, Kind, Variables};
 use types::ShortStr;
 
-use crate::{Identity, http::Http, keystone::rules::Granted, oauth2::scopes::Scopes};
+use crate::{Identity, grants::Granted, http::Http, oauth2::scopes::Scopes};
 
 /// Something that a client wants to do in a virtual host.
 #[derive(Clone, Debug, PartialEq, Eq)]

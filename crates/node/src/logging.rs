@@ -119,7 +119,8 @@ fn parse(filter: &str) -> anyhow::Result<EnvFilter> {
     let understood = understood(filter).with_context(|| format!("invalid log filter '{filter}'"))?;
     let parsed = EnvFilter::try_new(understood).with_context(|| format!("invalid log filter '{filter}'"))?;
     // At its lower levels the HTTP client logs URLs and requests, with the passwords and tokens in them.
-    Ok(parsed.add_directive("ureq=off".parse()?))
+    // The LDAP client repeats every failure that its back end reports, without naming the server.
+    Ok(parsed.add_directive("ureq=off".parse()?).add_directive("ldap3=off".parse()?))
 }
 
 /// The filter in the words of the library. It would take a word that it does not know for a part of the program that logs alone, so that

@@ -14,13 +14,14 @@ const HAS_HOP: u8 = 0x80;
 const HAS_CERTIFICATE: u8 = 0x40;
 const CONNECTION_BYTES: usize = 5;
 
-const AUTHORITIES: [(Authority, &str); 6] = [
+const AUTHORITIES: [(Authority, &str); 7] = [
     (Authority::Unknown, "unknown"),
     (Authority::Broker, "broker"),
     (Authority::Internal, "internal"),
     (Authority::OAuth2, "oauth2"),
     (Authority::Keystone, "keystone"),
     (Authority::Http, "http"),
+    (Authority::Ldap, "ldap"),
 ];
 const MECHANISMS: [&str; 8] =
     ["", "PLAIN", "AMQPLAIN", "EXTERNAL", "SCRAM-SHA-256", "ANONYMOUS", "RABBIT-CR-DEMO", "HTTP"];
@@ -65,6 +66,8 @@ pub enum Authority {
     Keystone,
     /// A service that answers the calls of RabbitMQ's HTTP back end.
     Http,
+    /// An LDAP directory.
+    Ldap,
 }
 
 /// A SASL mechanism, or `HTTP` for the HTTP API.

@@ -1,14 +1,11 @@
 //! Rules that turn Keystone's roles into virtual hosts, permissions and tags. A user has what any rule gives, and no more.
 
-use std::sync::Arc;
-
-use auth::{Access, PatternCache, Variables, wildcard, with_literal};
+use auth::{Variables, wildcard, with_literal};
 use serde::Deserialize;
 use serde_json::Value;
-use types::ShortStr;
 
 use super::text;
-use crate::Question;
+use crate::{grants::Grant, values};
 
 /// The variables of a rule, and where a token has their values.
 const VARIABLES: [(&str, &str); 4] = [
@@ -22,28 +19,27 @@ const VARIABLES: [(&str, &str); 4] = [
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Rule {
+    #[serde(deserialize_with = "values::text")]
     role: String,
+    #[serde(default, deserialize_with = "values::text")]
     project: Option<String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "values::switch")]
     system: bool,
+    #[serde(default, deserialize_with = "values::text")]
     project_domain: Option<String>,
+    #[serde(default, deserialize_with = "values::text")]
     user: Option<String>,
+    #[serde(default, deserialize_with = "values::text")]
     user_domain: Option<String>,
+    #[serde(default, deserialize_with = "values::text")]
     vhost: Option<String>,
     configure: Option<String>,
     write: Option<String>,
     read: Option<String>,
     topic_write: Option<String>,
     topic_read: Option<String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "values::texts")]
     tags: Vec<String>,
-}
-
-/// The rules that apply to one token, with its values filled in.
-#[derive(Clone)]
-pub(crate) struct Granted {
-    rules: Vec<Rule>,
-    patterns: Arc<PatternCache>,
 }
 
 impl Rule {
@@ -97,42 +93,16 @@ impl Rule {
         [configure, write, read, topic_write, topic_read].into_iter().flatten()
     }
 
-    /// Returns the pattern of names and that of routing keys.
-    fn of(&self, access: Access) -> (Option<&str>, Option<&str>) {
-        match access {
-            Access::Configure => (self.configure.as_deref(), None),
-            Access::Write => (self.write.as_deref(), self.topic_write.as_deref()),
-            Access::Read => (self.read.as_deref(), self.topic_read.as_deref()),
-        }
+    fn into_grant(self) -> Grant {
+        let Rule { vhost, configure, write, read, topic_write, topic_read, tags, .. } = self;
+        Grant { vhost: vhost.into_iter().collect(), configure, write, read, topic_write, topic_read, tags }
     }
 }
 
-impl Granted {
-    pub(super) fn of(rules: &[Rule], token: &Value, patterns: &Arc<PatternCache>) -> Self {
-        let rules = rules.iter().filter(|rule| rule.applies_to(token)).filter_map(|rule| rule.filled_in(token));
-        Granted { rules: rules.collect(), patterns: Arc::clone(patterns) }
-    }
-
-    pub(super) fn is_empty(&self) -> bool {
-        self.rules.is_empty()
-    }
-
-    pub(super) fn tags(&self) -> Vec<ShortStr> {
-        self.rules.iter().flat_map(|rule| &rule.tags).map(|tag| ShortStr::truncated(tag)).collect()
-    }
-
-    pub(crate) fn allow(&self, who: &Variables<'_>, question: &Question) -> bool {
-        let matches = |pattern: &str, name: &ShortStr| self.patterns.get(&who.expand(pattern)).matches(name.as_bytes());
-        let mut here = self.rules.iter().filter(|rule| rule.vhost.as_ref().map(String::as_bytes) == Some(who.vhost));
-        here.any(|rule| match question {
-            Question::Vhost(_) => true,
-            Question::Resource(access, _, name) => rule.of(*access).0.is_some_and(|names| matches(names, name)),
-            Question::Topic(access, exchange, key) => {
-                let (names, keys) = rule.of(*access);
-                names.is_some_and(|names| matches(names, exchange)) && keys.is_none_or(|keys| matches(keys, key))
-            }
-        })
-    }
+/// Returns the grants of the rules that apply to a token, with its values filled in.
+pub(super) fn grants(rules: &[Rule], token: &Value) -> Vec<Grant> {
+    let rules = rules.iter().filter(|rule| rule.applies_to(token)).filter_map(|rule| rule.filled_in(token));
+    rules.map(Rule::into_grant).collect()
 }
 
 /// Returns the names of a token's roles.
@@ -142,17 +112,21 @@ pub(super) fn roles(token: &Value) -> impl Iterator<Item = &str> {
 
 #[cfg(test)]
 mod tests {
-    use auth::Kind;
+    use std::sync::Arc;
+
+    use auth::{Access, Kind};
     use serde_json::json;
+    use types::ShortStr;
 
     use super::*;
+    use crate::{Question, grants::Granted};
 
     fn granted(rule: &str, [user_domain, project_domain]: [&str; 2]) -> Granted {
         let token = json!({
             "user": {"name": "c.1", "domain": {"name": user_domain}}, "roles": [{"name": "Service"}],
             "project": {"name": "nova", "domain": {"name": project_domain}},
         });
-        Granted::of(&[toml::from_str(&rule.replace("; ", "\n")).unwrap()], &token, &Arc::default())
+        Granted::new(grants(&[toml::from_str(&rule.replace("; ", "\n")).unwrap()], &token), &Arc::default())
     }
 
     #[test]

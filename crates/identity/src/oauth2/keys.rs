@@ -5,17 +5,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-use jsonwebtoken::{AlgorithmFamily, DecodingKey, Header};
+use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use jsonwebtoken::DecodingKey;
 use parking_lot::Mutex;
 use serde_json::Value;
 use tracing::warn;
 
-use super::Settings;
-use crate::{
-    Error,
-    client::{self, Client},
-    settings::Times,
-};
+use super::{Settings, jwt::Jwt};
+use crate::{Error, client::Client, files, settings::Times};
 
 /// The shortest time between two fetches, which any client can cause with the id of a key that does not exist.
 const FETCH_EACH: Duration = Duration::from_secs(10);
@@ -63,11 +60,11 @@ impl Keys {
         })
     }
 
-    /// Returns the keys that may have signed a token with this header. May block.
-    pub(super) fn of(&self, header: &Header) -> Result<Vec<DecodingKey>, Error> {
-        let fresh = self.known(header, self.times.fresh);
+    /// Returns the keys that may have signed the token. May block.
+    pub(super) fn of(&self, jwt: &Jwt<'_>) -> Result<Vec<DecodingKey>, Error> {
+        let fresh = self.known(jwt, self.times.fresh);
         let Some(source) = self.source.as_ref().filter(|_| fresh.is_empty()) else { return Ok(fresh) };
-        let stale = || self.known(header, self.times.fresh + self.times.stale);
+        let stale = || self.known(jwt, self.times.fresh + self.times.stale);
         let mut tried = match (self.tried.try_lock(), stale()) {
             (Some(tried), _) => tried,
             (None, stale) if stale.is_empty() => self.tried.lock(),
@@ -87,12 +84,11 @@ impl Keys {
         }
     }
 
-    fn known(&self, header: &Header, age_max: Duration) -> Vec<DecodingKey> {
+    fn known(&self, jwt: &Jwt<'_>, age_max: Duration) -> Vec<DecodingKey> {
         let fetched = self.fetched.lock();
         let fetched = fetched.iter().filter(|(at, _)| at.elapsed() < age_max).flat_map(|(_, keys)| keys);
-        let fits = |(id, key): &&Key| {
-            (header.kid.is_none() || header.kid == *id) && key.family().algorithms().contains(&header.alg)
-        };
+        let fits =
+            |(id, key): &&Key| (jwt.key_id.is_none() || jwt.key_id == *id) && key.family() == jwt.algorithm.family();
         self.from_files.iter().chain(fetched).filter(fits).take(CANDIDATES_MAX).map(|(_, key)| key.clone()).collect()
     }
 
@@ -118,14 +114,54 @@ impl Keys {
 
 /// Leaves out keys of unknown kinds, those for encryption, and shared secrets, with which every reader could sign.
 fn public_key(jwk: &Value) -> Option<Key> {
-    let key = DecodingKey::from_jwk(&serde_json::from_value(jwk.clone()).ok()?).ok()?;
-    (jwk["use"] != "enc" && key.family() != AlgorithmFamily::Hmac)
-        .then(|| (jwk["kid"].as_str().map(str::to_owned), key))
+    let key = match (jwk["kty"].as_str()?, jwk["crv"].as_str()) {
+        ("RSA", _) => DecodingKey::from_rsa_raw_components(&number(&jwk["n"])?, &number(&jwk["e"])?),
+        ("EC", Some("P-256")) => point(jwk, 32)?,
+        ("EC", Some("P-384")) => point(jwk, 48)?,
+        ("EC", Some("P-521")) => point(jwk, 66)?,
+        ("OKP", Some("Ed25519")) => DecodingKey::from_ed_components(jwk["x"].as_str()?).ok()?,
+        _ => return None,
+    };
+    (jwk["use"] != "enc").then(|| (jwk["kid"].as_str().map(str::to_owned), key))
+}
+
+/// Decodes a big-endian number without its leading zeros. Issuers that are written in Java may add a zero as the sign,
+/// and some use padding or the standard Base64 alphabet.
+fn number(value: &Value) -> Option<Vec<u8>> {
+    let text = value.as_str()?.trim_end_matches('=').replace('+', "-").replace('/', "_");
+    Some(URL_SAFE_NO_PAD.decode(text).ok()?.into_iter().skip_while(|byte| *byte == 0).collect())
+}
+
+/// Returns the key of a curve whose coordinates have `size` bytes, as an uncompressed point (SEC 1, section 2.3.3).
+fn point(jwk: &Value, size: usize) -> Option<DecodingKey> {
+    let mut point = vec![4_u8];
+    for name in ["x", "y"] {
+        let coordinate = number(&jwk[name])?;
+        point.extend(std::iter::repeat_n(0_u8, size.checked_sub(coordinate.len())?).chain(coordinate));
+    }
+    Some(DecodingKey::from_ec_der(&point))
 }
 
 fn read(path: &Path) -> Result<DecodingKey, String> {
-    let text = client::read(path)?;
+    let text = files::pem(path).map_err(|why| format!("signing_keys: {why}"))?;
     let readers = [DecodingKey::from_rsa_pem, DecodingKey::from_ec_pem, DecodingKey::from_ed_pem];
     let key = readers.iter().find_map(|read| read(text.as_bytes()).ok()).filter(|_| !text.contains("PRIVATE KEY"));
     key.ok_or_else(|| format!("signing_keys: {} holds no public key in PEM", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_numbers_of_a_key_are_read_with_or_without_leading_zeros() {
+        for text in ["-_8", "APv_", "+/8=", "AAD7_w=="] {
+            assert_eq!(number(&json!(text)), Some(vec![0xfb, 0xff]), "{text}");
+        }
+        let jwk = json!({"x": "AQ", "y": "APv_"});
+        assert_eq!(point(&jwk, 2).unwrap().try_get_as_bytes().unwrap(), [4, 0, 1, 0xfb, 0xff]);
+        assert!(point(&jwk, 1).is_none());
+    }
 }
