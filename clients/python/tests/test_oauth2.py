@@ -17,6 +17,7 @@ timeout_s = 2
 [[oauth2]]
 name = "corp"
 issuer = "{corp}"
+accepted_issuers = ["https://sts.windows.net/tenant/", "{corp}/oauth/token"]
 resource_server_id = "mq"
 [[oauth2]]
 name = "partner"
@@ -52,6 +53,12 @@ def test_the_token_names_the_user(cluster, vhost, algorithm):
     assert round_trip(cluster.channel(vhost, "", cluster.partner.token(algorithm)))[0] == "partner:app"
 
 
+def test_the_issuers_of_entra_id_and_uaa_are_accepted_if_listed(cluster: Cluster, vhost: str) -> None:
+    for issuer in ("https://sts.windows.net/tenant/", f"{cluster.corp.url}/oauth/token"):
+        assert try_login(cluster, vhost, "", cluster.corp.token(iss=issuer))
+        assert not try_login(cluster, vhost, "", cluster.partner.token(iss=issuer))
+
+
 def test_wrong_tokens_are_refused_and_the_log_says_why(cluster, vhost):
     corp = cluster.corp
     claims = jwt.decode(corp.token(), options={"verify_signature": False})
@@ -63,7 +70,7 @@ def test_wrong_tokens_are_refused_and_the_log_says_why(cluster, vhost):
         (corp.token(aud=None), "lacks the claim 'aud'"),
         (corp.token(sub=None), "names no user"),
         (corp.token(sub="conductor"), "has the name of an internal user"),
-        (corp.token(iss="nobody"), "no back end takes"),
+        (corp.token(iss="https://sts.windows.net/other/"), f"is 'https://sts.windows.net/other/', not '{corp.url}'"),
         (corp.token("RS256", iss="offline"), "no internal user"),
         (corp.token(iss=cluster.partner.url), "'partner' refuses: no key of the issuer"),
         (jwt.encode(claims, bytes(32), "HS256", {"kid": "shared"}), "'corp' refuses: no key of the issuer"),

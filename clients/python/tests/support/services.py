@@ -12,12 +12,14 @@ from urllib.parse import parse_qsl, urlsplit
 
 import jwt
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
+from jwt.utils import base64url_decode, base64url_encode
 
 from .cluster import DEADLINE_S, free_port
 
 NEW_KEY = {
     "RS256": lambda: rsa.generate_private_key(65537, 2048),
     "ES256": lambda: ec.generate_private_key(ec.SECP256R1()),
+    "ES512": lambda: ec.generate_private_key(ec.SECP521R1()),
     "EdDSA": ed25519.Ed25519PrivateKey.generate,
 }
 
@@ -89,6 +91,9 @@ class Issuer(Service):
         keys = [{"kty": "of the future"}, {"kty": "oct", "kid": "shared", "k": "A" * 43}]
         for kid, (algorithm, key) in list(self.keys.items()):
             keys.append({"kid": kid, **jwt.get_algorithm_by_name(algorithm).to_jwk(key.public_key(), as_dict=True)})
+            if algorithm == "RS256":
+                # With a zero byte as its sign, as issuers that are written in Java encode it.
+                keys[-1]["n"] = base64url_encode(b"\0" + base64url_decode(keys[-1]["n"])).decode()
         return json.dumps({"keys": keys})
 
 
