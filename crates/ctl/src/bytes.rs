@@ -1,4 +1,9 @@
-//! Amounts of bytes as RabbitMQ's tools take them: a number, and a unit behind it.
+//! Amounts of bytes as people write and read them: a number, and a unit behind it.
+
+use serde_json::Value;
+
+/// The units in which amounts are shown, each 1024 times the one before.
+const SHOWN_UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
 
 /// Units and their sizes in bytes. `k`, `ki` and `kib` count in powers of 1024, `kb` in powers of 1000; capitals mean
 /// the same.
@@ -38,9 +43,30 @@ pub(crate) fn parsed(text: &str) -> Result<u64, String> {
     parse(text).ok_or_else(|| "it must be an amount of bytes such as 2147483648, 2GiB or 2GB".to_owned())
 }
 
+/// An amount of bytes with at most four digits; empty when it is not known.
+pub(crate) fn shown(amount: &Value) -> String {
+    let Some(mut amount) = amount.as_f64() else { return String::new() };
+    let mut units = SHOWN_UNITS.iter();
+    let mut unit = units.next().unwrap_or(&"");
+    while amount >= 1024.0 {
+        let Some(next) = units.next() else { break };
+        (amount, unit) = (amount / 1024.0, next);
+    }
+    if amount < 10.0 && *unit != "B" { format!("{amount:.1} {unit}") } else { format!("{amount:.0} {unit}") }
+}
+
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
+
+    #[test]
+    fn amounts_are_short() {
+        let texts = [0_u64, 1023, 1024, 10 << 20, 5 << 40, 5000 << 40].map(|amount| shown(&json!(amount)));
+        assert_eq!(texts, ["0 B", "1023 B", "1.0 KiB", "10 MiB", "5.0 TiB", "5000 TiB"]);
+        assert_eq!(shown(&Value::Null), "");
+    }
 
     #[test]
     fn units_are_those_of_rabbitmqs_tools() {

@@ -4,9 +4,13 @@ mod actions;
 mod arguments;
 mod cluster;
 mod senders;
+mod status;
 mod top;
 
-use std::process::ExitCode;
+use std::{
+    io::{self, IsTerminal as _},
+    process::ExitCode,
+};
 
 use clap::Subcommand;
 
@@ -14,7 +18,7 @@ use crate::{
     client::{Client, Error, TIMEOUT},
     missing,
     output::Format,
-    target::Target,
+    target::{LOGIN_REFUSED, Target, UNKNOWN_CREDENTIALS},
     terminal,
 };
 use arguments::{
@@ -30,9 +34,9 @@ const USAGE: u8 = 2;
 pub struct Args {
     #[command(flatten)]
     target: Target,
-    /// Output format for lists
-    #[arg(long, global = true, value_enum, default_value_t)]
-    format: Format,
+    /// Output format; table by default, but json for `status` when the output is not a terminal
+    #[arg(long, global = true, value_enum)]
+    format: Option<Format>,
     /// Virtual host that the command applies to
     #[arg(long, global = true)]
     vhost: Option<String>,
@@ -151,7 +155,9 @@ pub fn run(args: &Args) -> ExitCode {
             return ExitCode::from(USAGE);
         }
     };
-    match actions::act(&client, &args.topic, args.format) {
+    let is_piped_status = matches!(args.topic, Topic::Status) && !io::stdout().is_terminal();
+    let format = args.format.unwrap_or(if is_piped_status { Format::Json } else { Format::Table });
+    match actions::act(&client, &args.topic, format) {
         Ok(text) => {
             terminal::print(&text);
             ExitCode::SUCCESS
@@ -159,6 +165,7 @@ pub fn run(args: &Args) -> ExitCode {
         Err(error) => {
             terminal::complain(&match error.downcast_ref::<Error>() {
                 Some(Error::NotFound(path)) => format!("error: {}", missing::explain(&client, path)),
+                Some(Error::Refused(reason)) if reason == UNKNOWN_CREDENTIALS => format!("error: {LOGIN_REFUSED}"),
                 _ => format!("error: {error:#}"),
             });
             match error.downcast_ref::<Error>() {

@@ -37,6 +37,15 @@ pub(crate) fn columns(paths: &[&str]) -> Vec<Column> {
     paths.iter().map(|path| Column { title: (*path).to_owned(), path: (*path).to_owned() }).collect()
 }
 
+/// Makes columns from pairs of a path and a title. Only a table has these titles: programs find a column by its path.
+pub(crate) fn titled(pairs: &[(&str, &str)], format: Format) -> Vec<Column> {
+    let column = |&(path, title): &(&str, &str)| Column {
+        title: if format == Format::Table { title } else { path }.to_owned(),
+        path: path.to_owned(),
+    };
+    pairs.iter().map(column).collect()
+}
+
 /// Formats the columns of a list's items as text, which ends with a newline.
 pub(crate) fn list(items: &[Value], columns: &[Column], format: Format) -> String {
     let rows = || items.iter().map(|item| columns.iter().map(move |column| text(look_up(item, &column.path))));

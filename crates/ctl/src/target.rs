@@ -19,6 +19,12 @@ const SERVICE_DATA_DIR: &str = "/var/lib/quorate";
 /// The file with the token in a node's data directory.
 const TOKEN_FILE: &str = "admin.token";
 
+/// The API's reason for refusing credentials that it does not know.
+pub(crate) const UNKNOWN_CREDENTIALS: &str = "Not_Authorized";
+/// The causes of [`UNKNOWN_CREDENTIALS`], which the API does not tell apart.
+pub(crate) const LOGIN_REFUSED: &str = "access refused: wrong user name or password. Without a user, the token in the data directory is \
+                                        sent, which only the node that wrote it accepts";
+
 /// The node that commands are sent to, and the credentials that they log in with.
 //
 // The ids of these options are their own: clap takes what a command calls `user` or `password` for the same as a global option of that

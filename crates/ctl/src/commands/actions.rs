@@ -11,7 +11,7 @@ use super::{
         Bindings, Channels, Connections, Consumers, Definitions, Exchanges, Limits, Parameters, Permissions, Policies,
         Queues, TopicPermissions, Users, Vhosts,
     },
-    cluster, senders, top,
+    cluster, senders, status, top,
 };
 use crate::{
     client::{Client, part},
@@ -23,7 +23,7 @@ use crate::{
 pub(super) fn act(client: &Client, topic: &Topic, format: Format) -> Result<String> {
     let show = |path: &str, paths: &[&str]| shown(client, path, paths, format);
     match topic {
-        Topic::Status => Ok(format!("{}\n", serde_json::to_string_pretty(&client.get("overview")?)?)),
+        Topic::Status => status::act(client, format),
         Topic::Nodes => show("nodes", &["name", "id", "running", "address"]),
         Topic::Top(options) => top::act(client, options, format),
         Topic::Cluster(command) => cluster::act(client, command, format),

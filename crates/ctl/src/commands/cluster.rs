@@ -6,8 +6,21 @@ use serde_json::{Value, json};
 use super::arguments::Cluster;
 use crate::{
     client::{Client, part},
-    output::{self, Format, columns},
+    output::{self, Format, columns, titled},
 };
+
+/// The columns of the nodes and of the groups: their fields, and their titles in a table.
+const NODE_COLUMNS: [(&str, &str); 7] = [
+    ("id", "id"),
+    ("name", "node"),
+    ("state", "state"),
+    ("live", "reachable"),
+    ("replicas", "replicas"),
+    ("leads", "leads groups"),
+    ("address", "peer address"),
+];
+const GROUP_COLUMNS: [(&str, &str); 4] =
+    [("id", "group"), ("leader", "leader"), ("members", "replicas on"), ("wanted", "planned replicas on")];
 
 /// Carries out one command through the API; returns the text to print.
 pub(super) fn act(client: &Client, command: &Cluster, format: Format) -> Result<String> {
@@ -37,18 +50,23 @@ fn status(cluster: &Value, format: Format) -> Result<String> {
         return Ok(serde_json::to_string_pretty(cluster)? + "\n");
     }
     let items = |key: &str| cluster[key].as_array().cloned().unwrap_or_default();
-    let mut nodes = columns(&["id", "name", "state", "live", "replicas", "leads", "address"]);
+    let mut nodes = titled(&NODE_COLUMNS, format);
     if items("nodes").iter().any(|node| !node["zone"].is_null()) {
         nodes.extend(columns(&["zone"]));
     }
-    let groups = columns(&["id", "leader", "members", "wanted"]);
+    let groups = titled(&GROUP_COLUMNS, format);
     let waiting = match &cluster["waiting"] {
         Value::Null => "no change in progress".to_owned(),
         why => format!("in progress: {}", output::text(why)),
     };
     let (nodes, groups) =
         (output::list(&items("nodes"), &nodes, format), output::list(&items("groups"), &groups, format));
-    Ok(format!("{nodes}{groups}{waiting}\n{}", lost_majority(&cluster["lost_majority"])))
+    let (nodes_title, groups_title) = if format == Format::Table {
+        ("Nodes\n", "\nRaft groups (0 holds the metadata, the others hold the queues)\n")
+    } else {
+        ("", "")
+    };
+    Ok(format!("{nodes_title}{nodes}{groups_title}{groups}{waiting}\n{}", lost_majority(&cluster["lost_majority"])))
 }
 
 /// Describes groups that have lost their majority: which they are, which nodes do not answer, and what fails until
@@ -99,6 +117,8 @@ mod tests {
     fn the_status_shows_nodes_groups_and_what_is_under_way() {
         let shown = status(&cluster("up", json!("group 1 moves")), Format::Tabs).unwrap();
         assert!(shown.contains("4\td\tup\ttrue\t3\t") && shown.ends_with("in progress: group 1 moves\n"), "{shown}");
+        let table = status(&cluster("up", Value::Null), Format::Table).unwrap();
+        assert!(table.starts_with("Nodes\n") && table.contains("planned replicas on"), "{table}");
         let json = status(&cluster("up", Value::Null), Format::Json).unwrap();
         assert_eq!(serde_json::from_str::<Value>(&json).unwrap(), cluster("up", Value::Null));
     }

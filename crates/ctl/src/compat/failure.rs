@@ -1,6 +1,9 @@
 //! Failures of commands, with the exit codes that RabbitMQ's tools use for them: those of `sysexits.h`.
 
-use crate::client::Error;
+use crate::{
+    client::Error,
+    target::{LOGIN_REFUSED, UNKNOWN_CREDENTIALS},
+};
 
 /// Exit code for wrong arguments or options.
 pub(crate) const USAGE: u8 = 64;
@@ -73,6 +76,7 @@ impl From<Error> for Failure {
                      QUORATE_CTL_PASSWORD"
                 ),
             ),
+            Error::Refused(reason) if reason == UNKNOWN_CREDENTIALS => Failure::new(NO_PERMISSION, LOGIN_REFUSED),
             Error::Refused(_) => Failure::new(NO_PERMISSION, error.to_string()),
             Error::NotFound(path) => Failure { missing: Some(path.clone()), ..Failure::unavailable(error.to_string()) },
             Error::Failed { .. } => Failure::unavailable(error.to_string()),

@@ -4,12 +4,21 @@ use serde_json::{Value, json};
 
 use super::{Choice, Figures};
 use crate::{
-    output::{self, Format, columns, look_up},
+    bytes,
+    output::{self, Format, columns, look_up, titled},
     terminal::visible,
 };
 
-/// Units of bytes, each 1024 times the one before.
-const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
+/// The columns of the nodes: their names, and their titles in a table.
+const NODE_COLUMNS: [(&str, &str); 7] = [
+    ("node", "node"),
+    ("state", "state"),
+    ("memory", "memory"),
+    ("of", "memory alarm above"),
+    ("disk free", "disk free"),
+    ("at least", "disk alarm below"),
+    ("alarms", "alarms"),
+];
 
 /// Returns everything that there is to see; each line ends with a newline.
 pub(super) fn text(figures: &Figures, choice: &Choice, format: Format) -> String {
@@ -23,7 +32,7 @@ pub(super) fn text(figures: &Figures, choice: &Choice, format: Format) -> String
     format!(
         "{}{}\nqueues{filter}, by {}\n{}",
         head(&figures.overview),
-        output::list(&nodes, &columns(&["node", "state", "memory", "of", "disk free", "at least", "alarms"]), format),
+        output::list(&nodes, &titled(&NODE_COLUMNS, format), format),
         choice.order.name(),
         output::list(
             &queues,
@@ -63,8 +72,8 @@ fn node(node: &Value) -> Value {
         [alarm("mem_alarm", "memory"), alarm("disk_free_alarm", "disk")].into_iter().flatten().collect();
     json!({
         "node": node["name"], "state": if node["running"] == true { "up" } else { "DOWN" },
-        "memory": bytes(&node["mem_used"]), "of": bytes(&node["mem_limit"]),
-        "disk free": bytes(&node["disk_free"]), "at least": bytes(&node["disk_free_limit"]), "alarms": alarms,
+        "memory": bytes::shown(&node["mem_used"]), "of": bytes::shown(&node["mem_limit"]),
+        "disk free": bytes::shown(&node["disk_free"]), "at least": bytes::shown(&node["disk_free_limit"]), "alarms": alarms,
     })
 }
 
@@ -80,18 +89,6 @@ fn queue(queue: &Value) -> Value {
 fn rate(item: &Value, what: &str) -> String {
     let rate = item["message_stats"][format!("{what}_details")]["rate"].as_f64().unwrap_or_default();
     if rate > 0.0 && rate < 10.0 { format!("{rate:.1}") } else { format!("{rate:.0}") }
-}
-
-/// An amount of bytes with at most four digits; empty when it is not known.
-fn bytes(amount: &Value) -> String {
-    let Some(mut amount) = amount.as_f64() else { return String::new() };
-    let mut units = UNITS.iter();
-    let mut unit = units.next().unwrap_or(&"");
-    while amount >= 1024.0 {
-        let Some(next) = units.next() else { break };
-        (amount, unit) = (amount / 1024.0, next);
-    }
-    if amount < 10.0 && *unit != "B" { format!("{amount:.1} {unit}") } else { format!("{amount:.0} {unit}") }
 }
 
 #[cfg(test)]
@@ -136,9 +133,9 @@ mod tests {
     }
 
     #[test]
-    fn amounts_are_short() {
-        let shown = [0_u64, 1023, 1024, 10 << 20, 5 << 40, 5000 << 40].map(|amount| bytes(&json!(amount)));
-        assert_eq!(shown, ["0 B", "1023 B", "1.0 KiB", "10 MiB", "5.0 TiB", "5000 TiB"]);
-        assert_eq!(bytes(&Value::Null), "");
+    fn the_limits_have_plain_titles_for_people_and_stable_ones_for_programs() {
+        let shown = |format| text(&figures(), &Choice::default(), format);
+        assert!(shown(Format::Table).contains("memory alarm above"));
+        assert!(shown(Format::Tabs).contains("\tmemory\tof\tdisk free\tat least\t"));
     }
 }
