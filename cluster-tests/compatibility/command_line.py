@@ -5,7 +5,10 @@ from collections.abc import Iterator
 
 from node import Node
 
-RABBITMQ_PROGRAMS = ["rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-upgrade"]
+RABBITMQ_PROGRAMS = [
+    "rabbitmqctl",
+    *(f"rabbitmq-{name}" for name in ["diagnostics", "plugins", "queues", "streams", "upgrade"]),
+]
 # The options that all commands of these programs accept. Their usage lines leave out most of them.
 RABBITMQ_OPTIONS = [
     *["--node rabbit@host", "-n rabbit@host", "--vhost v", "-p v", "--timeout 60", "-t 60", "--erlang-cookie c"],

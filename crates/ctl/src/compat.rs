@@ -1,4 +1,4 @@
-//! The commands of `rabbitmqctl`, `rabbitmq-diagnostics` and `rabbitmq-upgrade`, for scripts and charts that call these.
+//! The commands of `rabbitmqctl` and RabbitMQ's other tools, for scripts and charts that call these.
 //!
 //! One table lists for each command its arguments, the line that it prints first, and its request to the HTTP API.
 //! Commands that mean nothing to this broker, such as those for Erlang's shell, fail with a text that says what to do
@@ -8,6 +8,7 @@ mod act;
 mod call;
 mod failure;
 mod format;
+mod member;
 mod table;
 
 use std::{ffi::OsString, path::Path, process::ExitCode};
@@ -30,16 +31,26 @@ pub enum Program {
     Diagnostics,
     /// `rabbitmq-upgrade`
     Upgrade,
+    /// `rabbitmq-plugins`
+    Plugins,
+    /// `rabbitmq-queues`
+    Queues,
+    /// `rabbitmq-streams`
+    Streams,
 }
 
 impl Program {
-    const ALL: [Program; 3] = [Program::Ctl, Program::Diagnostics, Program::Upgrade];
+    const ALL: [Program; 6] =
+        [Program::Ctl, Program::Diagnostics, Program::Upgrade, Program::Plugins, Program::Queues, Program::Streams];
 
     fn name(self) -> &'static str {
         match self {
             Program::Ctl => "rabbitmqctl",
             Program::Diagnostics => "rabbitmq-diagnostics",
             Program::Upgrade => "rabbitmq-upgrade",
+            Program::Plugins => "rabbitmq-plugins",
+            Program::Queues => "rabbitmq-queues",
+            Program::Streams => "rabbitmq-streams",
         }
     }
 
@@ -87,7 +98,7 @@ fn execute(call: &Call) -> Result<String, Failure> {
         return Err(Failure::unavailable(format!("'{}' is not supported: {instead}", call.command.name)));
     }
     let client = Client::new(&Target::from_env(call.address()).map_err(Failure::usage)?, call.timeout()?)?;
-    if let Some(banner) = format::banner(call, format, client.node()) {
+    if let Some(banner) = format::banner(call, format, call.node_name().unwrap_or_else(|| client.node())) {
         print(&format!("{banner}\n"));
     }
     let output = act::act(call, &client)?;
@@ -109,6 +120,7 @@ mod tests {
         assert_eq!(called(&["rabbitmq-diagnostics"]), Some((Program::Diagnostics, Vec::new())));
         assert_eq!(called(&["quorate", "rabbitmqctl", "status"]), Some((Program::Ctl, given(&["status"]))));
         assert_eq!(called(&["/usr/bin/rabbitmq-upgrade", "drain"]), Some((Program::Upgrade, given(&["drain"]))));
+        assert_eq!(called(&["rabbitmq-plugins", "list"]), Some((Program::Plugins, given(&["list"]))));
         assert_eq!(called(&["quorate", "server"]), None);
         assert_eq!(called(&["quorate", "/usr/bin/rabbitmqctl"]), None);
         assert_eq!(called(&["quorate"]), None);

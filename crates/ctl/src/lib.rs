@@ -1,4 +1,4 @@
-//! Administration from the command line: `quorate ctl`, and the commands of `rabbitmqctl` and `rabbitmq-diagnostics`.
+//! Administration from the command line: `quorate ctl`, and the commands of `rabbitmqctl` and RabbitMQ's other tools.
 //!
 //! Every command is a client of a node's HTTP API. On the node's own machine it needs no password: whoever can read the
 //! data directory can log in with the token that the node keeps there.

@@ -7,7 +7,14 @@ use flate2::{Compression, GzBuilder};
 use tar::{Builder, EntryType, Header};
 
 /// The names that clients of RabbitMQ call the binary by. It looks at its own name.
-pub(crate) const OTHER_NAMES: [&str; 3] = ["rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-upgrade"];
+pub(crate) const OTHER_NAMES: [&str; 6] = [
+    "rabbitmqctl",
+    "rabbitmq-diagnostics",
+    "rabbitmq-plugins",
+    "rabbitmq-queues",
+    "rabbitmq-streams",
+    "rabbitmq-upgrade",
+];
 
 /// What stands at a path.
 #[derive(Clone, Debug, PartialEq, Eq)]

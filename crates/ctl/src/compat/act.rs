@@ -2,11 +2,16 @@
 
 pub(super) mod access;
 pub(super) mod checks;
+pub(super) mod eval;
+pub(super) mod features;
 pub(super) mod health;
 pub(super) mod limits;
 pub(super) mod node;
+pub(super) mod plugins;
+pub(super) mod replicas;
 pub(super) mod resources;
 pub(super) mod status;
+pub(super) mod super_streams;
 pub(super) mod things;
 pub(super) mod upgrade;
 
@@ -16,6 +21,7 @@ use super::{
     call::Call,
     failure::{Failure, Result},
     format::Output,
+    member::{Addressed, Member},
     table::{Action, Field},
 };
 use crate::{
@@ -28,6 +34,8 @@ use crate::{
 pub(crate) struct Context<'a> {
     pub(crate) call: &'a Call,
     pub(crate) client: &'a Client,
+    /// The member that the command is about; `None` if that is the default node.
+    member: Option<&'a Member>,
 }
 
 impl Context<'_> {
@@ -40,13 +48,35 @@ impl Context<'_> {
     }
 
     fn fill(&self, template: &str) -> String {
-        self.call.fill(template, self.client.node())
+        self.call.fill(template, self.node())
+    }
+
+    /// The node that the command is about, as the caller named it.
+    fn node(&self) -> &str {
+        self.call.node_name().unwrap_or_else(|| self.client.node())
+    }
+
+    /// The name that this node has in the API's documents.
+    fn node_name(&self, overview: &Value) -> Value {
+        self.member.map_or_else(|| overview["node"].clone(), |member| member.name.as_str().into())
+    }
+
+    /// The listeners of this node, among those of all nodes in the overview.
+    fn listeners(&self, overview: &Value) -> Result<Vec<Value>> {
+        let name = self.node_name(overview);
+        let all = overview["listeners"].as_array().into_iter().flatten();
+        let own: Vec<Value> = all.filter(|listener| listener["node"] == name).cloned().collect();
+        if own.is_empty() {
+            return Err(Failure::unavailable(self.fill("Node {node} has not reported its listeners yet")));
+        }
+        Ok(own)
     }
 }
 
 /// Carries out a call. If the API finds something missing, the failure says what.
 pub(super) fn act(call: &Call, client: &Client) -> Result<Output> {
-    let context = Context { call, client };
+    let addressed = Addressed::of(call, client, call.command.reach)?;
+    let context = Context { call, client: &addressed.client, member: addressed.member.as_ref() };
     match request(&context) {
         Err(Failure { missing: Some(path), .. }) => Err(explain(&context, &path)),
         done => done,
@@ -54,7 +84,7 @@ pub(super) fn act(call: &Call, client: &Client) -> Result<Output> {
 }
 
 fn request(context: &Context<'_>) -> Result<Output> {
-    let Context { call, client } = context;
+    let Context { call, client, .. } = context;
     match call.command.action {
         Action::Put(path, fields) => {
             client.put(&call.path(path), &body(call, fields)?)?;
@@ -67,6 +97,10 @@ fn request(context: &Context<'_>) -> Result<Output> {
         Action::List(listing) => {
             let mut items = context.items(&call.path(listing.path))?;
             items.retain(|item| (listing.is_wanted)(call, item));
+            if call.flag("local") {
+                let node = context.node_name(&client.get("overview")?);
+                items.retain(|item| item["node"] == node);
+            }
             if items.is_empty() && call.flag("vhost") {
                 // One that is not there has no empty list.
                 client.get(&call.path("vhosts/{vhost}"))?;

@@ -13,6 +13,9 @@ use crate::{
     client::{TIMEOUT, part},
 };
 
+/// The name that RabbitMQ's nodes have by default, before the `@`.
+pub(crate) const DEFAULT_NODE_NAME: &str = "rabbit";
+
 /// The options that every command takes, before or after its name.
 pub(crate) const GLOBAL: &[Opt] = &[
     Opt::value("node").short('n'),
@@ -27,6 +30,7 @@ pub(crate) const GLOBAL: &[Opt] = &[
     Opt::flag("longnames").short('l'),
     Opt::value("erlang-cookie"),
     Opt::flag("help").short('h'),
+    Opt::flag("version"),
 ];
 
 /// A command as it was called.
@@ -40,10 +44,13 @@ pub(crate) struct Call {
 
 impl Call {
     pub(crate) fn parse(program: Program, words: &[String]) -> Result<Self> {
-        let Words { mut arguments, options, unknown } = split(words);
+        let Words { mut arguments, options, unknown } = split(program, words);
         if options.contains_key("help") {
             arguments.insert(0, "help".to_owned());
             arguments.truncate(2);
+        }
+        if options.contains_key("version") {
+            arguments = vec!["version".to_owned()];
         }
         if arguments.is_empty() {
             return Err(Failure::plain(USAGE, table::overview(program)));
@@ -52,6 +59,11 @@ impl Call {
         let command = table::find(program, &name).ok_or_else(|| {
             Failure::plain(USAGE, format!("\nCommand '{name}' not found.\n\n{}", table::overview(program)))
         })?;
+        if matches!(command.action, Action::List(_)) && matches!(command.extra, Extra::Many(_)) {
+            // Columns may also be separated by commas.
+            let names = arguments.iter().flat_map(|word| word.split(',')).map(str::trim);
+            arguments = names.filter(|name| !name.is_empty()).map(str::to_owned).collect();
+        }
         let call = Call { program, command, arguments, options };
         if matches!(command.action, Action::Refuse(_)) {
             return Ok(call);
@@ -108,10 +120,15 @@ impl Call {
         self.arguments.get(at).map_or("", String::as_str)
     }
 
-    /// The node's address from `--node`; `None` without the option, or if it holds the name of an Erlang node, such as
-    /// `rabbit@host`, which means the default node.
+    /// The node's address from `--node`; `None` without the option, or if it holds a name.
     pub(crate) fn address(&self) -> Option<&str> {
         self.option("node").filter(|node| is_address(node))
+    }
+
+    /// The node's name from `--node`, such as `rabbit@node3`; `None` without the option, or if it holds an address or
+    /// just `rabbit`, which means the default node.
+    pub(crate) fn node_name(&self) -> Option<&str> {
+        self.option("node").filter(|node| !is_address(node) && *node != DEFAULT_NODE_NAME)
     }
 
     pub(crate) fn timeout(&self) -> Result<Duration> {
@@ -185,7 +202,7 @@ struct Words {
     unknown: Vec<String>,
 }
 
-fn split(words: &[String]) -> Words {
+fn split(program: Program, words: &[String]) -> Words {
     let mut split = Words::default();
     let mut words = words.iter();
     while let Some(word) = words.next() {
@@ -200,7 +217,7 @@ fn split(words: &[String]) -> Words {
             continue;
         }
         let (name, value) = word.split_once('=').map_or((&**word, None), |(name, value)| (name, Some(value)));
-        match table::option(&name.replace('_', "-")) {
+        match table::option(program, &name.replace('_', "-")) {
             Some(option) if !option.takes_value => drop(split.options.insert(option.name, "true".to_owned())),
             Some(option) => match value.or_else(|| words.next().map(String::as_str)) {
                 Some(value) => drop(split.options.insert(option.name, value.to_owned())),

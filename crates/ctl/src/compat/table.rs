@@ -3,7 +3,9 @@
 mod access;
 mod health;
 mod node;
+mod plugins;
 mod refused;
+mod replicas;
 mod settings;
 mod things;
 
@@ -16,12 +18,14 @@ use super::{
     failure::Result,
     format::Output,
 };
+pub(crate) use refused::{ERLANG, MEMBERS};
 
-/// One command of `rabbitmqctl`, `rabbitmq-diagnostics` or `rabbitmq-upgrade`.
+/// One command of RabbitMQ's tools.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Command {
     pub(crate) name: &'static str,
     scope: Scope,
+    pub(crate) reach: Reach,
     /// The names of the arguments that the command cannot do without.
     pub(crate) arguments: &'static [&'static str],
     pub(crate) extra: Extra,
@@ -43,7 +47,21 @@ enum Scope {
     /// `rabbitmqctl` and `rabbitmq-diagnostics`.
     Both,
     Upgrade,
+    Of(&'static [Program]),
     All,
+}
+
+/// How a command reaches the member that `--node` names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reach {
+    /// The default node can carry out the command for any member.
+    AnyMember,
+    /// The command logs in to the member's own HTTP API.
+    OwnApi,
+    /// The command calls only the member's health endpoints, which need no login.
+    OwnHealth,
+    /// The name is not resolved beforehand: the command needs no node, or waits for it.
+    NoNode,
 }
 
 /// The arguments that may follow the necessary ones, with the name that the usage shows for them.
@@ -121,7 +139,8 @@ pub(crate) enum Shape {
     Constant(&'static str),
 }
 
-const fn key(name: &'static str) -> Key {
+/// A column that shows the field of the same name.
+pub(crate) const fn key(name: &'static str) -> Key {
     Key { name, path: name, shape: Shape::Plain }
 }
 
@@ -172,6 +191,7 @@ const fn command(
     Command {
         name,
         scope: Scope::Ctl,
+        reach: Reach::AnyMember,
         arguments,
         extra: Extra::None,
         options: &[],
@@ -185,6 +205,10 @@ const fn command(
 impl Command {
     const fn scope(self, scope: Scope) -> Self {
         Command { scope, ..self }
+    }
+
+    const fn reach(self, reach: Reach) -> Self {
+        Command { reach, ..self }
     }
 
     const fn extra(self, extra: Extra) -> Self {
@@ -206,7 +230,8 @@ impl Command {
     fn is_of(&self, program: Program) -> bool {
         match self.scope {
             Scope::All => true,
-            Scope::Both => program != Program::Upgrade,
+            Scope::Of(programs) => programs.contains(&program),
+            Scope::Both => matches!(program, Program::Ctl | Program::Diagnostics),
             Scope::Upgrade => program == Program::Upgrade,
             Scope::Ctl => program == Program::Ctl,
             Scope::Diagnostics => program == Program::Diagnostics,
@@ -215,7 +240,7 @@ impl Command {
 
     /// The line that shows how to call the command.
     pub(crate) fn usage(&self, program: Program) -> String {
-        let mut words = vec![program.name().to_owned(), "[--node <url>] [--quiet]".to_owned(), self.name.to_owned()];
+        let mut words = vec![program.name().to_owned(), "[--node <node>] [--quiet]".to_owned(), self.name.to_owned()];
         words.extend(self.arguments.iter().map(|name| format!("<{name}>")));
         match self.extra {
             Extra::None => {}
@@ -253,8 +278,16 @@ impl Listing {
 
 /// All commands of all programs.
 pub(crate) fn commands() -> impl Iterator<Item = &'static Command> {
-    let tables =
-        [access::COMMANDS, settings::COMMANDS, things::COMMANDS, node::COMMANDS, health::COMMANDS, refused::COMMANDS];
+    let tables = [
+        access::COMMANDS,
+        settings::COMMANDS,
+        things::COMMANDS,
+        node::COMMANDS,
+        health::COMMANDS,
+        plugins::COMMANDS,
+        replicas::COMMANDS,
+        refused::COMMANDS,
+    ];
     tables.into_iter().flatten()
 }
 
@@ -262,9 +295,10 @@ pub(crate) fn find(program: Program, name: &str) -> Option<&'static Command> {
     commands().find(|command| command.name == name && command.is_of(program))
 }
 
-/// The option of that name, such as `--vhost` or `-p`, of any command.
-pub(crate) fn option(word: &str) -> Option<&'static Opt> {
-    let mut all = GLOBAL.iter().chain(commands().flat_map(|command| command.options));
+/// The option of that name, such as `--vhost` or `-p`, of any command of the program.
+pub(crate) fn option(program: Program, word: &str) -> Option<&'static Opt> {
+    let own = commands().filter(|command| command.is_of(program)).flat_map(|command| command.options);
+    let mut all = GLOBAL.iter().chain(own);
     all.find(|option| match word.strip_prefix("--") {
         Some(name) => option.name == name,
         None => option.short.is_some_and(|short| word.strip_prefix('-') == Some(short.encode_utf8(&mut [0; 4]))),
@@ -280,7 +314,7 @@ pub(crate) fn overview(program: Program) -> String {
     names.sort_unstable();
     let name = program.name();
     format!(
-        "Usage\n\n{name} [--node <url>] [--vhost <vhost>] [--timeout <seconds>] [--quiet] [--silent] [--formatter <formatter>] <command> \
+        "Usage\n\n{name} [--node <node>] [--vhost <vhost>] [--timeout <seconds>] [--quiet] [--silent] [--formatter <formatter>] <command> \
          [<command options>]\n\nCommands\n\n  {}",
         names.join("\n  ")
     )

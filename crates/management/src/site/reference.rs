@@ -30,7 +30,7 @@ static ROUTES: LazyLock<String> = LazyLock::new(|| document("The HTTP API", &tab
 const TOOLS: &str = "<p><b>rabbitmqadmin</b> works with Quorate unmodified. Download it from \
     <code>https://github.com/rabbitmq/rabbitmqadmin-ng/releases</code>.</p>\
     <p><b>quorate ctl</b> is part of the server's binary. When that is linked as <code>rabbitmqctl</code> or \
-    <code>rabbitmq-diagnostics</code>, it accepts their commands.</p>";
+    another of RabbitMQ's command line tools, it accepts that tool's commands.</p>";
 
 const NO_TOOL: &str =
     "rabbitmqadmin is not served here. Download it from https://github.com/rabbitmq/rabbitmqadmin-ng/releases\n";

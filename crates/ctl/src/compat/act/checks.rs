@@ -25,7 +25,7 @@ pub(crate) fn running(context: &Context<'_>) -> Result<Output> {
 
 pub(crate) fn local_alarms(context: &Context<'_>) -> Result<Output> {
     let overview = context.client.get("overview")?;
-    let own = format!("on node {}", overview["node"].as_str().unwrap_or_default());
+    let own = format!("on node {}", context.node_name(&overview).as_str().unwrap_or_default());
     let mut alarms = standing(&overview);
     alarms.retain(|alarm| alarm.ends_with(&own));
     check(context, &alarms, "Node {node} reported no local alarms")
@@ -41,7 +41,7 @@ pub(crate) fn list_alarms(context: &Context<'_>) -> Result<Output> {
         [] => context.fill("Node {node} reported no alarms, local or clusterwide"),
         alarms => alarms.join("\n"),
     };
-    Ok(Output::Document(text, json!({"result": "ok", "node": context.client.node(), "alarms": alarms})))
+    Ok(Output::Document(text, json!({"result": "ok", "node": context.node(), "alarms": alarms})))
 }
 
 /// The alarms in effect in the whole cluster, each in words.
@@ -59,20 +59,22 @@ fn check(context: &Context<'_>, alarms: &[String], none: &str) -> Result<Output>
 
 pub(crate) fn port_connectivity(context: &Context<'_>) -> Result<Output> {
     let overview = context.client.get("overview")?;
-    let listeners = overview["listeners"].as_array().map(Vec::as_slice).unwrap_or_default();
-    // A listener on all addresses is reached where the node is.
-    let host = address::host(context.client.node());
     let mut ports = Vec::new();
-    for listener in listeners {
+    for listener in context.listeners(&overview)? {
         let port = listener["port"].as_u64().and_then(|port| u16::try_from(port).ok()).unwrap_or(0);
         let bound = listener["ip_address"].as_str().unwrap_or_default();
-        let at = if matches!(bound, "" | "0.0.0.0" | "::") { host } else { bound };
-        let at = context.call.option("address").unwrap_or(at);
-        connect(at, port)
+        let at = match (context.call.option("address"), context.member) {
+            (Some(given), _) => given.to_owned(),
+            (None, Some(member)) => member.host_of_listener(bound, context.client)?,
+            // A listener on all addresses is reached where the node is.
+            (None, None) if matches!(bound, "" | "0.0.0.0" | "::") => address::host(context.client.node()).to_owned(),
+            (None, None) => bound.to_owned(),
+        };
+        connect(&at, port)
             .map_err(|why| Failure::unavailable(format!("Connection to port {port} at {at} failed: {why}")))?;
         ports.push(port.to_string());
     }
-    Ok(Output::Text(format!("Successfully connected to ports {} on node {}.", ports.join(", "), context.client.node())))
+    Ok(Output::Text(format!("Successfully connected to ports {} on node {}.", ports.join(", "), context.node())))
 }
 
 fn connect(host: &str, port: u16) -> std::io::Result<()> {

@@ -21,7 +21,7 @@ fn failed(context: &Context<'_>, check: &str) -> Result<Option<Value>> {
 /// The outcome of a check that has passed: a sentence for people, which begins in the node's name, and `ok` for programs.
 fn passed(context: &Context<'_>, sentence: &str) -> Output {
     let text = context.fill(sentence);
-    let document = json!({"result": "ok", "node": context.client.node(), "message": text});
+    let document = json!({"result": "ok", "node": context.node(), "message": text});
     Output::Document(text, document)
 }
 

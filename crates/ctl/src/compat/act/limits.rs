@@ -1,6 +1,6 @@
 //! Limits of vhosts and users, which RabbitMQ's tools take as one JSON object.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{Context, Failure, Output, Result, json as parsed};
 use crate::{
@@ -68,8 +68,7 @@ fn list(context: &Context<'_>, kind: &str, what: &'static str, one: Option<&str>
     };
     let there = context.items(&format!("{kind}/{}", part(name)))?;
     let limits = there.first().map_or_else(|| json!({}), |one| one["value"].clone());
-    Ok(match &limits {
-        Value::Object(set) if set.is_empty() => Output::Nothing,
-        limits => Output::Document(limits.to_string(), limits.clone()),
-    })
+    // Without limits, RabbitMQ prints an empty line for a virtual host and `{}` for a user.
+    let is_blank = what == "vhost" && limits == json!({});
+    Ok(Output::Document(if is_blank { String::new() } else { limits.to_string() }, limits))
 }

@@ -9,10 +9,11 @@ use serde_json::json;
 
 use super::{Context, Failure, Output, Result};
 use crate::{
-    client::part,
+    client::{Client, part},
     compat::{
         failure::{TEMPORARY, USAGE},
-        table::{self, Key, Shape},
+        member::{self, Addressed},
+        table::{self, MEMBERS, Reach},
     },
     output,
 };
@@ -31,31 +32,46 @@ pub(crate) fn forget_cluster_node(context: &Context<'_>) -> Result<Output> {
     if context.call.flag("offline") {
         return Err(Failure::new(USAGE, "--offline is not supported: run this command against a node that is running"));
     }
-    let path = format!("cluster/nodes/{}/forget", part(context.call.argument(0)));
+    let given = context.call.argument(0);
+    let name = if given.contains('@') { member::name_of(context.client, given)? } else { given.to_owned() };
+    let path = format!("cluster/nodes/{}/forget", part(&name));
     let document = context.client.post_for(&path, &json!({}))?;
     Ok(Output::Text(output::text(&document["answer"])))
 }
 
+/// `join_cluster`: succeeds, as in RabbitMQ, if the two nodes already are in one cluster.
+pub(crate) fn join_cluster(context: &Context<'_>) -> Result<Output> {
+    if context.call.flag("ram") {
+        return Err(Failure::new(USAGE, "--ram is not supported: every node stores its data on disk"));
+    }
+    let other = member::name_of(context.client, context.call.argument(0))
+        .map_err(|failure| Failure::plain(failure.code, format!("{}\nNote: {MEMBERS}", failure.text)))?;
+    if context.node_name(&context.client.get("overview")?) == other {
+        return Err(Failure::unavailable("cannot cluster a node with itself"));
+    }
+    Ok(Output::Text("The node is already a member of this cluster".to_owned()))
+}
+
 pub(crate) fn await_startup(context: &Context<'_>) -> Result<Output> {
-    wait_until(context, |context| Ok(context.client.health("ready").map(|()| true)?))
+    wait_until(context, Reach::OwnHealth, |client| Ok(client.health("ready").map(|()| true)?))
 }
 
 pub(crate) fn await_online_nodes(context: &Context<'_>) -> Result<Output> {
     let text = context.call.argument(0);
     let wanted: usize = text.parse().map_err(|_| Failure::new(USAGE, format!("'{text}' is not a number of nodes")))?;
-    wait_until(context, |context| {
-        let nodes = context.items("nodes")?;
-        Ok(nodes.iter().filter(|node| node["running"] == true).count() >= wanted)
+    wait_until(context, Reach::AnyMember, |client| {
+        let nodes = client.get("nodes")?;
+        Ok(nodes.as_array().into_iter().flatten().filter(|node| node["running"] == true).count() >= wanted)
     })
 }
 
 /// Asks again and again until `is_so` returns true or the time is up. An error does not end the wait, since it may
 /// pass.
-fn wait_until(context: &Context<'_>, is_so: impl Fn(&Context<'_>) -> Result<bool>) -> Result<Output> {
+fn wait_until(context: &Context<'_>, reach: Reach, is_so: impl Fn(&Client) -> Result<bool>) -> Result<Output> {
     let patience = if context.call.option("timeout").is_some() { context.call.timeout()? } else { WAIT };
     let start = Instant::now();
     loop {
-        let last = is_so(context);
+        let last = Addressed::of(context.call, context.client, reach).and_then(|node| is_so(&node.client));
         if let Ok(true) = last {
             return Ok(Output::Nothing);
         }
@@ -82,16 +98,6 @@ fn trace(context: &Context<'_>, is_on: bool) -> Result<()> {
     // A vhost that is put comes into being.
     context.client.get(&path)?;
     Ok(context.client.put(&path, &json!({"tracing": is_on}))?)
-}
-
-/// `list_feature_flags`: an empty list, since what a cluster can do follows from the versions of its nodes.
-pub(crate) fn list_feature_flags(_: &Context<'_>) -> Result<Output> {
-    let keys = ["name", "state"].map(|name| Key { name, path: name, shape: Shape::Plain });
-    Ok(Output::Rows(keys.to_vec(), Vec::new()))
-}
-
-pub(crate) fn enable_feature_flag(_: &Context<'_>) -> Result<Output> {
-    Ok(Output::Text("This broker has no feature flags: nothing to enable.".to_owned()))
 }
 
 pub(crate) fn version(_: &Context<'_>) -> Result<Output> {

@@ -1,8 +1,10 @@
 //! Commands that show the state of a node and its cluster.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 
-use super::{Context, Failure, Output, Result, checks::standing};
+use super::{Context, Failure, Output, Result, checks::standing, plugins};
 use crate::{
     compat::{failure::USAGE, format::cell},
     output::text,
@@ -17,16 +19,21 @@ pub(crate) fn status(context: &Context<'_>) -> Result<Output> {
     let overview = context.client.get("overview")?;
     let node = own(context, &overview)?;
     let vhosts = context.items("vhosts")?.len();
+    let (listeners, is_drained) = (described(&context.listeners(&overview)?), is_drained(&node));
+    let connections = node["connection_created"].as_u64().zip(node["connection_closed"].as_u64());
+    // The overview has the versions of the node that answers.
+    let version = |key: &str| if context.member.is_some() { node[key].clone() } else { overview[key].clone() };
     let totals = json!({
-        "connection_count": overview["object_totals"]["connections"], "queue_count": overview["object_totals"]["queues"],
+        "connection_count": connections.map(|(created, closed)| created.saturating_sub(closed)), "queue_count": overview["object_totals"]["queues"],
         "virtual_host_count": vhosts,
     });
     let mut lines = vec!["Runtime".to_owned(), String::new()];
     let mut line = |title: &str, value: &Value| lines.push(format!("{title}: {}", cell(value)));
     line("OS PID", &node["os_pid"]);
     line("Product", &overview["product_name"]);
-    line("RabbitMQ version", &overview["rabbitmq_version"]);
-    line("Node name", &overview["node"]);
+    line("RabbitMQ version", &version("rabbitmq_version"));
+    line("Node name", &context.node_name(&overview));
+    line("Is under maintenance?", &is_drained.into());
     line("Uptime (seconds)", &seconds(&node["uptime"]));
     lines.extend(["", "Data directory", ""].map(str::to_owned));
     lines.push(format!("Node data directory: {}", cell(&node["data_dir"])));
@@ -56,15 +63,15 @@ pub(crate) fn status(context: &Context<'_>) -> Result<Output> {
             format!("Virtual host count: {vhosts}"),
         ],
     );
-    section(&mut lines, "Listeners", listener_lines(&overview));
+    section(&mut lines, "Listeners", listeners.iter().map(listener_line).collect());
     let document = json!({
-        "pid": text(&node["os_pid"]).parse::<u64>().ok(), "os": std::env::consts::OS, "rabbitmq_version": overview["rabbitmq_version"],
-        "product_name": overview["product_name"], "product_version": overview["product_version"],
+        "pid": text(&node["os_pid"]).parse::<u64>().ok(), "os": std::env::consts::OS, "rabbitmq_version": version("rabbitmq_version"),
+        "product_name": overview["product_name"], "product_version": version("product_version"),
         "uptime": seconds(&node["uptime"]), "data_directory": node["data_dir"], "alarms": overview["alarms"],
         "memory": {"total": {"rss": node["mem_used"]}, "strategy": "rss"},
         "vm_memory_high_watermark_limit": node["mem_limit"], "disk_free": node["disk_free"],
-        "disk_free_limit": node["disk_free_limit"], "totals": totals, "listeners": listeners_of(&overview),
-        "is_under_maintenance": false, "active_plugins": [],
+        "disk_free_limit": node["disk_free_limit"], "totals": totals, "listeners": listeners,
+        "is_under_maintenance": is_drained, "active_plugins": plugins::enabled_with(&listeners),
     });
     Ok(Output::Document(lines.join("\n"), document))
 }
@@ -83,22 +90,41 @@ pub(crate) fn cluster_status(context: &Context<'_>) -> Result<Output> {
     section(&mut lines, "Disk Nodes", names(false));
     section(&mut lines, "Running Nodes", names(true));
     section(&mut lines, "Versions", vec![format!("{}: {product} {version}", text(&overview["node"]))]);
+    let (mut maintenance, mut states) = (json!({}), Vec::new());
+    for node in nodes.iter().filter(|node| node["running"] == true) {
+        let (name, state) =
+            (text(&node["name"]), if is_drained(node) { "under maintenance" } else { "not under maintenance" });
+        states.push(format!("Node: {name}, status: {state}"));
+        maintenance[name] = state.into();
+    }
+    section(&mut lines, "Maintenance status", states);
     section(&mut lines, "Alarms", standing(&overview));
     section(&mut lines, "Network Partitions", Vec::new());
-    section(&mut lines, "Listeners", listener_lines(&overview));
+    let all = described(overview["listeners"].as_array().map(Vec::as_slice).unwrap_or_default());
+    let line = |one: &Value| format!("Node: {}, {}", text(&one["node"]), listener_line(one).replacen('I', "i", 1));
+    section(&mut lines, "Listeners", all.iter().map(line).collect());
+    let mut listeners: BTreeMap<String, Vec<Value>> = BTreeMap::new();
+    for one in all {
+        listeners.entry(text(&one["node"])).or_default().push(one);
+    }
+    let flags = context.items("feature-flags")?;
+    let line = |flag: &Value| format!("Flag: {}, state: {}", text(&flag["name"]), text(&flag["state"]));
+    section(&mut lines, "Feature flags", flags.iter().map(line).collect());
     let document = json!({
         "cluster_name": overview["cluster_name"], "disk_nodes": names(false), "ram_nodes": [], "running_nodes": names(true),
-        "alarms": overview["alarms"], "partitions": {}, "feature_flags": [],
+        "alarms": overview["alarms"], "partitions": {}, "feature_flags": flags, "maintenance_status": maintenance,
         "versions": {text(&overview["node"]): {"rabbitmq_name": product, "rabbitmq_version": version}},
-        "listeners": {text(&overview["node"]): listeners_of(&overview)},
+        "listeners": listeners,
     });
     Ok(Output::Document(lines.join("\n"), document))
 }
 
 pub(crate) fn listeners(context: &Context<'_>) -> Result<Output> {
     let overview = context.client.get("overview")?;
-    let document = json!({"result": "ok", "node": overview["node"], "listeners": listeners_of(&overview)});
-    Ok(Output::Document(listener_lines(&overview).join("\n"), document))
+    let listeners = described(&context.listeners(&overview)?);
+    let lines: Vec<String> = listeners.iter().map(listener_line).collect();
+    let document = json!({"result": "ok", "node": context.node_name(&overview), "listeners": listeners});
+    Ok(Output::Document(lines.join("\n"), document))
 }
 
 /// `memory_breakdown`: the memory of the process as a whole, since the node does not measure its parts.
@@ -119,7 +145,8 @@ pub(crate) fn memory_breakdown(context: &Context<'_>) -> Result<Output> {
 pub(crate) fn environment(context: &Context<'_>) -> Result<Output> {
     let overview = context.client.get("overview")?;
     let node = own(context, &overview)?;
-    let document = json!({"node": node, "listeners": overview["listeners"], "cluster_name": overview["cluster_name"]});
+    let listeners = context.listeners(&overview)?;
+    let document = json!({"node": node, "listeners": listeners, "cluster_name": overview["cluster_name"]});
     let shown = serde_json::to_string_pretty(&document).map_err(|why| Failure::unavailable(why.to_string()))?;
     Ok(Output::Document(shown, document))
 }
@@ -130,7 +157,7 @@ pub(crate) fn report(context: &Context<'_>) -> Result<Output> {
     for (title, key, part) in [("Status", "status", status(context)?), ("Cluster", "cluster", cluster_status(context)?)]
     {
         if let Output::Document(shown, value) = part {
-            paragraphs.push(format!("{title} of node {}\n\n{shown}", context.client.node()));
+            paragraphs.push(format!("{title} of node {}\n\n{shown}", context.node()));
             document[key] = value;
         }
     }
@@ -146,10 +173,14 @@ pub(crate) fn report(context: &Context<'_>) -> Result<Output> {
     Ok(Output::Document(paragraphs.join("\n\n"), document))
 }
 
-/// The entry of the node that answers in the list of nodes.
+/// The entry of the node that the command is about in the list of nodes.
 fn own(context: &Context<'_>, overview: &Value) -> Result<Value> {
-    let nodes = context.items("nodes")?;
-    Ok(nodes.into_iter().find(|node| node["name"] == overview["node"]).unwrap_or_default())
+    let (nodes, name) = (context.items("nodes")?, context.node_name(overview));
+    Ok(nodes.into_iter().find(|node| node["name"] == name).unwrap_or_default())
+}
+
+fn is_drained(node: &Value) -> bool {
+    node["being_drained"] == true || node["state"] == "draining"
 }
 
 fn section(lines: &mut Vec<String>, title: &str, mut content: Vec<String>) {
@@ -160,13 +191,16 @@ fn section(lines: &mut Vec<String>, title: &str, mut content: Vec<String>) {
     lines.append(&mut content);
 }
 
-fn listeners_of(overview: &Value) -> Vec<Value> {
-    let listeners = overview["listeners"].as_array().map(Vec::as_slice).unwrap_or_default();
+/// Listeners of the API as RabbitMQ's tools show them.
+fn described(listeners: &[Value]) -> Vec<Value> {
     let view = |one: &Value| {
         let protocol = one["protocol"].as_str().unwrap_or_default();
         let purpose = match protocol {
             "amqp" => "AMQP 0-9-1",
+            "amqp/ssl" => "AMQP 0-9-1 over TLS",
             "http" => "HTTP API",
+            "https" => "HTTP API over TLS (HTTPS)",
+            "http/prometheus" => "Prometheus exporter API over HTTP",
             "clustering" => "inter-node communication",
             other => other,
         };
@@ -175,18 +209,10 @@ fn listeners_of(overview: &Value) -> Vec<Value> {
     listeners.iter().map(view).collect()
 }
 
-fn listener_lines(overview: &Value) -> Vec<String> {
-    let line = |one: &Value| {
-        let part = |key: &str| text(&one[key]);
-        format!(
-            "Interface: {}, port: {}, protocol: {}, purpose: {}",
-            part("interface"),
-            part("port"),
-            part("protocol"),
-            part("purpose")
-        )
-    };
-    listeners_of(overview).iter().map(line).collect()
+fn listener_line(listener: &Value) -> String {
+    let [interface, port, protocol, purpose] =
+        ["interface", "port", "protocol", "purpose"].map(|key| text(&listener[key]));
+    format!("Interface: {interface}, port: {port}, protocol: {protocol}, purpose: {purpose}")
 }
 
 fn seconds(milliseconds: &Value) -> Value {

@@ -52,8 +52,11 @@ pub(crate) fn close_connection(context: &Context<'_>) -> Result<Output> {
 
 pub(crate) fn close_all_connections(context: &Context<'_>) -> Result<Output> {
     let call = context.call;
-    let is_wanted = |one: &Value| call.flag("global") || one["vhost"] == call.vhost();
-    close(context, is_wanted, call.argument(0))
+    if call.flag("global") {
+        let node = context.node_name(&context.client.get("overview")?);
+        return close(context, |one| one["node"] == node, call.argument(0));
+    }
+    close(context, |one| one["vhost"] == call.vhost(), call.argument(0))
 }
 
 pub(crate) fn close_user_connections(context: &Context<'_>) -> Result<Output> {

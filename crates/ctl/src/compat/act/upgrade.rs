@@ -54,10 +54,10 @@ pub(crate) fn rebalance(context: &Context<'_>) -> Result<Output> {
     Ok(Output::Text(text(&document["answer"])))
 }
 
-/// Gives the node that is asked an order about itself.
+/// Gives an order to the node that the command is about.
 fn order(context: &Context<'_>, order: &str, body: &Value) -> Result<Output> {
     let overview = context.client.get("overview")?;
-    let path = format!("cluster/nodes/{}/{order}", part(&text(&overview["node"])));
+    let path = format!("cluster/nodes/{}/{order}", part(&text(&context.node_name(&overview))));
     let document = context.client.post_for(&path, body)?;
     Ok(Output::Text(text(&document["answer"])))
 }

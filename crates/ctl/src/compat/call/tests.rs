@@ -45,7 +45,7 @@ fn wrong_calls_are_refused_with_the_way_to_call() {
     assert_eq!(
         text,
         "Error (argument validation): not enough arguments.\nArguments given:\n\tadd_vhost\n\nUsage\n\n\
-         rabbitmqctl [--node <url>] [--quiet] add_vhost <vhost> [--description <value>] [--tags <value>] [--default-queue-type <value>]"
+         rabbitmqctl [--node <node>] [--quiet] add_vhost <vhost> [--description <value>] [--tags <value>] [--default-queue-type <value>]"
     );
     assert!(refused(&["list_users", "extra"]).1.contains("too many arguments."));
     assert!(refused(&["list_users", "--nope"]).1.contains("Invalid options for this command:\n--nope"));
@@ -74,8 +74,7 @@ fn a_program_knows_its_own_commands() {
 
 #[test]
 fn what_is_refused_is_refused_with_any_arguments() {
-    assert!(parse(&["join_cluster", "rabbit@a", "--ram"]).is_ok());
-    assert!(parse(&["eval", "1 + 1."]).is_ok());
+    assert!(parse(&["change_cluster_node_type", "ram", "--now"]).is_ok());
 }
 
 #[test]
@@ -89,10 +88,30 @@ fn templates_are_filled_for_people_and_for_paths() {
 }
 
 #[test]
-fn names_of_erlang_nodes_mean_the_node_on_this_machine() {
-    for name in ["rabbit@host", "rabbit@host.example.com", "rabbit"] {
-        assert_eq!(parse(&["-n", name, "ping"]).unwrap().address(), None, "{name}");
+fn columns_may_be_separated_by_commas() {
+    let call = parse(&["list_vhosts", "name,description,", "tags"]).unwrap();
+    assert_eq!(call.arguments, ["name", "description", "tags"]);
+}
+
+#[test]
+fn the_version_is_also_an_option() {
+    assert_eq!(parse(&["--version"]).unwrap().command.name, "version");
+}
+
+#[test]
+fn a_letter_means_the_option_of_the_program_that_is_called() {
+    let call = Call::parse(Program::Plugins, &["list".to_owned(), "-e".to_owned()]).unwrap();
+    assert!(call.flag("implicitly-enabled") && !call.flag("if-empty"));
+}
+
+#[test]
+fn a_node_is_given_by_its_name_or_its_address() {
+    for name in ["rabbit@host", "rabbit@host.example.com", "node3"] {
+        let call = parse(&["-n", name, "ping"]).unwrap();
+        assert_eq!((call.address(), call.node_name()), (None, Some(name)));
     }
+    let default = parse(&["-n", "rabbit", "ping"]).unwrap();
+    assert_eq!((default.address(), default.node_name()), (None, None));
     for address in ["http://h:1", "h:1", "10.0.0.1", "h.example.com", "::1"] {
         assert_eq!(parse(&["--node", address, "ping"]).unwrap().address(), Some(address));
     }

@@ -24,10 +24,12 @@ fn every_command_is_in_the_reference() {
 
 #[test]
 fn an_option_means_the_same_in_every_command() {
-    for command in commands() {
-        for option in command.options {
-            let first = super::option(&format!("--{}", option.name)).unwrap();
-            assert_eq!(first.takes_value, option.takes_value, "--{} of {}", option.name, command.name);
+    for program in Program::ALL {
+        for command in commands().filter(|command| command.is_of(program)) {
+            for option in command.options {
+                let first = super::option(program, &format!("--{}", option.name)).unwrap();
+                assert_eq!(first.takes_value, option.takes_value, "--{} of {}", option.name, command.name);
+            }
         }
     }
 }

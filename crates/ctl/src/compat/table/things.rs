@@ -44,7 +44,7 @@ const QUEUES: Listing = Listing {
         key("type"),
         key("leader"),
         key("members"),
-        at("online", "members"),
+        key("online"),
         key("vhost"),
     ],
     defaults: &["name", "messages"],
@@ -172,7 +172,7 @@ pub(super) const COMMANDS: &[Command] = &[
         List(&QUEUES),
     )
     .extra(COLUMNS)
-    .options(&[Opt::flag("online"), Opt::flag("offline"), Opt::value("timeout").default("60")])
+    .options(&[Opt::flag("online"), Opt::flag("offline"), Opt::flag("local"), Opt::value("timeout").default("60")])
     .scope(Scope::Both),
     command("list_exchanges", &[], "Listing exchanges for vhost {vhost} ...", List(&EXCHANGES))
         .extra(COLUMNS)
@@ -203,6 +203,7 @@ pub(super) const COMMANDS: &[Command] = &[
         "Closing all connections in vhost {vhost}, reason: {0}...",
         Run(things::close_all_connections),
     )
+    .banner_with("global", "Closing all connections to node {node} (across all vhosts), reason: {0}...")
     .options(&[Opt::flag("global"), Opt::value("limit"), Opt::value("per-connection-delay")]),
     command(
         "close_all_user_connections",

@@ -1,0 +1,130 @@
+//! Commands for the replicas of queues and streams. The cluster places replicas itself, so the commands that would move
+//! one succeed only if it already is where they ask.
+
+use serde_json::{Value, json};
+
+use super::{Context, Failure, Output, Result, upgrade};
+use crate::{
+    client::part,
+    compat::{
+        failure::{DATA, USAGE},
+        member,
+        table::key,
+    },
+    output::text,
+    terminal::complain,
+};
+
+/// The last position that `peek` reads: it has to fetch all messages before it.
+const POSITION_MAX: usize = 10_000;
+
+const QUORUM_COLUMNS: [&str; 10] = [
+    "Node Name",
+    "Raft State",
+    "Membership",
+    "Last Log Index",
+    "Last Written",
+    "Last Applied",
+    "Commit Index",
+    "Snapshot Index",
+    "Term",
+    "Machine Version",
+];
+
+/// `quorum_status`: also for a classic queue, which is replicated in the same way if it is durable.
+pub(crate) fn quorum_status(context: &Context<'_>) -> Result<Output> {
+    context.client.get(&context.call.path("queues/{vhost}/{0}"))?;
+    Ok(Output::Rows(QUORUM_COLUMNS.map(key).to_vec(), replicas(context)?))
+}
+
+pub(crate) fn stream_status(context: &Context<'_>) -> Result<Output> {
+    if context.client.get(&context.call.path("queues/{vhost}/{0}"))?["type"] != "stream" {
+        return Err(Failure::unavailable(context.fill("Cannot get stream status of '{0}': it is not a stream")));
+    }
+    let row = |replica: &Value| {
+        let role = match replica["Raft State"].as_str() {
+            Some("leader") => "writer",
+            Some("follower") => "replica",
+            Some(_) | None => "down",
+        };
+        json!({"role": role, "node": replica["Node Name"], "epoch": replica["Term"]})
+    };
+    Ok(Output::Rows(["role", "node", "epoch"].map(key).to_vec(), replicas(context)?.iter().map(row).collect()))
+}
+
+fn replicas(context: &Context<'_>) -> Result<Vec<Value>> {
+    context.items(&context.call.path("queues/quorum/{vhost}/{0}/status"))
+}
+
+pub(crate) fn peek(context: &Context<'_>) -> Result<Output> {
+    let position = context.call.argument(1).parse::<usize>().ok().filter(|at| (1..=POSITION_MAX).contains(at));
+    let mut left =
+        position.ok_or_else(|| Failure::new(DATA, format!("position must be a number from 1 to {POSITION_MAX}")))?;
+    context.client.get(&context.call.path("queues/{vhost}/{0}"))?;
+    let (path, mut from) = (context.call.path("quorate/queues/{vhost}/{0}/messages"), 0);
+    loop {
+        let page = context.client.get(&format!("{path}?from={from}&count={left}"))?;
+        let messages = page["messages"].as_array().map(Vec::as_slice).unwrap_or_default();
+        if let Some(message) = messages.get(left - 1) {
+            let properties = message["properties"].as_object().into_iter().flatten();
+            let mut rows: Vec<Value> = properties.map(|(name, value)| json!({"keys": name, "values": value})).collect();
+            for name in ["exchange", "routing_key", "payload_bytes", "payload_encoding", "payload"] {
+                rows.push(json!({"keys": name, "values": message[name]}));
+            }
+            return Ok(Output::Rows(vec![key("keys"), key("values")], rows));
+        }
+        let Some(next) = page["next"].as_u64().filter(|next| *next > from) else {
+            return Err(Failure::unavailable("Target queue does not have a message at that position"));
+        };
+        (from, left) = (next, left - messages.len());
+    }
+}
+
+pub(crate) fn rebalance(context: &Context<'_>) -> Result<Output> {
+    let call = context.call;
+    let is_of_one_type = match call.argument(0) {
+        "" | "all" => false,
+        "quorum" | "classic" | "stream" => true,
+        other => {
+            let why = format!("type {other} is not supported. Try one of all, classic, quorum, stream.");
+            return Err(Failure::new(USAGE, why));
+        }
+    };
+    if is_of_one_type || call.flag("vhost-pattern") || call.flag("queue-pattern") {
+        complain("Warning: queues share their leaders by Raft group, so the leaders of all queues are rebalanced");
+    }
+    upgrade::rebalance(context)
+}
+
+pub(crate) fn add(context: &Context<'_>) -> Result<Output> {
+    let node = member::name_of(context.client, context.call.argument(1))?;
+    context.client.get(&context.call.path("queues/{vhost}/{0}"))?;
+    context.client.post_for(&context.call.path("queues/quorum/{vhost}/{0}/replicas/add"), &json!({"node": node}))?;
+    Ok(Output::Text(format!("Node {node} already has a replica")))
+}
+
+pub(crate) fn delete(context: &Context<'_>) -> Result<Output> {
+    let node = member::name_of(context.client, context.call.argument(1))?;
+    context.client.get(&context.call.path("queues/{vhost}/{0}"))?;
+    if replicas(context)?.iter().any(|replica| text(&replica["Node Name"]) == node) {
+        return Err(Failure::unavailable(format!(
+            "the cluster places the replicas automatically; 'quorate ctl cluster decommission {node}' moves all of them off that node"
+        )));
+    }
+    Ok(Output::Text(format!("Node {node} has no replica")))
+}
+
+pub(crate) fn grow(context: &Context<'_>) -> Result<Output> {
+    if !matches!(context.call.argument(1), "all" | "even") {
+        return Err(Failure::new(USAGE, context.fill("strategy '{1}' is not recognised: use all or even")));
+    }
+    let node = member::name_of(context.client, context.call.argument(0))?;
+    context.client.post_for(&format!("queues/quorum/replicas/on/{}/grow", part(&node)), &json!({}))?;
+    Ok(Output::Text(format!("Node {node} has all replicas that the cluster assigns to it")))
+}
+
+pub(crate) fn shrink(context: &Context<'_>) -> Result<Output> {
+    let node = member::name_of(context.client, context.call.argument(0))?;
+    context.client.delete(&format!("queues/quorum/replicas/on/{}/shrink", part(&node)), None)?;
+    Ok(Output::Text(format!("Node {node} has no replicas")))
+}
