@@ -19,10 +19,13 @@ use crate::{
 };
 
 /// The flags of RabbitMQ for what is always there, and what they stand for.
-const ALWAYS: [(&str, &str); 5] = [
+const ALWAYS: [(&str, &str); 8] = [
     ("detailed_queues_endpoint", "The path /api/queues/detailed"),
     ("maintenance_mode_status", "Draining nodes for maintenance"),
     ("quorum_queue", "Replicated queues"),
+    ("stream_filtering", "Filtering of streams by value"),
+    ("stream_queue", "Streams"),
+    ("stream_single_active_consumer", "Single active consumer for streams"),
     ("user_limits", "Per-user connection and channel limits"),
     ("virtual_host_metadata", "Descriptions and tags of virtual hosts"),
 ];

@@ -120,8 +120,10 @@ fn listeners(app: &App, cluster: &ClusterView, are_all: bool) -> Vec<Value> {
 /// A listener for HTTP, as RabbitMQ shows it among its contexts.
 fn context(listener: &Value) -> Option<Value> {
     let protocol = listener["protocol"].as_str().filter(|protocol| protocol.starts_with("http"))?;
+    let description =
+        if protocol.ends_with("/prometheus") { "Prometheus metrics" } else { "HTTP API and management UI" };
     Some(json!({
-        "node": listener["node"], "description": "HTTP API and management UI", "path": "/",
+        "node": listener["node"], "description": description, "path": "/",
         "ip": listener["ip_address"], "port": listener["port"].to_string(), "protocol": protocol, "ssl_opts": [],
     }))
 }
