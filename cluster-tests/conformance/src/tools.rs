@@ -1,10 +1,12 @@
-//! Runs the tools that people use with RabbitMQ's HTTP API, as they are published: rabbitmqadmin in both versions, the
-//! test suites of rabbit-hole and amqp091-go, perf-test, and the stream clients; and asks what collectors of metrics ask.
+//! Runs the tools that people use with RabbitMQ's HTTP API, as they are published: rabbitmqadmin in both versions,
+//! Ansible, the test suites of rabbit-hole and amqp091-go, perf-test, and the stream clients; and asks what collectors of
+//! metrics ask.
 //!
 //! A suite with fixed ports in its sources gets its own node, in its own network namespace. The program downloads the tools
 //! in pinned versions into the user's cache folder. `suites/skipped.txt` lists the tests that it leaves out, with the
 //! reason.
 
+mod ansible;
 mod collectors;
 mod commands;
 mod go;
@@ -40,7 +42,7 @@ struct Tool {
 /// Runs a tool that is ready against the node of a site; returns a line for each behaviour.
 type Prepared = Box<dyn FnOnce(&Site) -> Result<Vec<String>> + Send>;
 
-const TOOLS: [Tool; 8] = [
+const TOOLS: [Tool; 9] = [
     Tool {
         title: "rabbitmqadmin, version 2",
         folder: "rabbitmqadmin-2",
@@ -53,6 +55,7 @@ const TOOLS: [Tool; 8] = [
         needs: &["python3", "apt-get", "dpkg"],
         prepare: rabbitmqadmin::first,
     },
+    Tool { title: "Ansible's community.rabbitmq", folder: "ansible", needs: &["python3"], prepare: ansible::prepare },
     Tool { title: "suite of rabbit-hole", folder: "rabbit-hole", needs: &["go"], prepare: go::rabbit_hole },
     Tool { title: "recovery in the suite of amqp091-go", folder: "recovery", needs: &["go"], prepare: go::recovery },
     Tool {
