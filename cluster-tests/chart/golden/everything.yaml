@@ -89,15 +89,12 @@ metadata:
   namespace: messaging
 ---
 apiVersion: v1
-data:
-  ca.crt: (generated)
-  ca.key: (generated)
-  tls.crt: (generated)
-  tls.key: (generated)
-kind: Secret
+automountServiceAccountToken: false
+kind: ServiceAccount
 metadata:
   annotations:
-    quorate/names: "*.mq-quorate-nodes.messaging.svc"
+    argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
@@ -105,31 +102,8 @@ metadata:
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
     team: shop
-  name: mq-quorate-peer-tls
+  name: mq-quorate-sync
   namespace: messaging
-type: kubernetes.io/tls
----
-apiVersion: v1
-data:
-  ca.crt: (generated)
-  ca.key: (generated)
-  tls.crt: (generated)
-  tls.key: (generated)
-kind: Secret
-metadata:
-  annotations:
-    quorate/names: >-
-      localhost,mq-quorate,mq-quorate.messaging,mq-quorate.messaging.svc,mq-quorate.messaging.svc.cluster.local,*.mq-quorate-nodes,*.mq-quorate-nodes.messaging,*.mq-quorate-nodes.messaging.svc,*.mq-quorate-nodes.messaging.svc.cluster.local,mq.example.org,192.0.2.7
-  labels:
-    app.kubernetes.io/instance: mq
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: VERSION
-    helm.sh/chart: quorate-VERSION
-    team: shop
-  name: mq-quorate-tls
-  namespace: messaging
-type: kubernetes.io/tls
 ---
 apiVersion: v1
 data:
@@ -216,6 +190,8 @@ data:
     mq-quorate-0.mq-quorate-nodes.messaging.svc:25672,mq-quorate-1.mq-quorate-nodes.messaging.svc:25672,mq-quorate-2.mq-quorate-nodes.messaging.svc:25672,mq-quorate-3.mq-quorate-nodes.messaging.svc:25672,mq-quorate-4.mq-quorate-nodes.messaging.svc:25672
 kind: ConfigMap
 metadata:
+  annotations:
+    checksum/secrets: 82172677a5bb0f5ac835290dc5bc4587fb2f461d6439bd6324b6de165340df0b
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
@@ -366,6 +342,42 @@ rules:
   - get
 ---
 apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  annotations:
+    argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+  labels:
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: quorate-VERSION
+    team: shop
+  name: mq-quorate-sync
+  namespace: messaging
+rules:
+- apiGroups:
+  - apps
+  resourceNames:
+  - mq-quorate
+  resources:
+  - statefulsets
+  verbs:
+  - get
+- apiGroups:
+  - ""
+  resourceNames:
+  - mq-quorate-peer-tls
+  - mq-quorate-tls
+  resources:
+  - secrets
+  verbs:
+  - get
+  - create
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   annotations:
@@ -386,6 +398,30 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: mq-quorate
+  namespace: messaging
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  annotations:
+    argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+  labels:
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: quorate-VERSION
+    team: shop
+  name: mq-quorate-sync
+  namespace: messaging
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: mq-quorate-sync
+subjects:
+- kind: ServiceAccount
+  name: mq-quorate-sync
   namespace: messaging
 ---
 apiVersion: v1
@@ -724,6 +760,147 @@ spec:
         requests:
           storage: 10Gi
       storageClassName: fast
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  annotations:
+    argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+  labels:
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: quorate-VERSION
+    team: shop
+  name: mq-quorate-scale-down-f11c3826
+  namespace: messaging
+spec:
+  activeDeadlineSeconds: 660
+  backoffLimit: 4
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/instance: mq
+        app.kubernetes.io/name: quorate
+    spec:
+      automountServiceAccountToken: true
+      containers:
+      - args:
+        - scale-down
+        - --to
+        - "5"
+        - --name-prefix
+        - mq-quorate-
+        - --within
+        - 10min
+        env:
+        - name: QUORATE_CTL_NODE
+          value: http://mq-quorate.messaging.svc:15672
+        - name: QUORATE_CTL_PASSWORD
+          valueFrom:
+            secretKeyRef:
+              key: password
+              name: mq-quorate-admin
+              optional: true
+        - name: QUORATE_CTL_USER
+          valueFrom:
+            secretKeyRef:
+              key: username
+              name: mq-quorate-admin
+              optional: true
+        - name: QUORATE_SCALE_DOWN_STATEFUL_SET
+          value: mq-quorate
+        image: quorate:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: quorate
+        resources:
+          limits:
+            memory: 256Mi
+          requests:
+            cpu: 50m
+            memory: 64Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+      enableServiceLinks: false
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: mq-quorate-sync
+  ttlSecondsAfterFinished: 600
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  annotations:
+    argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+  labels:
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: quorate-VERSION
+    team: shop
+  name: mq-quorate-secrets-6a41ab67
+  namespace: messaging
+spec:
+  activeDeadlineSeconds: 1800
+  backoffLimit: 4
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/instance: mq
+        app.kubernetes.io/name: quorate
+    spec:
+      automountServiceAccountToken: true
+      containers:
+      - args:
+        - create-secrets
+        - --common-name
+        - mq-quorate
+        - --certificate
+        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"*.mq-quorate-nodes.messaging.svc\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.1.0\",\"helm.sh/chart\":\"quorate-0.1.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-peer-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
+        - --certificate
+        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"localhost,mq-quorate,mq-quorate.messaging,mq-quorate.messaging.svc,mq-quorate.messaging.svc.cluster.local,*.mq-quorate-nodes,*.mq-quorate-nodes.messaging,*.mq-quorate-nodes.messaging.svc,*.mq-quorate-nodes.messaging.svc.cluster.local,mq.example.org,192.0.2.7\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.1.0\",\"helm.sh/chart\":\"quorate-0.1.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
+        image: quorate:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: quorate
+        resources:
+          limits:
+            memory: 256Mi
+          requests:
+            cpu: 50m
+            memory: 64Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+      enableServiceLinks: false
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: mq-quorate-sync
+  ttlSecondsAfterFinished: 600
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress

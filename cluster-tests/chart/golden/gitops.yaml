@@ -56,8 +56,6 @@ apiVersion: v1
 automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
-  annotations:
-    helm.sh/resource-policy: keep
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
@@ -96,60 +94,6 @@ metadata:
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
   name: mq-quorate-cluster
-  namespace: messaging
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  annotations:
-    helm.sh/resource-policy: keep
-  labels:
-    app.kubernetes.io/instance: mq
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: VERSION
-    helm.sh/chart: quorate-VERSION
-  name: mq-quorate
-  namespace: messaging
-rules:
-- apiGroups:
-  - ""
-  resourceNames:
-  - mq-quorate-cluster
-  resources:
-  - configmaps
-  verbs:
-  - get
-  - patch
-- apiGroups:
-  - apps
-  resourceNames:
-  - mq-quorate
-  resources:
-  - statefulsets
-  verbs:
-  - get
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  annotations:
-    helm.sh/resource-policy: keep
-  labels:
-    app.kubernetes.io/instance: mq
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: VERSION
-    helm.sh/chart: quorate-VERSION
-  name: mq-quorate
-  namespace: messaging
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: mq-quorate
-subjects:
-- kind: ServiceAccount
-  name: mq-quorate
   namespace: messaging
 ---
 apiVersion: v1
@@ -243,7 +187,7 @@ spec:
         app.kubernetes.io/instance: mq
         app.kubernetes.io/name: quorate
     spec:
-      automountServiceAccountToken: true
+      automountServiceAccountToken: false
       containers:
       - args:
         - server
@@ -276,12 +220,6 @@ spec:
               optional: true
         - name: QUORATE_CLUSTER_REJOIN
           value: "true"
-        - name: QUORATE_KUBERNETES_CONFIG_MAP
-          value: mq-quorate-cluster
-        - name: QUORATE_KUBERNETES_STATEFUL_SET
-          value: mq-quorate
-        - name: QUORATE_KUBERNETES_REMOVE_AFTER_MS
-          value: "300000"
         - name: QUORATE_CONFIG
           value: /etc/quorate/quorate.toml
         - name: QUORATE_DEFAULTS_PASSWORD

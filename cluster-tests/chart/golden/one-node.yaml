@@ -49,48 +49,20 @@ metadata:
   namespace: messaging
 ---
 apiVersion: v1
-data:
-  ca.crt: (generated)
-  ca.key: (generated)
-  tls.crt: (generated)
-  tls.key: (generated)
-kind: Secret
+automountServiceAccountToken: false
+kind: ServiceAccount
 metadata:
   annotations:
-    quorate/names: "*.mq-quorate-nodes.messaging.svc"
+    argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-peer-tls
+  name: mq-quorate-sync
   namespace: messaging
-type: kubernetes.io/tls
----
-apiVersion: v1
-data:
-  connection_string: (generated)
-  host: bXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3Zj
-  password: (generated)
-  port: NTY3Mg==
-  provider: cXVvcmF0ZQ==
-  type: cmFiYml0bXE=
-  uri: (generated)
-  username: YWRtaW4=
-kind: Secret
-metadata:
-  annotations:
-    helm.sh/resource-policy: keep
-  labels:
-    app.kubernetes.io/instance: mq
-    app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/name: quorate
-    app.kubernetes.io/version: VERSION
-    helm.sh/chart: quorate-VERSION
-  name: mq-quorate-admin
-  namespace: messaging
-type: servicebinding.io/rabbitmq
 ---
 apiVersion: v1
 data:
@@ -112,6 +84,8 @@ data:
   seeds: mq-quorate-0.mq-quorate-nodes.messaging.svc:25672
 kind: ConfigMap
 metadata:
+  annotations:
+    checksum/secrets: c14724f1e0c63b263347b5e1d99bcad4c2c2035dd05d3c55df8134ad99bb3f4d
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
@@ -154,6 +128,41 @@ rules:
   - get
 ---
 apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  annotations:
+    argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+  labels:
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: quorate-VERSION
+  name: mq-quorate-sync
+  namespace: messaging
+rules:
+- apiGroups:
+  - apps
+  resourceNames:
+  - mq-quorate
+  resources:
+  - statefulsets
+  verbs:
+  - get
+- apiGroups:
+  - ""
+  resourceNames:
+  - mq-quorate-admin
+  - mq-quorate-peer-tls
+  resources:
+  - secrets
+  verbs:
+  - get
+  - create
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   annotations:
@@ -173,6 +182,29 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: mq-quorate
+  namespace: messaging
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  annotations:
+    argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+  labels:
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: quorate-VERSION
+  name: mq-quorate-sync
+  namespace: messaging
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: mq-quorate-sync
+subjects:
+- kind: ServiceAccount
+  name: mq-quorate-sync
   namespace: messaging
 ---
 apiVersion: v1
@@ -446,6 +478,145 @@ spec:
       resources:
         requests:
           storage: 1Gi
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  annotations:
+    argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+  labels:
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: quorate-VERSION
+  name: mq-quorate-scale-down-99a60fa4
+  namespace: messaging
+spec:
+  activeDeadlineSeconds: 660
+  backoffLimit: 4
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/instance: mq
+        app.kubernetes.io/name: quorate
+    spec:
+      automountServiceAccountToken: true
+      containers:
+      - args:
+        - scale-down
+        - --to
+        - "1"
+        - --name-prefix
+        - mq-quorate-
+        - --within
+        - 10min
+        env:
+        - name: QUORATE_CTL_NODE
+          value: http://mq-quorate.messaging.svc:15672
+        - name: QUORATE_CTL_PASSWORD
+          valueFrom:
+            secretKeyRef:
+              key: password
+              name: mq-quorate-admin
+              optional: true
+        - name: QUORATE_CTL_USER
+          valueFrom:
+            secretKeyRef:
+              key: username
+              name: mq-quorate-admin
+              optional: true
+        - name: QUORATE_SCALE_DOWN_STATEFUL_SET
+          value: mq-quorate
+        image: quorate:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: quorate
+        resources:
+          limits:
+            memory: 256Mi
+          requests:
+            cpu: 50m
+            memory: 64Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+      enableServiceLinks: false
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: mq-quorate-sync
+  ttlSecondsAfterFinished: 600
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  annotations:
+    argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+  labels:
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: quorate-VERSION
+  name: mq-quorate-secrets-832bdda3
+  namespace: messaging
+spec:
+  activeDeadlineSeconds: 1800
+  backoffLimit: 4
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/instance: mq
+        app.kubernetes.io/name: quorate
+    spec:
+      automountServiceAccountToken: true
+      containers:
+      - args:
+        - create-secrets
+        - --common-name
+        - mq-quorate
+        - --login
+        - "{\"apiVersion\":\"v1\",\"data\":{\"connection_string\":\"YW1xcDovL2FkbWluOntwYXNzd29yZH1AbXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3ZjOjU2NzI=\",\"host\":\"bXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3Zj\",\"password\":\"\",\"port\":\"NTY3Mg==\",\"provider\":\"cXVvcmF0ZQ==\",\"type\":\"cmFiYml0bXE=\",\"uri\":\"YW1xcDovL2FkbWluOntwYXNzd29yZH1AbXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3ZjOjU2NzI=\",\"username\":\"YWRtaW4=\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"helm.sh/resource-policy\":\"keep\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.1.0\",\"helm.sh/chart\":\"quorate-0.1.0\"},\"name\":\"mq-quorate-admin\",\"namespace\":\"messaging\"},\"type\":\"servicebinding.io/rabbitmq\"}"
+        - --certificate
+        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"*.mq-quorate-nodes.messaging.svc\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.1.0\",\"helm.sh/chart\":\"quorate-0.1.0\"},\"name\":\"mq-quorate-peer-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
+        image: quorate:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: quorate
+        resources:
+          limits:
+            memory: 256Mi
+          requests:
+            cpu: 50m
+            memory: 64Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+      enableServiceLinks: false
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: mq-quorate-sync
+  ttlSecondsAfterFinished: 600
 ---
 apiVersion: v1
 kind: Pod

@@ -69,28 +69,20 @@ metadata:
   namespace: messaging
 ---
 apiVersion: v1
-data:
-  connection_string: (generated)
-  host: bXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3Zj
-  password: (generated)
-  port: NTY3MQ==
-  provider: cXVvcmF0ZQ==
-  type: cmFiYml0bXE=
-  uri: (generated)
-  username: YWRtaW4=
-kind: Secret
+automountServiceAccountToken: false
+kind: ServiceAccount
 metadata:
   annotations:
-    helm.sh/resource-policy: keep
+    argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-admin
+  name: mq-quorate-sync
   namespace: messaging
-type: servicebinding.io/rabbitmq
 ---
 apiVersion: v1
 data:
@@ -114,6 +106,8 @@ data:
     mq-quorate-0.mq-quorate-nodes.messaging.svc:25672,mq-quorate-1.mq-quorate-nodes.messaging.svc:25672,mq-quorate-2.mq-quorate-nodes.messaging.svc:25672
 kind: ConfigMap
 metadata:
+  annotations:
+    checksum/secrets: 248242c26770b9c296ccbeb791a07b6618b77abad7757f5a36824fea80d97618
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
@@ -156,6 +150,40 @@ rules:
   - get
 ---
 apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  annotations:
+    argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+  labels:
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: quorate-VERSION
+  name: mq-quorate-sync
+  namespace: messaging
+rules:
+- apiGroups:
+  - apps
+  resourceNames:
+  - mq-quorate
+  resources:
+  - statefulsets
+  verbs:
+  - get
+- apiGroups:
+  - ""
+  resourceNames:
+  - mq-quorate-admin
+  resources:
+  - secrets
+  verbs:
+  - get
+  - create
+  - patch
+---
+apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   annotations:
@@ -175,6 +203,29 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: mq-quorate
+  namespace: messaging
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  annotations:
+    argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+  labels:
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: quorate-VERSION
+  name: mq-quorate-sync
+  namespace: messaging
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: mq-quorate-sync
+subjects:
+- kind: ServiceAccount
+  name: mq-quorate-sync
   namespace: messaging
 ---
 apiVersion: v1
@@ -462,6 +513,154 @@ spec:
       resources:
         requests:
           storage: 10Gi
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  annotations:
+    argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+  labels:
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: quorate-VERSION
+  name: mq-quorate-scale-down-de377177
+  namespace: messaging
+spec:
+  activeDeadlineSeconds: 660
+  backoffLimit: 4
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/instance: mq
+        app.kubernetes.io/name: quorate
+    spec:
+      automountServiceAccountToken: true
+      containers:
+      - args:
+        - scale-down
+        - --to
+        - "3"
+        - --name-prefix
+        - mq-quorate-
+        - --within
+        - 10min
+        env:
+        - name: QUORATE_CTL_NODE
+          value: https://mq-quorate.messaging.svc:15671
+        - name: QUORATE_CTL_PASSWORD
+          valueFrom:
+            secretKeyRef:
+              key: password
+              name: mq-quorate-admin
+              optional: true
+        - name: QUORATE_CTL_USER
+          valueFrom:
+            secretKeyRef:
+              key: username
+              name: mq-quorate-admin
+              optional: true
+        - name: QUORATE_CTL_CA
+          value: /etc/quorate-tls/ca.crt
+        - name: QUORATE_SCALE_DOWN_STATEFUL_SET
+          value: mq-quorate
+        image: quorate:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: quorate
+        resources:
+          limits:
+            memory: 256Mi
+          requests:
+            cpu: 50m
+            memory: 64Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+        volumeMounts:
+        - mountPath: /etc/quorate-tls
+          name: tls
+          readOnly: true
+      enableServiceLinks: false
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: mq-quorate-sync
+      volumes:
+      - name: tls
+        secret:
+          optional: true
+          secretName: mq-quorate-cert
+  ttlSecondsAfterFinished: 600
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  annotations:
+    argocd.argoproj.io/hook: PreSync
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation,HookSucceeded
+  labels:
+    app.kubernetes.io/instance: mq
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: VERSION
+    helm.sh/chart: quorate-VERSION
+  name: mq-quorate-secrets-1bf60a35
+  namespace: messaging
+spec:
+  activeDeadlineSeconds: 1800
+  backoffLimit: 4
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/instance: mq
+        app.kubernetes.io/name: quorate
+    spec:
+      automountServiceAccountToken: true
+      containers:
+      - args:
+        - create-secrets
+        - --common-name
+        - mq-quorate
+        - --login
+        - "{\"apiVersion\":\"v1\",\"data\":{\"connection_string\":\"YW1xcHM6Ly9hZG1pbjp7cGFzc3dvcmR9QG1xLXF1b3JhdGUubWVzc2FnaW5nLnN2Yzo1Njcx\",\"host\":\"bXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3Zj\",\"password\":\"\",\"port\":\"NTY3MQ==\",\"provider\":\"cXVvcmF0ZQ==\",\"type\":\"cmFiYml0bXE=\",\"uri\":\"YW1xcHM6Ly9hZG1pbjp7cGFzc3dvcmR9QG1xLXF1b3JhdGUubWVzc2FnaW5nLnN2Yzo1Njcx\",\"username\":\"YWRtaW4=\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"helm.sh/resource-policy\":\"keep\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.1.0\",\"helm.sh/chart\":\"quorate-0.1.0\"},\"name\":\"mq-quorate-admin\",\"namespace\":\"messaging\"},\"type\":\"servicebinding.io/rabbitmq\"}"
+        image: quorate:0.1.0
+        imagePullPolicy: IfNotPresent
+        name: quorate
+        resources:
+          limits:
+            memory: 256Mi
+          requests:
+            cpu: 50m
+            memory: 64Mi
+        securityContext:
+          allowPrivilegeEscalation: false
+          capabilities:
+            drop:
+            - ALL
+          readOnlyRootFilesystem: true
+      enableServiceLinks: false
+      restartPolicy: Never
+      securityContext:
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 65532
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      serviceAccountName: mq-quorate-sync
+  ttlSecondsAfterFinished: 600
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate

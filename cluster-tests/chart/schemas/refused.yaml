@@ -54,3 +54,22 @@
 - { says: certManager, values: { tls: { enabled: true, existingSecret: a, certManager: { issuerRef: { name: b } } } } }
 - { says: overrides.service.patch, values: { overrides: { service: { patch: [{ op: remove, path: /spec/none }] } } } }
 - { says: overrides.service.patch, values: { overrides: { service: { patch: [{ op: replace, path: /spec/ports/9/port, value: 1 }] } } } }
+- { says: resources.requests.memory, values: { resources: { requests: { memory: 4Gi } } } }
+- { says: runAsNonRoot, values: { securityContext: { runAsUser: 0 } } }
+- { says: renewBefore, values: { peerTls: { certManager: { issuerRef: { name: a }, duration: 24h, renewBefore: 48h } } } }
+- { says: "auth: set existingSecret", values: { rbac: { create: false } }, arguments: [--api-versions, apps/v1/StatefulSet] }
+
+# Of the right type, and unusable.
+- { says: is not a quantity, values: { resources: { limits: { memory: 2GB } } } }
+- { says: less than 1Mi, values: { resources: { limits: { memory: 512m } } } }
+- { says: successThreshold, values: { probes: { live: { successThreshold: 2 } } } }
+- { says: not an image name, values: { image: { repository: "quorate:1" } } }
+- { says: not an image name, values: { image: { registry: "https://registry.example.org" } } }
+- { says: tls.names, values: { tls: { enabled: true, names: ["mq.example.org:5671"] } } }
+- { says: ingress.host, values: { ingress: { enabled: true, host: "https://mq.example.org" } } }
+- { says: auth.username, values: { auth: { username: " " } } }
+- { says: "extraEnv[0]: the name is empty", values: { extraEnv: [{ name: "", value: a }] } }
+- { says: "extraEnv[0].value", values: { extraEnv: [{ name: A, value: 1 }] } }
+- { says: UTF-16, values: { definitions: { inline: "{\0}\0" } } }
+- { says: the text is empty, values: { definitions: { inline: "\r\n" } } }
+- { says: none of the sections, values: { definitions: { inline: { queue: [] } } } }

@@ -69,7 +69,7 @@ pub fn run(args: &Args) -> Result<()> {
         let validated = scope.spawn(|| schemas::check(&python, &folder.join("schemas"), &renderings));
         checks.add(refusals::check(&helm, &folder)?);
         checks.add(upgrades::check(&helm, &reference, &renderings)?);
-        checks.add(golden::check(&helm, &folder.join("golden"), &renderings, args.write)?);
+        checks.add(golden::check(&folder.join("golden"), &renderings, args.write)?);
         let chart = root.join("helm/quorate");
         checks.add(config::check(&chart, &reference, &renderings)?);
         let (found, values) = values::check(&chart)?;

@@ -1,4 +1,5 @@
 # Clients and administrators outside of Kubernetes.
+# renders: path_prefix = "/broker"
 service:
   type: LoadBalancer
   annotations: { external-dns.alpha.kubernetes.io/hostname: mq.example.org }

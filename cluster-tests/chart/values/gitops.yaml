@@ -1,4 +1,5 @@
-# Argo CD renders without asking the cluster, so nothing may be generated.
-# arguments: --api-versions argoproj.io/v1alpha1/Application
+# Argo CD without the Jobs, so nothing may be generated.
+# arguments: --api-versions apps/v1/StatefulSet
+rbac: { create: false }
 auth: { existingSecret: mq-login }
 peerTls: { existingSecret: mq-peers-tls }

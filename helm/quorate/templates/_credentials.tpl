@@ -2,9 +2,13 @@
 {{- default (printf "%s-admin" (include "quorate.fullname" .)) .Values.auth.existingSecret -}}
 {{- end }}
 
+{{- define "quorate.passwordIsFromJob" -}}
+{{- if and (not .Values.auth.existingSecret) (not .Values.auth.password) (include "quorate.hasSyncJobs" .) }}true{{ end -}}
+{{- end }}
+
 {{/*
-The first user as JSON, {username, password}: as in the values, else in the Secret that is there, else with a new password. It is made once for each rendering and
-remembered among the values, since several objects have it.
+The first user as JSON, {username, password}: as in the values, else in the Secret that is there, else with a new password, which is empty if the Job generates
+it. It is made once for each rendering and remembered among the values, since several objects have it.
 */}}
 {{- define "quorate.credentials" -}}
 {{- if not (hasKey .Values "credentials") -}}
@@ -12,6 +16,8 @@ remembered among the values, since several objects have it.
   {{- $login := dict "username" .Values.auth.username "password" (.Values.auth.password | default (get $there "password" | b64dec) | default (randAlphaNum 32)) -}}
   {{- if .Values.auth.existingSecret -}}
     {{- $login = dict "username" (get $there "username" | b64dec) "password" (get $there "password" | b64dec) -}}
+  {{- else if include "quorate.passwordIsFromJob" . -}}
+    {{- $_ := set $login "password" "" -}}
   {{- end -}}
   {{- $_ := set .Values "credentials" $login -}}
 {{- end -}}
@@ -24,6 +30,6 @@ remembered among the values, since several objects have it.
 
 {{/* The first virtual host as the end of a URI: nothing for "/", which all clients take by default. */}}
 {{- define "quorate.vhostPath" -}}
-{{- $vhost := dig "defaults" "vhost" "/" .Values.config -}}
+{{- $vhost := dig "defaults" "vhost" "/" .Values.config | default "/" | toString -}}
 {{- if ne $vhost "/" }}/{{ include "quorate.inUri" $vhost }}{{ end -}}
 {{- end }}

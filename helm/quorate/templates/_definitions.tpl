@@ -1,7 +1,7 @@
-{{/* Definitions of the values as JSON text; empty without any. */}}
+{{/* Definitions of the values as JSON text, without a byte-order mark; empty without any. */}}
 {{- define "quorate.definitions" -}}
 {{- with .Values.definitions.inline -}}
-{{- if kindIs "string" . }}{{ . }}{{ else }}{{ toRawJson . }}{{ end -}}
+{{- if kindIs "string" . }}{{ trimPrefix "\ufeff" . }}{{ else }}{{ toRawJson . }}{{ end -}}
 {{- end -}}
 {{- end }}
 
@@ -12,9 +12,9 @@
 {{- define "quorate.definitionsVolume" -}}
 {{- with .Values.definitions -}}
 {{- if .existingConfigMap -}}
-configMap: { name: {{ .existingConfigMap }} }
+configMap: { name: {{ .existingConfigMap | quote }} }
 {{- else -}}
-secret: { secretName: {{ default (printf "%s-import" (include "quorate.fullname" $)) .existingSecret }} }
+secret: { secretName: {{ default (printf "%s-import" (include "quorate.fullname" $)) .existingSecret | quote }} }
 {{- end -}}
 {{- end -}}
 {{- end }}

@@ -19,8 +19,8 @@
 
 {{/* What tells all pods of the release from others. */}}
 {{- define "quorate.releaseLabels" -}}
-app.kubernetes.io/name: {{ default .Chart.Name .Values.nameOverride | trunc 63 | trimSuffix "-" }}
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/name: {{ default .Chart.Name .Values.nameOverride | trunc 63 | trimSuffix "-" | quote }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
 {{/* What tells the nodes from the pods of Jobs and tests, too. A StatefulSet cannot change it. */}}
@@ -37,8 +37,8 @@ app.kubernetes.io/component: node
 {{- $_ := set $labels "app.kubernetes.io/version" $root.Chart.AppVersion -}}
 {{- $_ := set $labels "app.kubernetes.io/managed-by" $root.Release.Service -}}
 {{- if gt (len .) 2 }}{{ $labels = merge $labels (index . 2) }}{{ end -}}
-name: {{ index . 1 }}
-namespace: {{ $root.Release.Namespace }}
+name: {{ index . 1 | quote }}
+namespace: {{ $root.Release.Namespace | quote }}
 labels: {{- merge $labels $root.Values.commonLabels | toYaml | nindent 2 }}
 {{- if gt (len .) 3 }}
 {{- with index . 3 }}
@@ -47,9 +47,12 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 
+{{/* The image's registry is image.registry, else the one in image.repository, else global.imageRegistry. */}}
 {{- define "quorate.image" -}}
 {{- with .Values.image -}}
-{{- if .registry }}{{ .registry }}/{{ end }}{{ .repository }}
+{{- $registry := .registry -}}
+{{- if not (or $registry (regexMatch "^([^/]*[.:][^/]*|localhost)/" .repository)) }}{{ $registry = ($.Values.global | default dict).imageRegistry }}{{ end -}}
+{{- with $registry }}{{ toString . | trim | trimSuffix "/" }}/{{ end }}{{ .repository }}
 {{- if .digest }}@{{ .digest }}{{ else }}:{{ default $.Chart.AppVersion .tag }}{{ end -}}
 {{- end -}}
 {{- end }}

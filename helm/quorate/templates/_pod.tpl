@@ -1,12 +1,12 @@
 {{- define "quorate.podSpec" -}}
-serviceAccountName: {{ include "quorate.serviceAccountName" . }}
+serviceAccountName: {{ include "quorate.serviceAccountName" . | quote }}
 automountServiceAccountToken: {{ .Values.rbac.create }}
 enableServiceLinks: false
 terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
 securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
 {{- include "quorate.pullSecrets" . }}
 {{- with .Values.priorityClassName }}
-priorityClassName: {{ . }}
+priorityClassName: {{ . | quote }}
 {{- end }}
 {{- with .Values.nodeSelector }}
 nodeSelector: {{- toYaml . | nindent 2 }}
@@ -59,7 +59,7 @@ containers:
       preStop:
         exec:
           command: [/usr/bin/quorate, prestop, --within, {{ div (mul .Values.terminationGracePeriodSeconds 4) 5 }}s]
-    resources: {{- toYaml .Values.resources | nindent 6 }}
+    resources: {{- include "quorate.resources" . | nindent 6 }}
     volumeMounts:
       - { name: data, mountPath: /var/lib/quorate }
       - { name: config, mountPath: /etc/quorate, readOnly: true }
@@ -100,16 +100,20 @@ volumes:
 
 {{/* What the containers of all pods of the release have in common. */}}
 {{- define "quorate.container" -}}
-image: {{ include "quorate.image" . }}
+image: {{ include "quorate.image" . | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext: {{- toYaml .Values.securityContext | nindent 2 }}
 {{- end }}
 
 {{- define "quorate.pullSecrets" -}}
-{{- with .Values.image.pullSecrets }}
+{{- $names := .Values.image.pullSecrets | default list }}
+{{- range (.Values.global | default dict).imagePullSecrets }}
+{{- $names = append $names (kindIs "map" . | ternary . (dict "name" .)).name }}
+{{- end }}
+{{- with compact $names | uniq }}
 imagePullSecrets:
   {{- range . }}
-  - name: {{ . }}
+  - name: {{ . | quote }}
   {{- end }}
 {{- end }}
 {{- end }}
@@ -133,13 +137,13 @@ imagePullSecrets:
 - { name: QUORATE_CLUSTER_REJOIN, value: "true" }
 {{- if .Values.rbac.create }}
 - { name: QUORATE_KUBERNETES_CONFIG_MAP, value: {{ include "quorate.fullname" . }}-cluster }
-- { name: QUORATE_KUBERNETES_STATEFUL_SET, value: {{ include "quorate.fullname" . }} }
+- { name: QUORATE_KUBERNETES_STATEFUL_SET, value: {{ include "quorate.fullname" . | quote }} }
 - { name: QUORATE_KUBERNETES_REMOVE_AFTER_MS, value: {{ mul .Values.removeAfterSeconds 1000 | quote }} }
 {{- end }}
 - { name: QUORATE_CONFIG, value: /etc/quorate/quorate.toml }
 {{- range $variable, $key := dict "QUORATE_DEFAULTS_USER" "username" "QUORATE_DEFAULTS_PASSWORD" "password" }}
 - name: {{ $variable }}
-  valueFrom: { secretKeyRef: { name: {{ include "quorate.adminSecret" $ }}, key: {{ $key }} } }
+  valueFrom: { secretKeyRef: { name: {{ include "quorate.adminSecret" $ | quote }}, key: {{ $key }} } }
 {{- end }}
 {{- /* Empty: the first user may log in from everywhere. */}}
 - { name: QUORATE_DEFAULTS_LOOPBACK_USERS, value: "" }

@@ -1,5 +1,5 @@
-{{/* The spec of a pod that runs a command of the binary against the cluster, as its first user: (dict "root" $ "args" (list ...) "env" (list ...)). */}}
-{{- define "quorate.tool" -}}
+{{/* The spec of a pod that runs one command of the binary: (dict "root" $ "args" (list ...)). It ends within the container, so that callers can add fields. */}}
+{{- define "quorate.toolPod" -}}
 {{- $root := .root -}}
 restartPolicy: Never
 automountServiceAccountToken: false
@@ -16,11 +16,20 @@ containers:
   - name: quorate
     {{- include "quorate.container" $root | nindent 4 }}
     args: {{- toYaml .args | nindent 6 }}
+    resources:
+      requests: { cpu: 50m, memory: 64Mi }
+      limits: { memory: 256Mi }
+{{- end }}
+
+{{/* The same for a command that logs in as the first user, with "env" (list ...). With "optional" true, the pod also starts without its Secrets. */}}
+{{- define "quorate.tool" -}}
+{{- $root := .root -}}
+{{ include "quorate.toolPod" . }}
     env:
       - { name: QUORATE_CTL_NODE, value: {{ include "quorate.httpAddress" $root | quote }} }
       {{- range $variable, $key := dict "QUORATE_CTL_USER" "username" "QUORATE_CTL_PASSWORD" "password" }}
       - name: {{ $variable }}
-        valueFrom: { secretKeyRef: { name: {{ include "quorate.adminSecret" $root }}, key: {{ $key }} } }
+        valueFrom: { secretKeyRef: { name: {{ include "quorate.adminSecret" $root | quote }}, key: {{ $key }}{{ if $.optional }}, optional: true{{ end }} } }
       {{- end }}
       {{- if not $root.Values.tls.plaintext }}
       - { name: QUORATE_CTL_CA, value: /etc/quorate-tls/ca.crt }
@@ -33,16 +42,14 @@ containers:
       {{- with .env }}
       {{- toYaml . | nindent 6 }}
       {{- end }}
-    resources:
-      requests: { cpu: 50m, memory: 64Mi }
-      limits: { memory: 256Mi }
-    {{- if not $root.Values.tls.plaintext }}
+{{- if not $root.Values.tls.plaintext }}
     volumeMounts:
       - { name: tls, mountPath: /etc/quorate-tls, readOnly: true }
-    {{- end }}
-{{- if not $root.Values.tls.plaintext }}
 volumes:
   - name: tls
     secret: {{- include "quorate.tlsVolume" (list $root "tls") | nindent 6 }}
+      {{- if .optional }}
+      optional: true
+      {{- end }}
 {{- end }}
 {{- end }}

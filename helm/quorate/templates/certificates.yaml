@@ -1,6 +1,8 @@
 {{- range $section, $object := dict "peerTls" "peerCertificate" "tls" "certificate" }}
 {{- if include "quorate.tlsIsGenerated" (list $ $section) }}
+{{- if not (include "quorate.hasSyncJobs" $) }}
 {{- include "quorate.object" (list $ $object (include "quorate.generatedTls" (list $ $section))) }}
+{{- end }}
 {{- else if and (get $.Values $section).enabled (not (get $.Values $section).existingSecret) }}
 {{- include "quorate.object" (list $ $object (include "quorate.issuedTls" (list $ $section))) }}
 {{- end }}

@@ -14,9 +14,12 @@ that has lost its disk never founds another one.
 {{- define "quorate.clusterConfigMap" -}}
 {{- $name := printf "%s-cluster" (include "quorate.fullname" .) -}}
 {{- $there := lookup "v1" "ConfigMap" .Release.Namespace $name | default dict | dig "data" dict -}}
+{{- /* Argo CD does not compare hooks, so this makes it sync when only the Job's Secrets change. */ -}}
+{{- $secrets := include "quorate.jobSecrets" . -}}
+{{- $annotations := ternary dict (dict "checksum/secrets" (sha256sum $secrets)) (eq $secrets "[]") -}}
 apiVersion: v1
 kind: ConfigMap
-metadata: {{- include "quorate.metadata" (list . $name) | nindent 2 }}
+metadata: {{- include "quorate.metadata" (list . $name dict $annotations) | nindent 2 }}
 data:
   founders: {{ get $there "founders" | default (include "quorate.peers" (list . .Values.replicas true)) | quote }}
   seeds: {{ include "quorate.peers" (list . .Values.replicas false) | quote }}

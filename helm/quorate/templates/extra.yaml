@@ -1,4 +1,4 @@
 {{- range .Values.extraObjects }}
 ---
-{{ tpl (kindIs "string" . | ternary . (toYaml .)) $ }}
+{{ tpl (kindIs "string" . | ternary . (toYaml .) | trimPrefix "\ufeff") $ }}
 {{- end }}

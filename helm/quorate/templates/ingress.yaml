@@ -1,24 +1,27 @@
 {{- define "quorate.ingress" -}}
+{{- $annotations := .Values.ingress.annotations | default dict | deepCopy -}}
+{{- /* The Service then has only HTTPS, which ingress-nginx does not infer from the port's name. */ -}}
+{{- if not .Values.tls.plaintext }}{{ $annotations = merge $annotations (dict "nginx.ingress.kubernetes.io/backend-protocol" "HTTPS") }}{{ end -}}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
-metadata: {{- include "quorate.metadata" (list . (include "quorate.fullname" .) dict .Values.ingress.annotations) | nindent 2 }}
+metadata: {{- include "quorate.metadata" (list . (include "quorate.fullname" .) dict $annotations) | nindent 2 }}
 spec:
   {{- with .Values.ingress.className }}
-  ingressClassName: {{ . }}
+  ingressClassName: {{ . | quote }}
   {{- end }}
   rules:
     - http:
         paths:
-          - path: {{ .Values.ingress.path }}
+          - path: {{ .Values.ingress.path | quote }}
             pathType: Prefix
             backend:
-              service: { name: {{ include "quorate.fullname" . }}, port: { name: {{ ternary "http" "https" .Values.tls.plaintext }} } }
+              service: { name: {{ include "quorate.fullname" . | quote }}, port: { name: {{ ternary "http" "https" .Values.tls.plaintext }} } }
       {{- with .Values.ingress.host }}
       host: {{ . | quote }}
       {{- end }}
   {{- with .Values.ingress.tlsSecret }}
   tls:
-    - secretName: {{ . }}
+    - secretName: {{ . | quote }}
       {{- with $.Values.ingress.host }}
       hosts: [{{ . | quote }}]
       {{- end }}

@@ -29,7 +29,7 @@ rules:
     verbs: [get, patch]
   - apiGroups: [apps]
     resources: [statefulsets]
-    resourceNames: [{{ include "quorate.fullname" . }}]
+    resourceNames: [{{ include "quorate.fullname" . | quote }}]
     verbs: [get]
 {{- end }}
 {{- define "quorate.roleBinding" -}}
@@ -39,11 +39,11 @@ metadata: {{- include "quorate.metadata" (list . (include "quorate.fullname" .) 
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: {{ include "quorate.fullname" . }}
+  name: {{ include "quorate.fullname" . | quote }}
 subjects:
   - kind: ServiceAccount
-    name: {{ include "quorate.serviceAccountName" . }}
-    namespace: {{ .Release.Namespace }}
+    name: {{ include "quorate.serviceAccountName" . | quote }}
+    namespace: {{ .Release.Namespace | quote }}
 {{- end }}
 {{- if .Values.rbac.create }}
 {{- include "quorate.object" (list . "role" (include "quorate.role" .)) }}

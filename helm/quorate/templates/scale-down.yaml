@@ -1,4 +1,13 @@
-{{- /* Before an upgrade to fewer replicas, the nodes that go give their queues to the others and leave the cluster. */}}
+{{- /* Before an upgrade to fewer replicas, the surplus nodes move their queues to the others and leave the cluster. */}}
+{{- define "quorate.scaleDownPod" -}}
+{{- $name := include "quorate.fullname" . -}}
+{{- $args := list "scale-down" "--to" (toString .Values.replicas) "--name-prefix" (printf "%s-" $name) "--within" "10min" -}}
+{{- /* Without lookup, the Job runs before every sync and checks the StatefulSet itself. Before the first sync, its Secrets may not exist. */ -}}
+{{- $always := not (empty (include "quorate.hasSyncJobs" .)) -}}
+{{- $env := ternary (list (dict "name" "QUORATE_SCALE_DOWN_STATEFUL_SET" "value" $name)) list $always -}}
+{{ include "quorate.tool" (dict "root" . "args" $args "env" $env "optional" $always) }}
+{{- end }}
+
 {{- define "quorate.scaleDownJob" -}}
 apiVersion: batch/v1
 kind: Job
@@ -10,11 +19,12 @@ spec:
   template:
     metadata:
       labels: {{- include "quorate.releaseLabels" . | nindent 8 }}
-    spec:
-      {{- $args := list "scale-down" "--to" (toString .Values.replicas) "--name-prefix" (printf "%s-" (include "quorate.fullname" .)) "--within" "10min" }}
-      {{- include "quorate.tool" (dict "root" . "args" $args) | nindent 6 }}
+    spec: {{- include "quorate.scaleDownPod" . | nindent 6 }}
 {{- end }}
+
 {{- $there := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.fullname" .) | default dict }}
-{{- if gt (dig "spec" "replicas" 0 $there | int) (int .Values.replicas) }}
+{{- if include "quorate.hasSyncJobs" . }}
+{{- include "quorate.syncJob" (dict "root" . "override" "scaleDownJob" "task" "scale-down" "seconds" 660 "pod" (include "quorate.scaleDownPod" .)) }}
+{{- else if gt (dig "spec" "replicas" 0 $there | int) (int .Values.replicas) }}
 {{- include "quorate.object" (list . "scaleDownJob" (include "quorate.scaleDownJob" .)) }}
 {{- end }}

@@ -2,7 +2,8 @@
 {{- define "quorate.adminSecretObject" -}}
 {{- $login := include "quorate.credentials" . | fromJson -}}
 {{- $address := include "quorate.amqpAddress" . | urlParse -}}
-{{- $user := printf "%s:%s" (include "quorate.inUri" $login.username) (include "quorate.inUri" $login.password) -}}
+{{- /* The Job replaces the placeholder. */ -}}
+{{- $user := printf "%s:%s" (include "quorate.inUri" $login.username) (include "quorate.inUri" $login.password | default "{password}") -}}
 {{- $uri := printf "%s://%s@%s%s" $address.scheme $user $address.host (include "quorate.vhostPath" .) -}}
 apiVersion: v1
 kind: Secret
@@ -20,7 +21,7 @@ data:
   connection_string: {{ b64enc $uri }}
   uri: {{ b64enc $uri }}
 {{- end }}
-{{- if not .Values.auth.existingSecret }}
+{{- if not (or .Values.auth.existingSecret (include "quorate.passwordIsFromJob" .)) }}
 {{- include "quorate.object" (list . "adminSecret" (include "quorate.adminSecretObject" .)) }}
 {{- end }}
 
@@ -34,7 +35,7 @@ data:
   username: {{ $login.username | b64enc | quote }}
   password: {{ $login.password | b64enc | quote }}
 {{- end }}
-{{- if .Values.topologyOperator.enabled }}
+{{- if and .Values.topologyOperator.enabled (not (include "quorate.passwordIsFromJob" .)) }}
 {{- include "quorate.object" (list . "topologySecret" (include "quorate.topologySecret" .)) }}
 {{- end }}
 
@@ -43,7 +44,7 @@ apiVersion: v1
 kind: Secret
 metadata: {{- include "quorate.metadata" (list . (printf "%s-import" (include "quorate.fullname" .))) | nindent 2 }}
 data:
-  {{ .Values.definitions.key }}: {{ include "quorate.definitions" . | b64enc }}
+  {{ .Values.definitions.key | quote }}: {{ include "quorate.definitions" . | b64enc }}
 {{- end }}
 {{- if .Values.definitions.inline }}
 {{- include "quorate.object" (list . "definitionsSecret" (include "quorate.definitionsSecret" .)) }}

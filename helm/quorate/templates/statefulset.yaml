@@ -41,3 +41,7 @@ spec:
     spec: {{- include "quorate.podSpec" . | nindent 6 }}
 {{- end }}
 {{- include "quorate.object" (list . "statefulSet" (include "quorate.statefulSet" .)) }}
+{{- /* `helm template` does not print the notes. */}}
+{{- range include "quorate.warnings" . | fromJsonArray }}
+# WARNING: {{ . }}
+{{- end }}

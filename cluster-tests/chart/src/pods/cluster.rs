@@ -23,10 +23,7 @@ use serde_json::Value;
 
 use self::store::Store;
 use super::{HOST, Image, Kubelet, Network, Pod, Services};
-use crate::{
-    helm::{Helm, NAMESPACE},
-    manifest,
-};
+use crate::helm::{Helm, NAMESPACE};
 
 /// The port of the API server.
 const API_PORT: u16 = 6443;
@@ -91,13 +88,21 @@ impl Cluster {
         let mut all = vec!["--dry-run=server", "--disable-openapi-validation", "--kubeconfig", config];
         all.extend(is_upgrade.then_some("--is-upgrade"));
         all.extend(arguments);
-        let text = self.helm.text(&all)?;
-        let is_hook = |object: &Value| object["metadata"]["annotations"]["helm.sh/hook"].is_string();
-        let (hooks, objects): (Vec<_>, Vec<_>) = manifest::read(&text)?.into_iter().partition(is_hook);
+        self.apply(&all, if is_upgrade { "pre-upgrade" } else { "pre-install" })
+    }
+
+    /// Does what Argo CD does: the same as [`Cluster::install`], but without `lookup`.
+    pub(super) fn sync(&self, arguments: &[&str]) -> Result<()> {
+        self.apply(arguments, "PreSync")
+    }
+
+    fn apply(&self, arguments: &[&str], before: &str) -> Result<()> {
+        let is_hook = |object: &Value| !hooks::moments(object).is_empty();
+        let (hooks, objects): (Vec<_>, Vec<_>) = self.helm.template(arguments)?.into_iter().partition(is_hook);
         *self.hooks.lock().unwrap_or_else(PoisonError::into_inner) = hooks;
-        self.run_hooks(if is_upgrade { "pre-upgrade" } else { "pre-install" })?;
+        self.run_hooks(before)?;
         self.store.replace_release(objects);
-        self.run_hooks(if is_upgrade { "post-upgrade" } else { "post-install" })
+        Ok(())
     }
 
     /// Does what `helm test` does.
@@ -105,14 +110,8 @@ impl Cluster {
     /// # Errors
     /// When a test fails, with its output.
     pub(super) fn test(&self) -> Result<()> {
-        let count = self
-            .hooks
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .iter()
-            .filter(|hook| hooks::is_for(hook, "test"))
-            .count();
-        ensure!(count > 0, "the chart has no tests");
+        let all = self.hooks.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        ensure!(all.iter().any(|hook| hooks::is_for(hook, "test")), "the chart has no tests");
         self.run_hooks("test")
     }
 

@@ -1,13 +1,13 @@
 //! What users want of the chart: a file of values for each, rendered as Helm does it for them.
 //!
-//! A file may say in its first lines `# release: NAME` and `# arguments: --is-upgrade ...`.
+//! A file may say in its first lines `# release: NAME`, `# arguments: --is-upgrade ...` and, repeatedly, `# renders: TEXT`.
 
 use std::{
     fs,
     path::{Path, PathBuf},
 };
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use super::side_by_side;
@@ -27,6 +27,8 @@ pub(super) struct Case {
     pub(super) values: Value,
     release: String,
     arguments: Vec<String>,
+    /// Texts that the output must contain.
+    expected: Vec<String>,
 }
 
 /// What Helm made of a case.
@@ -35,7 +37,7 @@ pub(super) struct Rendering {
     pub(super) case: Case,
     pub(super) text: String,
     pub(super) objects: Vec<Value>,
-    /// The objects when there are two nodes more. What else differs is generated anew each time.
+    /// The objects when there are two nodes more.
     pub(super) scaled: Vec<Value>,
 }
 
@@ -59,14 +61,13 @@ fn read_file(file: PathBuf) -> Result<Case> {
         values: values.unwrap_or_default(),
         release: said("release: ").unwrap_or(RELEASE).to_owned(),
         arguments: said("arguments: ").unwrap_or_default().split_whitespace().map(str::to_owned).collect(),
+        expected: text.lines().filter_map(|line| line.strip_prefix("# renders: ")).map(str::to_owned).collect(),
     })
 }
 
 /// Renders all cases, several at a time.
 pub(super) fn render(helm: &Helm, cases: &[Case]) -> Vec<Result<Rendering>> {
-    side_by_side(cases, |case| {
-        case.render(helm).with_context(|| format!("{}: helm refuses values that it should take", case.name))
-    })
+    side_by_side(cases, |case| case.render(helm).with_context(|| format!("{}: not rendered as expected", case.name)))
 }
 
 impl Case {
@@ -78,6 +79,9 @@ impl Case {
 
     fn render(&self, helm: &Helm) -> Result<Rendering> {
         let text = self.text(helm, &self.values, &[])?;
+        for expected in &self.expected {
+            ensure!(text.contains(expected.as_str()), "the output lacks `{expected}`");
+        }
         let objects = manifest::read(&text)?;
         let nodes = manifest::of_kind(&objects, "StatefulSet").find_map(|object| object["spec"]["replicas"].as_u64());
         let more = format!("replicas={}", nodes.unwrap_or_default() + MORE_NODES);

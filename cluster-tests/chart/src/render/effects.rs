@@ -58,38 +58,13 @@ fn has_effect(helm: &Helm, value: &str, rendering: &Rendering) -> bool {
     let mut values = rendering.case.values.clone();
     take_out(&mut values, value);
     let Ok(text) = rendering.case.text(helm, &values, &[]) else { return true };
-    manifest::read(&text).is_ok_and(|without| {
-        without.len() != rendering.objects.len()
-            || rendering
-                .objects
-                .iter()
-                .zip(&rendering.scaled)
-                .zip(&without)
-                .any(|((one, scaled), other)| differ(one, scaled, other))
-    })
+    manifest::read(&text).is_ok_and(|without| without != rendering.objects)
 }
 
 fn take_out(values: &mut Value, pointer: &str) {
     let (above, key) = pointer.rsplit_once('/').unwrap_or_default();
     if let Some(above) = values.pointer_mut(above).and_then(Value::as_object_mut) {
         above.remove(key);
-    }
-}
-
-/// Whether two values differ in more than what differs in each rendering.
-fn differ(one: &Value, scaled: &Value, other: &Value) -> bool {
-    if one == scaled {
-        return one != other;
-    }
-    match (one, other) {
-        (Value::Object(map), Value::Object(others)) => {
-            map.len() != others.len() || map.iter().any(|(key, inner)| differ(inner, &scaled[key], &other[key]))
-        }
-        (Value::Array(list), Value::Array(others)) => {
-            list.len() != others.len()
-                || list.iter().enumerate().any(|(at, inner)| differ(inner, &scaled[at], &other[at]))
-        }
-        _ => false,
     }
 }
 
@@ -117,15 +92,6 @@ mod tests {
         assert!(!is_seen("/host", &rendering, "host: mq.example.org"), "it is there in any case");
         assert!(!is_seen("/class", &rendering, ""), "two values have it");
         assert!(!is_seen("/lost", &rendering, ""));
-    }
-
-    #[test]
-    fn what_is_made_anew_each_time_is_no_difference() {
-        let one = json!({"secret": "x", "kept": [1, "y"]});
-        let scaled = json!({"secret": "z", "kept": [1, "y"]});
-        assert!(!differ(&one, &scaled, &json!({"secret": "other", "kept": [1, "y"]})));
-        assert!(differ(&one, &scaled, &json!({"secret": "x", "kept": [1, "z"]})));
-        assert!(differ(&one, &scaled, &json!({"secret": "x", "kept": [1, "y"], "new": 1})));
     }
 
     #[test]

@@ -6,23 +6,19 @@ use anyhow::{Context, Result};
 use serde_json::Value;
 
 use super::{cases::Rendering, checks::Checks};
-use crate::{helm::Helm, manifest};
 
 /// The cases that have a snapshot.
 const SNAPSHOTS: [&str; 6] = ["default", "one-node", "everything", "tls-cert-manager", "tls-existing-secret", "gitops"];
-/// Stands for what Helm makes anew each time.
-const GENERATED: &str = "(generated)";
 /// Stands for the version, so that a release changes no snapshot.
 const VERSION: &str = "VERSION";
 
 /// Compares the snapshots in the folder with the renderings, or writes them.
-pub(super) fn check(helm: &Helm, folder: &Path, renderings: &[Rendering], write: bool) -> Result<Checks> {
+pub(super) fn check(folder: &Path, renderings: &[Rendering], write: bool) -> Result<Checks> {
     let mut checks = Checks::default();
     for name in SNAPSHOTS {
         // One that Helm has refused is told already.
         let Some(rendering) = renderings.iter().find(|rendering| rendering.case.name == name) else { continue };
-        let again = rendering.case.text(helm, &rendering.case.values, &[])?;
-        let now = snapshot(&rendering.objects, &manifest::read(&again)?)?;
+        let now = snapshot(&rendering.objects)?;
         let file = folder.join(format!("{name}.yaml"));
         if write {
             fs::write(&file, now).with_context(|| format!("cannot write {}", file.display()))?;
@@ -38,26 +34,15 @@ pub(super) fn check(helm: &Helm, folder: &Path, renderings: &[Rendering], write:
     Ok(checks)
 }
 
-/// The objects as text, without what differs between two renderings of the same values.
-fn snapshot(objects: &[Value], again: &[Value]) -> Result<String> {
+/// The objects as text. Nothing but the version is hidden, so a rendering that differs each time matches no snapshot.
+fn snapshot(objects: &[Value]) -> Result<String> {
     let mut text = String::new();
-    for (at, object) in objects.iter().enumerate() {
-        let mut object = object.clone();
-        hide_generated(&mut object, again.get(at).unwrap_or(&Value::Null));
+    for mut object in objects.iter().cloned() {
         hide_version(&mut object);
         text.push_str("---\n");
         text.push_str(&serde_saphyr::to_string(&object).context("an object cannot be written")?);
     }
     Ok(text)
-}
-
-fn hide_generated(value: &mut Value, again: &Value) {
-    match value {
-        Value::Object(entries) => entries.iter_mut().for_each(|(key, inner)| hide_generated(inner, &again[key])),
-        Value::Array(items) => items.iter_mut().enumerate().for_each(|(at, inner)| hide_generated(inner, &again[at])),
-        _ if value != again => *value = GENERATED.into(),
-        _ => {}
-    }
 }
 
 fn hide_version(object: &mut Value) {
@@ -96,12 +81,12 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::manifest;
 
     #[test]
-    fn what_is_made_anew_and_the_version_are_hidden() {
-        let object = |password: &str| json!({"metadata": {"labels": {"helm.sh/chart": "quorate-1"}}, "data": [password, "same"]});
-        let text = snapshot(&[object("a")], &[object("b")]).unwrap();
-        assert!(text.contains(GENERATED) && text.contains("same") && text.contains("quorate-VERSION"), "{text}");
+    fn the_version_is_hidden() {
+        let text = snapshot(&[json!({"metadata": {"labels": {"helm.sh/chart": "quorate-1"}}})]).unwrap();
+        assert!(text.contains("quorate-VERSION"), "{text}");
         assert_eq!(manifest::read(&text).unwrap().len(), 1);
     }
 

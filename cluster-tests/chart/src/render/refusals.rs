@@ -16,7 +16,9 @@ pub(super) fn check(helm: &Helm, folder: &Path) -> Result<Checks> {
     let list = fs::read_to_string(folder.join(FILE)).with_context(|| format!("cannot read {FILE}"))?;
     let list = manifest::read(&list)?.into_iter().next().unwrap_or_default();
     ensure!(!items(&list).is_empty(), "{FILE} has no list");
-    let answers = side_by_side(items(&list), |case| helm.text_of(RELEASE, &case["values"], &[]));
+    let answers = side_by_side(items(&list), |case| {
+        helm.text_of(RELEASE, &case["values"], &items(&case["arguments"]).iter().map(text).collect::<Vec<_>>())
+    });
     let mut checks = Checks::default();
     for (case, answer) in items(&list).iter().zip(answers) {
         let wrong = wrong(answer, text(&case["says"]));

@@ -23,16 +23,18 @@ const ASKING: [&str; 4] = ["--is-upgrade", "--dry-run=server", "--disable-openap
 pub(super) fn check(helm: &Helm, reference: &Reference, renderings: &[Rendering]) -> Result<Checks> {
     let mut checks = Checks::default();
     for rendering in renderings.iter().filter(|rendering| UPGRADED.contains(&&*rendering.case.name)) {
-        let there = &rendering.objects;
-        // Helm wants to know the kinds of all objects, also of the Job that only an upgrade has.
-        let others = [("v1", "Namespace"), ("batch/v1", "Job")];
+        // Helm wants to know the kinds of all objects, also of those that only a rendering with `lookup` has.
+        let others = [("v1", "Secret"), ("batch/v1", "Job")];
         let others =
             others.map(|(group, kind)| json!({"apiVersion": group, "kind": kind, "metadata": {"name": NAMESPACE}}));
-        let server = lookup::serve([there.as_slice(), &others].concat())?;
-        let upgraded = |further: &[&str]| {
+        let render = |existing: &[Value], further: &[&str]| {
+            let server = lookup::serve([existing, &others[..]].concat())?;
             let arguments = [&ASKING, &[server.as_str()][..], further].concat();
             manifest::read(&rendering.case.text(helm, &rendering.case.values, &arguments)?)
         };
+        let installed = render(&rendering.objects, &[])?;
+        let there = installed.as_slice();
+        let upgraded = |further: &[&str]| render(there, further);
         let name = &rendering.case.name;
         compare(name, there, &upgraded(&[])?, &mut checks);
         let nodes = of_kind(there, "StatefulSet").find_map(|set| set["spec"]["replicas"].as_u64()).unwrap_or_default();

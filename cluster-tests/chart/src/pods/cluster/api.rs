@@ -1,4 +1,4 @@
-//! The API server, as far as nodes and Helm's `lookup` use it: objects are read, and changed by merge patches, over TLS
+//! The API server, as far as nodes and Helm's `lookup` use it: objects are read, created and patched, over TLS
 //! and with the rights that the chart gives.
 
 use std::{
@@ -120,6 +120,13 @@ fn respond(store: &Store, request: &Request) -> Result<Value, u16> {
         "patch" if request.kind.starts_with("application/merge-patch+json") => {
             let patch = serde_json::from_slice(&request.body).map_err(|_| 400_u16)?;
             store.patch(kind, namespace, name, &patch)
+        }
+        "patch" if request.kind.starts_with("application/apply-patch+yaml") => {
+            if !rights::allow(store, &request.token, "create", namespace, plural, name) {
+                return Err(403);
+            }
+            store.put(serde_json::from_slice(&request.body).map_err(|_| 400_u16)?);
+            store.find(kind, namespace, name).ok_or(400)
         }
         "patch" => Err(415),
         _ => Err(405),

@@ -1,4 +1,4 @@
-//! Helm's hooks: pods and Jobs that run to their end at one moment of an installation.
+//! The hooks of Helm and Argo CD: pods and Jobs that run to their end at one moment of an installation.
 
 use std::{
     fs, thread,
@@ -13,10 +13,15 @@ use super::{Cluster, POLL};
 /// How long a hook may take that does not say so.
 const PATIENCE: Duration = Duration::from_secs(120);
 
+/// The comma-separated moments at which an object is a hook; empty for other objects.
+pub(super) fn moments(object: &Value) -> &str {
+    let annotations = &object["metadata"]["annotations"];
+    annotations["helm.sh/hook"].as_str().or_else(|| annotations["argocd.argoproj.io/hook"].as_str()).unwrap_or_default()
+}
+
 /// Whether an object is a hook for that moment.
 pub(super) fn is_for(hook: &Value, moment: &str) -> bool {
-    let moments = hook["metadata"]["annotations"]["helm.sh/hook"].as_str().unwrap_or_default();
-    moments.split(',').any(|each| each.trim() == moment)
+    moments(hook).split(',').any(|each| each.trim() == moment)
 }
 
 impl Cluster {

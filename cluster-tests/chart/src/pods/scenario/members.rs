@@ -52,6 +52,17 @@ pub(super) fn scale(stage: &mut Stage) -> Result<()> {
     stage.finish()
 }
 
+/// Removes a majority of the nodes, with a chart that is rendered without `lookup`.
+pub(super) fn scale_by_sync(stage: &mut Stage) -> Result<()> {
+    stage.cluster.sync(&[])?;
+    stage.settle(3, PATIENCE)?;
+    stage.start_load()?;
+    stage.begin("1 replica", None)?;
+    stage.cluster.sync(&["--set", "replicas=1"])?;
+    stage.settle(1, PATIENCE)?;
+    stage.finish()
+}
+
 /// Takes pods away as `kubectl scale` does, without Helm: one that leaves in order, and one that is cut off and cannot.
 pub(super) fn scale_by_hand(stage: &mut Stage) -> Result<()> {
     stage.install(&["--set", "replicas=5,removeAfterSeconds=10"])?;

@@ -37,14 +37,21 @@ pub(super) fn from_old(stage: &mut Stage) -> Result<()> {
     stage.finish()
 }
 
-/// Changes a setting that only a restart brings into force.
+/// Changes a setting that only a restart brings into force, with a chart that is rendered without `lookup`.
 pub(super) fn settings(stage: &mut Stage) -> Result<()> {
-    stage.install(&[])?;
+    let secrets = |stage: &Stage| {
+        ["admin", "peer-tls"].map(|name| {
+            let secret = stage.cluster.object("Secret", &format!("{}-{name}", stage.cluster.name()));
+            secret.map(|secret| secret["data"].clone())
+        })
+    };
+    stage.cluster.sync(&[])?;
     stage.settle(3, PATIENCE)?;
     stage.start_load()?;
     stage.begin("changed settings", HAND_OVER)?;
-    let before = addresses(stage);
-    stage.install(&["--set", "podAnnotations.changed=yes"])?;
+    let (before, generated) = (addresses(stage), secrets(stage));
+    stage.cluster.sync(&["--set", "podAnnotations.changed=yes"])?;
+    ensure!(secrets(stage) == generated, "the second sync changed the password or the certificates");
     all_replaced(stage, &before)?;
     stage.finish()
 }

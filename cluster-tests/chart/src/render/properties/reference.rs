@@ -6,9 +6,8 @@ use anyhow::{Context, Result, ensure};
 
 /// The folder of the reference.
 const PAGES: &str = "docs/reference";
-/// Variables that stand in no table: the name of the file of settings, and what `quorate helm-test` asks, which only the
-/// chart runs.
-const OTHERS: [&str; 2] = ["QUORATE_CONFIG", "QUORATE_TEST_AMQP"];
+/// Variables that are in no table: the name of the configuration file, and those of commands that only the chart runs.
+const OTHERS: [&str; 3] = ["QUORATE_CONFIG", "QUORATE_SCALE_DOWN_STATEFUL_SET", "QUORATE_TEST_AMQP"];
 
 /// Names from the tables of the reference.
 #[derive(Clone, Debug, Default)]

@@ -14,10 +14,15 @@ use crate::manifest::{entries, items, object, of_kind, text, title};
 const OF_CERTIFICATES: [&str; 3] = ["tls.crt", "tls.key", "ca.crt"];
 
 pub(super) fn check(rendering: &Rendering, found: &mut Found<'_>) {
-    let mut refers = References { objects: &rendering.objects, users: BTreeSet::new(), found };
+    // A Job creates the Secrets whose manifests are among its arguments.
+    let all = pods(&rendering.objects);
+    let arguments = all.iter().flat_map(Pod::containers).flat_map(|container| items(&container["args"]));
+    let created = arguments.filter_map(|argument| serde_json::from_str::<Value>(text(argument)).ok());
+    let objects: Vec<Value> = rendering.objects.iter().cloned().chain(created).collect();
+    let mut refers = References { objects: &objects, users: BTreeSet::new(), found };
     collect_texts(&rendering.case.values, &mut refers.users);
-    for pod in pods(&rendering.objects) {
-        refers.check_pod(&pod);
+    for pod in &all {
+        refers.check_pod(pod);
     }
     for binding in of_kind(&rendering.objects, "RoleBinding") {
         let title = title(binding);

@@ -52,7 +52,10 @@ fn check_settings(title: &str, file: &Value, config: &Value, found: &mut Found<'
             let there = &file[section][key];
             let holds = match wanted.as_bool() {
                 Some(is_on) => *there == json!(if is_on { "on" } else { "off" }),
-                None => there == wanted,
+                // The chart turns the unit Mi into MiB.
+                None => {
+                    there == wanted || text(there).strip_suffix("iB").is_some_and(|size| *wanted == format!("{size}i"))
+                }
             };
             found.expect(holds, || format!("{title}: {section}.{key} is {there} in place of {wanted}"));
         }
