@@ -49,7 +49,11 @@ pub(crate) use self::shared::{Context, OUTPUT_HIGH, Shared};
 use crate::{
     Secured, metrics,
     security::Certified,
-    services::{Mailbox, Services, Turnover, mailbox::Mail},
+    services::{
+        Mailbox, Services, Turnover,
+        activities::{QueueKind, Source},
+        mailbox::Mail,
+    },
     statistics::{Count, MessageSizes},
     turn::Turn,
 };
@@ -214,7 +218,7 @@ impl ConnectionHandler {
 
     /// Adds what the channels have done to their own counts and to those of the node.
     fn report(&mut self) {
-        let Shared { tally, services, vhost, id, touched, .. } = &mut self.shared;
+        let Shared { tally, services, vhost, id, touched, client, .. } = &mut self.shared;
         if tally.doings.is_empty() {
             return;
         }
@@ -228,8 +232,9 @@ impl ConnectionHandler {
                 }
             }
         }
-        let is_quorum = |queue| services.backend().is_quorum(queue);
-        services.activities().add(id.serial, vhost, &tally.doings, &tally.sizes, is_quorum);
+        let source = Source { serial: id.serial, vhost, is_stream_protocol: client.is_stream_protocol() };
+        let kind = |queue| QueueKind::of(&services.backend().metadata.read(), queue);
+        services.activities().add(source, &tally.doings, &tally.sizes, kind);
         tally.doings.clear();
         tally.sizes = MessageSizes::default();
     }

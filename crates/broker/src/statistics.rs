@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use types::{QueueId, ShortStr};
 
-pub use self::totals::{MessageSizes, Totals};
+pub use self::totals::{MessageSizes, ProtocolTotals, Totals};
 
 /// What is counted. Each is a field of `message_stats`, or of Prometheus' metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -89,9 +89,14 @@ impl Broker {
         self.services.admit_checked(name, stored.as_ref(), peer, verdict).map_err(LoginRefused)
     }
 
-    /// Returns how many logins there were with each protocol since the node has started.
+    /// Returns how many logins there were over AMQP and over HTTP since the node has started.
     pub fn login_counts(&self) -> [(LoginProtocol, LoginCounts); 2] {
         self.services.attempts().by_protocol()
+    }
+
+    /// Returns how many logins there were over the stream protocol since the node has started.
+    pub fn stream_login_counts(&self) -> LoginCounts {
+        self.services.attempts().of_streams()
     }
 
     /// Returns how many logins there were from each source, as far as it is remembered.

@@ -198,7 +198,7 @@ impl Shared {
             Ok(user) => {
                 self.authorize_by_backend(&user.name);
                 self.tell_login(&user.name, &self.mechanism, None);
-                self.services.attempts().note(LoginProtocol::Amqp, self.peer.ip(), &user.name, true);
+                self.services.attempts().note(self.login_protocol(), self.peer.ip(), &user.name, true);
                 metrics::logged_in();
                 audit::logged_in(&Who::amqp(user.name.as_bytes(), self.peer), &self.mechanism.to_string_lossy());
                 self.user = Some(user);
@@ -224,10 +224,14 @@ impl Shared {
         }
     }
 
+    fn login_protocol(&self) -> LoginProtocol {
+        if self.client.is_stream_protocol() { LoginProtocol::Stream } else { LoginProtocol::Amqp }
+    }
+
     fn note_refused(&mut self, claimed: &ShortStr, why: &str) {
         self.login = None;
         self.tell_login(claimed, &self.mechanism, Some(why));
-        self.services.attempts().note(LoginProtocol::Amqp, self.peer.ip(), claimed, false);
+        self.services.attempts().note(self.login_protocol(), self.peer.ip(), claimed, false);
         audit::login_refused(&Who::amqp(claimed.as_bytes(), self.peer), &self.mechanism.to_string_lossy(), why);
         metrics::login_refused();
         self.log_refused(claimed, why);

@@ -106,6 +106,10 @@ impl Client {
         self.protocol.get().unwrap_or(&PROTOCOL)
     }
 
+    pub(crate) fn is_stream_protocol(&self) -> bool {
+        self.protocol() == "stream"
+    }
+
     /// Returns the node that has the connection.
     pub fn node(&self) -> NodeId {
         self.id.node

@@ -7,14 +7,14 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
-use metadata::Machine;
+use metadata::{Machine, QueueType};
 use parking_lot::Mutex;
 use types::{QueueId, ShortStr};
 
 use crate::{
     metrics::{Doing, With},
     reply_to,
-    statistics::{Activity, Churn, MessageSizes, Report, Totals},
+    statistics::{Activity, Churn, MessageSizes, ProtocolTotals, Report, Totals},
 };
 
 /// Connections that add their counts at the same time seldom wait for each other.
@@ -31,28 +31,64 @@ pub(crate) struct Activities {
     queues_declared: AtomicU64,
     queues_created: AtomicU64,
     queues_deleted: AtomicU64,
-    /// Consumers that there are.
+    /// Consumers of AMQP clients.
     consumers: AtomicU64,
     /// Open channels on which a client has published.
     publishers: AtomicU64,
+    stream_consumers: AtomicU64,
+    stream_publishers: AtomicU64,
 }
 
 /// What some of the connections have done.
 #[derive(Debug, Default)]
 struct Shard {
-    total: Activity,
+    amqp: OfProtocol,
+    stream: OfProtocol,
     /// What was done with queues that are declared as `quorum`.
     quorum: Activity,
-    sizes: MessageSizes,
+    streams_over_amqp: Activity,
     vhosts: HashMap<ShortStr, InVhost>,
     queues: HashMap<QueueId, WithQueue>,
 }
 
 #[derive(Debug, Default)]
+struct OfProtocol {
+    total: Activity,
+    sizes: MessageSizes,
+}
+
+#[derive(Debug, Default)]
 struct WithQueue {
     counts: Activity,
-    /// Whether the queue is declared as `quorum`.
-    is_quorum: bool,
+    kind: QueueKind,
+}
+
+/// The type under which a queue's deliveries are counted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum QueueKind {
+    #[default]
+    Classic,
+    Quorum,
+    Stream,
+}
+
+impl QueueKind {
+    /// Returns the type of a queue. One that was deleted counts as classic.
+    pub(crate) fn of(machine: &Machine, queue: QueueId) -> Self {
+        match machine.queue_by_id(queue) {
+            Some(queue) if queue.is_stream() => QueueKind::Stream,
+            Some(queue) if queue.declared_type == QueueType::Quorum => QueueKind::Quorum,
+            Some(_) | None => QueueKind::Classic,
+        }
+    }
+}
+
+/// The connection whose counts are added.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Source<'a> {
+    pub(crate) serial: u64,
+    pub(crate) vhost: &'a ShortStr,
+    pub(crate) is_stream_protocol: bool,
 }
 
 #[derive(Debug, Default)]
@@ -82,25 +118,26 @@ pub(crate) enum Turnover {
 
 impl Activities {
     /// Adds what a connection has done in its vhost, and how large the messages were that it published. Asks
-    /// `is_quorum` of each queue once.
+    /// `kind` of each queue once.
     pub(crate) fn add(
         &self,
-        serial: u64,
-        vhost: &ShortStr,
+        source: Source<'_>,
         doings: &[Doing],
         sizes: &MessageSizes,
-        is_quorum: impl Fn(QueueId) -> bool,
+        kind: impl Fn(QueueId) -> QueueKind,
     ) {
+        let Source { serial, vhost, is_stream_protocol } = source;
         let shard = &self.shards[usize::try_from(serial).unwrap_or(usize::MAX) % SHARDS];
-        let mut shard = meet(shard, doings, is_quorum);
-        shard.sizes.merge(sizes);
-        let Shard { total, quorum, vhosts, queues, .. } = &mut *shard;
+        let mut shard = meet(shard, doings, kind);
+        let Shard { amqp, stream, quorum, streams_over_amqp, vhosts, queues } = &mut *shard;
+        let protocol = if is_stream_protocol { stream } else { amqp };
+        protocol.sizes.merge(sizes);
         let in_vhost = match vhosts.get_mut(vhost) {
             Some(there) => there,
             None => vhosts.entry(vhost.compact()).or_default(),
         };
         for doing in doings {
-            total.merge(&doing.counts);
+            protocol.total.merge(&doing.counts);
             in_vhost.total.merge(&doing.counts);
             match &doing.with {
                 With::Exchange(name) => match in_vhost.exchanges.get_mut(name) {
@@ -111,8 +148,10 @@ impl Activities {
                 With::Queue(queue) if !reply_to::is_reply_queue(*queue) => {
                     let there = queues.entry(*queue).or_default();
                     there.counts.merge(&doing.counts);
-                    if there.is_quorum {
-                        quorum.merge(&doing.counts);
+                    match there.kind {
+                        QueueKind::Quorum => quorum.merge(&doing.counts),
+                        QueueKind::Stream if !is_stream_protocol => streams_over_amqp.merge(&doing.counts),
+                        QueueKind::Stream | QueueKind::Classic => {}
                     }
                 }
                 With::Queue(_) | With::Nothing => {}
@@ -154,20 +193,52 @@ impl Activities {
         self.publishers.fetch_sub(1, Ordering::Relaxed);
     }
 
+    /// Counts a new subscription of the stream protocol.
+    pub(crate) fn stream_consumer_added(&self) {
+        self.stream_consumers.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts the end of such a subscription.
+    pub(crate) fn stream_consumer_removed(&self) {
+        self.stream_consumers.fetch_sub(1, Ordering::Relaxed);
+    }
+
+    /// Counts a new publisher of the stream protocol.
+    pub(crate) fn stream_publisher_added(&self) {
+        self.stream_publishers.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts the end of such a publisher.
+    pub(crate) fn stream_publisher_removed(&self) {
+        self.stream_publishers.fetch_sub(1, Ordering::Relaxed);
+    }
+
     /// Returns how many consumers there are.
     pub(crate) fn consumers(&self) -> u64 {
-        self.consumers.load(Ordering::Relaxed)
+        self.consumers.load(Ordering::Relaxed) + self.stream_consumers.load(Ordering::Relaxed)
     }
 
     /// Returns what was counted of the node as a whole.
     pub(crate) fn totals(&self) -> Totals {
-        let publishers = self.publishers.load(Ordering::Relaxed);
-        let mut totals = Totals { churn: self.churn(), publishers, ..Totals::default() };
+        let clients = |publishers: &AtomicU64, consumers: &AtomicU64| ProtocolTotals {
+            publishers: publishers.load(Ordering::Relaxed),
+            consumers: consumers.load(Ordering::Relaxed),
+            ..ProtocolTotals::default()
+        };
+        let amqp = clients(&self.publishers, &self.consumers);
+        let stream = clients(&self.stream_publishers, &self.stream_consumers);
+        let publishers = amqp.publishers + stream.publishers;
+        let mut totals = Totals { churn: self.churn(), publishers, amqp, stream, ..Totals::default() };
         for shard in &self.shards {
             let shard = shard.lock();
-            totals.all.merge(&shard.total);
+            for (sum, part) in [(&mut totals.amqp, &shard.amqp), (&mut totals.stream, &shard.stream)] {
+                sum.activity.merge(&part.total);
+                sum.sizes.merge(&part.sizes);
+                totals.all.merge(&part.total);
+                totals.sizes.merge(&part.sizes);
+            }
             totals.quorum.merge(&shard.quorum);
-            totals.sizes.merge(&shard.sizes);
+            totals.streams_over_amqp.merge(&shard.streams_over_amqp);
         }
         totals
     }
@@ -177,8 +248,9 @@ impl Activities {
         let mut report = Report { churn: self.churn(), ..Report::default() };
         for shard in &self.shards {
             let mut shard = shard.lock();
-            let Shard { total, vhosts, queues, .. } = &mut *shard;
-            report.total.merge(total);
+            let Shard { amqp, stream, vhosts, queues, .. } = &mut *shard;
+            report.total.merge(&amqp.total);
+            report.total.merge(&stream.total);
             vhosts.retain(|vhost, _| machine.vhost(vhost.as_bytes()).is_some());
             queues.retain(|queue, _| machine.queue_by_id(*queue).is_some());
             for (vhost, in_vhost) in vhosts {
@@ -216,7 +288,7 @@ impl Activities {
 fn meet<'a>(
     shard: &'a Mutex<Shard>,
     doings: &[Doing],
-    is_quorum: impl Fn(QueueId) -> bool,
+    kind: impl Fn(QueueId) -> QueueKind,
 ) -> parking_lot::MutexGuard<'a, Shard> {
     let guard = shard.lock();
     let is_new = |queue: &QueueId| !reply_to::is_reply_queue(*queue) && !guard.queues.contains_key(queue);
@@ -229,10 +301,39 @@ fn meet<'a>(
         return guard;
     }
     drop(guard);
-    let known: Vec<_> = new.into_iter().map(|queue| (queue, is_quorum(queue))).collect();
+    let known: Vec<_> = new.into_iter().map(|queue| (queue, kind(queue))).collect();
     let mut guard = shard.lock();
-    for (queue, is_quorum) in known {
-        guard.queues.entry(queue).or_default().is_quorum = is_quorum;
+    for (queue, kind) in known {
+        guard.queues.entry(queue).or_default().kind = kind;
     }
     guard
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::statistics::Count;
+
+    #[test]
+    fn deliveries_are_counted_by_protocol_and_by_queue_type() {
+        let (activities, vhost) = (Activities::default(), ShortStr::from_static("/"));
+        for (queue, kind, is_stream_protocol, messages) in [
+            (1, QueueKind::Classic, false, 1),
+            (2, QueueKind::Quorum, false, 2),
+            (3, QueueKind::Stream, false, 4),
+            (3, QueueKind::Stream, true, 8),
+        ] {
+            let mut counts = Activity::default();
+            counts.add(Count::Deliver, messages);
+            let doing = Doing { channel: 0, with: With::Queue(QueueId(queue)), counts };
+            let source = Source { serial: messages, vhost: &vhost, is_stream_protocol };
+            activities.add(source, &[doing], &MessageSizes::default(), |_| kind);
+        }
+        activities.consumer_added();
+        activities.stream_consumer_added();
+        let Totals { all, amqp, stream, quorum, streams_over_amqp, .. } = activities.totals();
+        let delivered = [all, amqp.activity, stream.activity, quorum, streams_over_amqp].map(|done| done.deliver_get());
+        assert_eq!(delivered, [15, 7, 8, 2, 4]);
+        assert_eq!((amqp.consumers, stream.consumers, activities.consumers()), (1, 1, 2));
+    }
 }

@@ -15,6 +15,8 @@ pub enum LoginProtocol {
     Amqp,
     /// The HTTP API, where each request is a login.
     Http,
+    /// The stream protocol.
+    Stream,
 }
 
 /// Who tries to log in, and from where.
@@ -45,6 +47,7 @@ pub(crate) struct Attempts(Mutex<State>);
 struct State {
     amqp: LoginCounts,
     http: LoginCounts,
+    stream: LoginCounts,
     /// Each with the number of the login that was its last.
     sources: HashMap<LoginSource, (LoginCounts, u64)>,
     last: u64,
@@ -69,6 +72,7 @@ impl Attempts {
         match protocol {
             LoginProtocol::Amqp => state.amqp.add(is_success),
             LoginProtocol::Http => state.http.add(is_success),
+            LoginProtocol::Stream => state.stream.add(is_success),
         }
         if state.sources.len() >= SOURCES_MAX && !state.sources.contains_key(&source) {
             let oldest = state.sources.iter().min_by_key(|(_, (_, last))| *last).map(|(source, _)| source.clone());
@@ -80,10 +84,15 @@ impl Attempts {
         counted.1 = last;
     }
 
-    /// Returns how many logins there were with each protocol.
+    /// Returns how many logins there were over AMQP and over HTTP.
     pub(crate) fn by_protocol(&self) -> [(LoginProtocol, LoginCounts); 2] {
         let state = self.0.lock();
         [(LoginProtocol::Amqp, state.amqp), (LoginProtocol::Http, state.http)]
+    }
+
+    /// Returns how many logins there were over the stream protocol.
+    pub(crate) fn of_streams(&self) -> LoginCounts {
+        self.0.lock().stream
     }
 
     /// Returns how many logins there were from each source.
@@ -113,7 +122,9 @@ mod tests {
         attempts.note(LoginProtocol::Amqp, HOME, &user("ann"), true);
         attempts.note(LoginProtocol::Http, HOME, &user("ann"), false);
         attempts.note(LoginProtocol::Http, HOME, &user("bob"), true);
+        attempts.note(LoginProtocol::Stream, HOME, &user("bob"), false);
         let counts = |succeeded, failed| LoginCounts { succeeded, failed };
+        assert_eq!(attempts.of_streams(), counts(0, 1));
         assert_eq!(attempts.by_protocol(), [(LoginProtocol::Amqp, counts(1, 0)), (LoginProtocol::Http, counts(1, 1))]);
         let source = LoginSource { protocol: LoginProtocol::Http, address: HOME, user: user("ann") };
         assert!(attempts.by_source().contains(&(source, counts(0, 1))));

@@ -10,12 +10,32 @@ pub struct Totals {
     pub all: Activity,
     /// What of it was done with queues that are declared as `quorum`. Deliveries and acks count here.
     pub quorum: Activity,
+    /// The deliveries and acks of streams that are read over AMQP.
+    pub streams_over_amqp: Activity,
     /// How large the messages were that clients published.
     pub sizes: MessageSizes,
     /// How often connections, channels and queues came and went.
     pub churn: Churn,
-    /// Open channels on which a client has published.
+    /// Open channels on which a client has published, and publishers of the stream protocol.
     pub publishers: u64,
+    /// The share of AMQP clients.
+    pub amqp: ProtocolTotals,
+    /// The share of stream protocol clients.
+    pub stream: ProtocolTotals,
+}
+
+/// The totals of the clients of one protocol.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ProtocolTotals {
+    /// Everything that they have done.
+    pub activity: Activity,
+    /// The sizes of the messages that they published.
+    pub sizes: MessageSizes,
+    /// Their open publishers.
+    pub publishers: u64,
+    /// Their consumers.
+    pub consumers: u64,
 }
 
 /// How many messages there were of each size, and how large they were together.

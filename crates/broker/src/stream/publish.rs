@@ -126,7 +126,7 @@ impl StreamSession {
         let (number, line) = (self.watch(&stream), Arc::clone(&self.line));
         self.publishers
             .insert(id, Publisher { number, stream: stream.clone(), mark, in_flight: 0, draft: Draft::default() });
-        cx.shared.services.activities().publisher_added();
+        cx.shared.services.activities().stream_publisher_added();
         let declare = async move {
             // Metadata has a new stream before its group has.
             Arc::clone(&line).ask(stream.group, Command::Inspect { queue: stream.id }).await?;
@@ -181,7 +181,7 @@ impl StreamSession {
     pub(super) fn remove_publisher(&mut self, id: u8) -> Option<()> {
         let Publisher { number, stream, .. } = self.publishers.remove(&id)?;
         self.unwatch(number, &stream);
-        self.line.services.activities().publisher_removed();
+        self.line.services.activities().stream_publisher_removed();
         Some(())
     }
 

@@ -69,7 +69,7 @@ impl StreamSession {
         });
         self.subscriptions.insert(id, subscription);
         metrics::consumer_added();
-        cx.shared.services.activities().consumer_added();
+        cx.shared.services.activities().stream_consumer_added();
         Ok(())
     }
 
@@ -91,7 +91,7 @@ impl StreamSession {
         self.unwatch(number, &stream);
         self.line.tell(stream.group, Command::Detach { queue: stream.id, number });
         metrics::consumer_removed();
-        self.line.services.activities().consumer_removed();
+        self.line.services.activities().stream_consumer_removed();
         Some(())
     }
 
