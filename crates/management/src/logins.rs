@@ -11,7 +11,9 @@ use crate::LoginsOf;
 pub(crate) fn answer(broker: &Broker, what: LoginsOf) -> Value {
     match what {
         LoginsOf::Protocols => {
-            broker.login_counts().map(|(protocol, counts)| counted(protocol, counts)).to_vec().into()
+            let streams = Some(broker.stream_login_counts()).filter(|counts| *counts != LoginCounts::default());
+            let all = broker.login_counts().into_iter().chain(streams.map(|counts| (LoginProtocol::Stream, counts)));
+            all.map(|(protocol, counts)| counted(protocol, counts)).collect()
         }
         LoginsOf::Sources => {
             let sources = broker.login_counts_by_source().into_iter().map(|(source, counts)| {
@@ -34,6 +36,7 @@ fn counted(protocol: LoginProtocol, LoginCounts { succeeded, failed }: LoginCoun
     let protocol = match protocol {
         LoginProtocol::Amqp => "amqp091",
         LoginProtocol::Http => "http",
+        LoginProtocol::Stream => "stream",
     };
     json!({
         "protocol": protocol, "auth_attempts": succeeded + failed, "auth_attempts_failed": failed,

@@ -223,6 +223,10 @@ impl View for Node {
         self.replication.queue_stats(group, queue)
     }
 
+    fn queue_memory(&self, group: GroupId, queue: QueueId) -> Option<u64> {
+        self.replication.queue_memory(group, queue)
+    }
+
     fn node_id(&self) -> u64 {
         self.replication.node().0
     }

@@ -6,9 +6,10 @@
 pub(crate) mod depths;
 mod family;
 mod figures;
+pub(crate) mod memory;
 mod objects;
 pub(crate) mod pages;
-mod recorded;
+pub(crate) mod recorded;
 mod summary;
 pub(crate) mod tables;
 mod text;

@@ -120,12 +120,13 @@ impl Server {
     }
 
     /// Serves all routes from now on. A client that sends `token` as bearer token has administrator rights; the token
-    /// is for those who can read the node's data directory. A second call changes nothing.
+    /// is for those who can read the node's data directory. A second call changes nothing. The tasks of the
+    /// caller's runtime are reported as the node's.
     pub fn open(&self, view: Arc<dyn View>, broker: Arc<Broker>, token: String) {
         telemetry::task::spawn(TaskKind::Background, "end of a drain", view.end_drain());
-        let counting = Arc::clone(&self.statistics).run(Arc::clone(&view), Arc::clone(&broker));
-        telemetry::task::spawn(TaskKind::Background, "statistics", counting);
-        self.entrance.open(routes::router(self.app(view, broker, token)));
+        let app = self.app(view, broker, token);
+        telemetry::task::spawn(TaskKind::Background, "statistics", Arc::clone(&self.statistics).run(app.clone()));
+        self.entrance.open(routes::router(app));
     }
 
     /// Returns what the handlers have access to.

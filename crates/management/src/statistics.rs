@@ -4,6 +4,7 @@
 //! what is here, however many queues there are.
 
 mod news;
+mod partitions;
 mod ranges;
 mod sampler;
 mod series;
@@ -11,6 +12,8 @@ mod show;
 mod sources;
 mod state;
 mod tracked;
+mod usage;
+mod utilisation;
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -18,20 +21,23 @@ use std::{
 };
 
 use broker::Fullness;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use serde_json::{Map, Value, json};
 use types::{GroupId, QueueId};
 
 pub(crate) use self::{
     news::Levels,
     ranges::Ranges,
+    sampler::EMPTY_QUEUE_BYTES,
     show::{counter, details, message_stats},
+    usage::MEMORY_FIELD,
 };
 use self::{
     show::{CHURN, CLUSTER, EXCHANGE, NODE, QUEUE, VHOST},
     state::State,
+    usage::Meter,
 };
-use crate::prometheus::depths::Depth;
+use crate::prometheus::{depths::Depth, memory::QueueMemory};
 
 /// How long it is from one count to the next. Unit: seconds.
 pub(crate) const TICK_S: u64 = 5;
@@ -40,6 +46,7 @@ pub(crate) const TICK_S: u64 = 5;
 #[derive(Debug)]
 pub struct Statistics {
     state: RwLock<State>,
+    meter: Mutex<Meter>,
     /// The version of RabbitMQ whose API this is: tools choose by it what they ask.
     rabbitmq_version: String,
     /// The mechanisms by which AMQP clients may log in.
@@ -57,7 +64,7 @@ impl Statistics {
 
     /// As [`Statistics::new`], for a node that names this version of RabbitMQ, and these mechanisms for AMQP clients.
     pub fn announcing(rabbitmq_version: String, mechanisms: Vec<String>) -> Arc<Self> {
-        Arc::new(Statistics { state: RwLock::default(), rabbitmq_version, mechanisms })
+        Arc::new(Statistics { state: RwLock::default(), meter: Mutex::default(), rabbitmq_version, mechanisms })
     }
 
     /// Returns the version of RabbitMQ whose API this is.
@@ -93,6 +100,25 @@ impl Statistics {
     /// Returns how full a queue was at the last count; `None`: it is idle and empty since this node started.
     pub(crate) fn levels_of_queue(&self, queue: QueueId) -> Option<Levels> {
         self.state.read().queues.get(&queue).map(|entry| entry.levels)
+    }
+
+    /// Returns the fraction of the last minute in which a queue's consumers could take a new message at once. The present,
+    /// given by `consumers` and the `waiting` messages, counts as the newest sample.
+    pub(crate) fn utilisation_of_queue(&self, queue: QueueId, consumers: u32, waiting: u64) -> f64 {
+        let mut samples = self.state.read().queues.get(&queue).map(|entry| entry.utilisation).unwrap_or_default();
+        samples.sample(consumers, waiting);
+        samples.fraction()
+    }
+
+    /// Returns the memory of this node's replicas; `None` until it was measured.
+    pub(crate) fn queue_memory(&self) -> Option<QueueMemory> {
+        self.state.read().own_depths.as_ref().map(|depths| depths.memory)
+    }
+
+    /// Adds the sampled fields to this node's own document.
+    pub(crate) fn complete(&self, mut document: Value) -> Value {
+        self.state.read().add_sampled(&mut document);
+        document
     }
 
     /// Returns figures by which lists of queues are ordered: for each queue that is not idle and empty since this node

@@ -8,11 +8,12 @@ use std::{
     pin::Pin,
 };
 
+use metadata::Machine;
 use queue::QueueStats;
 use replication::{CriticalGroup, LogFigures, ResourceLimits};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use types::{GroupId, QueueId};
+use types::{GroupId, QueueId, ShortStr};
 
 use crate::{ClientsAnswer, ClientsQuestion};
 
@@ -56,6 +57,11 @@ pub trait View: Send + Sync + 'static {
 
     /// Returns a queue's figures from this node's replica; `None` when the node has no replica of it.
     fn queue_stats(&self, group: GroupId, queue: QueueId) -> Option<QueueStats>;
+
+    /// Returns the memory of this node's replica of a queue; `None` when it has none. Unit: bytes.
+    fn queue_memory(&self, _group: GroupId, _queue: QueueId) -> Option<u64> {
+        None
+    }
 
     /// Returns the id of the node that answers.
     fn node_id(&self) -> u64 {
@@ -355,6 +361,16 @@ pub struct LostMajorityView {
     pub missing: Vec<String>,
     /// What is refused until these nodes are back, in words.
     pub refused: String,
+}
+
+impl LostMajorityView {
+    /// Returns the virtual hosts that have a queue without a majority, or all if the metadata has none.
+    pub(crate) fn vhosts<'a>(&self, machine: &'a Machine) -> BTreeSet<&'a ShortStr> {
+        if self.groups.contains(&GroupId::META.0) {
+            return machine.vhosts().map(|vhost| &vhost.name).collect();
+        }
+        machine.queues().filter(|queue| self.groups.contains(&queue.group.0)).map(|queue| &queue.vhost).collect()
+    }
 }
 
 /// One member of the cluster.

@@ -1,6 +1,6 @@
 //! Reads the resource usage of this process from `/proc`.
 
-use std::fs;
+use std::{collections::BTreeMap, ffi::OsString, fs};
 
 /// The unit of `/proc/self/status` and `/proc/meminfo`. Unit: bytes.
 const KIB: u64 = 1024;
@@ -34,8 +34,6 @@ impl Process {
     /// Reads the current values.
     pub fn read() -> Self {
         let (limits, io, status) = (own_file("limits"), own_file("io"), own_file("status"));
-        let voluntary = number(&status, "voluntary_ctxt_switches:");
-        let involuntary = number(&status, "nonvoluntary_ctxt_switches:");
         Process {
             open_files: open_files(),
             open_files_max: number(&limits, "Max open files"),
@@ -44,9 +42,36 @@ impl Process {
             read_bytes: number(&io, "read_bytes:"),
             written_bytes: number(&io, "write_bytes:"),
             mapped_files: number(&status, "RssFile:").map(|kib| kib * KIB),
-            context_switches: voluntary.zip(involuntary).map(|(one, other)| one + other),
+            context_switches: context_switches(&status),
             cpu_seconds: cpu_seconds(&own_file("stat")),
         }
+    }
+}
+
+/// Counts the context switches of all threads of this process. The system reports them only for running threads.
+#[derive(Debug, Default)]
+pub struct ContextSwitches {
+    /// The count of each thread at the last reading, by thread id.
+    threads: BTreeMap<OsString, u64>,
+    total: u64,
+}
+
+impl ContextSwitches {
+    /// Returns the total. A thread that has ended counts as it was last read.
+    pub fn read(&mut self) -> u64 {
+        let threads = fs::read_dir("/proc/self/task").into_iter().flatten().flatten().filter_map(|thread| {
+            let status = fs::read_to_string(thread.path().join("status")).ok()?;
+            Some((thread.file_name(), context_switches(&status)?))
+        });
+        self.update(threads.collect())
+    }
+
+    fn update(&mut self, threads: BTreeMap<OsString, u64>) -> u64 {
+        for (thread, count) in &threads {
+            self.total += count.saturating_sub(self.threads.get(thread).copied().unwrap_or(0));
+        }
+        self.threads = threads;
+        self.total
     }
 }
 
@@ -75,6 +100,11 @@ fn open_files() -> Option<u64> {
     fs::read_dir("/proc/self/fd").ok().and_then(|all| u64::try_from(all.count().saturating_sub(1)).ok())
 }
 
+/// Returns the voluntary and involuntary context switches in a thread's `status` file.
+fn context_switches(status: &str) -> Option<u64> {
+    Some(number(status, "voluntary_ctxt_switches:")? + number(status, "nonvoluntary_ctxt_switches:")?)
+}
+
 /// Returns the first number on the line that starts with `name`.
 fn number(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?.parse().ok()
@@ -98,6 +128,13 @@ mod tests {
         let process = Process::read();
         assert!(process.open_files.unwrap() > 0 && process.open_files < process.open_files_max);
         assert!(process.mapped_files.unwrap() > 0);
+    }
+
+    #[test]
+    fn the_context_switches_of_a_thread_remain_when_it_ends() {
+        let mut switches = ContextSwitches::default();
+        assert_eq!(switches.update(BTreeMap::from([("1".into(), 5), ("2".into(), 7)])), 12);
+        assert_eq!(switches.update(BTreeMap::from([("1".into(), 6), ("3".into(), 2)])), 15);
     }
 
     #[test]

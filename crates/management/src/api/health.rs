@@ -4,17 +4,14 @@
 
 mod alarms;
 mod listeners;
+mod majority;
 mod quorum;
 mod service;
 
-use axum::{
-    extract::{Path, State},
-    http::StatusCode,
-    response::Response,
-};
+use axum::{http::StatusCode, response::Response};
 use serde_json::{Value, json};
 
-use super::outcome::{Failure, Outcome, document, found};
+use super::outcome::{Outcome, document, found};
 use crate::{
     api::certificates,
     json::merge,
@@ -22,7 +19,6 @@ use crate::{
         Access::{Everybody, User, Vhost, VhostOrMonitoring},
         Routes,
     },
-    routes::App,
 };
 
 /// Returns the routes of all health checks.
@@ -101,15 +97,23 @@ fn of_queues() -> Routes {
         )
 }
 
-/// What RabbitMQ keeps for older monitoring tools, without a check behind it.
+/// The checks of RabbitMQ 3, which many monitoring tools still use.
 fn deprecated() -> Routes {
     Routes::new("RabbitMQ health checks")
         .at("/aliveness-test/{vhost}")
-        .get(Vhost, "Returns 200 without a check, for older tools", passes)
+        .get(
+            Vhost,
+            "Returns 200 if the metadata and all queues of the virtual host have a majority, or 503",
+            majority::of_vhost,
+        )
         .at("/healthchecks/node")
-        .get(User, "Returns 200 without a check, for older tools", passes)
+        .get(User, "Returns 200 if every Raft group has a majority, or 503", majority::of_all)
         .at("/healthchecks/node/{node}")
-        .get(User, "Returns 200 if the node exists", node_passes)
+        .get(
+            User,
+            "Returns 200 if the node is reachable and every Raft group has a majority, or 503",
+            majority::with_node,
+        )
 }
 
 /// Answers that a check has passed, with the fields of `more`.
@@ -129,9 +133,4 @@ fn with(mut document: Value, more: Value) -> Value {
 
 async fn passes() -> Outcome {
     found(&json!({"status": "ok"}))
-}
-
-async fn node_passes(State(app): State<App>, Path(node): Path<String>) -> Outcome {
-    let is_there = app.view.cluster().nodes.iter().any(|member| member.name == node);
-    if is_there { found(&json!({"status": "ok"})) } else { Err(Failure::not_found()) }
 }

@@ -11,11 +11,11 @@ use crate::{
     ClusterView, NodeView,
     route_table::{Access::Monitoring, Routes},
     routes::App,
-    statistics::Ranges,
+    statistics::{MEMORY_FIELD, Ranges},
 };
 
-/// The parts that RabbitMQ divides a node's memory into. Here the system tells of the process as a whole.
-const MEMORY_PARTS: [&str; 25] = [
+/// The parts that RabbitMQ divides a node's memory into. Those that a node does not report are zero.
+const MEMORY_PARTS: [&str; 26] = [
     "allocated_unused",
     "atom",
     "binary",
@@ -31,6 +31,7 @@ const MEMORY_PARTS: [&str; 25] = [
     "mnesia",
     "msg_index",
     "other_ets",
+    "other_proc",
     "other_system",
     "plugins",
     "queue_procs",
@@ -51,9 +52,13 @@ pub(super) fn routes() -> Routes {
         .at("/nodes/{node}")
         .get(Monitoring, "Shows a node", one)
         .at("/nodes/{node}/memory")
-        .get(Monitoring, "Shows how much memory a node uses", memory)
+        .get(Monitoring, "Shows the memory of a node by category", memory)
         .at("/nodes/{node}/memory/relative")
-        .get(Monitoring, "Shows a node's memory use as a percentage of its limit", memory_share)
+        .get(
+            Monitoring,
+            "Shows the categories as percentages of the memory in use, and `total` as a percentage of the limit",
+            memory_share,
+        )
         .at("/nodes/{node}/memory/ets")
         .get(Monitoring, "Reports no Erlang ETS tables; exists for compatibility", no_tables)
         .at("/nodes/{node}/memory/ets/{filter}")
@@ -64,19 +69,25 @@ pub(super) fn routes() -> Routes {
 
 async fn list(State(app): State<App>, query: ListQuery) -> Outcome {
     let cluster = app.view.cluster();
-    query.answer_whole(cluster.nodes.iter().map(|node| view(&app, &cluster, node, &query.ranges)).collect())
+    query.answer_whole(cluster.nodes.iter().map(|node| shown(view(&app, &cluster, node, &query.ranges))).collect())
 }
 
 async fn one(State(app): State<App>, Path(name): Path<String>, query: ListQuery) -> Outcome {
-    found(&named(&app, &name, &query.ranges)?)
+    found(&shown(named(&app, &name, &query.ranges)?))
+}
+
+/// Removes the memory by category, which has routes of its own.
+fn shown(mut node: Value) -> Value {
+    if let Value::Object(fields) = &mut node {
+        fields.retain(|name, _| name != MEMORY_FIELD);
+    }
+    node
 }
 
 async fn memory(State(app): State<App>, Path(name): Path<String>) -> Outcome {
     let node = named(&app, &name, &Ranges::default())?;
     let Some(used) = node["mem_used"].as_u64() else { return found(&json!({"memory": "not_available"})) };
-    let mut parts: Value = MEMORY_PARTS.iter().map(|part| ((*part).to_owned(), json!(0))).collect();
-    // Nothing is known of its parts.
-    parts["other_proc"] = json!(used);
+    let mut parts: Value = memory_parts(&node, used).into_iter().collect();
     parts["strategy"] = json!("rss");
     parts["total"] = json!({"erlang": used, "rss": used, "allocated": used});
     found(&json!({"memory": parts}))
@@ -88,10 +99,18 @@ async fn memory_share(State(app): State<App>, Path(name): Path<String>) -> Outco
     else {
         return found(&json!({"memory": "not_available"}));
     };
-    let mut parts: Value = MEMORY_PARTS.iter().map(|part| ((*part).to_owned(), json!(0))).collect();
-    parts["other_proc"] = json!(100);
-    parts["total"] = json!(used.saturating_mul(100) / limit);
-    found(&json!({"memory": parts}))
+    let parts = memory_parts(&node, used);
+    let sum = parts.iter().map(|(_, bytes)| *bytes).sum::<u64>().max(1);
+    let mut shares: Value = parts.into_iter().map(|(part, bytes)| (part, bytes.saturating_mul(100) / sum)).collect();
+    shares["total"] = json!(used.saturating_mul(100) / limit);
+    found(&json!({"memory": shares}))
+}
+
+/// Returns the bytes of each category. The memory of a node that reports no categories is all in `other_system`.
+fn memory_parts(node: &Value, used: u64) -> Vec<(&'static str, u64)> {
+    let unreported = |part: &str| if part == "other_system" { used } else { 0 };
+    let bytes = |part: &str| node[MEMORY_FIELD][part].as_u64().unwrap_or_else(|| unreported(part));
+    MEMORY_PARTS.into_iter().map(|part| (part, bytes(part))).collect()
 }
 
 async fn no_tables(State(app): State<App>, path: Path<Vec<(String, String)>>) -> Outcome {
@@ -116,11 +135,29 @@ fn view(app: &App, cluster: &ClusterView, node: &NodeView, ranges: &Ranges) -> V
         view["zone"] = json!(zone);
     }
     let is_own = node.name == cluster.node;
-    let told =
-        if is_own { Some(app.view.document()) } else { app.statistics.document_of(node.id).filter(|_| node.live) };
+    let told = if is_own {
+        Some(app.statistics.complete(app.view.document()))
+    } else {
+        app.statistics.document_of(node.id).filter(|_| node.live)
+    };
     if let (Value::Object(view), Some(Value::Object(told))) = (&mut view, told) {
         view.extend(told);
         app.statistics.add_to_node(node.id, ranges, view);
     }
     view
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn memory_is_divided_as_the_node_reports_it() {
+        let used =
+            |node: Value| memory_parts(&node, 100).into_iter().filter(|(_, bytes)| *bytes > 0).collect::<Vec<_>>();
+        let reported = json!({"memory_parts": {"code": 30, "other_system": 70}});
+        assert_eq!(shown(reported.clone()), json!({}));
+        assert_eq!(used(reported), [("code", 30), ("other_system", 70)]);
+        assert_eq!(used(json!({})), [("other_system", 100)]);
+    }
 }

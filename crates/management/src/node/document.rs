@@ -14,12 +14,13 @@ use crate::{ProcessView, View, json::merge};
 const TASKS_MAX: u64 = 1_048_576;
 
 impl Node {
-    /// Returns the figures. What has no meaning outside of Erlang is zero or empty.
+    /// Returns the fields that can be read at any time. [`Statistics`](crate::Statistics) adds those that are sampled.
     pub(super) fn figures(&self) -> Value {
         let (process, cluster) = (self.process(), self.cluster());
         let own = self.replication.node();
         let stands = |kind| self.replication.alarms().contains(&(own, kind));
         let (state, data_format) = (self.replication.own_state(), (self.data_format)());
+        let unreachable: Vec<&str> = cluster.nodes.iter().filter(|node| !node.live).map(|node| &*node.name).collect();
         let mut document = json!({
             "name": cluster.node, "type": "disc", "running": true,
             "being_drained": state == OwnState::Member(MemberState::Draining),
@@ -29,12 +30,11 @@ impl Node {
             "mem_calculation_strategy": "rss",
             "disk_free": process.disk_free, "disk_free_limit": process.disk_free_limit,
             "disk_free_alarm": stands(AlarmKind::Disk),
-            "partitions": [], "rates_mode": "basic", "net_ticktime": 60, "cluster_links": [],
-            "enabled_plugins": ["rabbitmq_management", "rabbitmq_management_agent", "rabbitmq_prometheus"],
-            "exchange_types": exchange_types(), "metrics_gc_queue_length": {},
+            "unreachable_nodes": unreachable, "rates_mode": "basic", "product_version": self.product.version,
+            "enabled_plugins": plugins(&process), "exchange_types": exchange_types(),
             "listeners": own_listeners(&cluster.node, &process),
         });
-        merge(&mut document, tasks());
+        merge(&mut document, without_equivalent());
         merge(&mut document, counted_by_system());
         document
     }
@@ -58,28 +58,29 @@ pub(crate) fn exchange_types() -> Vec<Value> {
     kinds.map(|kind| json!({"name": kind.as_str(), "description": "", "enabled": true})).collect()
 }
 
-/// What the runtime does, in place of Erlang's processes.
-fn tasks() -> Value {
-    let processors = std::thread::available_parallelism().map_or(1, usize::from);
-    let (alive, queued) = tokio::runtime::Handle::try_current().map_or((0, 0), |runtime| {
-        let metrics = runtime.metrics();
-        (metrics.num_alive_tasks(), metrics.global_queue_depth())
-    });
-    json!({
-        "proc_used": alive, "proc_total": TASKS_MAX, "run_queue": queued, "processors": processors,
-        "gc_num": 0, "gc_bytes_reclaimed": 0,
-    })
+/// Returns the names of RabbitMQ's plugins whose functions the node offers.
+fn plugins(process: &ProcessView) -> Vec<&'static str> {
+    let has_streams = process.listeners.iter().any(|(protocol, _)| protocol.starts_with("stream"));
+    let always = ["rabbitmq_management", "rabbitmq_management_agent", "rabbitmq_prometheus"];
+    always.into_iter().chain(has_streams.then_some("rabbitmq_stream")).collect()
 }
 
-/// What the system counts of the process. Where it does not say, zero.
+/// The counts of the operating system. Those that it does not report are zero.
 fn counted_by_system() -> Value {
     let process = Process::read();
     json!({
         "fd_used": process.open_files.unwrap_or(0), "fd_total": process.open_files_max.unwrap_or(0),
-        "sockets_used": 0, "sockets_total": 0, "context_switches": process.context_switches.unwrap_or(0),
         "io_read_count": process.read_calls.unwrap_or(0), "io_read_bytes": process.read_bytes.unwrap_or(0),
         "io_write_count": process.write_calls.unwrap_or(0), "io_write_bytes": process.written_bytes.unwrap_or(0),
-        "io_read_avg_time": 0, "io_write_avg_time": 0,
-        "io_sync_count": 0, "io_sync_avg_time": 0, "io_seek_count": 0, "io_reopen_count": 0,
+        "processors": std::thread::available_parallelism().map_or(1, usize::from),
+    })
+}
+
+/// Fields of the Erlang runtime and of its file server, which tools require. `docs/reference/http-api.md` lists them.
+fn without_equivalent() -> Value {
+    json!({
+        "proc_total": TASKS_MAX, "gc_num": 0, "gc_bytes_reclaimed": 0, "metrics_gc_queue_length": {},
+        "net_ticktime": 60, "cluster_links": [],
+        "io_read_avg_time": 0, "io_write_avg_time": 0, "io_seek_count": 0, "io_reopen_count": 0,
     })
 }

@@ -6,6 +6,8 @@ use metadata::Machine;
 use queue::QueueStats;
 use types::{GroupId, QueueId};
 
+use super::memory::QueueMemory;
+
 /// How many messages a queue has, or several together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Depth {
@@ -17,6 +19,9 @@ pub(crate) struct Depth {
     /// Messages that outlive a restart.
     pub(crate) persistent: u64,
     pub(crate) persistent_bytes: u64,
+    /// The part of `ready` that streams retain, whether or not it has been read. Only sums have it.
+    pub(crate) in_streams: u64,
+    pub(crate) in_streams_bytes: u64,
 }
 
 /// The sums of a node's replicas.
@@ -25,6 +30,8 @@ pub(crate) struct Depths {
     groups: BTreeMap<GroupId, Depth>,
     /// Queues that no client can name.
     hidden: BTreeSet<QueueId>,
+    /// The memory of all replicas, hidden ones included.
+    pub(crate) memory: QueueMemory,
 }
 
 impl Depth {
@@ -39,6 +46,7 @@ impl Depth {
             consumers: stats.consumers.into(),
             persistent: (stats.ready + stats.unacked) * is_persistent,
             persistent_bytes: (stats.ready_bytes + stats.unacked_bytes) * is_persistent,
+            ..Depth::default()
         }
     }
 
@@ -50,19 +58,30 @@ impl Depth {
         self.consumers += other.consumers;
         self.persistent += other.persistent;
         self.persistent_bytes += other.persistent_bytes;
+        self.in_streams += other.in_streams;
+        self.in_streams_bytes += other.in_streams_bytes;
     }
 }
 
 impl Depths {
     /// Makes sums to which all queues are to be added, but for those that no client can name.
     pub(crate) fn new(machine: &Machine) -> Self {
-        Depths { groups: BTreeMap::new(), hidden: hidden(machine).collect() }
+        Depths { hidden: hidden(machine).collect(), ..Depths::default() }
     }
 
     /// Adds a queue.
     pub(crate) fn add(&mut self, group: GroupId, queue: QueueId, stats: &QueueStats) {
         if !self.hidden.contains(&queue) {
             self.groups.entry(group).or_default().add(&Depth::of(group, stats));
+        }
+    }
+
+    /// Notes that the ready messages of a queue that was added are those of a stream.
+    pub(crate) fn mark_stream(&mut self, group: GroupId, queue: QueueId, messages: u64, bytes: u64) {
+        if !self.hidden.contains(&queue) {
+            let sum = self.groups.entry(group).or_default();
+            sum.in_streams += messages;
+            sum.in_streams_bytes += bytes;
         }
     }
 
@@ -94,7 +113,10 @@ mod tests {
         for group in [shard, shard, other, local] {
             depths.add(group, QueueId(7), &stats);
         }
+        depths.mark_stream(shard, QueueId(7), 2, 20);
+        depths.mark_stream(other, QueueId(7), 2, 20);
         let led = depths.of_groups(&BTreeSet::from([shard, local]));
+        assert_eq!((led.in_streams, led.in_streams_bytes), (2, 20));
         assert_eq!((led.ready, led.unacked_bytes, led.consumers), (6, 15, 3));
         assert_eq!((led.persistent, led.persistent_bytes), (6, 50));
         assert_eq!(depths.of_groups(&BTreeSet::new()), Depth::default());

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use broker::{Broker, statistics::Totals};
+use broker::{Broker, LoginCounts, statistics::Totals};
 use metadata::Machine;
 use replication::LogFigures;
 use serde_json::Value;
@@ -11,6 +11,7 @@ use types::{GroupId, NodeId};
 
 use super::{
     depths::{self, Depth},
+    memory::QueueMemory,
     recorded::Recorded,
     text::labels,
 };
@@ -25,7 +26,11 @@ pub(crate) struct Node {
     pub(crate) queues: u64,
     /// What is in them; `None` until it was counted for the first time.
     pub(crate) depth: Option<Depth>,
+    /// The memory of its replicas; `None` until it was measured for the first time.
+    pub(crate) queue_memory: Option<QueueMemory>,
     pub(crate) totals: Totals,
+    pub(crate) amqp_logins: LoginCounts,
+    pub(crate) stream_logins: LoginCounts,
     pub(crate) process: Process,
     pub(crate) recorded: Recorded,
     pub(crate) uptime: Duration,
@@ -49,11 +54,15 @@ impl Node {
         let process = view.process();
         let (own, alarms) = (view.cluster().node, view.standing_alarms());
         let is_low_on = |what: &str| alarms.iter().any(|alarm| alarm.node == own && alarm.resource == what);
+        let [(_, amqp_logins), _] = broker.login_counts();
         Node {
             clients: broker.client_counts(),
             queues: queues(broker, &led),
             depth: statistics.depths(&led),
+            queue_memory: statistics.queue_memory(),
             totals: broker.totals(),
+            amqp_logins,
+            stream_logins: broker.stream_login_counts(),
             process: Process::read(),
             recorded: Recorded::read(recorded),
             uptime: Duration::from_millis(process.uptime_ms),

@@ -17,7 +17,7 @@ use super::{
     text::{Text, labels},
     wanted::Wanted,
 };
-use crate::routes::App;
+use crate::{LostMajorityView, routes::App};
 
 /// Names of so many queues are looked up at once. Meanwhile nobody can declare anything.
 const LOOKED_UP_AT_ONCE: usize = 500;
@@ -45,7 +45,8 @@ pub(crate) fn write(app: &App, text: &mut Text, prefix: &str, wanted: &Wanted, c
 pub(crate) fn write_cluster(app: &App, text: &mut Text, wanted: &Wanted) {
     for family in &objects::CLUSTER {
         if wanted.has(family.name) {
-            let rows = cluster_rows(&app.broker.read_metadata(), family.name, wanted);
+            let lost = app.view.lost_majority();
+            let rows = cluster_rows(&app.broker.read_metadata(), family.name, wanted, lost.as_ref());
             family.write(text, "rabbitmq_", &rows);
         }
     }
@@ -144,12 +145,13 @@ fn info_labels(queue: &Queue, is_led: bool) -> String {
     format!("{},{}", queue_labels(queue), labels(&[("queue_type", &queue_type), ("membership", membership)]))
 }
 
-fn cluster_rows(machine: &Machine, family: &str, wanted: &Wanted) -> Vec<Row<u64>> {
+fn cluster_rows(machine: &Machine, family: &str, wanted: &Wanted, lost: Option<&LostMajorityView>) -> Vec<Row<u64>> {
     let mut rows = Vec::new();
+    let unavailable = lost.map(|lost| lost.vhosts(machine)).unwrap_or_default();
     for vhost in machine.vhosts().filter(|vhost| wanted.has_vhost(vhost.name.as_bytes())) {
         let name = vhost.name.to_string_lossy();
         if family == "vhost_status" {
-            rows.push(Row { labels: labels(&[("vhost", &name)]), of: 1 });
+            rows.push(Row { labels: labels(&[("vhost", &name)]), of: u64::from(!unavailable.contains(&vhost.name)) });
             continue;
         }
         let mut bindings: BTreeMap<&ShortStr, u64> = BTreeMap::new();

@@ -1,6 +1,6 @@
 //! Metrics of the node as a whole: as many lines, whatever the number of queues and clients.
 
-use broker::statistics::{Activity, Count, MessageSizes};
+use broker::statistics::{Activity, Count, MessageSizes, Totals};
 use replication::LogFigures;
 
 use super::{
@@ -12,8 +12,10 @@ use super::{
 };
 use crate::routes::App;
 
-/// The protocol of all clients, in RabbitMQ's word.
-const PROTOCOL: (&str, &str) = ("protocol", "amqp091");
+/// The label of AMQP clients.
+const AMQP: (&str, &str) = ("protocol", "amqp091");
+/// The label of stream protocol clients.
+const STREAM: (&str, &str) = ("protocol", "stream");
 
 /// Writes which node and cluster the page is of, and what runs there.
 pub(crate) fn write_identity(app: &App, text: &mut Text, endpoint: &str) {
@@ -33,14 +35,19 @@ pub(crate) fn write_own(text: &mut Text, node: &Node) {
 /// Writes what RabbitMQ always has: numbers of things, and what happens to messages.
 pub(crate) fn write_global(text: &mut Text, node: &Node) {
     node::ALWAYS.write(text, "rabbitmq_", &Row::only(node.clone()));
-    let protocol = labels(&[PROTOCOL]);
-    let all = (node.totals.clone(), node.clients[2]);
-    messages::BY_PROTOCOL.write(text, "rabbitmq_", &[Row { labels: protocol, of: all }]);
-    let by_type = |queue_type, of| Row { labels: labels(&[PROTOCOL, ("queue_type", queue_type)]), of };
-    let classic = node.totals.all.since(&node.totals.quorum);
-    let rows = [by_type("rabbit_classic_queue", classic), by_type("rabbit_quorum_queue", node.totals.quorum)];
+    let Totals { amqp, stream, quorum, streams_over_amqp, .. } = node.totals;
+    messages::BY_PROTOCOL.write(text, "rabbitmq_", &by_protocol(amqp, stream));
+    let by_type = |protocol, queue_type, of| Row { labels: labels(&[protocol, ("queue_type", queue_type)]), of };
+    let rows = [
+        by_type(AMQP, "rabbit_classic_queue", amqp.activity.since(&quorum).since(&streams_over_amqp)),
+        by_type(AMQP, "rabbit_quorum_queue", quorum),
+        by_type(AMQP, "rabbit_stream_queue", streams_over_amqp),
+        by_type(STREAM, "rabbit_stream_queue", stream.activity),
+    ];
     messages::BY_TYPE.write(text, "rabbitmq_", &rows);
-    write_sizes(text, &node.totals.sizes);
+    text.begin("rabbitmq_", &MESSAGE_SIZES);
+    write_sizes(text, AMQP, &amqp.sizes);
+    write_sizes(text, STREAM, &stream.sizes);
 }
 
 /// Writes the wanted families that tell of the node, and those of its replicas.
@@ -52,7 +59,7 @@ pub(crate) fn write_node(text: &mut Text, prefix: &str, wanted: &Wanted, node: &
         }
     }
     if wanted.has(node::LOGINS.name) {
-        node::LOGINS.write(text, prefix, &[Row { labels: labels(&[PROTOCOL]), of: node.clone() }]);
+        node::LOGINS.write(text, prefix, &by_protocol(node.amqp_logins, node.stream_logins));
     }
     if wanted.has(logs::LOGS.name) {
         let groups = &node.logs;
@@ -62,6 +69,9 @@ pub(crate) fn write_node(text: &mut Text, prefix: &str, wanted: &Wanted, node: &
         };
         logs::LOGS.write(text, prefix, &groups.iter().map(row).collect::<Vec<_>>());
         let of_queues = groups.iter().filter(|log| log.group.0 != 0);
+        let slowest = of_queues.clone().map(|log| log.latency).max();
+        let slowest = slowest.map(|of| Row { labels: labels(&[("ra_system", "quorum_queues")]), of });
+        logs::SLOWEST.write(text, prefix, slowest.as_slice());
         logs::OLD_NAMES.write(text, prefix, &of_queues.map(row).collect::<Vec<_>>());
     }
     let channels = [&clients::CHANNEL_EXCHANGES, &clients::CHANNEL_QUEUES, &clients::CHANNEL_ROUTED];
@@ -93,16 +103,19 @@ fn write_activity(text: &mut Text, prefix: &str, wanted: &Wanted, families: &[&F
     }
 }
 
-fn write_sizes(text: &mut Text, sizes: &MessageSizes) {
-    text.begin("rabbitmq_", &MESSAGE_SIZES);
+fn by_protocol<T>(amqp: T, stream: T) -> [Row<T>; 2] {
+    [Row { labels: labels(&[AMQP]), of: amqp }, Row { labels: labels(&[STREAM]), of: stream }]
+}
+
+fn write_sizes(text: &mut Text, protocol: (&str, &str), sizes: &MessageSizes) {
     let bounds = MessageSizes::BOUNDS.iter().map(ToString::to_string).chain(["+Inf".to_owned()]);
     let mut below = 0;
     for (bound, count) in bounds.zip(sizes.counts()) {
         below += count;
-        text.sample_of("_bucket", &labels(&[PROTOCOL, ("le", &bound)]), Figure::Whole(below));
+        text.sample_of("_bucket", &labels(&[protocol, ("le", &bound)]), Figure::Whole(below));
     }
-    text.sample_of("_sum", &labels(&[PROTOCOL]), Figure::Whole(sizes.bytes()));
-    text.sample_of("_count", &labels(&[PROTOCOL]), Figure::Whole(below));
+    text.sample_of("_sum", &labels(&[protocol]), Figure::Whole(sizes.bytes()));
+    text.sample_of("_count", &labels(&[protocol]), Figure::Whole(below));
 }
 
 #[cfg(test)]
@@ -113,7 +126,7 @@ mod tests {
     use types::GroupId;
 
     use super::*;
-    use crate::prometheus::{depths::Depth, recorded::Recorded};
+    use crate::prometheus::{depths::Depth, memory::QueueMemory, recorded::Recorded};
 
     /// What the page is to be. `WRITE_GOLDEN=1` takes the page of now as the right one.
     const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/prometheus/golden.txt");
@@ -122,18 +135,32 @@ mod tests {
         let mut node = Node { clients: [3, 4, 5], queues: 6, uptime: Duration::from_millis(1500), ..Node::default() };
         for (at, count) in Count::ALL.into_iter().enumerate() {
             node.totals.all.add(count, 100 + u64::try_from(at).unwrap());
+            node.totals.amqp.activity.add(count, 100 + u64::try_from(at).unwrap());
             node.totals.quorum.add(count, 40);
+            node.totals.streams_over_amqp.add(count, 4);
+            node.totals.stream.activity.add(count, 9);
         }
-        [10, 2000].into_iter().for_each(|size| node.totals.sizes.add(size));
-        node.totals.publishers = 2;
+        [10, 2000].into_iter().for_each(|size| node.totals.amqp.sizes.add(size));
+        (node.totals.amqp.publishers, node.totals.amqp.consumers) = (2, 5);
+        (node.totals.stream.publishers, node.totals.stream.consumers) = (9, 9);
+        (node.amqp_logins.succeeded, node.stream_logins.failed) = (5, 1);
+        node.queue_memory = Some(QueueMemory { transient: 10, replicated: 20, streams: 30 });
         node.totals.churn.connections_created = 7;
         node.totals.churn.queues_deleted = 8;
-        node.depth = Some(Depth { ready: 11, ready_bytes: 110, unacked: 1, unacked_bytes: 9, ..Depth::default() });
+        node.depth = Some(Depth {
+            ready: 11,
+            ready_bytes: 110,
+            unacked: 1,
+            unacked_bytes: 9,
+            in_streams: 4,
+            in_streams_bytes: 40,
+            ..Depth::default()
+        });
         (node.memory_used, node.memory_limit, node.disk_free, node.disk_free_limit) =
             (Some(1000), Some(4000), None, 50);
         (node.is_low_on_disk, node.is_blocked) = (true, true);
         node.process = Process { open_files: Some(12), mapped_files: Some(300), ..Process::default() };
-        node.recorded = Recorded { logins_accepted: 5, memtable_bytes: Some(200), ..Recorded::default() };
+        node.recorded = Recorded { cache_bytes: Some(40), memtable_bytes: Some(200), ..Recorded::default() };
         for group in [0, 2] {
             let mut log = LogFigures::default();
             (log.group, log.term, log.applied, log.latency) = (GroupId(group), 3, 70, Duration::from_micros(800));

@@ -35,7 +35,8 @@ pub(crate) const BUILD: Metric =
 /// Returns all metrics of this folder under their headings, for the reference.
 pub fn all() -> Vec<(&'static str, Vec<Metric>)> {
     let always = [IDENTITY, BUILD].into_iter().chain(node::ALWAYS.metrics());
-    let node = [&node::CHURN, &node::COARSE, &node::LIMITS, &node::DISK, &node::LOGINS];
+    let node = [&node::CHURN, &node::COARSE, &node::LIMITS, &node::DISK];
+    let node = node.into_iter().flat_map(|family| family.metrics()).chain(node::LOGINS.metrics());
     let global = messages::BY_PROTOCOL.metrics().chain(messages::BY_TYPE.metrics()).chain([MESSAGE_SIZES]);
     let deliveries = [&objects::QUEUE_DELIVERIES, &objects::EXCHANGES];
     let channels = [&clients::CHANNEL_EXCHANGES, &clients::CHANNEL_QUEUES, &clients::CHANNEL_ROUTED];
@@ -45,7 +46,7 @@ pub fn all() -> Vec<(&'static str, Vec<Metric>)> {
     let objects = objects.chain(objects::QUEUE_INFO.metrics()).chain(deliveries.into_iter().flat_map(|f| f.metrics()));
     vec![
         ("Node resources and queues", node::OWN.metrics().chain(node::OWN_ALARMS.metrics()).collect()),
-        ("RabbitMQ metrics: node", always.chain(node.into_iter().flat_map(|family| family.metrics())).collect()),
+        ("RabbitMQ metrics: node", always.chain(node).collect()),
         ("RabbitMQ metrics: messages", global.collect()),
         ("RabbitMQ metrics: queues and exchanges", objects.collect()),
         (
@@ -56,7 +57,10 @@ pub fn all() -> Vec<(&'static str, Vec<Metric>)> {
                 .chain(channels.into_iter().flat_map(|family| family.metrics()))
                 .collect(),
         ),
-        ("RabbitMQ metrics: Raft", logs::LOGS.metrics().chain(logs::OLD_NAMES.metrics()).collect()),
+        (
+            "RabbitMQ metrics: Raft",
+            logs::LOGS.metrics().chain(logs::SLOWEST.metrics()).chain(logs::OLD_NAMES.metrics()).collect(),
+        ),
         ("RabbitMQ metrics: only in /metrics/detailed", objects::CLUSTER.iter().flat_map(|f| f.metrics()).collect()),
         ("RabbitMQ metrics: only in /metrics/memory-breakdown", node::MEMORY.metrics().collect()),
     ]

@@ -49,6 +49,14 @@ pub(crate) struct Levels {
     /// Messages that ever came in.
     #[serde(rename = "e")]
     pub(crate) enqueued: u64,
+    /// Dead letters that have not reached their targets.
+    #[serde(rename = "d", default)]
+    pub(crate) dead_letters: u64,
+    #[serde(rename = "l", default)]
+    pub(crate) dead_letter_bytes: u64,
+    /// The memory of a replica; zero if it was not measured. Unit: bytes.
+    #[serde(rename = "m", default)]
+    pub(crate) memory: u64,
 }
 
 impl From<&Activity> for Counts {
@@ -74,6 +82,9 @@ impl From<&QueueStats> for Levels {
             unacked_bytes: stats.unacked_bytes,
             consumers: stats.consumers,
             enqueued: stats.enqueued,
+            dead_letters: stats.dead_letters.waiting,
+            dead_letter_bytes: stats.dead_letters.waiting_bytes,
+            memory: 0,
         }
     }
 }
@@ -107,5 +118,7 @@ mod tests {
         let newer: News = serde_json::from_str(&format!(r#"{{"total": [7{}], "more": 1}}"#, ",0".repeat(40))).unwrap();
         assert_eq!(Activity::from(&newer.total), activity);
         assert_eq!(serde_json::from_str::<News>("{}").unwrap(), News::default());
+        let older: Levels = serde_json::from_str(r#"{"r": 1, "u": 0, "b": 0, "h": 0, "c": 0, "e": 0}"#).unwrap();
+        assert_eq!(older, Levels { ready: 1, ..Levels::default() });
     }
 }

@@ -3,29 +3,43 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use broker::Broker;
+use metadata::Queue;
 use replication::clock;
-use types::GroupId;
+use types::{GroupId, QueueId};
 
 use super::{
     Statistics, TICK_S,
     news::{Levels, News},
     state::{Other, Own},
 };
-use crate::{View, prometheus::depths::Depths, view::StatisticsQuestion};
+use crate::{
+    View,
+    prometheus::{depths::Depths, memory::QueueMemory},
+    routes::App,
+    view::StatisticsQuestion,
+};
+
+/// The memory of a queue that was never used. Unit: bytes.
+#[expect(clippy::as_conversions, reason = "a small constant")]
+pub(crate) const EMPTY_QUEUE_BYTES: u64 = queue::Machine::EMPTY_QUEUE_BYTES as u64;
 
 impl Statistics {
     /// Counts until the process ends.
-    pub(crate) async fn run(self: Arc<Self>, view: Arc<dyn View>, broker: Arc<Broker>) {
+    pub(crate) async fn run(self: Arc<Self>, app: App) {
+        let (this, first) = (Arc::clone(&self), app.clone());
+        // Its only failure is a panic, which the runtime has reported.
+        tokio::task::spawn_blocking(move || this.measure(&first, QueueMemory::default())).await.ok();
         loop {
             let now = clock::now().0;
             let next = (now / 1000 / TICK_S + 1) * TICK_S * 1000;
             tokio::time::sleep(Duration::from_millis(next - now)).await;
-            self.count(&view, &broker).await;
+            self.count(&app).await;
         }
     }
 
     /// Counts now.
-    pub(crate) async fn count(self: &Arc<Self>, view: &Arc<dyn View>, broker: &Arc<Broker>) {
+    async fn count(self: &Arc<Self>, app: &App) {
+        let view = &app.view;
         let tick = clock::now().0 / 1000 / TICK_S;
         let question = StatisticsQuestion { known: self.known(view, tick), groups: missing_groups(view) };
         let answers = view.ask_statistics(question.clone()).await;
@@ -34,15 +48,22 @@ impl Statistics {
             Some(Other { node, is_all: !question.known.contains(&node), news })
         });
         let others: Vec<Other> = others.collect();
-        let (this, view, broker) = (Arc::clone(self), Arc::clone(view), Arc::clone(broker));
+        let (this, app) = (Arc::clone(self), app.clone());
         // With many queues this takes some milliseconds. Its only failure is a panic, which the runtime has reported.
         let counted = tokio::task::spawn_blocking(move || {
-            let (node, own) = (view.node_id(), own(&*view, &broker));
+            let (node, own) = (app.view.node_id(), own(&*app.view, &app.broker));
+            this.measure(&app, own.depths.memory);
             // In the order in which requests take them.
-            let machine = broker.read_metadata();
+            let machine = app.broker.read_metadata();
             this.state.write().update(&machine, tick, node, own, others);
         });
         counted.await.ok();
+    }
+
+    /// Samples the node's resource usage. Blocks.
+    fn measure(&self, app: &App, queues: QueueMemory) {
+        let usage = self.meter.lock().read(app, queues);
+        self.state.write().usage = usage;
     }
 
     /// Answers the question of another node.
@@ -76,7 +97,34 @@ fn own(view: &dyn View, broker: &Broker) -> Own {
         levels.push((group, queue, Levels::from(stats)));
         depths.add(group, queue, stats);
     });
+    for (group, queue, levels) in &mut levels {
+        add_memory(view, broker, (*group, *queue), levels, &mut depths);
+    }
     let members = view.cluster().nodes.iter().map(|node| node.id).collect();
     let (report, clients) = (broker.activity(), broker.client_counts());
     Own { depths, report, clients, levels, document: view.document(), members }
+}
+
+/// Measures a queue's memory, and adds it to that of its kind. Queues that were never used need no lock.
+fn add_memory(
+    view: &dyn View,
+    broker: &Broker,
+    (group, queue): (GroupId, QueueId),
+    levels: &mut Levels,
+    depths: &mut Depths,
+) {
+    let is_used = *levels != Levels::default();
+    let is_stream = is_used && broker.read_metadata().queue_by_id(queue).is_some_and(Queue::is_stream);
+    if is_used {
+        levels.memory = view.queue_memory(group, queue).unwrap_or(0);
+    }
+    let sum = if is_stream {
+        depths.mark_stream(group, queue, levels.ready, levels.ready_bytes);
+        &mut depths.memory.streams
+    } else if group.local_node().is_some() {
+        &mut depths.memory.transient
+    } else {
+        &mut depths.memory.replicated
+    };
+    *sum += levels.memory.max(EMPTY_QUEUE_BYTES);
 }

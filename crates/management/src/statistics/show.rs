@@ -98,6 +98,7 @@ pub(crate) const NODE: &[Field] = &[
     ("io_read_bytes", &[9]),
     ("io_write_count", &[10]),
     ("io_write_bytes", &[11]),
+    ("io_sync_count", &[12]),
 ];
 
 const DEPTHS: &[Field] =
@@ -207,6 +208,7 @@ pub(crate) fn figure(path: &[String]) -> Option<impl Fn(&At<'_>, &Levels) -> f64
     let places = fields.iter().find(|(field, _)| *field == name).map(|(_, places)| *places);
     let level: Option<fn(&Levels) -> u64> = match name {
         "consumers" => Some(|levels| levels.consumers.into()),
+        "memory" => Some(|levels| levels.memory),
         "message_bytes" => Some(|levels| levels.ready_bytes + levels.unacked_bytes),
         "message_bytes_ready" => Some(|levels| levels.ready_bytes),
         "message_bytes_unacknowledged" => Some(|levels| levels.unacked_bytes),

@@ -10,18 +10,20 @@ use std::{
 
 use broker::statistics::Report;
 use metadata::Machine;
-use serde_json::Value;
+use serde_json::{Value, json};
 use types::{GroupId, QueueId};
 
 use super::{
     Ranges, TICK_S,
     news::{Levels, News},
+    partitions::Partitions,
     series::{DAY, HOUR},
     show::{At, NODE},
     sources::{Changed, ExchangeName, Sources},
     tracked::{Tracked, Values, values},
+    utilisation::Utilisation,
 };
-use crate::prometheus::depths::Depths;
+use crate::{json::merge, prometheus::depths::Depths};
 
 /// Queues and exchanges whose past is kept. At most 26 KB each while they are busy. Those whose past somebody has asked
 /// for come on top, up to as many again.
@@ -52,6 +54,9 @@ pub(crate) struct State {
     pub(crate) sources: Sources,
     /// This node's view of itself.
     pub(crate) document: Value,
+    /// The fields of that view that are sampled.
+    pub(crate) usage: Value,
+    partitions: Partitions,
     /// How full the queues of this node's replicas are together; `None` before the first tick.
     pub(crate) own_depths: Option<Depths>,
 }
@@ -61,7 +66,9 @@ pub(crate) struct State {
 pub(crate) struct QueueEntry {
     group: GroupId,
     vhost: Arc<str>,
+    is_stream: bool,
     pub(crate) levels: Levels,
+    pub(crate) utilisation: Utilisation,
     /// The tick at which the levels last changed.
     levels_changed_at: u64,
     pub(crate) tracked: Tracked,
@@ -98,8 +105,6 @@ impl State {
     pub(crate) fn update(&mut self, machine: &Machine, tick: u64, node: u64, own: Own, others: Vec<Other>) {
         self.ticks_between = tick.saturating_sub(self.tick).max(1);
         self.tick = tick;
-        self.document = own.document;
-        let own_figures = figures(&self.document);
         self.own_depths = Some(own.depths);
         let mut changed = Changed::default();
         self.sources.report(node, tick, own.report, own.clients, &mut changed);
@@ -122,11 +127,23 @@ impl State {
             self.exchanges.entry(name).or_default().update(tick, values(&done, 0, 0));
         }
         self.add_up(tick);
+        let mut document = own.document;
+        let documents: Vec<&Value> = self.sources.documents(tick).map(|(_, document)| document).collect();
+        self.partitions.update(&document, &documents);
+        self.add_sampled(&mut document);
+        let own_figures = figures(&document);
+        self.document = document;
         let others: Vec<_> = self.sources.documents(tick).map(|(node, document)| (node, figures(document))).collect();
         for (node, figures) in others.into_iter().chain([(node, own_figures)]) {
             self.nodes.entry(node).or_default().update(tick, figures);
         }
         self.end_tick(tick);
+    }
+
+    /// Adds the sampled fields to this node's document.
+    pub(crate) fn add_sampled(&self, document: &mut Value) {
+        merge(document, self.usage.clone());
+        merge(document, json!({"partitions": self.partitions.names()}));
     }
 
     /// Forgets all samples. Those of what is kept come again with the next ticks.
@@ -180,11 +197,22 @@ impl State {
     /// Returns the entry of a queue, which is made if metadata knows the queue.
     fn entry(&mut self, machine: &Machine, group: GroupId, queue: QueueId) -> Option<&mut QueueEntry> {
         if !self.queues.contains_key(&queue) {
-            let name = machine.queue_by_id(queue)?.vhost.to_string();
+            let declared = machine.queue_by_id(queue)?;
+            let (name, is_stream) = (declared.vhost.to_string(), declared.is_stream());
             let known = self.depths.get_key_value(name.as_str()).map(|(vhost, _)| Arc::clone(vhost));
             let vhost = known.unwrap_or_else(|| name.into());
             let (levels, tracked, is_looked_at) = (Levels::default(), Tracked::default(), AtomicBool::new(false));
-            let entry = QueueEntry { group, vhost, levels, levels_changed_at: 0, tracked, seen_at: 0, is_looked_at };
+            let entry = QueueEntry {
+                group,
+                vhost,
+                is_stream,
+                levels,
+                utilisation: Utilisation::default(),
+                levels_changed_at: 0,
+                tracked,
+                seen_at: 0,
+                is_looked_at,
+            };
             self.queues.insert(queue, entry);
         }
         self.queues.get_mut(&queue)
@@ -257,6 +285,7 @@ impl State {
         }
         let mut histories = 0;
         for entry in self.queues.values_mut() {
+            entry.utilisation.sample(entry.levels.consumers, if entry.is_stream { 0 } else { entry.levels.ready });
             let is_looked_at = entry.is_looked_at.load(Ordering::Relaxed) && self.histories < 2 * HISTORIES_MAX;
             remember(&mut entry.tracked, tick, self.histories < HISTORIES_MAX, is_looked_at);
             histories += usize::from(entry.tracked.history.is_some());

@@ -181,6 +181,25 @@ async fn a_lost_majority_is_an_alarm_of_the_cluster_and_not_of_the_node() {
 }
 
 #[tokio::test]
+async fn the_checks_of_older_tools_and_the_status_of_a_vhost_need_a_majority() {
+    let group_of_q = Asked::new(Fake::default()).await.broker.read_metadata().queue(b"/", b"q").unwrap().group.0;
+    for (group, expected, metric) in [(0, 503, 0), (group_of_q, 503, 0), (group_of_q + 1, 200, 1)] {
+        let lost = LostMajorityView { groups: vec![group], missing: vec!["node2".to_owned()], refused: String::new() };
+        let asked = Asked::new(Fake { lost_majority: Some(lost), ..Fake::default() }).await;
+        assert_eq!(asked.send("GET", "aliveness-test/%2F").await.0, expected, "group {group}");
+        for path in ["healthchecks/node", "healthchecks/node/node1"] {
+            let (status, answer) = asked.send("GET", path).await;
+            assert_eq!((status, &answer["groups"]), (503, &json!([group])), "{path}");
+        }
+        let request = "GET /metrics/detailed?family=vhost_status HTTP/1.1\r\nhost: x\r\n\r\n";
+        let (_, _, page) = send(&asked.server, request).await;
+        assert!(page.contains(&format!("rabbitmq_cluster_vhost_status{{vhost=\"/\"}} {metric}")), "{page}");
+    }
+    let asked = Asked::new(Fake { others: vec![node(2, false)], ..Fake::default() }).await;
+    assert_eq!(asked.send("GET", "healthchecks/node/node2").await.0, 503);
+}
+
+#[tokio::test]
 async fn a_slash_at_the_end_makes_a_difference_only_to_changes() {
     let asked = Asked::new(Fake::default()).await;
     assert_eq!(asked.send("GET", "queues/%2F/q/").await.0, 200);

@@ -39,7 +39,14 @@ const FULL: &str = "node connection limit is reached";
 
 /// The node's AMQP connections, and the most that it may have; `None` without a limit.
 fn connections(app: &App) -> (usize, Option<u64>) {
-    (app.broker.connection_count(), lower(app.clients_max, app.broker.config().connections_max))
+    (app.broker.connection_count(), app.connections_max())
+}
+
+impl App {
+    /// Returns how many client connections the node may have; `None` without a limit.
+    pub(crate) fn connections_max(&self) -> Option<u64> {
+        lower(self.clients_max, self.broker.config().connections_max)
+    }
 }
 
 /// Returns the lower of the two limits: beyond one the listeners close connections at once, beyond the other clients get

@@ -38,7 +38,7 @@ pub(super) fn find(app: &App, vhosts: &[ShortStr], query: &ListQuery) -> Result<
         None => names.have(queue.name.as_bytes()),
     };
     let path = query.sort.as_deref().unwrap_or_default();
-    let figures = if path.is_empty() { None } else { app.statistics.queue_figures(&figure(path)) };
+    let figures = if path.is_empty() { None } else { app.statistics.queue_figures(path) };
     let mut total = 0;
     let queues = match (&figures, path) {
         (_, []) => {
@@ -104,14 +104,6 @@ fn visit(app: &App, vhosts: &[ShortStr], mut look: impl FnMut(&Machine, &Queue))
 fn sorted<K>(mut keyed: Vec<(K, QueueId)>, compare: fn(&K, &K) -> Ordering) -> Vec<QueueId> {
     keyed.sort_by(|(one, _), (other, _)| compare(one, other));
     keyed.into_iter().map(|(_, queue)| queue).collect()
-}
-
-/// Returns the figure that a field follows.
-fn figure(path: &[String]) -> Vec<String> {
-    match path {
-        [field] if field == "memory" => vec!["message_bytes".to_owned()],
-        path => path.to_vec(),
-    }
 }
 
 /// Returns a queue's place in a list that is ordered by something else than a figure. What a list does not show counts as

@@ -14,11 +14,8 @@ use crate::{
     api::{clients::consumers, list::ListQuery, messages::properties},
     definitions, fields,
     routes::App,
-    statistics::TICK_S,
+    statistics::{EMPTY_QUEUE_BYTES, TICK_S},
 };
-
-/// The most that a ready message takes in memory beside its body: a run of the queue's backlog. Unit: bytes.
-const PLACE_BYTES: u64 = 24;
 
 /// How many queues of a list are read from the metadata at once.
 const DRAFTS_AT_ONCE: usize = 200;
@@ -42,6 +39,7 @@ struct Figures {
 struct Draft {
     queue: QueueId,
     group: GroupId,
+    is_stream: bool,
     view: Value,
 }
 
@@ -100,12 +98,12 @@ fn draft(app: &App, machine: &Machine, places: &Places, queue: &Queue) -> Draft 
         view["owner_pid_details"] = json!({"name": name, "peer_host": peer.ip().to_string(), "peer_port": peer.port()});
     }
     places.add(queue.group, &mut view);
-    Draft { queue: queue.id, group: queue.group, view }
+    Draft { queue: queue.id, group: queue.group, is_stream: queue.is_stream(), view }
 }
 
 /// Adds figures as far as they are wanted. `asked`: what the queue's leader says of ready messages and consumers.
 fn finish(app: &App, draft: Draft, asked: Option<(u64, u32)>, query: &ListQuery) -> Value {
-    let Draft { queue, group, mut view } = draft;
+    let Draft { queue, group, is_stream, mut view } = draft;
     if query.has_no_stats && !query.has_totals {
         return view;
     }
@@ -121,6 +119,10 @@ fn finish(app: &App, draft: Draft, asked: Option<(u64, u32)>, query: &ListQuery)
     view["messages_unacknowledged"] = json!(figures.unacked);
     if !query.has_no_stats {
         figures.add(group, &mut view);
+        let waiting = if is_stream { 0 } else { figures.ready };
+        let utilisation = app.statistics.utilisation_of_queue(queue, figures.consumers, waiting);
+        (view["consumer_utilisation"], view["consumer_capacity"]) = (json!(utilisation), json!(utilisation));
+        view["memory"] = json!(memory(app, group, queue));
         app.statistics.add_to_queue(queue, &query.ranges, &mut view);
         add_idle(app, queue, &mut view);
     }
@@ -136,8 +138,15 @@ fn elsewhere(app: &App, queue: QueueId) -> Figures {
         ready_bytes: levels.ready_bytes,
         unacked_bytes: levels.unacked_bytes,
         consumers: levels.consumers,
-        ..Figures::default()
+        dead_letters: levels.dead_letters,
+        dead_letter_bytes: levels.dead_letter_bytes,
     }
+}
+
+/// Returns the memory of this node's replica, or else that which another node has reported. Unit: bytes.
+fn memory(app: &App, group: GroupId, queue: QueueId) -> u64 {
+    let reported = || app.statistics.levels_of_queue(queue).map(|levels| levels.memory);
+    app.view.queue_memory(group, queue).or_else(reported).unwrap_or(0).max(EMPTY_QUEUE_BYTES)
 }
 
 impl From<QueueStats> for Figures {
@@ -162,8 +171,6 @@ impl Figures {
         let is_in_memory = group.local_node().is_some();
         let kept = |figure: u64| if is_in_memory { 0 } else { figure };
         let in_memory = |figure: u64| if is_in_memory { figure } else { 0 };
-        // A message that waits although there are consumers waits for one of them.
-        let capacity = if self.consumers > 0 && self.ready == 0 { 1.0 } else { 0.0 };
         for (field, value) in [
             ("message_bytes", json!(bytes)),
             ("message_bytes_ready", json!(self.ready_bytes)),
@@ -177,9 +184,6 @@ impl Figures {
             ("messages_dlx", json!(self.dead_letters)),
             ("message_bytes_dlx", json!(self.dead_letter_bytes)),
             ("consumers", json!(self.consumers)),
-            ("consumer_capacity", json!(capacity)),
-            ("consumer_utilisation", json!(capacity)),
-            ("memory", json!(messages * PLACE_BYTES + in_memory(bytes))),
             ("head_message_timestamp", Value::Null),
             ("single_active_consumer_tag", Value::Null),
             ("exclusive_consumer_tag", Value::Null),

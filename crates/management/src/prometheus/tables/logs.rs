@@ -1,5 +1,7 @@
 //! Raft's figures: those of the metadata, and those of the queues' groups.
 
+use std::time::Duration;
+
 use replication::LogFigures;
 
 use super::super::{
@@ -25,6 +27,17 @@ pub(crate) const LOGS: Family<LogFigures> = Family {
             Part(log.latency.as_secs_f64())
         }),
     ],
+};
+
+/// The slowest of the queues' groups.
+pub(crate) const SLOWEST: Family<Duration> = Family {
+    name: "ra_metrics",
+    labels: &["ra_system"],
+    columns: &[gauge(
+        "rabbitmq_raft_max_commit_latency_seconds",
+        "Highest commit latency among the groups of queues",
+        |latency| Part(latency.as_secs_f64()),
+    )],
 };
 
 /// Names that RabbitMQ had before 4.2, and its dashboard of quorum queues still has: of the queues' groups.

@@ -1,6 +1,6 @@
 //! What clients do with messages, by protocol and by the type of the queue.
 
-use broker::statistics::{Activity, Count, Totals};
+use broker::statistics::{Activity, Count, ProtocolTotals};
 
 use super::super::{
     family::{Family, counter, gauge},
@@ -11,36 +11,40 @@ const PROTOCOL: &[&str] = &["protocol"];
 const TYPE: &[&str] = &["protocol", "queue_type"];
 
 /// What publishers do, and how many clients there are.
-pub(crate) const BY_PROTOCOL: Family<(Totals, u64)> = Family {
+pub(crate) const BY_PROTOCOL: Family<ProtocolTotals> = Family {
     name: "",
     labels: PROTOCOL,
     columns: &[
         counter("rabbitmq_global_messages_received_total", "Messages published by clients", |all| {
-            of(&all.0, Count::Publish)
+            of(all, Count::Publish)
         }),
         counter("rabbitmq_global_messages_received_confirm_total", "Messages published in confirm mode", |all| {
-            of(&all.0, Count::PublishConfirm)
+            of(all, Count::PublishConfirm)
         }),
         counter(
             "rabbitmq_global_messages_routed_total",
             "Messages routed, counted once per destination queue",
-            |all| of(&all.0, Count::PublishOut),
+            |all| of(all, Count::PublishOut),
         ),
         counter("rabbitmq_global_messages_unroutable_dropped_total", "Unroutable messages dropped", |a| {
-            of(&a.0, Count::DropUnroutable)
+            of(a, Count::DropUnroutable)
         }),
         counter(
             "rabbitmq_global_messages_unroutable_returned_total",
             "Unroutable messages returned to publishers",
-            |a| of(&a.0, Count::ReturnUnroutable),
+            |a| of(a, Count::ReturnUnroutable),
         ),
         counter("rabbitmq_global_messages_confirmed_total", "Messages confirmed to publishers", |all| {
-            of(&all.0, Count::Confirm)
+            of(all, Count::Confirm)
         }),
-        gauge("rabbitmq_global_publishers", "Open channels on which a client has published", |all| {
-            Whole(all.0.publishers)
+        gauge(
+            "rabbitmq_global_publishers",
+            "Open channels on which a client has published, or stream publishers",
+            |all| Whole(all.publishers),
+        ),
+        gauge("rabbitmq_global_consumers", "Consumers on the node's channels, or stream subscriptions", |all| {
+            Whole(all.consumers)
         }),
-        gauge("rabbitmq_global_consumers", "Consumers on the node's channels", |all| Whole(all.1)),
     ],
 };
 
@@ -86,6 +90,6 @@ pub(crate) const BY_TYPE: Family<Activity> = Family {
     ],
 };
 
-fn of(totals: &Totals, what: Count) -> Figure {
-    Whole(totals.all.get(what))
+fn of(totals: &ProtocolTotals, what: Count) -> Figure {
+    Whole(totals.activity.get(what))
 }

@@ -1,8 +1,11 @@
 //! Metrics of the node as a whole.
 
+use broker::LoginCounts;
+
 use super::super::{
     family::{Column, Family, counter, gauge},
     figures::Node,
+    memory::MemoryParts,
     text::Figure::{self, Part, Unknown, Whole},
 };
 
@@ -96,20 +99,14 @@ pub(crate) const DISK: Family<Node> = Family {
     ],
 };
 
-/// Logins of AMQP clients.
-pub(crate) const LOGINS: Family<Node> = Family {
+/// Logins of clients, by protocol.
+pub(crate) const LOGINS: Family<LoginCounts> = Family {
     name: "auth_attempt_metrics",
     labels: &["protocol"],
     columns: &[
-        counter("rabbitmq_auth_attempts_total", "Login attempts", |node| {
-            Whole(node.recorded.logins_accepted + node.recorded.logins_refused)
-        }),
-        counter("rabbitmq_auth_attempts_succeeded_total", "Logins that succeeded", |node| {
-            Whole(node.recorded.logins_accepted)
-        }),
-        counter("rabbitmq_auth_attempts_failed_total", "Logins that were refused", |node| {
-            Whole(node.recorded.logins_refused)
-        }),
+        counter("rabbitmq_auth_attempts_total", "Login attempts", |logins| Whole(logins.succeeded + logins.failed)),
+        counter("rabbitmq_auth_attempts_succeeded_total", "Logins that succeeded", |logins| Whole(logins.succeeded)),
+        counter("rabbitmq_auth_attempts_failed_total", "Logins that were refused", |logins| Whole(logins.failed)),
     ],
 };
 
@@ -119,12 +116,22 @@ pub(crate) const OWN: Family<Node> = Family {
     labels: &[],
     columns: &[
         gauge("quorate_queues", "Queues that the node leads", |node| Whole(node.queues)),
-        gauge("quorate_messages_ready", "Ready messages in queues that the node leads", |node| {
-            of(node, |depth| depth.ready)
+        gauge("quorate_messages_ready", "Ready messages in queues that the node leads, without streams", |node| {
+            of(node, |depth| depth.ready - depth.in_streams)
         }),
-        gauge("quorate_messages_ready_bytes", "Body size of ready messages in queues that the node leads", |node| {
-            of(node, |d| d.ready_bytes)
+        gauge(
+            "quorate_messages_ready_bytes",
+            "Body size of ready messages in queues that the node leads, without streams",
+            |node| of(node, |depth| depth.ready_bytes - depth.in_streams_bytes),
+        ),
+        gauge("quorate_stream_messages", "Messages retained by streams that the node leads", |node| {
+            of(node, |depth| depth.in_streams)
         }),
+        gauge(
+            "quorate_stream_messages_bytes",
+            "Body size of messages retained by streams that the node leads",
+            |node| of(node, |depth| depth.in_streams_bytes),
+        ),
         gauge("quorate_messages_unacknowledged", "Unacknowledged messages in queues that the node leads", |node| {
             of(node, |depth| depth.unacked)
         }),
@@ -170,14 +177,32 @@ pub(crate) const MEMORY: Family<Node> = Family {
         gauge("rabbitmq_memory_code_module_bytes", "Resident memory backed by files, such as the executable", |node| {
             known(node.process.mapped_files)
         }),
+        gauge(
+            "rabbitmq_memory_binary_heap_bytes",
+            "Memory used by the caches of log entries and table file blocks",
+            |node| known(node.recorded.cache_bytes),
+        ),
+        gauge(
+            "rabbitmq_memory_classic_queue_erlang_process_bytes",
+            "Memory used by in-memory queues and their messages",
+            |node| known(node.queue_memory.map(|memory| memory.transient)),
+        ),
+        gauge(
+            "rabbitmq_memory_quorum_queue_erlang_process_bytes",
+            "Memory used by the replicas of durable queues",
+            |node| known(node.queue_memory.map(|memory| memory.replicated)),
+        ),
+        gauge("rabbitmq_memory_stream_erlang_process_bytes", "Memory used by the replicas of streams", |node| {
+            known(node.queue_memory.map(|memory| memory.streams))
+        }),
         MEMORY_REST,
     ],
 };
 
 const MEMORY_REST: Column<Node> =
     gauge("rabbitmq_memory_other_system_bytes", "All other memory that the node uses", |node| {
-        let parts = node.recorded.memtable_bytes.unwrap_or(0) + node.process.mapped_files.unwrap_or(0);
-        node.memory_used.map_or(Unknown, |used| Whole(used.saturating_sub(parts)))
+        let parts = MemoryParts::new(&node.process, &node.recorded, node.queue_memory.unwrap_or_default());
+        known(node.memory_used.map(|used| parts.rest(used)))
     });
 
 fn known(value: Option<u64>) -> Figure {

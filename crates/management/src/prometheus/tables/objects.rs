@@ -124,7 +124,11 @@ pub(crate) const CLUSTER: [Family<u64>; 3] = [
     Family {
         name: "vhost_status",
         labels: &["vhost"],
-        columns: &[gauge("rabbitmq_cluster_vhost_status", "1 while the virtual host is available", |is| Whole(*is))],
+        columns: &[gauge(
+            "rabbitmq_cluster_vhost_status",
+            "0 while the metadata or a queue of the virtual host has no majority, else 1",
+            |is| Whole(*is),
+        )],
     },
     Family {
         name: "exchange_names",

@@ -1,0 +1,68 @@
+//! Samples the node's tasks, sockets, syncs and memory for `/api/nodes`.
+
+use serde_json::{Value, json};
+use telemetry::procfs::{ContextSwitches, Process};
+use tokio::runtime::Handle;
+
+use super::show::float;
+use crate::{
+    prometheus::{
+        memory::{MemoryParts, QueueMemory},
+        recorded::Recorded,
+    },
+    routes::App,
+};
+
+/// The field of a node's document that has its memory by category.
+pub(crate) const MEMORY_FIELD: &str = "memory_parts";
+
+/// The counts of the previous sample.
+#[derive(Debug, Default)]
+pub(super) struct Meter {
+    switches: ContextSwitches,
+    syncs: u64,
+    sync_seconds: f64,
+}
+
+impl Meter {
+    /// Returns the sampled fields of the node's document. Blocks, and must be called on the blocking pool of the runtime
+    /// that serves clients: its tasks are counted.
+    pub(super) fn read(&mut self, app: &App, queues: QueueMemory) -> Value {
+        app.view.refresh_metrics();
+        let recorded = Recorded::read(&app.prometheus.render());
+        let runtime = Handle::current().metrics();
+        let sync_ms = self.average_sync_ms(recorded.syncs.unwrap_or(0), recorded.sync_seconds.unwrap_or(0.0));
+        let mut fields = json!({
+            "proc_used": runtime.num_alive_tasks(), "run_queue": runtime.global_queue_depth(),
+            "context_switches": self.switches.read(), "sockets_used": app.broker.connection_count(),
+            "io_sync_count": self.syncs, "io_sync_avg_time": sync_ms,
+        });
+        if let Some(limit) = app.connections_max() {
+            fields["sockets_total"] = json!(limit);
+        }
+        if let Some(used) = app.view.process().memory_used {
+            let parts = MemoryParts::new(&Process::read(), &recorded, queues);
+            fields[MEMORY_FIELD] = parts.by_name(used).into_iter().collect();
+        }
+        fields
+    }
+
+    /// Takes the totals of all syncs, and returns the average duration of those since the previous sample.
+    fn average_sync_ms(&mut self, syncs: u64, seconds: f64) -> f64 {
+        let (new_syncs, new_seconds) = (syncs.saturating_sub(self.syncs), seconds - self.sync_seconds);
+        (self.syncs, self.sync_seconds) = (syncs, seconds);
+        if new_syncs == 0 { 0.0 } else { new_seconds * 1000.0 / float(new_syncs) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_average_is_that_of_the_syncs_since_the_previous_sample() {
+        let mut meter = Meter::default();
+        let averages = [(4, 1.0), (5, 1.5), (5, 1.5)].map(|(syncs, seconds)| meter.average_sync_ms(syncs, seconds));
+        assert_eq!(averages, [250.0, 500.0, 0.0]);
+    }
+}
