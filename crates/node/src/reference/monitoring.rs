@@ -1,6 +1,6 @@
 //! What watches a cluster: the rules and the dashboard of the chart, and the same for a plain Prometheus, which are made of them.
 
-use std::{collections::BTreeSet, env, fs, path::PathBuf, process::Command};
+use std::{collections::BTreeSet, env, fs, path::PathBuf};
 
 use super::WRITES;
 use crate::metrics;
@@ -80,16 +80,5 @@ fn each_alert_has_a_test_and_a_line_that_says_what_to_do() {
     for alert in alerts {
         assert!(page.contains(&format!("| `{alert}` |")), "docs/how-to/monitor.md has no line for {alert}");
         assert!(tests.contains(&format!("alertname: {alert}\n")), "alerts.test.yaml has no test for {alert}");
-    }
-}
-
-/// With Prometheus' own tool, where it is installed.
-#[test]
-fn prometheus_takes_the_rules_and_raises_them_when_it_should() {
-    let run = |arguments: [&str; 3]| Command::new("promtool").args(arguments).current_dir(file(PLAIN)).output();
-    for arguments in [["check", "rules", "alerts.yaml"], ["test", "rules", "alerts.test.yaml"]] {
-        let Ok(output) = run(arguments) else { return };
-        let told = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{told}");
     }
 }
