@@ -102,7 +102,7 @@ export async function until(what: string, is: () => Promise<boolean>, withinMs =
 }
 
 /** Asks the system for ports that nobody uses, all at once so that they differ. */
-async function freePorts(many: number): Promise<number[]> {
+export async function freePorts(many: number): Promise<number[]> {
   const servers = await Promise.all(
     Array.from({ length: many }, async () => {
       const server = createServer();

@@ -8,8 +8,15 @@ import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { expectAccessible, openBrowser, openWindow, signIn, visit } from "./browser";
 import { Cluster, until } from "./cluster";
 import { HOSTILE, NAMES } from "./names";
+import { startNginx } from "./nginx";
 
-const { QUORATE_BROKER = "", QUORATE_CHROMIUM = "", QUORATE_FOLDER = "", QUORATE_SCREENSHOTS } = process.env;
+const {
+  QUORATE_BROKER = "",
+  QUORATE_CHROMIUM = "",
+  QUORATE_FOLDER = "",
+  QUORATE_NGINX = "",
+  QUORATE_SCREENSHOTS,
+} = process.env;
 
 let cluster: Cluster;
 let browser: Browser;
@@ -49,13 +56,20 @@ async function picture(name: string): Promise<void> {
   await page.screenshot({ path: join(QUORATE_SCREENSHOTS, `${name}.png`) });
 }
 
-/** Opens a dialogue, fills its fields in, and waits until it has done its work. */
-async function act(button: string, fields: Record<string, string> = {}): Promise<void> {
-  await page.getByRole("button", { name: button, exact: true }).first().click();
-  const dialogue = page.getByRole("dialog");
+/** Opens a dialogue, fills its fields in, and submits it. */
+async function submit(button: string, fields: Record<string, string>, window = page): Promise<Locator> {
+  await window.getByRole("button", { name: button, exact: true }).first().click();
+  const dialogue = window.getByRole("dialog");
   for (const [label, value] of Object.entries(fields)) await dialogue.getByLabel(label).first().fill(value);
+  // The list of virtual hosts arrives after the dialogue opens.
+  await window.waitForFunction(() => document.querySelector("dialog select:empty") === null);
   await dialogue.locator("button[type=submit]").click();
-  await dialogue.waitFor({ state: "detached" });
+  return dialogue;
+}
+
+/** Submits a dialogue, and waits until it has done its work. */
+async function act(button: string, fields: Record<string, string> = {}): Promise<void> {
+  await (await submit(button, fields)).waitFor({ state: "detached" });
 }
 
 test("a wrong password is told, and the right one shows that the cluster is well", async () => {
@@ -175,6 +189,94 @@ test("a user is made, and tried before the application uses it", async () => {
   await page.getByLabel("Resource name").fill("orders.x");
   await page.getByRole("button", { name: "Test" }).click();
   await page.getByText("may bind the queue").waitFor();
+});
+
+test("no form for something new overwrites what exists", async () => {
+  await cluster.api("PUT", "topic-permissions/%2F/ann", { exchange: "orders", write: "^eu", read: "^eu" });
+  await cluster.api("PUT", "operator-policies/%2F/cap", {
+    pattern: "^none$",
+    "apply-to": "queues",
+    definition: { "max-length": 1 },
+  });
+  const before = await cluster.api("GET", "definitions");
+  const forms: [place: string[], button: string, fields: Record<string, string>][] = [
+    [["users"], "Add a user…", { Name: "ann", Password: "other" }],
+    [["vhosts"], "Add a virtual host…", { Name: "/", Description: "other" }],
+    [["queues"], "Add a queue…", { Name: "audit" }],
+    [["exchanges"], "Add an exchange…", { Name: "orders" }],
+    [["policies"], "Add a policy…", { Name: "short" }],
+    [["policies"], "Add an operator policy…", { Name: "cap" }],
+    [["users", "ann"], "Grant permissions…", {}],
+    [["users", "ann"], "Restrict routing keys…", { Exchange: "orders" }],
+  ];
+  for (const [place, button, fields] of forms) {
+    await visit(page, place);
+    const dialogue = await submit(button, fields);
+    await dialogue.getByText(/already (exists|has)/).waitFor();
+    await dialogue.getByRole("button", { name: "Cancel" }).click();
+  }
+  expect(await cluster.api("GET", "definitions")).toEqual(before);
+});
+
+test("a stream is shown as a stream, and its messages have dates", async () => {
+  await visit(page, ["queues"]);
+  await page.getByRole("button", { name: "Add a queue…" }).click();
+  const dialogue = page.getByRole("dialog");
+  await dialogue.locator("[name=name]").fill("events");
+  await dialogue.locator("[name=type]").selectOption("stream");
+  await dialogue.getByLabel("Arguments: name").first().fill("x-max-age");
+  await dialogue.getByLabel("Arguments: value").first().fill("7D");
+  await dialogue.locator("button[type=submit]").click();
+  await page.getByText("maximum age 7D").waitFor();
+  expect(await page.getByRole("button", { name: /Purge|Move/ }).count()).toBe(0);
+
+  for (const payload of ["zero", "one"]) {
+    const properties = { timestamp: 1_781_000_000, headers: { trail: [{ time: 1_750_000_000 }] } };
+    await cluster.api("POST", "exchanges/%2F/amq.default/publish", {
+      routing_key: "events",
+      payload,
+      payload_encoding: "string",
+      properties,
+    });
+  }
+  await page.getByLabel("Start at offset").fill("1");
+  await page.getByRole("button", { name: "Browse messages" }).click();
+  expect(await page.getByLabel("Message 1").textContent()).toBe("one");
+  expect(await page.locator(".messages").innerText()).toMatch(/timestamp: \d+ Jun 2026.*time: \d+ Jun 2025/s);
+  await expectAccessible(page, "stream");
+
+  await visit(page, ["queues"], "?name=events");
+  await page.getByRole("row", { name: /events.*max age.*stream/ }).waitFor();
+  await visit(page, ["trace"], "?key=events");
+  await page.getByRole("region", { name: "Message route" }).getByText("stream", { exact: true }).waitFor();
+});
+
+test.skipIf(QUORATE_NGINX === "")("names with slashes work behind a proxy that decodes them", async () => {
+  const url = await startNginx(QUORATE_NGINX, QUORATE_FOLDER, cluster.url("n1"));
+  const other = await openWindow(browser);
+  await signIn(other.page, url);
+  // Decoded and normalized, the first name is that of the queue `audit`.
+  for (const name of ["x/../audit", `~2F${HOSTILE.path}`]) {
+    await visit(other.page, ["queues"]);
+    await submit("Add a queue…", { Name: name }, other.page);
+    await other.page.getByRole("region", { name: "Statistics" }).waitFor();
+    expect(await cluster.api("GET", `queues/%2F/${encodeURIComponent(name)}`)).toMatchObject({ name });
+    await submit("Delete…", { "This cannot be undone": name }, other.page);
+    await other.page.getByRole("heading", { name: "Queues", level: 1 }).waitFor();
+  }
+  await cluster.api("GET", "queues/%2F/audit");
+  expect(other.complaints).toEqual([]);
+  await other.context.close();
+});
+
+test("Nodes shows our version, and a join command with the configured cluster name", async () => {
+  await cluster.api("PUT", "cluster-name", { name: "renamed" });
+  const { product_version } = (await cluster.api("GET", "overview")) as { product_version: string };
+  await visit(page, ["cluster"]);
+  await page.getByText("Add a node").click();
+  expect(await page.getByLabel("Command").textContent()).toContain("--cluster-name quorate ");
+  await page.locator(".card.node").first().getByText(product_version, { exact: true }).waitFor();
+  await cluster.api("PUT", "cluster-name", { name: "quorate" });
 });
 
 test("a client is seen with what it holds, and can be sent away with a reason", async () => {
@@ -303,24 +405,36 @@ test("a user without tags of an operator sees only what is theirs", async () => 
   await other.context.close();
 });
 
-test("a node that is killed is seen at once, and so is its return", async () => {
-  await visit(page, []);
-  await page.getByRole("heading", { name: "All is well" }).waitFor();
-  await picture("overview");
-  await page.emulateMedia({ colorScheme: "dark" });
-  await expectAccessible(page, "overview in the dark");
-  await cluster.kill("n3");
-  await page.getByText("Node n3 is not responding.").waitFor({ timeout: 20_000 });
-  await page.getByText("would stop if one more node failed").waitFor();
-  await page.emulateMedia({ colorScheme: "light" });
-  cluster.run("n3");
-  await page.getByRole("heading", { name: "All is well" }).waitFor({ timeout: 30_000 });
-});
+test(
+  "a node that is killed is seen at once, and so are a lost majority and its return",
+  { timeout: 90_000 },
+  async () => {
+    await visit(page, []);
+    await page.getByRole("heading", { name: "All is well" }).waitFor();
+    await picture("overview");
+    await page.emulateMedia({ colorScheme: "dark" });
+    await expectAccessible(page, "overview in the dark");
+    await cluster.kill("n3");
+    await page.getByText("Node n3 is not responding.").waitFor({ timeout: 20_000 });
+    await page.getByText("would stop if one more node failed").waitFor();
+    await page.emulateMedia({ colorScheme: "light" });
+    await cluster.kill("n2");
+    await visit(page, ["cluster"]);
+    await page.getByTestId("state").getByText("no majority").waitFor({ timeout: 20_000 });
+    await page.getByText("This node cannot reach a majority").waitFor();
+    expect(await page.locator(".state.good, .notice.good").count()).toBe(0);
+    cluster.run("n2");
+    cluster.run("n3");
+    await visit(page, []);
+    await page.getByRole("heading", { name: "All is well" }).waitFor({ timeout: 30_000 });
+  },
+);
 
 test("the page outlives the node that it asks", async () => {
   await cluster.kill("n1");
   await page.getByText("Showing the last known data").waitFor({ timeout: 15_000 });
-  expect(await page.locator(".card.node").count()).toBe(3);
+  await page.getByRole("heading", { name: "The state of the cluster is unknown" }).waitFor();
+  await page.locator(".card.node.unknown").nth(2).waitFor();
   cluster.run("n1");
   await page.getByText("Showing the last known data").waitFor({ state: "detached", timeout: 30_000 });
   expect(complaints).toEqual([]);

@@ -23,10 +23,10 @@ function isProgram(path) {
   }
 }
 
-function findBrowser() {
-  const folders = (process.env.PATH ?? "").split(delimiter);
-  const found = BROWSERS.flatMap((name) => folders.map((folder) => join(folder, name)));
-  return [process.env.QUORATE_CHROMIUM ?? "", ...found].find((path) => path !== "" && isProgram(path));
+function findProgram(names, given = "") {
+  const folders = [...(process.env.PATH ?? "").split(delimiter), "/usr/sbin"];
+  const found = names.flatMap((name) => folders.map((folder) => join(folder, name)));
+  return [given, ...found].find((path) => path !== "" && isProgram(path));
 }
 
 const { values } = parseArgs({
@@ -41,11 +41,15 @@ if (values.broker === undefined || !isProgram(resolve(values.broker))) {
   console.error("usage: npm run browser -- --broker PATH [--screenshots FOLDER], where PATH is a quorate binary");
   process.exit(2);
 }
-const browser = findBrowser();
+const browser = findProgram(BROWSERS, process.env.QUORATE_CHROMIUM);
 if (browser === undefined) {
   console.log("browser tests: skipped, there is no Chromium on PATH and QUORATE_CHROMIUM names none");
   process.exit(0);
 }
+
+const nginx = findProgram(["nginx"]);
+if (nginx === undefined) console.log("reverse proxy test: skipped, there is no nginx on PATH");
+else process.env.QUORATE_NGINX = nginx;
 
 process.env.QUORATE_CHROMIUM = browser;
 process.env.QUORATE_BROKER = resolve(values.broker);

@@ -36,7 +36,7 @@ export interface Node {
   disk_free_limit?: number;
   disk_free_alarm?: boolean;
   disk_free_details?: Details;
-  rabbitmq_version?: string;
+  product_version?: string;
   fd_used?: number;
   fd_total?: number;
 }
@@ -46,12 +46,21 @@ export interface Cluster {
   nodes: Member[];
   groups: Group[];
   waiting: string | null;
+  lost_majority?: LostMajority;
+}
+
+/** The groups for which the answering node cannot reach a majority. */
+export interface LostMajority {
+  groups: number[];
+  missing: string[];
+  refused: string;
 }
 
 export interface Member {
   id: number;
   name: string;
   address: string;
+  zone?: string;
   live: boolean;
   state: "joining" | "up" | "draining" | "leaving";
   replicas: number;

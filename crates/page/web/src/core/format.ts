@@ -2,6 +2,15 @@
 
 const whole = new Intl.NumberFormat(undefined, { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat(undefined, { maximumSignificantDigits: 3 });
+const moment = new Intl.DateTimeFormat(undefined, {
+  year: "numeric",
+  month: "short",
+  day: "numeric",
+  hour: "numeric",
+  minute: "2-digit",
+  second: "2-digit",
+  timeZoneName: "short",
+});
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
 
 export function count(value: number | null | undefined): string {
@@ -57,9 +66,7 @@ export function duration(ms: number | null | undefined): string {
 export function time(ms: number | null | undefined): string {
   if (ms === undefined || ms === null || !Number.isFinite(ms)) return "–";
   const date = new Date(ms);
-  return Number.isNaN(date.getTime())
-    ? "–"
-    : date.toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
+  return Number.isNaN(date.getTime()) ? "–" : moment.format(date);
 }
 
 export function plural(many: number, one: string, more = `${one}s`): string {

@@ -1,6 +1,6 @@
 /** What is wrong with a cluster, worst first, and which groups cannot lose another node. */
 
-import type { Cluster, Node } from "./documents";
+import type { Cluster, Group, Member, Node } from "./documents";
 import { plural } from "./format";
 import { daysLeft } from "./samples";
 
@@ -20,13 +20,19 @@ export const NODES = {
   node_stats_age: 86_400,
   node_stats_incr: 300,
   columns: [
-    "name,running,being_drained,uptime,rabbitmq_version,fd_used,fd_total,mem_used,mem_limit,mem_alarm",
+    "name,running,being_drained,uptime,product_version,fd_used,fd_total,mem_used,mem_limit,mem_alarm",
     "disk_free,disk_free_limit,disk_free_alarm,disk_free_details",
   ].join(","),
 };
 
 /** Below this time until a disk is full, the overview warns. */
 const DAYS_SHORT = 7;
+
+const STATES = {
+  joining: "is joining the cluster",
+  draining: "is drained and accepts no clients",
+  leaving: "is leaving the cluster",
+} as const;
 
 export function findings(
   cluster: Cluster,
@@ -36,11 +42,11 @@ export function findings(
 ): Finding[] {
   const found: Finding[] = [];
   const add = (kind: Finding["kind"], text: string): void => void found.push({ kind, text });
-  const live = new Set(cluster.nodes.filter((node) => node.live).map((node) => node.name));
+  const live = new Set(cluster.nodes.filter((node) => isLive(node, cluster)).map((node) => node.name));
   for (const alarm of alarms) add("error", alarm);
   for (const node of cluster.nodes) if (!live.has(node.name)) add("error", `Node ${node.name} is not responding.`);
 
-  const votes = cluster.groups.map(({ members }) => spareVotes(members, live));
+  const votes = cluster.groups.map((group) => spareVotesOf(group, cluster));
   const lost = votes.filter((spare) => spare < 0).length;
   if (lost > 0)
     add(
@@ -50,12 +56,15 @@ export function findings(
   const leaderless = cluster.groups.filter((group, at) => group.leader === null && (votes[at] ?? 0) >= 0).length;
   if (leaderless > 0)
     add("warning", `${plural(leaderless, "Raft group")} ${leaderless === 1 ? "is" : "are"} electing a leader.`);
+  for (const { name, state } of cluster.nodes) {
+    if (live.has(name) && state !== "up") add("warning", `Node ${name} ${STATES[state]}.`);
+  }
   // A cluster of one node never had a spare one.
-  const endangered = cluster.groups.filter(({ members }, at) => members.length > 1 && votes[at] === 0).length;
+  const endangered = cluster.nodes.length > 1 ? votes.filter((spare) => spare === 0).length : 0;
   if (endangered > 0) {
     add("warning", `${plural(endangered, "Raft group")} would stop if one more node failed. Do not stop another node.`);
   }
-  if (endangered === 0 && critical?.status === "failed") {
+  if (endangered === 0 && lost === 0 && critical?.status === "failed") {
     add("warning", `Do not stop node ${cluster.node} now: ${critical.reason ?? "queues need it for a majority"}`);
   }
   for (const node of nodes) {
@@ -63,9 +72,24 @@ export function findings(
     if (days !== null && days < DAYS_SHORT)
       add("warning", `The disk of ${node.name} will be full in ${shown(days)} at the current rate.`);
   }
-  if (cluster.waiting !== null && cluster.waiting !== "")
-    add("warning", `Cluster change in progress: ${cluster.waiting}`);
+  const versions = new Set(nodes.flatMap((node) => node.product_version ?? []));
+  if (versions.size > 1) add("warning", `The nodes run different versions: ${[...versions].join(", ")}.`);
+  // Without a majority no change makes progress.
+  if (cluster.waiting && lost === 0) add("warning", `Cluster change in progress: ${cluster.waiting}`);
   return found;
+}
+
+/** As `spareVotes`. The node learns of a lost majority some seconds before it declares the other nodes down. */
+export function spareVotesOf(group: Group, cluster: Cluster): number {
+  if (cluster.lost_majority?.groups.includes(group.id) === true) return -1;
+  return spareVotes(
+    group.members,
+    new Set(cluster.nodes.filter((node) => isLive(node, cluster)).map(({ name }) => name)),
+  );
+}
+
+export function isLive(member: Member, cluster: Cluster): boolean {
+  return member.live && cluster.lost_majority?.missing.includes(member.name) !== true;
 }
 
 /** Returns how many more voters a group may lose. Below zero it has lost its majority. */

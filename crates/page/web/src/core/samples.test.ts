@@ -27,6 +27,12 @@ test("a counter is drawn as its speed, with a gap where it began again", () => {
   ]);
 });
 
+test("ten minutes of samples do not predict days", () => {
+  const shrinking = details([0, 1002], [300, 1001], [600, 1000]);
+  expect(daysLeft(shrinking, 1000, 0)).toBeNull();
+  expect(daysLeft(shrinking, 1000, 990)).toBeCloseTo(3000 / 86_400);
+});
+
 test("a disk that shrinks is full some day, and one that does not never is", () => {
   const day = 86_400;
   const shrinking = details([0, 1000], [day, 900], [2 * day, 800]);

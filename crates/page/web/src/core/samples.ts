@@ -49,9 +49,12 @@ function aligned(series: (readonly (readonly [number, number | null])[])[]): Dra
   ];
 }
 
+/** A forecast reaches at most this many times as far ahead as its samples reach back. */
+const FORECAST_FACTOR = 10;
+
 /**
- * Returns in how many days a disk falls to its limit if it goes on as in the samples, or null when it does not shrink.
- * The slope is that of the line through all samples with the least squares.
+ * Returns in how many days a disk falls to its limit if it goes on as in the samples, or null when it does not shrink
+ * or the samples are too few to say. The slope is that of the line through all samples with the least squares.
  */
 export function daysLeft(details: Details | undefined, free: number, limit: number): number | null {
   const known = points(details);
@@ -62,5 +65,7 @@ export function daysLeft(details: Details | undefined, free: number, limit: numb
   const [time, value] = [mean(0), mean(1)];
   const spread = known.reduce((sum, point) => sum + (point[0] - time) ** 2, 0);
   const slope = known.reduce((sum, point) => sum + (point[0] - time) * (point[1] - value), 0) / spread;
-  return slope >= 0 ? null : Math.max(0, free - limit) / -slope / 86_400;
+  if (slope >= 0) return null;
+  const seconds = Math.max(0, free - limit) / -slope;
+  return seconds > FORECAST_FACTOR * (last[0] - first[0]) ? null : seconds / 86_400;
 }

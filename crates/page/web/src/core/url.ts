@@ -22,6 +22,11 @@ export function path(fixed: TemplateStringsArray, ...names: (string | number)[])
   return fixed.reduce((done, text, at) => done + segment(String(names[at - 1])) + text);
 }
 
+/** Writes `~` for each `%` of an encoded path, as the API reads it with `escape=tilde`. Proxies do not decode that. */
+export function tildeEscaped(encoded: string): string {
+  return encoded.replaceAll("~", "%7E").replaceAll("%", "~");
+}
+
 /** Builds a link to a place on this page. Nothing is left out of it, since the server never sees this part of a URL. */
 export function place(parts: string[], query: Record<string, string | undefined> = {}): string {
   const asked = new URLSearchParams();

@@ -1,23 +1,35 @@
 /** The bindings of a queue or an exchange: as a picture, as a list, and with what changes them. */
 
 import { request } from "../core/client";
-import type { Binding } from "../core/documents";
+import type { Binding, Queue } from "../core/documents";
 import { plural } from "../core/format";
+import { useLive } from "../core/live";
 import { path, place } from "../core/url";
 import { Action } from "../ui/action";
-import { Pairs } from "../ui/facts";
 import { Choice, Field, Values } from "../ui/field";
 import { Graph, type GraphEdge, type GraphNode } from "../ui/graph";
 import { ExchangeLink, Name, QueueLink } from "../ui/name";
+import { Pairs } from "../ui/pairs";
 import { Table } from "../ui/table";
 
 /** More lines than this make a picture that nobody can read. */
 const DRAWN_MAX = 40;
 
+/** The names and types of a virtual host's queues, streams first. */
+const STREAMS = {
+  page: 1,
+  page_size: 500,
+  sort: "type",
+  sort_reverse: true,
+  columns: "name,type",
+  disable_stats: true,
+};
+
 export interface End {
   kind: "queue" | "exchange";
   vhost: string;
   name: string;
+  isStream?: boolean;
 }
 
 export function Bindings({ of, bindings, changed }: { of: End; bindings: readonly Binding[]; changed: () => void }) {
@@ -61,6 +73,14 @@ export function Bindings({ of, bindings, changed }: { of: End; bindings: readonl
 }
 
 function Picture({ of, bindings }: { of: End; bindings: readonly Binding[] }) {
+  // A binding does not say whether its destination is a stream.
+  const { data } = useLive<{ items: Pick<Queue, "name" | "type">[] }>(
+    of.kind === "exchange" ? path`queues/${of.vhost}` : null,
+    STREAMS,
+    Infinity,
+  );
+  const isStream = (name: string): boolean =>
+    of.isStream ?? data?.items.some((queue) => queue.name === name && queue.type === "stream") ?? false;
   const nodes = new Map<string, GraphNode>();
   const node = (kind: "queue" | "exchange", name: string, level: number): number => {
     const key = JSON.stringify([kind, name, level]);
@@ -71,7 +91,8 @@ function Picture({ of, bindings }: { of: End; bindings: readonly Binding[] }) {
       ? undefined
       : place([`${kind}s`, of.vhost, kind === "exchange" && name === "" ? "amq.default" : name]);
     const shown = name === "" ? "(default exchange)" : name;
-    nodes.set(key, { id: nodes.size, level, kind, name: shown, detail: kind, href, state: isMe ? "good" : undefined });
+    const detail = kind === "queue" && isStream(name) ? "stream" : kind;
+    nodes.set(key, { id: nodes.size, level, kind, name: shown, detail, href, state: isMe ? "current" : undefined });
     return nodes.size - 1;
   };
   const me = node(of.kind, of.name, 1);
@@ -117,7 +138,11 @@ function Bind({ of, changed }: { of: End; changed: () => void }) {
   return (
     <Action
       label="Bind…"
-      title={isQueue ? "Bind this queue to an exchange" : "Bind a queue or exchange to this exchange"}
+      title={
+        isQueue
+          ? `Bind this ${of.isStream === true ? "stream" : "queue"} to an exchange`
+          : "Bind a queue or exchange to this exchange"
+      }
       run={async (form) => {
         const other = form.text("other");
         const to = form.text("kind") === "exchange" ? "exchange" : "queue";

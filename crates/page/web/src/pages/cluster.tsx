@@ -1,17 +1,18 @@
 import { request } from "../core/client";
 import type { Cluster as Document, Group, Member, Node } from "../core/documents";
-import { bytes, count, duration, plural } from "../core/format";
-import { nodeDaysLeft, NODES, shown, spareVotes } from "../core/health";
+import { count, plural } from "../core/format";
+import { isLive, NODES, spareVotesOf } from "../core/health";
 import { useLive } from "../core/live";
 import { path } from "../core/url";
 import { administrates } from "../core/user";
 import { Action } from "../ui/action";
-import { Badge, Facts } from "../ui/facts";
+import { Badge, State } from "../ui/facts";
 import { Check } from "../ui/field";
-import { Meter } from "../ui/meter";
 import { Name } from "../ui/name";
-import { Loaded, Notice } from "../ui/notice";
+import { Loaded } from "../ui/notice";
 import { Table } from "../ui/table";
+import { Health, Line, Resources, stateOf } from "./health";
+import { Join } from "./join";
 
 /** Changes of the cluster are followed more closely than figures. */
 const PAUSE_MS = 2_000;
@@ -26,16 +27,9 @@ export function Cluster() {
       <Loaded of={cluster}>
         {(data) => (
           <>
-            {data.waiting ? (
-              <Notice kind="warning">
-                <b>In progress:</b> <Name name={data.waiting} />
-              </Notice>
-            ) : (
-              <Notice kind="good">No changes are in progress. All replicas are in place.</Notice>
-            )}
+            <Health cluster={cluster} nodes={nodes} />
             {administrates() && (
               <div class="tools">
-                <Join cluster={data} />
                 <Order
                   label="Rebalance leaders"
                   path="cluster/rebalance"
@@ -49,12 +43,13 @@ export function Cluster() {
                 <NodeCard
                   key={member.id}
                   member={member}
-                  cluster={data}
+                  state={stateOf(member, cluster)}
                   node={nodes.data?.find(({ name }) => name === member.name)}
                   done={cluster.reload}
                 />
               ))}
             </section>
+            {administrates() && <Join cluster={data} />}
             <Groups cluster={data} />
           </>
         )}
@@ -65,42 +60,26 @@ export function Cluster() {
 
 interface NodeCardProps {
   member: Member;
-  cluster: Document;
+  state: string;
   node: Node | undefined;
   done: () => void;
 }
 
-function NodeCard({ member, cluster, node, done }: NodeCardProps) {
-  const state = member.live ? member.state : "down";
-  const days = node === undefined ? null : nodeDaysLeft(node);
-  const most = Math.max(1, ...cluster.nodes.map(({ replicas }) => replicas));
-  const isLeaving = member.state === "leaving" || member.state === "draining";
+function NodeCard({ member, state, node, done }: NodeCardProps) {
   return (
     <article class={`card node ${state}`}>
       <h2>
-        <Name name={member.name} />{" "}
-        <Badge kind={state === "up" ? "good" : state === "down" ? "error" : "warning"}>{state}</Badge>
+        <Name name={member.name} /> <State state={state} />
       </h2>
-      {node?.mem_used !== undefined && node.mem_limit !== undefined && (
-        <Meter label="Memory" value={node.mem_used} most={node.mem_limit} isLimit isBad={node.mem_alarm === true}>
-          {bytes(node.mem_used)} of {bytes(node.mem_limit)}
-        </Meter>
+      {state !== "down" && <Resources node={node} />}
+      {state !== "down" && node?.fd_used !== undefined && (
+        <Line label="Open files" value={`${count(node.fd_used)} of ${count(node.fd_total)}`} />
       )}
-      <Meter label={isLeaving ? "Remaining" : "Replicas"} value={member.replicas} most={most}>
-        {plural(member.replicas, "replica")}, leads {count(member.leads.length)}
-      </Meter>
-      <Facts
-        of={[
-          ["Address", <Name name={member.address} />],
-          node?.disk_free !== undefined && [
-            "Disk free",
-            `${bytes(node.disk_free)}${days === null ? "" : `, ${shown(days)} left`}`,
-          ],
-          node?.uptime !== undefined && ["Uptime", duration(node.uptime)],
-          node?.rabbitmq_version !== undefined && ["Version", node.rabbitmq_version],
-          node?.fd_used !== undefined && ["Open files", `${count(node.fd_used)} of ${count(node.fd_total)}`],
-        ]}
-      />
+      <Line label={member.state === "leaving" ? "Replicas left" : "Replicas"} value={count(member.replicas)} />
+      <Line label="Leader of" value={plural(member.leads.length, "group")} />
+      <Line label="Address" value={member.address} />
+      {member.zone !== undefined && <Line label="Zone" value={member.zone} />}
+      {node?.product_version !== undefined && <Line label="Version" value={node.product_version} />}
       {administrates() && <Orders member={member} done={done} />}
     </article>
   );
@@ -184,23 +163,8 @@ function Order({ label, path, about, kind = "plain", typed, canForce = false, do
   );
 }
 
-/** No order makes a node join: it is started so that it finds the others. */
-function Join({ cluster }: { cluster: Document }) {
-  const seeds = cluster.nodes.filter(({ live }) => live).map(({ address }) => address);
-  const command = `quorate server --name NAME --data-dir /var/lib/quorate --peer ADDRESS:25672 --cluster-seeds ${seeds.join(",")}`;
-  return (
-    <details class="join">
-      <summary>Add a node</summary>
-      <p>
-        Run this on another machine, with an empty data directory. The node joins and receives replicas automatically.
-      </p>
-      <pre>{command}</pre>
-    </details>
-  );
-}
-
 function Groups({ cluster }: { cluster: Document }) {
-  const live = new Set(cluster.nodes.filter((node) => node.live).map(({ name }) => name));
+  const live = new Set(cluster.nodes.filter((node) => isLive(node, cluster)).map(({ name }) => name));
   return (
     <details>
       <summary>{plural(cluster.groups.length, "Raft group")}</summary>
@@ -231,7 +195,10 @@ function Groups({ cluster }: { cluster: Document }) {
           {
             title: "Can lose",
             isNumber: true,
-            cell: ({ members }) => plural(Math.max(0, spareVotes(members, live)), "node"),
+            cell: (group) => {
+              const spare = spareVotesOf(group, cluster);
+              return spare < 0 ? <span class="bad">no majority</span> : plural(spare, "node");
+            },
           },
         ]}
       />

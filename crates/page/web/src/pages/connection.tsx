@@ -8,10 +8,11 @@ import { rates } from "../core/samples";
 import { path } from "../core/url";
 import { Action } from "../ui/action";
 import { Chart } from "../ui/chart";
-import { Facts, Pairs, State } from "../ui/facts";
+import { Facts, State } from "../ui/facts";
 import { Field } from "../ui/field";
 import { Link, Name } from "../ui/name";
 import { Loaded } from "../ui/notice";
+import { Pairs } from "../ui/pairs";
 import { Table } from "../ui/table";
 import { CHANNEL_COLUMNS } from "./channels";
 import { givenName } from "./connections";
@@ -49,13 +50,13 @@ export function Connection({ name }: { name: string }) {
                 ["Connected at", time(data.connected_at)],
                 ["Protocol", data.protocol],
                 ["TLS", data.ssl ? `${data.ssl_protocol ?? ""} ${data.ssl_cipher ?? ""}` : "no"],
-                ["Login", data.auth_mechanism ?? "–"],
+                ["Login mechanism", data.auth_mechanism ?? "–"],
                 ["Heartbeat", data.timeout ? `${count(data.timeout)} s` : "none"],
                 ["Maximum frame size", bytes(data.frame_max)],
                 ["Received", bytes(data.recv_oct)],
                 ["Sent", bytes(data.send_oct)],
-                ["Client", <Pairs of={data.client_properties} />],
               ]}
+              wide={[["Client", <Pairs of={data.client_properties} />]]}
             />
             <h2>Channels</h2>
             <Loaded of={channels}>

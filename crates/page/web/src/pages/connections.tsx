@@ -5,7 +5,7 @@ import { Link, Name } from "../ui/name";
 import { type Column, List } from "../ui/table";
 
 const FIELDS =
-  "name,user_provided_name,client_properties.connection_name,vhost,user,node,state,ssl,channels,connected_at,recv_oct_details.rate,send_oct_details.rate";
+  "name,user_provided_name,client_properties.connection_name,vhost,user,node,state,protocol,ssl,channels,connected_at,recv_oct_details.rate,send_oct_details.rate";
 
 /** The name that the client gave, which tells more than its address. */
 export function givenName(connection: Connection): string {
@@ -34,6 +34,7 @@ const COLUMNS: readonly Column<Connection>[] = [
   { title: "User", sort: "user", cell: (connection) => <Name name={connection.user} /> },
   { title: "Virtual host", sort: "vhost", cell: (connection) => <Name name={connection.vhost} /> },
   { title: "Node", sort: "node", cell: (connection) => <Name name={connection.node} /> },
+  { title: "Protocol", sort: "protocol", cell: (connection) => <Name name={connection.protocol} /> },
   { title: "TLS", sort: "ssl", cell: (connection) => (connection.ssl ? "yes" : "no") },
   { title: "Channels", sort: "channels", isNumber: true, cell: (connection) => count(connection.channels) },
   {

@@ -1,9 +1,10 @@
 /** Consumers, of a queue or of a channel. */
 
 import type { Consumer } from "../core/documents";
-import { count } from "../core/format";
+import { count, plural } from "../core/format";
 import { State } from "../ui/facts";
 import { Link, Name, QueueLink } from "../ui/name";
+import { Pairs } from "../ui/pairs";
 import { type Column, Table } from "../ui/table";
 
 const COLUMNS: readonly Column<Consumer>[] = [
@@ -16,8 +17,9 @@ const COLUMNS: readonly Column<Consumer>[] = [
   { title: "Prefetch", isNumber: true, cell: ({ prefetch_count: most }) => (most === 0 ? "unlimited" : count(most)) },
   {
     title: "State",
-    cell: ({ activity_status: status }) => <State state={status === "single_active" ? "up" : status} />,
+    cell: ({ activity_status: status }) => <State state={status} />,
   },
+  { title: "Arguments", cell: (consumer) => <Pairs of={consumer.arguments} empty="–" /> },
 ];
 
 function idOf(consumer: Consumer): string {
@@ -25,7 +27,7 @@ function idOf(consumer: Consumer): string {
 }
 
 /** Who consumes from a queue, and how many messages each holds. */
-export function Consumers({ of }: { of: readonly Consumer[] }) {
+export function Consumers({ of, total = 0 }: { of: readonly Consumer[]; total: number | undefined }) {
   const who: readonly Column<Consumer>[] = [
     {
       title: "Channel",
@@ -40,7 +42,13 @@ export function Consumers({ of }: { of: readonly Consumer[] }) {
   return (
     <section>
       <h2>Consumers</h2>
-      <Table label="Consumers" items={of} id={idOf} empty="No consumers." columns={[...COLUMNS, ...who]} />
+      <Table
+        label="Consumers"
+        items={of}
+        id={idOf}
+        empty={total > 0 ? `No details are available for ${plural(total, "consumer")}.` : "No consumers."}
+        columns={[...COLUMNS, ...who]}
+      />
     </section>
   );
 }

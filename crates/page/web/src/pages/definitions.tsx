@@ -6,6 +6,7 @@ import { plural } from "../core/format";
 import { path } from "../core/url";
 import { Action } from "../ui/action";
 import { Choice, Field } from "../ui/field";
+import { Notice } from "../ui/notice";
 import { useVhosts } from "../ui/vhosts";
 
 const EVERYTHING = "";
@@ -60,12 +61,15 @@ export function Definitions() {
               const items = held[part];
               return Array.isArray(items) ? plural(items.length, one, more) : [];
             });
-            return `Definitions imported: ${parts.join(", ")}.`;
+            return parts.length === 0 ? "Definitions imported." : `Definitions imported: ${parts.join(", ")}.`;
           }}
         >
           <Field name="file" label="File" type="file" required />
           <Choice name="place" label="Import into" options={places} />
-          <p>Existing objects are updated, except queues and exchanges. Nothing is deleted.</p>
+          <Notice kind="warning">
+            The file overwrites users (with their passwords and tags), permissions, policies and virtual host settings
+            of the same name. Existing queues and exchanges stay as they are, and nothing is deleted.
+          </Notice>
         </Action>
       </div>
     </>

@@ -2,18 +2,21 @@
 
 import { useEffect, useState } from "preact/hooks";
 import { type RequestError, request } from "../core/client";
-import { time } from "../core/format";
+import { count, time } from "../core/format";
 import { type Outcome, PAUSE_MS, poll } from "../core/live";
 import { ask, here } from "../core/router";
-import { Badge, Pairs } from "../ui/facts";
+import { Badge } from "../ui/facts";
 import { Name } from "../ui/name";
 import { Failure, Notice } from "../ui/notice";
+import { Pairs } from "../ui/pairs";
 import { Search, Table } from "../ui/table";
 
 interface Event {
   id: number;
   node: string;
   time: number;
+  /** How often the event was repeated. */
+  times?: number;
   level: "info" | "warning" | "error";
   kind: string;
   text: string;
@@ -68,14 +71,14 @@ export function Events() {
       </div>
       {error !== undefined && <Failure error={error} />}
       {data !== undefined && data.silent.length > 0 && (
-        <Notice kind="warning">Events from {data.silent.join(", ")} are missing: the request timed out.</Notice>
+        <Notice kind="warning">Events from {data.silent.join(", ")} are missing: no response.</Notice>
       )}
       {(data !== undefined || events.length > 0) && (
         <Table
           label="Events"
           items={shown}
           id={idOf}
-          empty={events.length === 0 ? "No events since the nodes started." : "No events match."}
+          empty={events.length === 0 ? "No events." : "No events match."}
           columns={[
             { title: "Time", cell: (event) => <span class="name">{time(event.time)}</span> },
             { title: "Node", cell: (event) => <Name name={event.node} /> },
@@ -86,17 +89,37 @@ export function Events() {
             {
               title: "Event",
               cell: (event) => (
-                <p class="text">
-                  <Name name={event.text} />
-                </p>
+                <>
+                  <p class="text">
+                    <Name name={event.text} />
+                    {event.times !== undefined && event.times > 1 && (
+                      <span class="quiet"> ({count(event.times)} times)</span>
+                    )}
+                  </p>
+                  <Details event={event} />
+                </>
               ),
             },
             { title: "By", cell: (event) => <Name name={event.user ?? ""} empty="–" /> },
-            { title: "Details", cell: (event) => <Pairs of={event.fields} empty="" /> },
           ]}
         />
       )}
     </>
+  );
+}
+
+/** The fields of an event, without those that its row shows already. */
+function Details({ event }: { event: Event }) {
+  const shown = new Map([
+    ["action", event.text],
+    ["user", event.user],
+    ["node", event.node],
+  ]);
+  const fields = Object.entries(event.fields).filter(([key, value]) => shown.get(key) !== value);
+  return (
+    <div class="details">
+      <Pairs of={Object.fromEntries(fields)} empty="" />
+    </div>
   );
 }
 

@@ -8,9 +8,11 @@ import { rates } from "../core/samples";
 import { path } from "../core/url";
 import { Action } from "../ui/action";
 import { Chart } from "../ui/chart";
-import { Facts, Features, Pairs } from "../ui/facts";
+import { Facts } from "../ui/facts";
+import { Features } from "../ui/features";
 import { Link, Name } from "../ui/name";
 import { Loaded } from "../ui/notice";
+import { Pairs } from "../ui/pairs";
 import { Bindings } from "./bindings";
 import { Publish } from "./publish";
 
@@ -55,9 +57,9 @@ export function Exchange({ vhost, name }: { vhost: string; name: string }) {
               of={[
                 ["Type", <Name name={data.type} />],
                 ["Features", <Features of={data} />],
-                ["Arguments", <Pairs of={data.arguments} />],
                 ["Policy", data.policy ? <Name name={data.policy} /> : "none"],
               ]}
+              wide={[["Arguments", <Pairs of={data.arguments} />]]}
             />
             {isDefault ? (
               <p>The default exchange routes each message to the queue named by its routing key.</p>

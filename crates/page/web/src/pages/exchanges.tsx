@@ -1,10 +1,10 @@
-import { request } from "../core/client";
+import { create } from "../core/client";
 import type { Exchange } from "../core/documents";
 import { rate } from "../core/format";
 import { go, here } from "../core/router";
 import { path } from "../core/url";
 import { Action } from "../ui/action";
-import { Features } from "../ui/facts";
+import { Features } from "../ui/features";
 import { Check, Choice, Field, Values } from "../ui/field";
 import { ExchangeLink, Link, Name } from "../ui/name";
 import { type Column, List } from "../ui/table";
@@ -12,7 +12,7 @@ import { VhostField, VhostFilter } from "../ui/vhosts";
 
 const TYPES = ["direct", "topic", "fanout", "headers"];
 const FIELDS =
-  "name,vhost,type,durable,auto_delete,internal,policy,message_stats.publish_in_details.rate,message_stats.publish_out_details.rate";
+  "name,vhost,type,durable,auto_delete,internal,arguments,policy,message_stats.publish_in_details.rate,message_stats.publish_out_details.rate";
 
 const COLUMNS: readonly Column<Exchange>[] = [
   { title: "Name", sort: "name", cell: (exchange) => <ExchangeLink vhost={exchange.vhost} name={exchange.name} /> },
@@ -81,7 +81,7 @@ function AddExchange() {
           internal: form.has("internal"),
           arguments: form.json("arguments"),
         };
-        await request(path`exchanges/${vhost}/${name}`, { method: "PUT", body });
+        await create(path`exchanges/${vhost}/${name}`, body, `Exchange ${name} already exists in ${vhost}.`);
         go(["exchanges", vhost, name]);
         return `Exchange ${name} added.`;
       }}

@@ -2,13 +2,15 @@
 
 import { useState } from "preact/hooks";
 import { RequestError, request } from "../core/client";
+import type { Queue } from "../core/documents";
 import { download } from "../core/download";
 import { bytes, count } from "../core/format";
 import { bytesOf, type Message, readable } from "../core/message";
 import { path } from "../core/url";
-import { Badge, Facts, Pairs } from "../ui/facts";
+import { Badge, Facts } from "../ui/facts";
 import { ExchangeLink, Name } from "../ui/name";
 import { Notice } from "../ui/notice";
+import { Pairs } from "../ui/pairs";
 
 const SHOWN = 20;
 const PAYLOAD_MAX = 50_000;
@@ -20,19 +22,21 @@ interface Looked {
 
 type State = { kind: "idle" | "busy" | "impossible" } | { kind: "failed"; why: string } | ({ kind: "seen" } & Looked);
 
-export function Messages({ vhost, name, ready }: { vhost: string; name: string; ready: number | undefined }) {
+export function Messages({ queue: { vhost, name, type, messages_ready: ready } }: { queue: Queue }) {
+  const isStream = type === "stream";
+  const [offset, setOffset] = useState("");
   const [state, setState] = useState<State>({ kind: "idle" });
   const [shown, setShown] = useState<Message[]>([]);
 
-  const look = async (from?: number): Promise<void> => {
+  const look = async (from: number | undefined, before: readonly Message[]): Promise<void> => {
     setState({ kind: "busy" });
     try {
       const query = { count: SHOWN, from, truncate: PAYLOAD_MAX };
       const looked = await request<Looked>(path`quorate/queues/${vhost}/${name}/messages`, { query });
-      setShown(from === undefined ? looked.messages : [...shown, ...looked.messages]);
+      setShown([...before, ...looked.messages]);
       setState({ kind: "seen", ...looked });
     } catch (error) {
-      const isOld = error instanceof RequestError && [404, 405].includes(error.status);
+      const isOld = error instanceof RequestError && [404, 405].includes(error.status) && !isStream;
       setState(
         isOld
           ? { kind: "impossible" }
@@ -54,12 +58,29 @@ export function Messages({ vhost, name, ready }: { vhost: string; name: string; 
   return (
     <section>
       <h2>Messages</h2>
-      <p>
-        <button type="button" disabled={state.kind === "busy"} onClick={() => void look()}>
+      <form
+        class="tools"
+        onSubmit={(event) => {
+          event.preventDefault();
+          void look(offset === "" ? undefined : Number(offset), []);
+        }}
+      >
+        {isStream && (
+          <input
+            aria-label="Start at offset"
+            placeholder="Start at offset"
+            inputMode="numeric"
+            pattern="[0-9]{0,15}"
+            title="A whole number. Leave empty to start at the oldest message."
+            value={offset}
+            onInput={(event) => setOffset(event.currentTarget.value)}
+          />
+        )}
+        <button type="submit" disabled={state.kind === "busy"}>
           {state.kind === "seen" ? "Refresh" : "Browse messages"}
-        </button>{" "}
-        <span class="quiet">Browsing leaves messages in the queue and does not affect consumers.</span>
-      </p>
+        </button>
+        <span class="quiet">Browsing does not remove messages or affect consumers.</span>
+      </form>
       {state.kind === "failed" && <Notice kind="error">{state.why}</Notice>}
       {state.kind === "impossible" && (
         <Notice kind="warning">
@@ -80,7 +101,7 @@ export function Messages({ vhost, name, ready }: { vhost: string; name: string; 
         ))}
       </ol>
       {state.kind === "seen" && state.next !== undefined && state.next !== null && (
-        <button type="button" onClick={() => void look(state.next ?? undefined)}>
+        <button type="button" onClick={() => void look(state.next ?? undefined, shown)}>
           Show more
         </button>
       )}
@@ -99,7 +120,7 @@ function Shown({ message, number, vhost, queue }: { message: Message; number: nu
     <li class="card">
       <p class="pair">
         <span>
-          <b>{count(number)}</b> {message.redelivered === true && <Badge kind="warning">redelivered</Badge>}
+          <b>Message {count(number)}</b> {message.redelivered === true && <Badge kind="warning">redelivered</Badge>}
         </span>
         <span>
           {bytes(message.payload_bytes)}{" "}
@@ -116,9 +137,11 @@ function Shown({ message, number, vhost, queue }: { message: Message; number: nu
         of={[
           ["Exchange", <ExchangeLink vhost={vhost} name={message.exchange} />],
           ["Routing key", <Name name={message.routing_key} empty="(empty)" />],
-          ["Sender", <Pairs of={message.sender} />],
-          ["Headers", <Pairs of={headers as Record<string, unknown> | undefined} />],
+        ]}
+        wide={[
           ["Properties", <Pairs of={properties} />],
+          ["Headers", <Pairs of={headers as Record<string, unknown> | undefined} />],
+          message.sender !== undefined && ["Sender", <Pairs of={message.sender} />],
         ]}
       />
     </li>

@@ -1,14 +1,15 @@
 import { useMemo } from "preact/hooks";
 import type { Cluster, Node, Overview as Document } from "../core/documents";
-import { bytes, count, duration, rate } from "../core/format";
-import { type CriticalCheck, findings, nodeDaysLeft, NODES, shown } from "../core/health";
-import { PAUSE_MS, useLive } from "../core/live";
+import { count, rate } from "../core/format";
+import { NODES } from "../core/health";
+import { useLive } from "../core/live";
 import { levels, rates } from "../core/samples";
 import { monitors } from "../core/user";
 import { Chart } from "../ui/chart";
-import { Meter } from "../ui/meter";
+import { State } from "../ui/facts";
 import { Link, Name } from "../ui/name";
 import { Loaded } from "../ui/notice";
+import { Health, Line, Resources, stateOf } from "./health";
 
 /** Ten minutes, one value each five seconds. */
 const HISTORY = { msg_rates_age: 600, msg_rates_incr: 5, lengths_age: 600, lengths_incr: 5 };
@@ -18,119 +19,43 @@ export function Overview() {
   return (
     <>
       <h1>Overview</h1>
-      {monitors() && <State alarms={overview.data?.alarms ?? []} />}
+      {monitors() && <Nodes />}
       <Loaded of={overview}>{(data) => <Figures data={data} />}</Loaded>
     </>
   );
 }
 
-/** One look tells whether the cluster is well. */
-function State({ alarms }: { alarms: string[] }) {
+function Nodes() {
   const cluster = useLive<Cluster>("cluster");
   const nodes = useLive<Node[]>("nodes", NODES);
-  const critical = useLive<CriticalCheck>("health/checks/node-is-quorum-critical", undefined, PAUSE_MS, 503);
   return (
     <Loaded of={cluster}>
-      {(data) => {
-        const known = nodes.data ?? [];
-        const found = findings(data, known, alarms, critical.data);
-        const isBad = found.some(({ kind }) => kind === "error");
-        return (
-          <>
-            <section
-              class={`state ${isBad ? "error" : found.length > 0 ? "warning" : "good"}`}
-              aria-live="polite"
-              data-testid="state"
-            >
-              <h2>
-                {isBad
-                  ? "The cluster has errors"
-                  : found.length > 0
-                    ? "The cluster is running with warnings"
-                    : "All is well"}
-              </h2>
-              {found.length > 0 ? (
-                <ul>
-                  {found.map(({ kind, text }) => (
-                    <li key={text} class={kind}>
-                      {text}
-                    </li>
-                  ))}
-                </ul>
-              ) : (
-                <p>
-                  {data.nodes.length === 1
-                    ? "The node is up."
-                    : `All ${data.nodes.length} nodes are up, and the cluster can tolerate the loss of any one.`}
-                </p>
-              )}
-            </section>
-            <section class="cards" aria-label="Nodes">
-              {data.nodes.map((member) => (
-                <NodeCard
-                  key={member.id}
-                  member={member}
-                  node={known.find(({ name }) => name === member.name)}
-                  groups={data.groups.length}
-                />
-              ))}
-            </section>
-          </>
-        );
-      }}
+      {(data) => (
+        <>
+          <Health cluster={cluster} nodes={nodes} />
+          <section class="cards" aria-label="Nodes">
+            {data.nodes.map((member) => {
+              const state = stateOf(member, cluster);
+              return (
+                <article key={member.id} class={`card node ${state}`}>
+                  <h3>
+                    <Link to={["cluster"]}>
+                      <Name name={member.name} />
+                    </Link>
+                    <State state={state} />
+                  </h3>
+                  {state !== "down" && <Resources node={nodes.data?.find(({ name }) => name === member.name)} />}
+                  <Line
+                    label="Leader of"
+                    value={`${count(member.leads.length)} of ${count(data.groups.length)} groups`}
+                  />
+                </article>
+              );
+            })}
+          </section>
+        </>
+      )}
     </Loaded>
-  );
-}
-
-function NodeCard({
-  member,
-  node,
-  groups,
-}: {
-  member: Cluster["nodes"][number];
-  node: Node | undefined;
-  groups: number;
-}) {
-  const days = node === undefined ? null : nodeDaysLeft(node);
-  const state = member.live ? member.state : "down";
-  return (
-    <article class={`card node ${state}`}>
-      <h3>
-        <Link to={["cluster"]}>
-          <Name name={member.name} />
-        </Link>
-        <span class={`badge ${state === "up" ? "good" : state === "down" ? "error" : "warning"}`}>{state}</span>
-      </h3>
-      {node?.mem_used !== undefined && node.mem_limit !== undefined && (
-        <Meter label="Memory" value={node.mem_used} most={node.mem_limit} isLimit isBad={node.mem_alarm === true}>
-          {bytes(node.mem_used)} of {bytes(node.mem_limit)}
-        </Meter>
-      )}
-      {node?.disk_free !== undefined && (
-        <p class="pair">
-          <span>Disk free</span>
-          <span class={node.disk_free_alarm === true ? "bad" : undefined}>{bytes(node.disk_free)}</span>
-        </p>
-      )}
-      {days !== null && (
-        <p class="pair">
-          <span>Disk full in</span>
-          <span>{shown(days)}</span>
-        </p>
-      )}
-      <p class="pair">
-        <span>Leads</span>
-        <span>
-          {count(member.leads.length)} of {count(groups)} groups
-        </span>
-      </p>
-      {node?.uptime !== undefined && (
-        <p class="pair">
-          <span>Up for</span>
-          <span>{duration(node.uptime)}</span>
-        </p>
-      )}
-    </article>
   );
 }
 
@@ -141,7 +66,8 @@ function Figures({ data }: { data: Document }) {
       rates([
         { label: "Published", details: stats.publish_details },
         { label: "Delivered", details: stats.deliver_get_details },
-        { label: "Acknowledged", details: stats.ack_details },
+        { label: "Acked", details: stats.ack_details },
+        { label: "Unroutable, dropped", details: stats.drop_unroutable_details },
       ]),
     [stats],
   );
@@ -174,11 +100,11 @@ function Figures({ data }: { data: Document }) {
       <section class="charts">
         <Chart
           title="Messages per second"
-          labels={["Published", "Delivered", "Acknowledged"]}
+          labels={["Published", "Delivered", "Acked", "Unroutable, dropped"]}
           data={flow}
           show={rate}
         />
-        <Chart title="Backlog" labels={["Ready", "Unacknowledged"]} data={backlog} />
+        <Chart title="Messages in queues and streams" labels={["Ready", "Unacknowledged"]} data={backlog} />
       </section>
       <p class="quiet">
         Quorate {data.product_version ?? ""}, reported by node <Name name={data.node} />

@@ -1,6 +1,6 @@
 /** What users may do in virtual hosts. */
 
-import { request } from "../core/client";
+import { create, find, request } from "../core/client";
 import type { Permission, TopicPermission } from "../core/documents";
 import { path } from "../core/url";
 import { Action } from "../ui/action";
@@ -88,7 +88,10 @@ function SetPermission({ label, of, changed }: { label: string; of: Partial<Perm
       run={async (form) => {
         const [user, vhost] = [of.user ?? form.text("user"), of.vhost ?? form.text("vhost")];
         const body = { configure: form.text("configure"), write: form.text("write"), read: form.text("read") };
-        await request(path`permissions/${vhost}/${user}`, { method: "PUT", body });
+        const way = path`permissions/${vhost}/${user}`;
+        if (of.read === undefined)
+          await create(way, body, `User ${user} already has permissions in ${vhost}. Use “Change…” in their row.`);
+        else await request(way, { method: "PUT", body });
         return `Permissions set for ${user}.`;
       }}
       done={changed}
@@ -98,6 +101,30 @@ function SetPermission({ label, of, changed }: { label: string; of: Partial<Perm
       <Field name="configure" label="Configure: declare and delete" value={of.configure ?? ".*"} hint={HINT} />
       <Field name="write" label="Write: publish, and bind to" value={of.write ?? ".*"} />
       <Field name="read" label="Read: consume, purge, and bind from" value={of.read ?? ".*"} />
+    </Action>
+  );
+}
+
+function SetTopicPermission({ user, of, changed }: { user: string; of?: TopicPermission; changed: () => void }) {
+  return (
+    <Action
+      label={of === undefined ? "Restrict routing keys…" : "Change…"}
+      title="Topic permissions"
+      run={async (form) => {
+        const [vhost, exchange] = [of?.vhost ?? form.text("vhost"), of?.exchange ?? form.text("exchange")];
+        const way = path`topic-permissions/${vhost}/${user}`;
+        if (of === undefined && (await find<TopicPermission[]>(way))?.some((there) => there.exchange === exchange)) {
+          throw new Error(`User ${user} already has topic permissions for this exchange. Use “Change…” in their row.`);
+        }
+        await request(way, { method: "PUT", body: { exchange, write: form.text("write"), read: form.text("read") } });
+        return "Topic permissions set.";
+      }}
+      done={changed}
+    >
+      {of === undefined && <VhostField />}
+      {of === undefined && <Field name="exchange" label="Exchange" hint="A topic exchange." />}
+      <Field name="write" label="Write: routing keys to publish with" value={of?.write ?? ".*"} hint={HINT} />
+      <Field name="read" label="Read: routing keys to bind with" value={of?.read ?? ".*"} />
     </Action>
   );
 }
@@ -124,24 +151,15 @@ export function TopicPermissions({
           { title: "Exchange", cell: ({ exchange }) => <Name name={exchange} empty="all topic exchanges" /> },
           { title: "Write", cell: ({ write }) => <Name name={write} empty="nothing" /> },
           { title: "Read", cell: ({ read }) => <Name name={read} empty="nothing" /> },
+          {
+            title: "Actions",
+            isUntitled: true,
+            cell: (permission) => <SetTopicPermission user={user} of={permission} changed={changed} />,
+          },
         ]}
       />
       <div class="tools">
-        <Action
-          label="Restrict routing keys…"
-          title="Topic permissions"
-          run={async (form) => {
-            const body = { exchange: form.text("exchange"), write: form.text("write"), read: form.text("read") };
-            await request(path`topic-permissions/${form.text("vhost")}/${user}`, { method: "PUT", body });
-            return "Topic permissions set.";
-          }}
-          done={changed}
-        >
-          <VhostField />
-          <Field name="exchange" label="Exchange" hint="A topic exchange." />
-          <Field name="write" label="Write: routing keys to publish with" value=".*" hint={HINT} />
-          <Field name="read" label="Read: routing keys to bind with" value=".*" />
-        </Action>
+        <SetTopicPermission user={user} changed={changed} />
         {of.length > 0 && (
           <Action
             label="Revoke…"

@@ -1,16 +1,17 @@
 /** Sets a policy, and shows before what it would change. */
 
 import { useEffect, useState } from "preact/hooks";
-import { RequestError, request } from "../core/client";
+import { create, RequestError, request } from "../core/client";
 import { useCalm } from "../core/debounce";
 import type { Policy } from "../core/documents";
 import { plural } from "../core/format";
+import { here } from "../core/router";
 import { path } from "../core/url";
 import { Action } from "../ui/action";
 import { Choice, Field, Values } from "../ui/field";
 import { Name } from "../ui/name";
 import { Notice } from "../ui/notice";
-import { useVhosts } from "../ui/vhosts";
+import { existing, useVhosts } from "../ui/vhosts";
 import type { Kind } from "./policies";
 
 const SETTINGS = {
@@ -23,6 +24,8 @@ const SETTINGS = {
   "dead-letter-routing-key": "text",
   "delivery-limit": "number",
   "consumer-timeout": "number",
+  "max-age": "text",
+  "stream-max-segment-size-bytes": "number",
   "alternate-exchange": "text",
 } as const;
 
@@ -41,7 +44,7 @@ interface Draft {
 export function PolicyForm({ kind, of, done }: { kind: Kind; of?: Policy; done: () => void }) {
   return (
     <Action
-      label={of === undefined ? "Add a policy…" : "Change…"}
+      label={of === undefined ? (kind === "policies" ? "Add a policy…" : "Add an operator policy…") : "Change…"}
       title={kind === "policies" ? "Policy" : "Operator policy"}
       run={async (form) => {
         const [vhost, name] = [of?.vhost ?? form.text("vhost"), of?.name ?? form.text("name")];
@@ -51,7 +54,10 @@ export function PolicyForm({ kind, of, done }: { kind: Kind; of?: Policy; done: 
           priority: form.number("priority") ?? 0,
           definition: form.json("definition"),
         };
-        await request(`${kind}/${path`${vhost}/${name}`}`, { method: "PUT", body });
+        const way = `${kind}/${path`${vhost}/${name}`}`;
+        if (of === undefined)
+          await create(way, body, `Policy ${name} already exists in ${vhost}. Use “Change…” in its row.`);
+        else await request(way, { method: "PUT", body });
         return `Policy ${name} saved.`;
       }}
       done={done}
@@ -63,14 +69,15 @@ export function PolicyForm({ kind, of, done }: { kind: Kind; of?: Policy; done: 
 
 function Fields({ kind, of }: { kind: Kind; of: Policy | undefined }) {
   const vhosts = useVhosts();
-  const [draft, setDraft] = useState<Draft>({
-    vhost: of?.vhost ?? "/",
+  const [edited, setDraft] = useState<Draft>({
+    vhost: of?.vhost ?? here.value.query.get("vhost") ?? "/",
     name: of?.name ?? "",
     pattern: of?.pattern ?? "",
     "apply-to": of?.["apply-to"] ?? (kind === "policies" ? "all" : "queues"),
     definition: of?.definition ?? {},
     priority: String(of?.priority ?? 0),
   });
+  const draft = of === undefined ? { ...edited, vhost: existing(edited.vhost, vhosts) } : edited;
   const set = (part: Partial<Draft>): void => setDraft((before) => ({ ...before, ...part }));
   const targets = ["queues", "classic_queues", "quorum_queues", "streams"];
   return (

@@ -1,17 +1,21 @@
 import { useMemo } from "preact/hooks";
 import { request } from "../core/client";
 import type { Binding, Queue as Document } from "../core/documents";
+import { retention } from "../core/features";
 import { bytes, count, plural, rate, time } from "../core/format";
 import { type Live, useLive } from "../core/live";
+import { date } from "../core/meaning";
 import { go } from "../core/router";
 import { levels, rates } from "../core/samples";
 import { path } from "../core/url";
 import { Action } from "../ui/action";
 import { Chart } from "../ui/chart";
-import { Badge, Facts, Features, Pairs, State } from "../ui/facts";
+import { Badge, Facts, State } from "../ui/facts";
+import { Features } from "../ui/features";
 import { Field } from "../ui/field";
 import { Link, Name } from "../ui/name";
-import { Loaded } from "../ui/notice";
+import { Loaded, Notice } from "../ui/notice";
+import { Pairs } from "../ui/pairs";
 import { Bindings } from "./bindings";
 import { Consumers } from "./consumers";
 import { Messages } from "./messages";
@@ -22,26 +26,41 @@ const HISTORY = { lengths_age: 600, lengths_incr: 5, msg_rates_age: 600, msg_rat
 export function Queue({ vhost, name }: { vhost: string; name: string }) {
   const queue = useLive<Document>(path`queues/${vhost}/${name}`, HISTORY);
   const bindings = useLive<Binding[]>(path`queues/${vhost}/${name}/bindings`, undefined, 15_000);
+  const kind = queue.data?.type === "stream" ? "stream" : "queue";
   return (
     <>
       <p class="crumbs">
-        <Link to={["queues"]}>Queues</Link> in <Name name={vhost} />
+        <Link to={["queues"]}>Queues and streams</Link> in <Name name={vhost} />
       </p>
       <h1>
-        <Name name={name} /> <State state={queue.data?.state} />
+        <Name name={name} /> {kind === "stream" && <Badge>stream</Badge>}
+        <State state={queue.data?.state} />
       </h1>
-      <Loaded of={queue} what="This queue">
+      <Loaded of={queue} what={`This ${kind}`}>
         {(data) => (
           <>
+            {(data.state === "minority" || data.state === "down") && (
+              <Notice kind="error">
+                This {kind} is unavailable:{" "}
+                {data.state === "minority" ? "a majority of its replicas is not reachable" : "it has no leader"}. The
+                counts below may be out of date.
+              </Notice>
+            )}
             <Actions queue={data} live={queue} />
             <Numbers queue={data} />
             <Curves queue={data} />
             <About queue={data} />
-            <Consumers of={data.consumer_details ?? []} />
+            <Consumers of={data.consumer_details ?? []} total={data.consumers} />
             <Loaded of={bindings}>
-              {(list) => <Bindings of={{ kind: "queue", vhost, name }} bindings={list} changed={bindings.reload} />}
+              {(list) => (
+                <Bindings
+                  of={{ kind: "queue", vhost, name, isStream: kind === "stream" }}
+                  bindings={list}
+                  changed={bindings.reload}
+                />
+              )}
             </Loaded>
-            <Messages vhost={vhost} name={name} ready={data.messages_ready} />
+            <Messages queue={data} />
           </>
         )}
       </Loaded>
@@ -49,17 +68,37 @@ export function Queue({ vhost, name }: { vhost: string; name: string }) {
   );
 }
 
-function Actions({
-  queue: { vhost, name, messages = 0, messages_ready = 0, consumers = 0 },
-  live,
-}: {
-  queue: Document;
-  live: Live<Document>;
-}) {
-  const way = path`queues/${vhost}/${name}`;
+function Actions({ queue, live }: { queue: Document; live: Live<Document> }) {
+  const { vhost, name, type, messages = 0, consumers = 0 } = queue;
+  const isStream = type === "stream";
   return (
     <div class="tools">
       <Publish vhost={vhost} exchange="amq.default" routingKey={name} done={live.reload} />
+      {!isStream && <MoveAndPurge queue={queue} live={live} />}
+      <Action
+        label="Delete…"
+        title={`Delete this ${isStream ? "stream" : "queue"}?`}
+        kind="danger"
+        typed={name}
+        run={async () => {
+          await request(path`queues/${vhost}/${name}`, { method: "DELETE" });
+          return `${isStream ? "Stream" : "Queue"} ${name} deleted.`;
+        }}
+        done={() => go(["queues"])}
+      >
+        <p>
+          {plural(messages, "message")} and all bindings will be deleted, and {plural(consumers, "consumer")} will be
+          cancelled.
+        </p>
+      </Action>
+    </div>
+  );
+}
+
+/** Streams have neither: only retention removes their messages. */
+function MoveAndPurge({ queue: { vhost, name, messages_ready = 0 }, live }: { queue: Document; live: Live<Document> }) {
+  return (
+    <>
       <Action
         label="Move messages…"
         title="Move messages to another queue"
@@ -92,37 +131,25 @@ function Actions({
         kind="danger"
         typed={name}
         run={async () => {
-          await request(`${way}/contents`, { method: "DELETE" });
+          await request(path`queues/${vhost}/${name}/contents`, { method: "DELETE" });
           return "Queue purged. Unacknowledged messages were kept.";
         }}
         done={live.reload}
       >
         <p>Unacknowledged messages are not deleted.</p>
       </Action>
-      <Action
-        label="Delete…"
-        title="Delete this queue?"
-        kind="danger"
-        typed={name}
-        run={async () => {
-          await request(way, { method: "DELETE" });
-          return `Queue ${name} deleted.`;
-        }}
-        done={() => go(["queues"])}
-      >
-        <p>
-          {plural(messages, "message")} and all bindings will be deleted, and {plural(consumers, "consumer")} will be
-          cancelled.
-        </p>
-      </Action>
-    </div>
+    </>
   );
 }
 
 function Numbers({ queue }: { queue: Document }) {
   const numbers = [
-    ["Ready", count(queue.messages_ready)],
-    ["Unacknowledged", count(queue.messages_unacknowledged)],
+    ...(queue.type === "stream"
+      ? [["Messages retained", count(queue.messages)]]
+      : [
+          ["Ready", count(queue.messages_ready)],
+          ["Unacknowledged", count(queue.messages_unacknowledged)],
+        ]),
     ["Size", bytes(queue.message_bytes)],
     ["In", rate(queue.message_stats?.publish_details?.rate ?? 0)],
     ["Out", rate(queue.message_stats?.deliver_get_details?.rate ?? 0)],
@@ -142,14 +169,17 @@ function Numbers({ queue }: { queue: Document }) {
 
 function Curves({ queue }: { queue: Document }) {
   const stats = queue.message_stats;
-  const depth = useMemo(
+  const lengths = useMemo(
     () =>
-      levels([
-        { label: "Ready", details: queue.messages_ready_details },
-        { label: "Unacknowledged", details: queue.messages_unacknowledged_details },
-      ]),
+      queue.type === "stream"
+        ? [{ label: "Retained", details: queue.messages_details }]
+        : [
+            { label: "Ready", details: queue.messages_ready_details },
+            { label: "Unacknowledged", details: queue.messages_unacknowledged_details },
+          ],
     [queue],
   );
+  const depth = useMemo(() => levels(lengths), [lengths]);
   const flow = useMemo(
     () =>
       rates([
@@ -161,14 +191,15 @@ function Curves({ queue }: { queue: Document }) {
   );
   return (
     <section class="charts">
-      <Chart title="Depth" labels={["Ready", "Unacknowledged"]} data={depth} />
+      <Chart title="Messages" labels={lengths.map(({ label }) => label)} data={depth} />
       <Chart title="Messages per second" labels={["In", "Out", "Acknowledged"]} data={flow} show={rate} />
     </section>
   );
 }
 
 function About({ queue }: { queue: Document }) {
-  const { vhost, policy, operator_policy: operator, members = [], online = members, leader } = queue;
+  const { vhost, policy, operator_policy: operator, members = [], online = [], leader } = queue;
+  const head = queue.head_message_timestamp;
   const policyLink = (name: string) => (
     <Link to={["policies"]} query={{ name, vhost }}>
       <Name name={name} />
@@ -180,25 +211,31 @@ function About({ queue }: { queue: Document }) {
       <Facts
         of={[
           ["Type", queue.type],
-          ["Features", <Features of={queue} />],
-          ["Arguments", <Pairs of={queue.arguments} />],
           ["Policy", policy ? policyLink(policy) : "none"],
           operator ? ["Operator policy", policyLink(operator)] : undefined,
-          ["Settings from policies", <Pairs of={queue.effective_policy_definition} />],
           [
             "Replicas",
             <>
               {members.map((member) => (
-                <Badge key={member} kind={online.includes(member) ? "good" : "error"}>
+                <Badge
+                  key={member}
+                  kind={!online.includes(member) ? "error" : queue.state === "running" ? "good" : "plain"}
+                >
                   <Name name={member} />
-                  {member === leader ? " leads" : online.includes(member) ? "" : " down"}
+                  {member === leader ? " (leader)" : online.includes(member) ? "" : " (down)"}
                 </Badge>
               ))}
               {members.length === 0 && "–"}
             </>,
           ],
-          queue.head_message_timestamp ? ["Oldest message", time(queue.head_message_timestamp * 1000)] : undefined,
+          head ? ["First message’s timestamp", date(head) ?? String(head)] : undefined,
           queue.idle_since !== undefined && ["Idle since", time(Date.parse(queue.idle_since))],
+        ]}
+        wide={[
+          ["Features", <Features of={queue} />],
+          queue.type === "stream" && ["Retention", retention(queue)],
+          ["Arguments", <Pairs of={queue.arguments} />],
+          ["Policy settings", <Pairs of={queue.effective_policy_definition} />],
         ]}
       />
     </section>

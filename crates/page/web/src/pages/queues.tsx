@@ -1,10 +1,12 @@
-import { request } from "../core/client";
+import { useState } from "preact/hooks";
+import { create } from "../core/client";
 import type { Queue } from "../core/documents";
 import { count, rate } from "../core/format";
 import { go, here } from "../core/router";
 import { path } from "../core/url";
 import { Action } from "../ui/action";
 import { State } from "../ui/facts";
+import { Features } from "../ui/features";
 import { Check, Choice, Field, Values } from "../ui/field";
 import { Link, Name, QueueLink } from "../ui/name";
 import { type Column, List } from "../ui/table";
@@ -15,7 +17,12 @@ const FIELDS = [
   "vhost",
   "type",
   "state",
+  "durable",
+  "auto_delete",
+  "exclusive",
+  "arguments",
   "policy",
+  "effective_policy_definition",
   "consumers",
   "messages",
   "messages_ready",
@@ -25,7 +32,7 @@ const FIELDS = [
 ].join(",");
 
 /** Arguments that queues are declared with, for the form. */
-export const ARGUMENTS = {
+const ARGUMENTS = {
   "x-message-ttl": "number",
   "x-expires": "number",
   "x-max-length": "number",
@@ -38,15 +45,41 @@ export const ARGUMENTS = {
   "x-delivery-limit": "number",
 } as const;
 
+const STREAM_ARGUMENTS = {
+  "x-max-age": "text",
+  "x-max-length-bytes": "number",
+  "x-stream-max-segment-size-bytes": "number",
+} as const;
+
+/** A stream keeps its messages after delivery, so they are neither ready nor unacknowledged. */
+function unlessStream(queue: Queue, messages: number | undefined): string {
+  return count(queue.type === "stream" ? undefined : messages);
+}
+
 const COLUMNS: readonly Column<Queue>[] = [
-  { title: "Name", sort: "name", cell: (queue) => <QueueLink vhost={queue.vhost} name={queue.name} /> },
+  {
+    title: "Name",
+    sort: "name",
+    cell: (queue) => (
+      <>
+        <QueueLink vhost={queue.vhost} name={queue.name} />
+        <Features of={queue} />
+      </>
+    ),
+  },
+  { title: "Type", sort: "type", cell: (queue) => queue.type },
   { title: "State", sort: "state", cell: (queue) => <State state={queue.state} /> },
-  { title: "Ready", sort: "messages_ready", isNumber: true, cell: (queue) => count(queue.messages_ready) },
+  {
+    title: "Ready",
+    sort: "messages_ready",
+    isNumber: true,
+    cell: (queue) => unlessStream(queue, queue.messages_ready),
+  },
   {
     title: "Unacked",
     sort: "messages_unacknowledged",
     isNumber: true,
-    cell: (queue) => count(queue.messages_unacknowledged),
+    cell: (queue) => unlessStream(queue, queue.messages_unacknowledged),
   },
   { title: "Total", sort: "messages", isNumber: true, cell: (queue) => count(queue.messages) },
   {
@@ -62,7 +95,6 @@ const COLUMNS: readonly Column<Queue>[] = [
     cell: (queue) => rate(queue.message_stats?.deliver_get_details?.rate ?? 0),
   },
   { title: "Consumers", sort: "consumers", isNumber: true, cell: (queue) => count(queue.consumers) },
-  { title: "Type", sort: "type", cell: (queue) => queue.type },
   {
     title: "Policy",
     sort: "policy",
@@ -85,7 +117,7 @@ export function Queues() {
   const vhost = here.value.query.get("vhost") ?? "";
   return (
     <>
-      <h1>Queues</h1>
+      <h1>Queues and streams</h1>
       <List<Queue>
         what="queues"
         path={vhost === "" ? "queues" : path`queues/${vhost}`}
@@ -106,7 +138,7 @@ function AddQueue() {
   return (
     <Action
       label="Add a queue…"
-      title="Add a queue"
+      title="Add a queue or stream"
       kind="primary"
       run={async (form) => {
         const [vhost, name] = [form.text("vhost"), form.text("name")];
@@ -116,24 +148,37 @@ function AddQueue() {
           auto_delete: form.has("auto_delete"),
           arguments: { ...(type === "" ? {} : { "x-queue-type": type }), ...form.json("arguments") },
         };
-        await request(path`queues/${vhost}/${name}`, { method: "PUT", body });
+        await create(
+          path`queues/${vhost}/${name}`,
+          body,
+          `A queue or stream named ${name} already exists in ${vhost}.`,
+        );
         go(["queues", vhost, name]);
-        return `Queue ${name} added.`;
+        return `${type === "stream" ? "Stream" : "Queue"} ${name} added.`;
       }}
     >
+      <QueueFields />
+    </Action>
+  );
+}
+
+function QueueFields() {
+  const [type, setType] = useState("");
+  return (
+    <>
       <VhostField />
       <Field name="name" label="Name" required />
       <Choice
         name="type"
         label="Type"
-        options={[
-          ["", "virtual host default"],
-          ["quorum", "quorum"],
-          ["classic", "classic"],
-        ]}
+        options={[["", "virtual host default"], "quorum", "classic", "stream"]}
+        value={type}
+        onChange={setType}
       />
-      <Check name="auto_delete" label="Auto-delete when its last consumer is cancelled" />
-      <Values name="arguments" label="Arguments" known={ARGUMENTS} />
-    </Action>
+      {type !== "stream" && type !== "quorum" && (
+        <Check name="auto_delete" label="Auto-delete when its last consumer is cancelled" />
+      )}
+      <Values name="arguments" label="Arguments" known={type === "stream" ? STREAM_ARGUMENTS : ARGUMENTS} />
+    </>
   );
 }

@@ -10,7 +10,7 @@ import { Graph, type GraphEdge, type GraphNode } from "../ui/graph";
 import { Name } from "../ui/name";
 import { Notice } from "../ui/notice";
 import { Table } from "../ui/table";
-import { VhostField } from "../ui/vhosts";
+import { existing, useVhosts, VhostField } from "../ui/vhosts";
 
 interface Note {
   level: "info" | "warning" | "error";
@@ -61,9 +61,10 @@ interface Answer {
 
 export function Trace() {
   const { query } = here.value;
+  const vhosts = useVhosts();
   const [headers, setHeaders] = useState<Record<string, unknown>>();
   const asked = {
-    vhost: query.get("vhost") ?? "/",
+    vhost: query.get("vhost") ?? existing("/", vhosts),
     exchange: query.get("exchange") ?? "",
     routing_key: query.get("key") ?? "",
     user: query.get("user") ?? "",
@@ -197,7 +198,9 @@ function drawn(stop: Stop, vhost: string): GraphNode {
     level: stop.level,
     kind: stop.kind,
     name: stop.name === "" ? "(default exchange)" : stop.name,
-    detail: stop.exists ? `${stop.type} ${stop.kind}${policy}` : "does not exist",
+    detail: stop.exists
+      ? `${stop.type === "stream" ? "stream" : `${stop.type} ${stop.kind}`}${policy}`
+      : "does not exist",
     href: stop.exists
       ? place([`${stop.kind}s`, vhost, stop.kind === "exchange" && stop.name === "" ? "amq.default" : stop.name])
       : undefined,

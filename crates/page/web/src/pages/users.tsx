@@ -1,4 +1,4 @@
-import { request } from "../core/client";
+import { create } from "../core/client";
 import type { User } from "../core/documents";
 import { go } from "../core/router";
 import { path } from "../core/url";
@@ -49,10 +49,11 @@ export function Users() {
           kind="primary"
           run={async (form) => {
             const name = form.text("name");
-            await request(path`users/${name}`, {
-              method: "PUT",
-              body: { password: form.text("password"), tags: chosenTags(form) },
-            });
+            await create(
+              path`users/${name}`,
+              { password: form.text("password"), tags: chosenTags(form) },
+              `User ${name} already exists. Open that user to change the password or tags.`,
+            );
             go(["users", name]);
             return `User ${name} added, without any permissions yet.`;
           }}

@@ -1,4 +1,4 @@
-import { request } from "../core/client";
+import { create } from "../core/client";
 import type { Vhost } from "../core/documents";
 import { count, rate } from "../core/format";
 import { go } from "../core/router";
@@ -55,7 +55,11 @@ export function Vhosts() {
             kind="primary"
             run={async (form) => {
               const name = form.text("name");
-              await request(path`vhosts/${name}`, { method: "PUT", body: vhostOf(form) });
+              await create(
+                path`vhosts/${name}`,
+                vhostOf(form),
+                `Virtual host ${name} already exists. Open it to change its settings.`,
+              );
               go(["vhosts", name]);
               return `Virtual host ${name} added. You have full permissions in it.`;
             }}
@@ -83,7 +87,6 @@ export function vhostOf(form: {
 }
 
 export function VhostFields({ of }: { of?: Vhost }) {
-  const type = of?.default_queue_type;
   return (
     <>
       <Field name="description" label="Description" value={of?.description} />
@@ -91,8 +94,8 @@ export function VhostFields({ of }: { of?: Vhost }) {
       <Choice
         name="default_queue_type"
         label="Default queue type"
-        value={type === undefined || type === "undefined" ? "" : type}
-        options={[["", "cluster default"], "quorum", "classic"]}
+        // The API cannot remove the type of an existing virtual host.
+        options={[["", of === undefined ? "cluster default" : "unchanged"], "quorum", "classic"]}
       />
       <Check name="protected" label="Protect it from deletion" checked={of?.protected_from_deletion ?? false} />
     </>

@@ -39,9 +39,9 @@ export function Chart({ title, labels, data, show = compact }: ChartProps) {
         height: HEIGHT,
         legend: { show: false },
         // The last time stands in the middle below its line.
-        padding: [8, 30, 0, 0],
+        padding: [8, 42, 0, 0],
         cursor: { y: false, points: { size: 6 } },
-        scales: { y: { range: (_, __, most) => [0, most > 0 ? most * 1.1 : 1] } },
+        scales: { y: { range: (_, __, most) => [0, Math.max(1, most * 1.1)] } },
         axes: [
           {
             ...axis,
@@ -50,7 +50,11 @@ export function Chart({ title, labels, data, show = compact }: ChartProps) {
             values: (_, times, __, ___, step) =>
               times.map((time) => (step < 60 ? clockWithSeconds : clock).format(time * 1000)),
           },
-          { ...axis, size: 52, values: (_, values) => values.map(show) },
+          {
+            ...axis,
+            size: 72,
+            values: (_, values) => values.map((value) => (Number.isInteger(value) ? show(value) : "")),
+          },
         ],
         series: [
           {},

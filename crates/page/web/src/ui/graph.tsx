@@ -11,7 +11,7 @@ export interface GraphNode {
   /** The second line. */
   detail: string;
   href?: string | undefined;
-  state?: "good" | "warning" | "error" | "faint" | undefined;
+  state?: "good" | "warning" | "error" | "faint" | "current" | undefined;
 }
 
 export interface GraphEdge {

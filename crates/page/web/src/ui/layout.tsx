@@ -3,6 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { signOut } from "../core/client";
+import type { LostMajority } from "../core/documents";
 import { areKeysShown, PLACES } from "../core/keys";
 import { troubles, useLive } from "../core/live";
 import { here } from "../core/router";
@@ -83,8 +84,9 @@ export function Layout({ children }: { children: ComponentChildren }) {
           </a>
         ))}
       </nav>
-      <main ref={main} id="main" tabIndex={-1}>
+      <main ref={main} id="main" tabIndex={-1} class={troubles.value.size > 0 ? "stale" : undefined}>
         <Troubles />
+        {monitors() && <Majority />}
         {children}
       </main>
       <Notes />
@@ -104,6 +106,19 @@ function Troubles() {
   return (
     <p class="notice warning" role="alert">
       {first} Showing the last known data, and retrying every few seconds.
+    </p>
+  );
+}
+
+/** Warns on every page while the node shows its own copy of data that it cannot keep current. */
+function Majority() {
+  const { data, error } = useLive<{ lost_majority?: LostMajority }>("cluster", { columns: "lost_majority" });
+  const lost = error === undefined ? data?.lost_majority : undefined;
+  if (lost === undefined) return null;
+  return (
+    <p class="notice error" role="alert">
+      This node cannot reach a majority without <Name name={lost.missing.join(", ")} />. Lists and counts may be
+      incomplete or out of date.
     </p>
   );
 }

@@ -5,13 +5,11 @@ interface MeterProps {
   value: number;
   most: number;
   isBad?: boolean;
-  /** Whether it is bad when little is left. */
-  isLimit?: boolean;
   children: ComponentChildren;
 }
 
 /** How much of something is used, as a bar and in words. */
-export function Meter({ label, value, most, isBad = false, isLimit = false, children }: MeterProps) {
+export function Meter({ label, value, most, isBad = false, children }: MeterProps) {
   const share = most > 0 ? Math.min(1, value / most) : 0;
   return (
     <div class="meter">
@@ -20,7 +18,7 @@ export function Meter({ label, value, most, isBad = false, isLimit = false, chil
         <span class={isBad ? "bad" : undefined}>{children}</span>
       </p>
       <progress
-        class={isBad ? "error" : isLimit && share > 0.8 ? "warning" : undefined}
+        class={isBad ? "error" : share > 0.8 ? "warning" : undefined}
         max={1}
         value={share}
         aria-label={label}

@@ -11,6 +11,11 @@ export function useVhosts(): string[] {
   return data?.map(({ name }) => name) ?? [];
 }
 
+/** Returns `wanted`, or the first virtual host if there is none of that name: the one that a select then shows. */
+export function existing(wanted: string, vhosts: readonly string[]): string {
+  return vhosts.includes(wanted) ? wanted : (vhosts[0] ?? wanted);
+}
+
 /** Narrows a list to one virtual host. With a single one there is nothing to choose. */
 export function VhostFilter() {
   const vhosts = useVhosts();
