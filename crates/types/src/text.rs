@@ -26,8 +26,8 @@ pub enum DecodeError {
 pub fn decode(bytes: &[u8]) -> Result<String, DecodeError> {
     // Without a mark, UTF-16 is recognised by the zero byte of its first character, which is ASCII in all our formats.
     let text = match bytes {
-        [0xff, 0xfe, ..] | [1.., 0, ..] => utf16(bytes, u16::from_le_bytes)?,
-        [0xfe, 0xff, ..] | [0, 1.., ..] => utf16(bytes, u16::from_be_bytes)?,
+        [0xff, 0xfe, ..] | [1..=0xff, 0, ..] => utf16(bytes, u16::from_le_bytes)?,
+        [0xfe, 0xff, ..] | [0, 1..=0xff, ..] => utf16(bytes, u16::from_be_bytes)?,
         [0, 0, ..] => return Err(DecodeError::Binary),
         _ => str::from_utf8(bytes)
             .map_err(|error| DecodeError::NotUtf8 { line: line_at(bytes, error.valid_up_to()) })?
