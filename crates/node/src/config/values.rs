@@ -1,5 +1,7 @@
 //! From what somebody wrote to a value of the setting's type. Files, variables and flags take the same forms.
 
+use std::path::Path;
+
 use anyhow::{Context, bail};
 use toml::{Table, Value};
 
@@ -7,6 +9,8 @@ use super::{Config, address, nesting, quantity};
 
 /// Settings whose values are lists of tables, given as TOML.
 const TABLES: [&str; 2] = ["default_limits.vhosts", "default_policies.operator"];
+/// Settings whose values are lists of paths.
+const PATHS: [&str; 3] = ["tls.revoked", "tls.other_certificates", "peer_tls.revoked"];
 
 /// The value of the setting `section.key` whose default is given, in the type of that default.
 ///
@@ -63,6 +67,13 @@ fn words(name: &str, text: &str) -> anyhow::Result<Value> {
         // Names of users may have spaces.
         None if name == "defaults.loopback_users" => {
             text.split([',', ';']).map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
+        }
+        // A space separates paths, unless it is part of the path of an existing file.
+        None if PATHS.contains(&name) => {
+            let items = text.split([',', ';']).map(str::trim);
+            let paths = items
+                .flat_map(|item| if Path::new(item).is_file() { vec![item] } else { address::split(item).collect() });
+            paths.map(str::to_owned).collect()
         }
         None => address::split(text).map(str::to_owned).collect(),
     };
@@ -219,6 +230,15 @@ mod tests {
             let error = read(name, written).unwrap_err().to_string();
             assert!(error.contains(said), "{name} = {written}: {error}");
         }
+    }
+
+    #[test]
+    fn the_path_of_an_existing_file_may_have_spaces() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("revoked (copy 2).pem").display().to_string();
+        std::fs::write(&file, "").unwrap();
+        let paths = read("tls.revoked", &format!("['{file}', 'a.pem b.pem']")).unwrap();
+        assert_eq!(paths, Value::from(vec![file.as_str(), "a.pem", "b.pem"]));
     }
 
     #[test]
