@@ -1,6 +1,7 @@
 //! Settings of a node: defaults, then the TOML file, then `QUORATE_*` variables, then flags.
 
 mod address;
+mod convert;
 mod defaults;
 mod file;
 mod load;
@@ -35,6 +36,7 @@ use serde::{Deserialize, Serialize};
 use self::vhosts::{DefaultLimitsSection, DefaultPoliciesSection};
 pub(crate) use self::{
     address::NOWHERE,
+    convert::Command,
     rabbitmq_variables::PREFIX as RABBITMQ_PREFIX,
     security::SendersSection,
     spelling::is_slip,

@@ -65,7 +65,10 @@ pub(crate) const KEYS: &[Key] = &[
     key("listen.connections_max", "Maximum number of client connections; the node closes additional ones immediately"),
     key("tls.certificate", "PEM file with the server certificate and its chain; empty: no TLS"),
     key("tls.key", "PEM file with the certificate's private key; empty: the key is in the certificate file"),
-    key("tls.ca", "PEM file with the CA certificates that verify client certificates"),
+    key(
+        "tls.ca",
+        "PEM file with the CA certificates that verify client certificates; intermediates in it also complete the node's chain",
+    ),
     key(
         "tls.client_certificates",
         "Whether clients must present a certificate: off, requested (verified if presented) or required",
@@ -210,7 +213,10 @@ pub(crate) const KEYS: &[Key] = &[
         "Queue type in virtual hosts without a default queue type: classic or quorum; must be the same on all nodes",
     ),
     key("defaults.loopback_users", "Users that may log in only from localhost, comma-separated"),
-    key("definitions.file", "JSON file of definitions that the node imports when it starts"),
+    key(
+        "definitions.file",
+        "JSON file of definitions, or a directory of such files, that the node imports when it starts",
+    ),
     key(
         "definitions.skip_if_unchanged",
         "Whether to skip the import when the file has not changed since its last import",

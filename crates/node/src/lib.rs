@@ -54,6 +54,9 @@ enum Command {
     Ctl(Box<ctl::Args>),
     /// Moves a damaged store aside, so that the node starts with an empty one and copies its data from the other nodes
     SetAside(set_aside::Args),
+    /// Converts RabbitMQ's configuration
+    #[command(subcommand)]
+    Config(config::Command),
     /// Creates a CA, and certificates for nodes and clients
     Certs(certs::Args),
     /// Generates load and measures throughput and latency
@@ -93,6 +96,7 @@ pub fn main() -> ExitCode {
         Command::SetAside(args) => logging::start("info", false).and_then(|()| set_aside::main(&args)),
         Command::RecoverLostMajority(args) => recover::main(&args),
         Command::Ctl(args) => Ok(ctl::run(&args)),
+        Command::Config(command) => command.run(),
         Command::Certs(args) => certs::run(&args),
         Command::Perf(args) => runtime().and_then(|runtime| runtime.block_on(args.run())),
         Command::Healthcheck(args) => args.run(),

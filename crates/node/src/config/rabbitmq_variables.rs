@@ -46,7 +46,7 @@ const REPLACED: &[(&str, &[&str])] = &[
     ("product.version", &["PRODUCT_VERSION"]),
 ];
 
-/// The findings about RabbitMQ's variables. They never hold a variable's value.
+/// The findings about RabbitMQ's variables. They never hold a user name or a password.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
     /// Warnings for the log.
