@@ -72,7 +72,10 @@ PAGES: dict[str, dict[str, Step]] = {
         "forget node2": lambda cluster: cluster.start(1),
     },
     "how-to/deploy.md": {},
-    "how-to/migrate-from-rabbitmq.md": {"definitions import": shell("quorate ctl definitions export definitions.json")},
+    "how-to/migrate-from-rabbitmq.md": {
+        "config convert": shell("echo 'listeners.tcp.default = 5672' > rabbitmq.conf"),
+        "definitions import": shell("quorate ctl definitions export definitions.json"),
+    },
     "how-to/monitor.md": {},
     "how-to/run-openstack.md": {},
     "how-to/secure-a-cluster.md": {},
