@@ -80,7 +80,7 @@ enum Part {
     Tools,
     /// The stock clients over TLS, with good certificates and bad ones (needs --broker)
     Secure,
-    /// The Python package, require-origin, logins by OAuth 2.0, Keystone and HTTP, oslo.messaging (needs --broker)
+    /// The Python package, require-origin, logins by OAuth 2.0, Keystone, LDAP and HTTP, oslo.messaging (needs --broker)
     Senders,
     /// Two of three nodes are gone (needs --broker)
     Minority,

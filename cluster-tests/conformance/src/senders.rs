@@ -20,9 +20,10 @@ use crate::{
 const LIMIT: Duration = Duration::from_secs(1200);
 
 /// The Python programs that are linted and type-checked.
-const PYTHON_FOLDERS: [&str; 5] = [
+const PYTHON_FOLDERS: [&str; 6] = [
     "clients/python",
     "cluster-tests/compatibility",
+    "cluster-tests/conformance/monitoring",
     "cluster-tests/manual",
     "cluster-tests/migration",
     "cluster-tests/openstack",

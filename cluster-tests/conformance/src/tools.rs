@@ -12,6 +12,7 @@ mod commands;
 mod go;
 mod java;
 mod perf_test;
+mod prometheus;
 mod rabbitmqadmin;
 mod site;
 mod table;
@@ -42,7 +43,7 @@ struct Tool {
 /// Runs a tool that is ready against the node of a site; returns a line for each behaviour.
 type Prepared = Box<dyn FnOnce(&Site) -> Result<Vec<String>> + Send>;
 
-const TOOLS: [Tool; 9] = [
+const TOOLS: [Tool; 10] = [
     Tool {
         title: "rabbitmqadmin, version 2",
         folder: "rabbitmqadmin-2",
@@ -72,6 +73,12 @@ const TOOLS: [Tool; 9] = [
         prepare: |place| go::streams(place, "integration_test"),
     },
     Tool { title: "stream client for Java", folder: "java-streams", needs: &["java", "mvn"], prepare: java::streams },
+    Tool {
+        title: "metrics of stream clients",
+        folder: "stream-metrics",
+        needs: &["python3"],
+        prepare: prometheus::protocols,
+    },
 ];
 
 /// The folders of this part.
@@ -97,6 +104,7 @@ pub fn run(root: &Path, broker: &Path, uris: &[String], address: &str, report: &
     let broker = &fs::canonicalize(broker).with_context(|| format!("no {}", broker.display()))?;
     alone(&place, broker, report);
     perf_test::run(&place, uris, address, report);
+    prometheus::run(&place, broker, address, report);
     collectors::run(&place, broker, uris, address, report)
 }
 

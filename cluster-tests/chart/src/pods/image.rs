@@ -13,7 +13,14 @@ use serde_json::{Value, json};
 use xtask::shell;
 
 /// The names by which the image's only program is also called.
-const LINKS: [&str; 3] = ["rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-upgrade"];
+const LINKS: [&str; 6] = [
+    "rabbitmqctl",
+    "rabbitmq-diagnostics",
+    "rabbitmq-plugins",
+    "rabbitmq-queues",
+    "rabbitmq-streams",
+    "rabbitmq-upgrade",
+];
 
 /// An image, unpacked.
 #[derive(Clone, Debug, Serialize, Deserialize)]

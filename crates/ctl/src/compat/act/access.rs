@@ -1,4 +1,4 @@
-//! Commands for users and their passwords, and those that change or delete a virtual host.
+//! Commands for users, their passwords and permissions, and those that change or delete a virtual host.
 
 use std::io;
 
@@ -102,6 +102,30 @@ pub(crate) fn delete_vhost(context: &Context<'_>) -> Result<Output> {
         )),
         Err(error) => Err(error.into()),
     }
+}
+
+pub(crate) fn set_vhost_tags(context: &Context<'_>) -> Result<Output> {
+    let path = context.call.path("vhosts/{0}");
+    context.client.get(&path)?;
+    context.client.put(&path, &json!({"tags": context.call.arguments.get(1..).unwrap_or_default().join(",")}))?;
+    Ok(Output::Nothing)
+}
+
+pub(crate) fn set_permissions_globally(context: &Context<'_>) -> Result<Output> {
+    let call = context.call;
+    let body = json!({"configure": call.argument(1), "write": call.argument(2), "read": call.argument(3)});
+    for vhost in context.items("vhosts?columns=name")? {
+        let vhost = part(vhost["name"].as_str().unwrap_or_default());
+        context.client.put(&format!("permissions/{vhost}/{}", part(call.argument(0))), &body)?;
+    }
+    Ok(Output::Nothing)
+}
+
+pub(crate) fn clear_topic_permissions(context: &Context<'_>) -> Result<Output> {
+    let is_of_one = context.call.arguments.len() > 1;
+    let path = if is_of_one { "topic-permissions/{vhost}/{0}/{1}" } else { "topic-permissions/{vhost}/{0}" };
+    context.client.delete(&context.call.path(path), None)?;
+    Ok(Output::Nothing)
 }
 
 fn user(name: &str) -> String {

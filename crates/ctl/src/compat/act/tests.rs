@@ -1,5 +1,7 @@
 //! Commands against a server that answers from a script.
 
+mod members;
+
 use std::{
     io::{BufRead, BufReader, Read, Write},
     net::TcpListener,

@@ -120,12 +120,22 @@ pub(super) const COMMANDS: &[Command] = &[
         Delete("vhosts/{0}/deletion/protection"),
     )
     .missing(DATA, NO_SUCH_VHOST),
+    command("set_vhost_tags", &["vhost"], "Setting tags for virtual host \"{0}\" ...", Run(access::set_vhost_tags))
+        .extra(Extra::Many("tag"))
+        .missing(DATA, NO_SUCH_VHOST),
     command("list_vhosts", &[], "Listing vhosts ...", List(&VHOSTS)).extra(Extra::Many("column")).scope(Scope::Both),
     command(
         "set_permissions",
         &["username", "conf", "write", "read"],
         "Setting permissions for user \"{0}\" in vhost \"{vhost}\" ...",
         Put("permissions/{vhost}/{0}", &[("configure", Text("{1}")), ("write", Text("{2}")), ("read", Text("{3}"))]),
+    )
+    .missing(NO_USER, NO_SUCH_USER),
+    command(
+        "set_permissions_globally",
+        &["username", "conf", "write", "read"],
+        "Setting permissions for user \"{0}\" in all virtual hosts ...",
+        Run(access::set_permissions_globally),
     )
     .missing(NO_USER, NO_SUCH_USER),
     command(
@@ -159,8 +169,9 @@ pub(super) const COMMANDS: &[Command] = &[
         "clear_topic_permissions",
         &["username"],
         "Clearing topic permissions for user \"{0}\" in vhost \"{vhost}\" ...",
-        Delete("topic-permissions/{vhost}/{0}"),
+        Run(access::clear_topic_permissions),
     )
+    .extra(Extra::Optional("exchange"))
     .missing(UNAVAILABLE, "User \"{0}\" has no topic permissions in vhost \"{vhost}\""),
     command(
         "list_topic_permissions",
