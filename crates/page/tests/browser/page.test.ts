@@ -424,8 +424,8 @@ test(
     await page.getByText("This node cannot reach a majority").waitFor();
     expect(await page.locator(".state.good, .notice.good").count()).toBe(0);
     await visit(page, ["queues", "/", "audit"]);
-  await page.getByText("This queue is unavailable").waitFor();
-  cluster.run("n2");
+    await page.getByText("This queue is unavailable").waitFor();
+    cluster.run("n2");
     cluster.run("n3");
     await visit(page, []);
     await page.getByRole("heading", { name: "All is well" }).waitFor({ timeout: 30_000 });
