@@ -130,11 +130,17 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     }
     let clients = Clients { config: &config, certificates: &certificates, broker: &broker };
     serving::serve(&clients, &replication, &is_serving, stop_signal.come(&root), &root).await?;
+    prepare_rejoin(&config, &replication)?;
+    stop(&store, &replication, &root).await;
+    Ok(exit_code(&root))
+}
+
+/// Lets a node that was removed from the cluster join it again at its next start, if it is configured to.
+fn prepare_rejoin(config: &Config, replication: &Replication) -> anyhow::Result<()> {
     if config.cluster.rejoin && replication.own_state() == OwnState::Gone {
         rejoin::prepare(&config.node.data_dir)?;
     }
-    stop(&store, &replication, &root).await;
-    Ok(exit_code(&root))
+    Ok(())
 }
 
 /// Gives the broker its groups, its metadata and what is counted over all nodes.

@@ -59,11 +59,7 @@ pub fn install(packages: &[&str]) -> Result<()> {
         bail!("please install (names as in Debian): {names}");
     }
     println!("installing {names}");
-    // Tests that run in parallel install packages too, and apt-get fails while another runs.
-    let cache = paths::cache()?;
-    fs::create_dir_all(&cache).with_context(|| format!("cannot make {}", cache.display()))?;
-    let lock = File::create(cache.join("apt.lock")).context("cannot create the lock file for apt-get")?;
-    lock.lock().context("cannot wait for another apt-get")?;
+    let _lock = lock_apt()?;
     let apt = |args: &[&str]| {
         let mut command = if root { Command::new("apt-get") } else { Command::new("sudo") };
         if !root {
@@ -79,6 +75,45 @@ pub fn install(packages: &[&str]) -> Result<()> {
         shell::quiet(&mut apt(&install)).with_context(|| format!("cannot install {names}"))?;
     }
     Ok(())
+}
+
+/// Unpacks a Debian package into the cache and returns the folder. Installing a server's package would start it. Of
+/// `optional`, the packages that this distribution has are unpacked too.
+///
+/// # Errors
+/// When the package cannot be downloaded.
+pub fn unpack(package: &str, optional: &[&str]) -> Result<PathBuf> {
+    let folder = paths::cache()?.join("debian").join(package);
+    let _lock = lock_apt()?;
+    if folder.is_dir() {
+        return Ok(folder);
+    }
+    let (downloads, unfinished) = (folder.with_extension("downloads"), folder.with_extension("new"));
+    fs::create_dir_all(&downloads).with_context(|| format!("cannot make {}", downloads.display()))?;
+    let download = |name: &str| shell::quiet(Command::new("apt-get").args(["download", name]).current_dir(&downloads));
+    if download(package).is_err() {
+        // The package lists of a fresh machine or image are empty or old.
+        shell::quiet(Command::new("apt-get").arg("update"))?;
+        download(package)?;
+    }
+    for name in optional {
+        download(name).ok();
+    }
+    for file in entries(&downloads) {
+        shell::quiet(Command::new("dpkg").arg("-x").arg(file).arg(&unfinished))?;
+    }
+    fs::rename(&unfinished, &folder).with_context(|| format!("cannot make {}", folder.display()))?;
+    fs::remove_dir_all(&downloads).with_context(|| format!("cannot remove {}", downloads.display()))?;
+    Ok(folder)
+}
+
+/// Waits for the other users of apt-get, which fails while another runs. Tests in parallel lanes install packages.
+fn lock_apt() -> Result<File> {
+    let cache = paths::cache()?;
+    fs::create_dir_all(&cache).with_context(|| format!("cannot make {}", cache.display()))?;
+    let lock = File::create(cache.join("apt.lock")).context("cannot create the lock file for apt-get")?;
+    lock.lock().context("cannot wait for another apt-get")?;
+    Ok(lock)
 }
 
 fn libclang_is_there() -> bool {

@@ -1,7 +1,7 @@
 //! The management page: its checks, and its tests in a browser. Both need Node.js, which nothing else here does.
 
 use std::{
-    fs,
+    env, fs,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -38,7 +38,14 @@ pub fn browser(root: &Path) -> Result<()> {
         println!("Chromium is not here and cannot be installed: {error:#}");
     }
     let broker = cargo::binary(cargo::BROKER)?;
-    shell::run(npm(&folder).args(["run", "--silent", "browser", "--", "--broker"]).arg(broker))
+    let mut path: Vec<_> = env::split_paths(&env::var_os("PATH").unwrap_or_default()).collect();
+    match install::unpack("nginx", &[]) {
+        Ok(nginx) => path.push(nginx.join("usr/sbin")),
+        Err(error) => println!("nginx cannot be downloaded: {error:#}"),
+    }
+    let mut tests = npm(&folder);
+    tests.args(["run", "--silent", "browser", "--", "--broker"]).arg(broker);
+    shell::run(tests.env("PATH", env::join_paths(path)?))
 }
 
 /// Returns the page's folder with its packages; `None`, and says why, when there is no Node.js for them.

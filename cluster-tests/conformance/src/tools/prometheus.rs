@@ -1,14 +1,9 @@
 //! Runs the queries of the dashboards and the alert rules in Debian's Prometheus. The checks are in `monitoring`.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    process::Command,
-    time::Duration,
-};
+use std::{path::Path, process::Command, time::Duration};
 
-use anyhow::{Context, Result};
-use xtask::shell;
+use anyhow::Result;
+use xtask::{install, shell};
 
 use super::{Place, Prepared};
 use crate::{
@@ -25,10 +20,11 @@ pub(super) fn run(place: &Place, broker: &Path, address: &str, report: &mut Repo
         report.heading(TITLE);
         return report.skipped(&format!("no {missing}"));
     }
-    let program = unpack(&place.cache.join("prometheus")).map(|programs| {
+    // From Debian 13 on, promtool has its own package.
+    let program = install::unpack("prometheus", &["promtool"]).map(|folder| {
         let mut command = Command::new("python3");
         command.arg("-B").arg(place.root.join("cluster-tests/conformance/monitoring/check.py"));
-        command.arg("--programs").arg(programs).arg("--broker").arg(broker).args(["--http", address]);
+        command.arg("--programs").arg(folder.join("usr/bin")).arg("--broker").arg(broker).args(["--http", address]);
         Program { title: TITLE.to_owned(), command, limit: LIMIT }
     });
     run_all(vec![program], report);
@@ -45,30 +41,4 @@ pub(super) fn protocols(place: &Place) -> Result<Prepared> {
         follow(&mut command, LIMIT, |line| lines.push(line.to_owned()))?;
         Ok(lines)
     }))
-}
-
-/// Returns the folder with `prometheus` and `promtool`. The package is unpacked, since installing it starts a service.
-fn unpack(folder: &Path) -> Result<PathBuf> {
-    let programs = folder.join("usr/bin");
-    if programs.join("promtool").is_file() {
-        return Ok(programs);
-    }
-    fs::create_dir_all(folder)?;
-    // From Debian 13 on, promtool has its own package.
-    let is_known = |package: &str| shell::quiet(Command::new("apt-cache").args(["show", package])).is_ok();
-    if !is_known("prometheus") {
-        // The package lists of a fresh machine are empty.
-        shell::quiet(Command::new("apt-get").arg("update"))?;
-    }
-    let mut download = Command::new("apt-get");
-    download.args(["download", "prometheus"]).args(is_known("promtool").then_some("promtool"));
-    shell::quiet(download.current_dir(folder))?;
-    for entry in fs::read_dir(folder).context("cannot list the downloaded packages")? {
-        let package = entry?.path();
-        if package.extension().is_some_and(|extension| extension == "deb") {
-            shell::quiet(Command::new("dpkg").arg("-x").arg(&package).arg(folder))?;
-            fs::remove_file(package)?;
-        }
-    }
-    Ok(programs)
 }

@@ -23,6 +23,10 @@ use crate::{
 #[expect(clippy::as_conversions, reason = "a small constant")]
 pub(crate) const EMPTY_QUEUE_BYTES: u64 = queue::Machine::EMPTY_QUEUE_BYTES as u64;
 
+/// The time between asking the other nodes and taking the own sample. All nodes ask at the same time, so each gets the
+/// others' previous samples. A mix of previous and new ones would make steady rates jump.
+const SAMPLE_DELAY: Duration = Duration::from_millis(500);
+
 impl Statistics {
     /// Counts until the process ends.
     pub(crate) async fn run(self: Arc<Self>, app: App) {
@@ -42,7 +46,7 @@ impl Statistics {
         let view = &app.view;
         let tick = clock::now().0 / 1000 / TICK_S;
         let question = StatisticsQuestion { known: self.known(view, tick), groups: missing_groups(view) };
-        let answers = view.ask_statistics(question.clone()).await;
+        let (answers, ()) = tokio::join!(view.ask_statistics(question.clone()), tokio::time::sleep(SAMPLE_DELAY));
         let others = answers.into_iter().filter_map(|(node, answer)| {
             let news: News = serde_json::from_value(answer).ok()?;
             Some(Other { node, is_all: !question.known.contains(&node), news })

@@ -64,8 +64,11 @@ pub(super) async fn alone(app: &App, queue: QueueId, query: &ListQuery) -> Optio
         let machine = app.broker.read_metadata();
         draft(app, &machine, &places, machine.queue_by_id(queue)?)
     };
+    // A request to a group without a leader would wait until the HTTP request times out.
+    let is_running = places.state(draft.group) == "running";
     let mut asked = None;
-    if app.view.queue_stats(draft.group, queue).is_none()
+    if is_running
+        && app.view.queue_stats(draft.group, queue).is_none()
         && let Ok(depths) = app.broker.depths(draft.group, &[queue]).await
         && let Some(Some((ready, consumers))) = depths.first()
     {
@@ -75,7 +78,9 @@ pub(super) async fn alone(app: &App, queue: QueueId, query: &ListQuery) -> Optio
     let mut view = finish(app, draft, asked, query);
     (view["incoming"], view["deliveries"]) = (json!([]), json!([]));
     if !query.has_no_stats {
-        add_head(app, queue, &mut view).await;
+        if is_running {
+            add_head(app, queue, &mut view).await;
+        }
         add_consumers(app, queue, &mut view).await;
     }
     Some(view)
