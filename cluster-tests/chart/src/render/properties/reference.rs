@@ -66,7 +66,13 @@ mod tests {
         assert!(reference.settings.contains("node.data_dir") && reference.metrics.contains("quorate_x_total"));
         assert_eq!(
             reference.variables.iter().collect::<Vec<_>>(),
-            ["QUORATE_CONFIG", "QUORATE_CTL_NODE", "QUORATE_NODE_DATA_DIR", "QUORATE_TEST_AMQP"]
+            [
+                "QUORATE_CONFIG",
+                "QUORATE_CTL_NODE",
+                "QUORATE_NODE_DATA_DIR",
+                "QUORATE_SCALE_DOWN_STATEFUL_SET",
+                "QUORATE_TEST_AMQP"
+            ]
         );
     }
 

@@ -53,6 +53,11 @@ impl Places {
         }
     }
 
+    /// Returns whether a replicated group is known to have no leader or no majority.
+    pub(super) fn is_unavailable(&self, group: GroupId) -> bool {
+        self.groups.contains_key(&group.0) && self.state(group) != "running"
+    }
+
     /// Adds to a queue's view where it is.
     pub(super) fn add(&self, group: GroupId, view: &mut Value) {
         let leader = self.leader(group);

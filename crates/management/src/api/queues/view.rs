@@ -65,7 +65,7 @@ pub(super) async fn alone(app: &App, queue: QueueId, query: &ListQuery) -> Optio
         draft(app, &machine, &places, machine.queue_by_id(queue)?)
     };
     // A request to a group without a leader would wait until the HTTP request times out.
-    let is_running = places.state(draft.group) == "running";
+    let is_running = !places.is_unavailable(draft.group);
     let mut asked = None;
     if is_running
         && app.view.queue_stats(draft.group, queue).is_none()

@@ -241,11 +241,10 @@ fn ldap_patterns_are_converted_into_sections_that_load() {
 
 #[test]
 fn ldap_keeps_its_tls_and_a_missing_file_is_reported() {
-    let common =
-        "auth_backends.1 = ldap\nauth_ldap.servers.1 = ::1\nauth_ldap.ssl_options.cacertfile = /nowhere/ca.pem";
+    let common = "auth_backends.1 = ldap\nauth_ldap.servers.1 = ldap.example.org\nauth_ldap.ssl_options.cacertfile = /nowhere/ca.pem";
     for (theirs, server, starttls) in [
-        ("auth_ldap.use_ssl = true\nauth_ldap.port = 636", "ldaps://[::1]:636", false),
-        ("auth_ldap.use_starttls = true", "ldap://[::1]:389", true),
+        ("auth_ldap.use_ssl = true\nauth_ldap.port = 636", "ldaps://ldap.example.org:636", false),
+        ("auth_ldap.use_starttls = true", "ldap://ldap.example.org:389", true),
     ] {
         let converted = converted(&format!("{common}\n{theirs}"));
         let file = table(converted.backends.as_deref().unwrap());
