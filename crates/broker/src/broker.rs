@@ -227,7 +227,7 @@ impl Sessions for Broker {
     }
 
     fn sessions_lost(&self, group: GroupId) {
-        warn!(%group, "a group ended the sessions of this node, closing their channels");
+        warn!(%group, "a group ended the sessions of this node, closing their connections");
         self.services.registry().broadcast(|| Mail::SessionsLost(group));
     }
 }

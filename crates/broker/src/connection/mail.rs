@@ -86,7 +86,7 @@ impl ConnectionHandler {
         let mut cx = Context::new(&mut self.shared, conn);
         for channel in self.channels.values_mut().chain(&mut self.lingering) {
             if channel.endpoint.is_concerned_by(group) && !channel.endpoint.has_failed {
-                let text = "the cluster considered this node down and ended its sessions: open a new channel and consume again";
+                let text = "the cluster considered this node down and ended its sessions: reconnect and consume again";
                 channel.fail(&mut cx, &Failure::internal(text), Caller::default());
             }
         }

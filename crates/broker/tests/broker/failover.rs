@@ -91,7 +91,7 @@ async fn clients_with_something_in_a_group_that_forgot_them_are_told() {
     client.declare("q").await;
     client.consume("q", "c").await;
     broker.sessions_lost(SHARDS[0]);
-    let text = "the cluster considered this node down and ended its sessions: open a new channel and consume again";
+    let text = "the cluster considered this node down and ended its sessions: reconnect and consume again";
     client.expect_connection_error(ReplyCode::InternalError, text).await;
     assert!(bystander.heard_so_far().await.is_empty());
     bystander.declare("q").await;

@@ -38,7 +38,7 @@ const REPLACED: &[(&str, &[&str])] = &[
     ("memory.high_watermark", &["VM_MEMORY_HIGH_WATERMARK"]),
     ("auth.backends_file", &["ENABLE_LDAP", "LDAP_SERVERS"]),
     (USER, &["USERNAME"]),
-    (PASSWORD, &["PASSWORD"]),
+    (PASSWORD, &["PASSWORD", "DEFAULT_PASSWORD"]),
     (VHOST, &["VHOST"]),
     ("definitions.file", &["DEFINITIONS_FILE", "LOAD_DEFINITIONS"]),
     ("log.filter", &["LOG"]),
@@ -81,7 +81,9 @@ pub(super) fn apply(variables: &[(String, String)], settings: &mut Table) -> Fin
         let rivals =
             if *setting == VHOST { [VHOST, VHOST] } else { [*setting, if *setting == USER { PASSWORD } else { USER }] };
         if let Some(rival) = rivals.into_iter().find(|rival| own.contains_key(key(rival))) {
-            findings.notes.push(format!("{name} is ignored, because {rival} is set: use {setting} instead"));
+            let is_guest = *setting == PASSWORD && rival == USER;
+            let result = if is_guest { ", so the first user of a new cluster has the password guest" } else { "" };
+            findings.notes.push(format!("{name} is ignored, because {rival} is set{result}: use {setting} instead"));
         } else if defaults.contains_key(key(setting)) {
             findings.notes.push(format!("{name} is ignored, because the variable without _FILE is set"));
         } else {
@@ -192,6 +194,8 @@ mod tests {
         assert_eq!(first(&config), ["guest", "own", "shop"]);
         assert_eq!(config.notes.len(), 2);
         assert!(config.notes.iter().all(|note| note.contains("defaults.password is set") && !note.contains("s3cret")));
+        let notes = load(&ALL, &[("defaults.user", "own")]).notes;
+        assert_eq!(notes.iter().filter(|note| note.contains("has the password guest")).count(), 1, "{notes:?}");
         assert_eq!(first(&load(&ALL, &[("defaults.vhost", "own")])), ["app", "s3cret", "own"]);
     }
 
