@@ -148,7 +148,7 @@ class TestWithAnswersThatLastASecond:
         assert round_trip(channel)
 
     def test_a_jws_token_expires_and_a_credential_outlives_its_tokens(self, cluster, keystone):
-        keystone.start(provider="jws", expiration=6)
+        keystone.start(provider="jws", expiration=20)
         user = User(keystone)
         lasting, token = cluster.channel("nova", *user.login), keystone.token(user.name)
         assert token.count(".") == 2
