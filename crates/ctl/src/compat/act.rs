@@ -21,7 +21,7 @@ use super::{
     call::Call,
     failure::{Failure, Result},
     format::Output,
-    member::{Addressed, Member},
+    member::{Addressed, Member, listeners_of},
     table::{Action, Field},
 };
 use crate::{
@@ -63,9 +63,10 @@ impl Context<'_> {
 
     /// The listeners of this node, among those of all nodes in the overview.
     fn listeners(&self, overview: &Value) -> Result<Vec<Value>> {
-        let name = self.node_name(overview);
-        let all = overview["listeners"].as_array().into_iter().flatten();
-        let own: Vec<Value> = all.filter(|listener| listener["node"] == name).cloned().collect();
+        let own = match self.member {
+            Some(member) => member.listeners(self.call, self.client, overview)?,
+            None => listeners_of(overview, &overview["node"]),
+        };
         if own.is_empty() {
             return Err(Failure::unavailable(self.fill("Node {node} has not reported its listeners yet")));
         }

@@ -20,6 +20,9 @@ pub(crate) const TEMPORARY: u8 = 75;
 /// Exit code for credentials that are missing or refused.
 pub(crate) const NO_PERMISSION: u8 = 77;
 
+/// Part of the reason that [`tls::why`] gives when a node demands a client certificate.
+const CERTIFICATE_REQUIRED: &str = "requires a certificate";
+
 /// Why a command failed: the exit code, and the text for standard error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Failure {
@@ -58,6 +61,13 @@ impl Failure {
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         match &error {
+            Error::Unreachable { node, why } if why.contains(CERTIFICATE_REQUIRED) => Failure::plain(
+                UNAVAILABLE,
+                format!(
+                    "Error: unable to perform an operation on node '{node}': {why}\n\nSet QUORATE_CTL_CERTIFICATE and QUORATE_CTL_KEY to the \
+                     files of a client certificate."
+                ),
+            ),
             Error::Unreachable { node, why } => Failure::plain(
                 UNAVAILABLE,
                 format!(
@@ -81,5 +91,18 @@ impl From<Error> for Failure {
             Error::NotFound(path) => Failure { missing: Some(path.clone()), ..Failure::unavailable(error.to_string()) },
             Error::Failed { .. } => Failure::unavailable(error.to_string()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_client_certificate_names_its_variable() {
+        let alert = rustls::Error::AlertReceived(rustls::AlertDescription::CertificateRequired);
+        let why = tls::why(&std::io::Error::other(alert));
+        let text = Failure::from(Error::Unreachable { node: "https://b".to_owned(), why }).text;
+        assert!(text.contains("QUORATE_CTL_CERTIFICATE") && !text.contains("Is the node running"), "{text}");
     }
 }

@@ -6,6 +6,8 @@
 use std::{
     fs,
     net::{IpAddr, UdpSocket},
+    thread,
+    time::{Duration, Instant},
 };
 
 use serde_json::Value;
@@ -16,6 +18,11 @@ use super::{
     table::Reach,
 };
 use crate::{address, client::Client, output::text, target::Target};
+
+/// The longest wait for a member's listeners. Other nodes learn them up to 10 s after it has started.
+const REPORT_WAIT: Duration = Duration::from_secs(15);
+/// The pause between two requests for a member's listeners.
+const REPORT_PAUSE: Duration = Duration::from_millis(250);
 
 /// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,7 +77,19 @@ impl Member {
         Ok(if is_unspecified { self.host.clone() } else { bound.to_owned() })
     }
 
-    /// Makes a client of the member's own HTTP API, with TLS if the default node is reached with it.
+    /// The member's listeners in `overview`. If there are none, asks `client` again for a while, within the call's timeout.
+    pub(crate) fn listeners(&self, call: &Call, client: &Client, overview: &Value) -> Result<Vec<Value>> {
+        let (start, patience) = (Instant::now(), call.timeout()?.min(REPORT_WAIT));
+        let name = Value::from(self.name.as_str());
+        let mut found = listeners_of(overview, &name);
+        while found.is_empty() && start.elapsed() + REPORT_PAUSE < patience {
+            thread::sleep(REPORT_PAUSE);
+            found = listeners_of(&client.get("overview")?, &name);
+        }
+        Ok(found)
+    }
+
+    /// Makes a client of the member's own HTTP API.
     fn client(&self, call: &Call, default: &Client, reach: Reach) -> Result<Client> {
         let mut target = Target::from_env(None).map_err(Failure::usage)?;
         if reach == Reach::OwnApi && target.user.is_none() {
@@ -85,18 +104,35 @@ impl Member {
         }
         let url = address::url(&target.node, target.tls.authority().is_some()).map_err(Failure::usage)?;
         let is_secure = url.to_ascii_lowercase().starts_with("https://");
-        target.node = self.url(default, if is_secure { "https" } else { "http" })?;
+        let listeners = self.listeners(call, default, &default.get("overview")?)?;
+        target.node = self.api(&listeners, default, is_secure, target.tls.authority().is_some())?;
         Ok(Client::new(&target, call.timeout()?)?)
     }
 
-    fn url(&self, client: &Client, protocol: &str) -> Result<String> {
+    /// The URL of the member's API. It has TLS if the default node is reached with it, or if plain HTTP is out of reach.
+    fn api(&self, listeners: &[Value], client: &Client, is_secure: bool, has_ca: bool) -> Result<String> {
+        let secure = self.url(listeners, client, "https");
+        if is_secure {
+            return secure;
+        }
+        match (self.url(listeners, client, "http"), secure) {
+            (Err(_), Ok(url)) if has_ca => Ok(url),
+            (Err(_), Ok(url)) => Err(Failure::unavailable(format!(
+                "node '{}' can be reached from here only with TLS, at {url}: set QUORATE_CTL_CA to the file with the CA that signed its \
+                 certificate, or run the command on that node",
+                self.name
+            ))),
+            (plain, _) => plain,
+        }
+    }
+
+    fn url(&self, listeners: &[Value], client: &Client, protocol: &str) -> Result<String> {
         let name = self.name.as_str();
-        let overview = client.get("overview")?;
         let mut found = Err(Failure::unavailable(format!(
             "node '{name}' has reported no listener for {protocol}: pass the address of its HTTP API to --node"
         )));
-        for listener in overview["listeners"].as_array().into_iter().flatten() {
-            if found.is_err() && listener["node"] == name && listener["protocol"] == protocol {
+        for listener in listeners {
+            if found.is_err() && listener["protocol"] == protocol {
                 found = self.host_of_listener(&text(&listener["ip_address"]), client).map(|host| {
                     let port = &listener["port"];
                     let host = if host.contains(':') { format!("[{host}]") } else { host };
@@ -106,6 +142,12 @@ impl Member {
         }
         found
     }
+}
+
+/// The listeners of the node with this name, among those of all nodes in the overview.
+pub(crate) fn listeners_of(overview: &Value, name: &Value) -> Vec<Value> {
+    let all = overview["listeners"].as_array().into_iter().flatten();
+    all.filter(|listener| listener["node"] == *name).cloned().collect()
 }
 
 /// The name under which the cluster knows the member that an argument such as `rabbit@node3` names.
@@ -243,5 +285,20 @@ mod tests {
         assert_eq!(found(&members, "rabbit@127.0.0.1").as_deref(), Some("a"));
         assert_eq!(found(&members, "c@localhost"), None);
         assert_eq!(found(&[("a", "10.0.0.1"), ("b", "far"), ("c", "far")], "rabbit@far"), None);
+    }
+
+    #[test]
+    fn a_member_with_http_on_loopback_is_reached_with_tls() {
+        let target = Target::from_env(Some("http://127.0.0.1:15672")).unwrap();
+        let client = Client::direct(&target, crate::client::TIMEOUT).unwrap();
+        let member = Member { name: "b".to_owned(), host: "10.0.0.2".to_owned(), is_live: true };
+        let listener = |protocol: &str, ip: &str, port: u16| serde_json::json!({"protocol": protocol, "ip_address": ip, "port": port});
+        let closed = [listener("http", "127.0.0.1", 1), listener("https", "::", 2)];
+        assert_eq!(member.api(&closed, &client, false, true).unwrap(), "https://10.0.0.2:2");
+        assert!(member.api(&closed, &client, false, false).unwrap_err().text.contains("QUORATE_CTL_CA"));
+        assert!(member.api(&closed[..1], &client, false, true).unwrap_err().text.contains("loopback"));
+        let open = [listener("http", "::", 1), listener("https", "::", 2)];
+        assert_eq!(member.api(&open, &client, false, true).unwrap(), "http://10.0.0.2:1");
+        assert!(member.api(&open[..1], &client, true, true).unwrap_err().text.contains("no listener for https"));
     }
 }

@@ -127,18 +127,34 @@ pub(crate) fn listeners(context: &Context<'_>) -> Result<Output> {
     Ok(Output::Document(lines.join("\n"), document))
 }
 
-/// `memory_breakdown`: the memory of the process as a whole, since the node does not measure its parts.
+/// `memory_breakdown`: the memory of the process as a whole, then the categories that use any, the largest first.
 pub(crate) fn memory_breakdown(context: &Context<'_>) -> Result<Output> {
-    let overview = context.client.get("overview")?;
-    let used = own(context, &overview)?["mem_used"].clone();
-    let shown = match context.call.option("unit").unwrap_or("gb").to_ascii_lowercase().as_str() {
-        "gb" => gigabytes(&used),
-        "mb" => format!("{} mb", used.as_u64().unwrap_or(0) / 1_000_000),
-        "kb" => format!("{} kb", used.as_u64().unwrap_or(0) / 1_000),
-        "bytes" => format!("{} bytes", cell(&used)),
+    let amount: fn(u64) -> String = match context.call.option("unit").unwrap_or("gb").to_ascii_lowercase().as_str() {
+        "gb" => |bytes| gigabytes(&Value::from(bytes)),
+        "mb" => |bytes| format!("{} mb", bytes / 1_000_000),
+        "kb" => |bytes| format!("{} kb", bytes / 1_000),
+        "bytes" => |bytes| format!("{bytes} bytes"),
         other => return Err(Failure::new(USAGE, format!("unit '{other}' is not supported: use bytes, kb, mb or gb"))),
     };
-    Ok(Output::Document(format!("rss: {shown} (100.0%)"), json!({"rss": {"bytes": used, "percentage": 100.0}})))
+    let name = text(&context.node_name(&context.client.get("overview")?));
+    let answer = context.client.get(&format!("nodes/{}/memory", crate::client::part(&name)))?;
+    let Some(rss) = answer["memory"]["total"]["rss"].as_u64() else {
+        let document = json!({"rss": {"bytes": null, "percentage": 100.0}});
+        return Ok(Output::Document("rss: unknown (100.0%)".to_owned(), document));
+    };
+    let fields = answer["memory"].as_object().into_iter().flatten();
+    let mut parts: Vec<(&str, u64)> = fields.filter_map(|(key, bytes)| Some((key.as_str(), bytes.as_u64()?))).collect();
+    parts.retain(|(_, bytes)| *bytes > 0);
+    parts.sort_by_key(|(_, bytes)| std::cmp::Reverse(*bytes));
+    parts.insert(0, ("rss", rss));
+    let (mut lines, mut document) = (Vec::new(), json!({}));
+    for (category, bytes) in parts {
+        let permille = u32::try_from(bytes.saturating_mul(1000) / rss.max(1)).unwrap_or(u32::MAX);
+        let percentage = f64::from(permille) / 10.0;
+        lines.push(format!("{category}: {} ({percentage:.1}%)", amount(bytes)));
+        document[category] = json!({"bytes": bytes, "percentage": percentage});
+    }
+    Ok(Output::Document(lines.join("\n"), document))
 }
 
 /// `environment`: the node's own entry in the list of nodes, its listeners, and the cluster's name.

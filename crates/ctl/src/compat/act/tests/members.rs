@@ -139,3 +139,18 @@ fn a_refused_login_names_what_to_check() {
     let (code, text) = run(&["list_users"], &[(401, r#"{"reason":"Not_Authorized"}"#)]).0.unwrap_err();
     assert!(code == 77 && text.contains("wrong user name or password"), "{text}");
 }
+
+#[test]
+fn the_listeners_of_a_member_that_has_just_started_are_waited_for() {
+    let early = (200, r#"{"node":"a","listeners":[]}"#);
+    let shown = run(&["-n", "b", "listeners"], &[CLUSTER, early, OVERVIEW]).0.unwrap();
+    assert!(shown.contains("port: 2,"), "{shown}");
+}
+
+#[test]
+fn the_memory_of_a_member_is_shown_by_category() {
+    let memory = (200, r#"{"memory":{"atom":0,"binary":250,"code":750,"strategy":"rss","total":{"rss":1000}}}"#);
+    let (shown, requests) = run(&["-n", "b", "memory_breakdown", "--unit", "bytes"], &[CLUSTER, OVERVIEW, memory]);
+    assert_eq!(shown.unwrap(), "rss: 1000 bytes (100.0%)\ncode: 750 bytes (75.0%)\nbinary: 250 bytes (25.0%)\n");
+    assert_eq!(requests[2], "GET /api/nodes/b/memory");
+}
