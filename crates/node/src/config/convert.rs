@@ -19,7 +19,7 @@ mod vhosts;
 use std::{
     fs,
     io::{self, Write},
-    os::unix::fs::OpenOptionsExt,
+    os::unix::fs::{OpenOptionsExt, PermissionsExt},
     path::{self, Path, PathBuf},
     process::ExitCode,
 };
@@ -96,6 +96,13 @@ impl Convert {
         for (path, text) in &outputs {
             write_private(path, text).with_context(|| format!("cannot write {}", path.display()))?;
             writeln!(stderr, "Wrote {}", path.display())?;
+            let metadata = fs::metadata(path)?;
+            let is_secret = *path == backends_file || has_password(text);
+            if metadata.is_file()
+                && let Some(advice) = access_advice(path, metadata.permissions().mode(), is_secret)
+            {
+                writeln!(stderr, "{advice}")?;
+            }
         }
         if self.output.is_none() {
             io::stdout().write_all(converted.configuration.as_bytes())?;
@@ -136,6 +143,23 @@ fn files_of(path: &Path) -> anyhow::Result<Vec<PathBuf>> {
 /// Writes a file that may hold passwords. A new file is not readable by other users.
 fn write_private(path: &Path, text: &str) -> io::Result<()> {
     fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o640).open(path)?.write_all(text.as_bytes())
+}
+
+/// Returns whether a converted configuration holds the first user's password.
+fn has_password(configuration: &str) -> bool {
+    configuration.lines().filter_map(|line| line.strip_prefix("password = ")).any(|value| value != "\"\"")
+}
+
+/// Says what to do if a file with this mode may be closed to the node, or shows secrets to every user.
+fn access_advice(path: &Path, mode: u32, is_secret: bool) -> Option<String> {
+    const OTHERS_READ: u32 = 0o004;
+    let path = path.display();
+    let commands = format!("chgrp quorate {path} && chmod 640 {path}");
+    if mode & OTHERS_READ == 0 {
+        Some(format!("Other users cannot read {path}. If the node runs as the user quorate, run: {commands}"))
+    } else {
+        is_secret.then(|| format!("Warning: every user can read {path}, and any password in it. Run: {commands}"))
+    }
 }
 
 /// Translates all settings. Later steps are checked against the listeners and certificates of the first ones.

@@ -76,7 +76,15 @@ pub(super) fn convert(conversion: &mut Conversion) {
     if source.get("stream.advertised_host").is_some_and(|host| source.get("stream.advertised_tls_host") != Some(host)) {
         source.reject("stream.advertised_tls_host", "stream.advertised_host also applies to clients with TLS");
     }
-    if source.switch("proxy_protocol") == Some(true) {
+    let has_proxy_protocol = source.switch("proxy_protocol") == Some(true);
+    for name in ["stream.advertised_host", "stream.advertised_port", "stream.advertised_tls_port"] {
+        if conversion.has(name) {
+            conversion.check(format!(
+                "{name} has RabbitMQ's value, and stream clients reconnect to it: change or remove it unless it leads to this node"
+            ));
+        }
+    }
+    if has_proxy_protocol {
         conversion.set("proxy_protocol.from", vec!["0.0.0.0/0", "::/0"]);
         conversion.check("proxy_protocol.from trusts every address, as RabbitMQ does: narrow it to your proxies");
     }

@@ -80,6 +80,7 @@ fn a_tls_only_cluster_stays_one() {
             "peer_tls.mode",
             "\"required\" also applies to HTTPS",
             "max_message_size is reduced",
+            "stream.advertised_host has RabbitMQ's value",
             "Not converted:\n- handshake_timeout: no equivalent\n- management.ssl.keyfile: all listeners share tls.key",
             "Not needed:\n- cluster_partition_handling:",
         ],
@@ -287,4 +288,14 @@ fn files_are_read_in_order_and_written_without_overwriting() {
     let config = load_file(&output);
     assert_eq!((config.limits.heartbeat_s, config.node.name.as_str()), (20, "mq7"));
     assert!(!config.security().unwrap().backends.is_empty());
+}
+
+#[test]
+fn a_file_that_is_closed_to_the_node_or_shows_a_password_is_reported() {
+    assert!(has_password(&converted("default_pass = s3cret").configuration));
+    assert!(!has_password(&converted(TLS_CLUSTER).configuration));
+    let advice = |mode, is_secret| access_advice(Path::new("q.toml"), mode, is_secret);
+    assert!(advice(0o640, false).unwrap().contains("chgrp quorate q.toml"));
+    assert!(advice(0o644, true).unwrap().starts_with("Warning: every user can read q.toml"));
+    assert_eq!(advice(0o644, false), None);
 }
