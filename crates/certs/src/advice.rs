@@ -88,8 +88,11 @@ mechanisms = [\"PLAIN\", \"AMQPLAIN\", \"EXTERNAL\"]
 and create the user that the certificate names:
   quorate ctl users add {user} --without-password
   quorate ctl permissions set {user} '.*' '.*' '.*'
+
+With auth.certificate_login_from = \"common_name\", the user is {common_name} instead.
 ",
         date(until),
+        common_name = word(name),
         ca = ca.display(),
     )
 }

@@ -127,6 +127,7 @@ fn the_advice_names_the_files_and_the_user() {
     }
     let said = certs(folder, "client alice --organization Example,Ltd").unwrap();
     assert!(said.contains(r"users add 'CN=alice,O=Example\,Ltd' --without-password"), "{said}");
+    assert!(said.contains("\"common_name\", the user is alice instead"), "{said}");
 }
 
 #[test]
