@@ -18,6 +18,7 @@ rabbit_transient_quorum_queue = true
 use_queue_manager = true
 rabbit_stream_fanout = true
 rabbit_qos_prefetch_count = 50
+kombu_reconnect_delay = 0.1
 """
 # The length of a work, and of each time in it with a node down or with all nodes up.
 WORK_S, STEP_S = 45, 6
