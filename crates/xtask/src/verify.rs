@@ -23,7 +23,7 @@ pub fn run() -> Result<()> {
 
 /// Checks the licenses and sources of all dependencies, and which crates use them.
 pub(crate) fn dependencies(root: &Path) -> Result<()> {
-    let mut deny = cargo::command(root, &["deny", "--locked", "check", "--config", ".deny.toml"])?;
+    let mut deny = cargo::command(root, &["deny", "--locked", "--config", ".deny.toml", "check"])?;
     shell::run(deny.args(["bans", "licenses", "sources"]).env("PATH", tools::DENY.search_path(root)?))
 }
 
