@@ -11,7 +11,6 @@ mod holders;
 pub mod linear;
 mod lost;
 mod order;
-mod overtaken;
 mod phantom;
 mod redelivered;
 pub mod replicas;
@@ -109,11 +108,9 @@ pub fn all(plan: &Plan, events: impl Iterator<Item = Result<Event>>) -> Result<V
         Box::new(phantom::Phantom::new(RACED)),
         Box::new(confirms::Confirms::default()),
         Box::new(returns::Returns::new(STRAYED)),
-        Box::new(overtaken::Overtaken::new(vec![
-            Box::new(redelivered::Redelivered::default()),
-            Box::new(acked::Acked::default()),
-        ])),
+        Box::new(redelivered::Redelivered::default()),
         Box::new(holders::Holders::default()),
+        Box::new(acked::Acked::default()),
         Box::new(order::Order::new(plan)),
         Box::new(single::Single::new(plan)),
     ];
