@@ -85,7 +85,8 @@ fn listen(
     Ok(listens_on)
 }
 
-/// What a node says that has not found its cluster yet. `why_new` is the reason why it has moved its store aside.
+/// Returns the status text of a node that is still looking for its cluster. If the node starts again as a new member,
+/// `why_new` gives the reason.
 pub(crate) fn whom_it_waits_for(why_new: Option<&str>, missing: &[String]) -> String {
     let waiting = match missing {
         [] => "looking for a member of the cluster".to_owned(),

@@ -52,7 +52,8 @@ pub(crate) fn is_of_interest(name: &str) -> bool {
     name.get(..PREFIX.len()).is_some_and(|start| start.eq_ignore_ascii_case(PREFIX))
 }
 
-/// Whether Kubernetes, or Docker's links, made this variable for a service whose name begins with `quorate` or `rabbitmq`.
+/// Returns `true` for a service link variable, such as `RABBITMQ_SERVICE_HOST`. Kubernetes and Docker set these to the
+/// addresses of other services.
 pub(super) fn is_service_link(name: &str, value: &str) -> bool {
     let is_port = |text: &str| !text.is_empty() && text.chars().all(|c| c.is_ascii_digit());
     let is_of_port = |rest: &str| {

@@ -257,6 +257,14 @@ fn ldap_keeps_its_tls_and_a_missing_file_is_reported() {
 }
 
 #[test]
+fn an_ipv6_ldap_server_gets_brackets_and_tls_to_it_is_reported() {
+    let converted = converted("auth_backends.1 = ldap\nauth_ldap.servers.1 = ::1\nauth_ldap.use_starttls = true");
+    let file = table(converted.backends.as_deref().unwrap());
+    assert_eq!(file["ldap"][0]["servers"][0], Value::from("ldap://[::1]:389"));
+    assert_reports(&converted, &["TLS to the IPv6 address"]);
+}
+
+#[test]
 fn a_service_that_only_authorizes_gets_no_passwords() {
     let paths =
         ["user", "vhost", "resource"].map(|path| format!("auth_http.{path}_path = https://example.org/{path}\n"));
