@@ -8,6 +8,7 @@ pub mod adversarial;
 pub mod bad_input;
 pub mod behaviours;
 pub mod bystander;
+pub mod conversions;
 pub mod edges;
 pub mod life;
 pub mod minority;

@@ -10,8 +10,8 @@ use std::{
 use anyhow::{Result, ensure};
 use clap::{Parser, ValueEnum};
 use conformance::{
-    adversarial, bad_input, behaviours, edges, life, minority, ordinary, power_loss, report::Report, rust_client, sasl,
-    secure, senders, stock, suites, tools,
+    adversarial, bad_input, behaviours, conversions, edges, life, minority, ordinary, power_loss, report::Report,
+    rust_client, sasl, secure, senders, stock, suites, tools,
 };
 use xtask::{
     cluster::{Cluster, ClusterSpec, NODES},
@@ -37,6 +37,9 @@ struct Args {
     /// Addresses (host:port) of those nodes' HTTP API; without them, what needs it is skipped
     #[arg(long, requires = "uri", value_delimiter = ',')]
     http: Vec<String>,
+    /// Address (host:port) of the first of those nodes for stream clients; without it, the conversions are skipped
+    #[arg(long, requires = "uri")]
+    stream: Option<String>,
     /// Only behaviours whose name or module holds this text
     #[arg(long)]
     named: Option<String>,
@@ -74,6 +77,8 @@ enum Part {
     Ordinary,
     /// One test per behaviour of queues and exchanges, on replicated queues and on those in memory
     Behaviours,
+    /// Messages that cross between AMQP 0-9-1 and the stream protocol
+    Conversions,
     /// Tests that kombu, py-amqp and lapin ship, and Celery at work
     Suites,
     /// rabbitmqadmin, perf-test, and suites and collectors that use the HTTP API (needs --broker)
@@ -107,6 +112,7 @@ fn run(args: &Args) -> Result<()> {
     // What is off by default, but is to be tested.
     let settings = "\n[auth]\nmechanisms = [\"PLAIN\", \"AMQPLAIN\", \"RABBIT-CR-DEMO\"]\n".to_owned();
     let mut spec = ClusterSpec { settings, ..ClusterSpec::beside(&root, "conformance", args.port_offset) };
+    spec.has_stream_ports = parts.contains(&Part::Conversions) && args.old_binary.is_none();
     // Runs with different ports may be parallel, and a failed part's logs outlast the next run of another part.
     if let [only] = parts[..] {
         spec.folder.as_mut_os_string().push(format!("-{}-cluster", only.name()));
@@ -114,7 +120,7 @@ fn run(args: &Args) -> Result<()> {
     let cluster = Cluster::new(spec);
     let rabbitmq =
         args.rabbitmq.then(|| RabbitMq::start(root.join("target/conformance-rabbitmq"), true)).transpose()?;
-    let (uris, https) = if let Some(broker) = &args.broker {
+    let (uris, https, stream) = if let Some(broker) = &args.broker {
         cluster.clean()?;
         if let Some(old) = &args.old_binary {
             cluster.give_binary(NODES, old)?;
@@ -122,14 +128,15 @@ fn run(args: &Args) -> Result<()> {
         if parts.iter().any(|part| !part.starts_own_nodes()) {
             cluster.up(broker)?;
         }
-        (cluster.spec().uris(), cluster.spec().nodes().into_iter().map(|node| node.http).collect())
+        let stream = cluster.spec().stream_port(1).map(|port| format!("127.0.0.1:{port}"));
+        (cluster.spec().uris(), cluster.spec().nodes().into_iter().map(|node| node.http).collect(), stream)
     } else if let Some(rabbitmq) = &rabbitmq {
-        (rabbitmq.uris(), rabbitmq.http_addresses())
+        (rabbitmq.uris(), rabbitmq.http_addresses(), rabbitmq.stream_address())
     } else {
-        (args.uri.clone(), args.http.clone())
+        (args.uri.clone(), args.http.clone(), args.stream.clone())
     };
     ensure!(!uris.is_empty(), "no nodes");
-    let target = Target { args, root: &root, cluster: &cluster, uris, https };
+    let target = Target { args, root: &root, cluster: &cluster, uris, https, stream };
     let mut report = if args.quick { Report::quick() } else { Report::default() };
     let result = parts.into_iter().try_for_each(|part| {
         let begin = Instant::now();
@@ -163,11 +170,13 @@ struct Target<'a> {
     cluster: &'a Cluster,
     uris: Vec<String>,
     https: Vec<String>,
+    /// The first node's address for stream clients.
+    stream: Option<String>,
 }
 
 impl Target<'_> {
     fn run(&self, part: Part, report: &mut Report) -> Result<()> {
-        let Target { args, root, cluster, uris, https } = self;
+        let Target { args, root, cluster, uris, https, stream } = self;
         let own = args.broker.as_ref().map(|_| *cluster);
         match (part, &args.broker) {
             (Part::Stock, _) => {
@@ -182,6 +191,7 @@ impl Target<'_> {
             }
             (Part::Ordinary, _) => ordinary::run(uris, own, report),
             (Part::Behaviours, _) => behaviours::run(root, uris, https, args.named.as_deref(), report)?,
+            (Part::Conversions, _) => conversions::run(root, &uris[0], stream.as_deref(), report),
             (Part::Suites, _) => suites::run(root, uris, report)?,
             (_, None) => report.skipped(&format!("{} needs --broker", part.name())),
             (Part::Tools, Some(broker)) => tools::run(root, broker, uris, &https[0], report)?,

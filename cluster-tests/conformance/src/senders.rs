@@ -20,10 +20,11 @@ use crate::{
 const LIMIT: Duration = Duration::from_secs(1200);
 
 /// The Python programs that are linted and type-checked.
-const PYTHON_FOLDERS: [&str; 6] = [
+const PYTHON_FOLDERS: [&str; 7] = [
     "clients/python",
     "cluster-tests/compatibility",
     "cluster-tests/conformance/monitoring",
+    "cluster-tests/conformance/python/conversions",
     "cluster-tests/manual",
     "cluster-tests/migration",
     "cluster-tests/openstack",

@@ -27,6 +27,8 @@ const ERLANG: &str =
 const AMQP_PORT: usize = 8771;
 /// Node N serves the management API, if it is enabled, at this port plus N.
 const HTTP_PORT: usize = 18771;
+/// Node N serves the stream protocol, if it is enabled, at this port plus N.
+const STREAM_PORT: usize = 8751;
 /// Node N listens for the others at this port plus N. Erlang's port mapper has the port itself.
 const PEER_PORT: usize = 28771;
 /// How long a node may take to start.
@@ -39,29 +41,29 @@ const POLL: Duration = Duration::from_millis(200);
 pub struct RabbitMq {
     /// The installation, with the folders `sbin` and `plugins`.
     release: PathBuf,
-    has_management: bool,
+    has_plugins: bool,
     folder: PathBuf,
     mapper: Child,
     nodes: Vec<Child>,
 }
 
 impl RabbitMq {
-    /// Starts the nodes with their data in `folder`, one after the other, so that they form one cluster. The management
-    /// plugin costs CPU time for each message, so benchmarks leave it out.
+    /// Starts the nodes with their data in `folder`, one after the other, so that they form one cluster. `has_plugins` enables
+    /// the management API and the stream protocol. The first costs CPU time for each message, so benchmarks leave it out.
     ///
     /// # Errors
     /// When RabbitMQ cannot be installed, or the cluster does not form.
-    pub fn start(folder: PathBuf, has_management: bool) -> Result<Self> {
+    pub fn start(folder: PathBuf, has_plugins: bool) -> Result<Self> {
         let release = installation()?;
         if folder.exists() {
             fs::remove_dir_all(&folder)?;
         }
         fs::create_dir_all(&folder)?;
-        fs::write(folder.join("plugins"), if has_management { "[rabbitmq_management]." } else { "[]." })?;
+        fs::write(folder.join("plugins"), if has_plugins { "[rabbitmq_management,rabbitmq_stream]." } else { "[]." })?;
         let mut mapper = Command::new("epmd");
         mapper.args(["-address", "127.0.0.1", "-port", &PEER_PORT.to_string()]).env("PATH", search_path(&release));
         let mapper = mapper.spawn().context("cannot start epmd, Erlang's port mapper")?;
-        let mut cluster = RabbitMq { release, has_management, folder, mapper, nodes: Vec::new() };
+        let mut cluster = RabbitMq { release, has_plugins, folder, mapper, nodes: Vec::new() };
         (1..=NODES).try_for_each(|number| cluster.start_node(number))?;
         // Queues of a node that is alone would have one replica, and be faster for it.
         let mut wait = cluster.command("rabbitmqctl", 1);
@@ -84,7 +86,12 @@ impl RabbitMq {
 
     /// Returns the addresses (`host:port`) of the management API, if the cluster was started with it.
     pub fn http_addresses(&self) -> Vec<String> {
-        (1..=NODES).filter(|_| self.has_management).map(|number| format!("127.0.0.1:{}", HTTP_PORT + number)).collect()
+        (1..=NODES).filter(|_| self.has_plugins).map(|number| format!("127.0.0.1:{}", HTTP_PORT + number)).collect()
+    }
+
+    /// Returns the first node's address (`host:port`) for stream clients, if the cluster was started with its plugins.
+    pub fn stream_address(&self) -> Option<String> {
+        self.has_plugins.then(|| format!("127.0.0.1:{}", STREAM_PORT + 1))
     }
 
     /// Returns the nodes' process ids.
@@ -100,8 +107,9 @@ impl RabbitMq {
              cluster_formation.peer_discovery_backend = classic_config\n\
              cluster_formation.classic_config.nodes.1 = bench1@localhost\n"
         );
-        if self.has_management {
+        if self.has_plugins {
             config += &format!("management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = {}\n", HTTP_PORT + number);
+            config += &format!("stream.listeners.tcp.1 = 127.0.0.1:{}\n", STREAM_PORT + number);
         }
         fs::write(self.folder.join(format!("{number}.conf")), config)?;
         let path = self.folder.join(format!("{number}.out"));

@@ -31,6 +31,8 @@ pub struct ClusterSpec {
     pub port_offset: u16,
     /// Lines of every node's configuration file beside the usual ones.
     pub settings: String,
+    /// Gives a cluster of tests ports for the stream protocol. Nodes of the first release do not start with them.
+    pub has_stream_ports: bool,
 }
 
 /// One node's folder, name and addresses (`host:port`).
@@ -56,13 +58,14 @@ impl ClusterSpec {
             name: "local".to_owned(),
             port_offset: 0,
             settings: String::new(),
+            has_stream_ports: false,
         }
     }
 
     /// A cluster for the task of that name, which can run beside the standard one.
     pub fn beside(root: &Path, name: &str, port_offset: u16) -> Self {
         let folder = root.join("target").join(name);
-        ClusterSpec { folder, name: name.to_owned(), port_offset, settings: String::new() }
+        ClusterSpec { folder, name: name.to_owned(), port_offset, settings: String::new(), has_stream_ports: false }
     }
 
     /// The folder, name and addresses of one node, numbered from 1.
@@ -93,9 +96,10 @@ impl ClusterSpec {
         (1..=NODES).map(|number| certificates::uri(self, number)).collect()
     }
 
-    /// A node's port of the stream protocol. The clusters of tests have none: they may have nodes of older versions.
-    pub(crate) fn stream_port(&self, number: usize) -> Option<usize> {
-        matches!(self.port_offset, 0 | BENCH_PORT_OFFSET).then(|| STREAM_PORT + number + usize::from(self.port_offset))
+    /// A node's port of the stream protocol. The clusters of tests only have one if they ask for it.
+    pub fn stream_port(&self, number: usize) -> Option<usize> {
+        let is_served = self.has_stream_ports || matches!(self.port_offset, 0 | BENCH_PORT_OFFSET);
+        is_served.then(|| STREAM_PORT + number + usize::from(self.port_offset))
     }
 
     /// The path of `cluster.json`, which holds the cluster's state.
