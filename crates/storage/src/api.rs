@@ -79,9 +79,12 @@ pub struct GroupState {
 pub trait LogStore: fmt::Debug + Send + Sync + 'static {
     /// Takes a change into the store's queue. The methods that change a group, and [`LogStore::barrier`], make the
     /// change and call this one, so that a store need not implement them. A store implements either this method or
-    /// all of those.
+    /// all of those; the default passes the changes that another store forwards to those methods.
+    ///
+    /// # Panics
+    /// When the store implements neither this method nor the one that made the change.
     fn queue_change(&self, change: Change) {
-        change.call(self);
+        change.dispatch(self);
     }
 
     /// Appends entries to a group's log. Indexes follow each other without gap; an append that does not follow the last entry
@@ -90,46 +93,46 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
     /// When several appends of one group become durable together, only the completion of the newest is called; the others are
     /// dropped. (openraft reads them as a watermark.)
     fn append(&self, group: GroupId, records: Vec<LogRecord>, done: Completion) {
-        self.queue_change(Change(Op::Append { group, records, done }));
+        self.queue_change(Change::of::<Self>(Op::Append { group, records, done }));
     }
 
     /// Replaces the vote; `done` is called when it is durable.
     fn save_vote(&self, group: GroupId, vote: Bytes, done: Completion) {
-        self.queue_change(Change(Op::Value { group, tag: Tag::Vote, value: vote, done: Some(done) }));
+        self.queue_change(Change::of::<Self>(Op::Value { group, tag: Tag::Vote, value: vote, done: Some(done) }));
     }
 
     /// Replaces the last committed log id. Not synced.
     fn save_committed(&self, group: GroupId, committed: Bytes) {
-        self.queue_change(Change(Op::Value { group, tag: Tag::Committed, value: committed, done: None }));
+        self.queue_change(Change::of::<Self>(Op::Value { group, tag: Tag::Committed, value: committed, done: None }));
     }
 
     /// Removes log entries (heads and blobs) above `last_kept`, all when it is `None`.
     fn truncate_after(&self, group: GroupId, last_kept: Option<u64>, done: Completion) {
-        self.queue_change(Change(Op::Truncate { group, last_kept, done }));
+        self.queue_change(Change::of::<Self>(Op::Truncate { group, last_kept, done }));
     }
 
     /// Removes the heads of log entries up to and including `up_to`; blobs stay. Not synced.
     fn purge(&self, group: GroupId, up_to: u64, last_purged: Bytes) {
-        self.queue_change(Change(Op::Purge { group, up_to, last_purged }));
+        self.queue_change(Change::of::<Self>(Op::Purge { group, up_to, last_purged }));
     }
 
     /// Removes the blobs of the entries with these indexes. Not synced.
     fn delete_blobs(&self, group: GroupId, indexes: Vec<u64>) {
-        self.queue_change(Change(Op::DeleteBlobs { group, indexes }));
+        self.queue_change(Change::of::<Self>(Op::DeleteBlobs { group, indexes }));
     }
 
     /// Replaces blobs of committed entries with smaller ones. Not synced. The caller makes sure that none of them was
     /// given to [`LogStore::delete_blobs`] before. `freed_bytes` is by how much they have shrunk together, which tells
     /// the store when a compaction pays.
     fn replace_blobs(&self, group: GroupId, blobs: Vec<(u64, Bytes)>, freed_bytes: u64) {
-        self.queue_change(Change(Op::ReplaceBlobs { group, blobs, freed_bytes }));
+        self.queue_change(Change::of::<Self>(Op::ReplaceBlobs { group, blobs, freed_bytes }));
     }
 
     /// Stores blobs of entries whose heads this node does not have, ahead of a snapshot that refers to them. Not
     /// synced. The blobs survive [`LogStore::truncate_after`], which openraft calls between the transfer and the
     /// installation; if the snapshot is never installed, the next [`LogStore::recover`] removes them.
     fn put_blobs(&self, group: GroupId, blobs: Vec<(u64, Bytes)>) {
-        self.queue_change(Change(Op::PutBlobs { group, blobs }));
+        self.queue_change(Change::of::<Self>(Op::PutBlobs { group, blobs }));
     }
 
     /// Replaces the group's checkpoint in one atomic step. Segments may come in any order and are read back by ascending key.
@@ -138,7 +141,7 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
     /// the checkpoint's meta): after a crash nobody else remembers them, and they would stay for ever.
     fn write_checkpoint(&self, group: GroupId, checkpoint: Checkpoint, done: Completion) {
         let install = InstallOp { group, checkpoint, snapshot: None, done };
-        self.queue_change(Change(Op::Install(Box::new(install))));
+        self.queue_change(Change::of::<Self>(Op::Install(Box::new(install))));
     }
 
     /// Replaces the group's state with a snapshot in one atomic, synced step. The snapshot's checkpoint becomes the
@@ -146,17 +149,17 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
     /// `live` does not name. Log entries above `up_to` stay: their append may have been acknowledged.
     fn install_snapshot(&self, group: GroupId, snapshot: InstalledSnapshot, done: Completion) {
         let install = InstallOp::from_snapshot(group, snapshot, done);
-        self.queue_change(Change(Op::Install(Box::new(install))));
+        self.queue_change(Change::of::<Self>(Op::Install(Box::new(install))));
     }
 
     /// Removes everything of the group: its log, bodies, vote and checkpoint. The group may begin anew afterwards.
     fn forget(&self, group: GroupId, done: Completion) {
-        self.queue_change(Change(Op::Forget { group, done }));
+        self.queue_change(Change::of::<Self>(Op::Forget { group, done }));
     }
 
     /// Calls `done` when everything that was queued before is durable.
     fn barrier(&self, done: Completion) {
-        self.queue_change(Change(Op::Barrier { done }));
+        self.queue_change(Change::of::<Self>(Op::Barrier { done }));
     }
 
     /// Reads what the store holds of a group, and removes the blobs of a snapshot transfer that was not finished.

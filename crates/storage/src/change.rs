@@ -1,6 +1,9 @@
 //! A change of a group on its way from [`LogStore`]'s methods into a store's queue.
 
-use std::fmt;
+use std::{
+    any::{TypeId, type_name},
+    fmt,
+};
 
 use crate::{
     InstalledSnapshot, LogStore,
@@ -9,19 +12,33 @@ use crate::{
 };
 
 /// A change for [`LogStore::queue_change`]. Only this crate looks inside.
-pub struct Change(pub(crate) Op);
+pub struct Change {
+    pub(crate) op: Op,
+    /// The type of the store whose default method made the change.
+    origin: TypeId,
+}
 
 impl fmt::Debug for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Change").field("group", &self.0.group()).finish_non_exhaustive()
+        f.debug_struct("Change").field("group", &self.op.group()).finish_non_exhaustive()
     }
 }
 
 impl Change {
+    /// Makes a change in a default method of the store `S`.
+    pub(crate) fn of<S: LogStore + ?Sized>(op: Op) -> Self {
+        Change { op, origin: TypeId::of::<S>() }
+    }
+
     /// Calls the store's method for this change, for a store that implements those and not
-    /// [`LogStore::queue_change`].
-    pub(crate) fn call(self, store: &(impl LogStore + ?Sized)) {
-        match self.0 {
+    /// [`LogStore::queue_change`]. A change never returns to the default method that made it.
+    pub(crate) fn dispatch<S: LogStore + ?Sized>(self, store: &S) {
+        assert!(
+            self.origin != TypeId::of::<S>() || matches!(self.op, Op::ReplaceBlobs { .. }),
+            "{} must implement LogStore::queue_change, or each method that changes a group",
+            type_name::<S>()
+        );
+        match self.op {
             Op::Append { group, records, done } => store.append(group, records, done),
             Op::Value { group, tag: Tag::Vote, value, done: Some(done) } => store.save_vote(group, value, done),
             Op::Value { group, value, .. } => store.save_committed(group, value),
@@ -114,6 +131,35 @@ mod tests {
         fn write_node_value(&self, _: &str, _: Bytes) -> Result<(), Error> { Ok(()) }
         fn queued_bytes(&self) -> usize { 0 }
         fn stalled_ms(&self) -> u64 { 0 }
+    }
+
+    /// Implements neither `queue_change` nor the methods that call it.
+    #[derive(Debug)]
+    struct Incomplete;
+
+    #[rustfmt::skip]
+    impl LogStore for Incomplete {
+        fn recover(&self, _: GroupId) -> Result<GroupState, Error> { Ok(GroupState::default()) }
+        fn read_log(&self, _: GroupId, _: Range<u64>, _: usize) -> Result<Vec<LogRecord>, Error> { Ok(Vec::new()) }
+        fn read_blob(&self, _: GroupId, _: u64) -> Result<Option<Bytes>, Error> { Ok(None) }
+        fn read_checkpoint(&self, _: GroupId) -> Result<Option<Checkpoint>, Error> { Ok(None) }
+        fn read_node_value(&self, _: &str) -> Result<Option<Bytes>, Error> { Ok(None) }
+        fn write_node_value(&self, _: &str, _: Bytes) -> Result<(), Error> { Ok(()) }
+        fn queued_bytes(&self) -> usize { 0 }
+        fn stalled_ms(&self) -> u64 { 0 }
+    }
+
+    #[test]
+    #[should_panic(expected = "Incomplete must implement LogStore::queue_change")]
+    fn a_store_that_implements_no_change_is_named_instead_of_recursing() {
+        Incomplete.replace_blobs(GROUP, Vec::new(), 0);
+    }
+
+    #[test]
+    fn a_store_without_replace_blobs_stores_the_blobs_again() {
+        let store = ByMethod::default();
+        store.replace_blobs(GROUP, Vec::new(), 0);
+        assert_eq!(*store.0.lock(), ["put_blobs"]);
     }
 
     #[test]

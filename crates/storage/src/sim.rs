@@ -191,7 +191,7 @@ impl SimDisk {
 
 impl LogStore for SimStore {
     fn queue_change(&self, change: Change) {
-        self.queue(change.0);
+        self.queue(change.op);
     }
 
     fn recover(&self, group: GroupId) -> Result<GroupState, Error> {

@@ -10,7 +10,7 @@ use crate::{Change, Checkpoint, Completion, Error, GroupState, LogRecord, LogSto
 
 impl LogStore for RocksStore {
     fn queue_change(&self, change: Change) {
-        self.queue(change.0);
+        self.queue(change.op);
     }
 
     fn recover(&self, group: GroupId) -> Result<GroupState, Error> {
