@@ -1,7 +1,7 @@
 //! The HTTP server of a node: health, Prometheus metrics, where queues and groups live, and administration.
 //!
-//! The state of the node and orders to the cluster go through the trait [`View`], which [`Node`] implements; queues,
-//! users and policies are changed through the broker. No other crate serves HTTP. Call [`install_recorder`] once per
+//! The state of the node and orders to the cluster go through the parts of [`NodeAccess`], which [`Node`] implements;
+//! queues, users and policies are changed through the broker. No other crate serves HTTP. Call [`install_recorder`] once per
 //! process, then start a [`Server`].
 //!
 //! Lists that span the cluster, such as all connections, are collected from all nodes; [`Answers`] serves the requests
@@ -61,8 +61,9 @@ pub use route_table::{Access, Route};
 pub use server::{Error, PrefixError, Server, serve};
 pub use statistics::Statistics;
 pub use view::{
-    AlarmView, BoxFuture, ClientsOf, ClusterOrder, ClusterView, EventsQuestion, GroupView, LoginsOf, LostMajorityView,
-    NodeView, OrderError, ProcessView, ProductView, QueueView, ReplicaView, StatisticsQuestion, View,
+    AlarmView, BoxFuture, ClientsOf, ClusterOrder, ClusterView, Control, EventsQuestion, GroupView, Health,
+    LocalProcess, LocalReplicas, LoginsOf, LostMajorityView, NodeAccess, NodeView, OrderError, Peers, ProcessView,
+    ProductView, QueueView, ReplicaView, StatisticsQuestion, Topology, View,
 };
 
 /// Returns all routes that a node serves over HTTP once it is up, in the order of the reference.

@@ -24,9 +24,9 @@ use serde_json::Value;
 use types::{GroupId, NodeId, QueueId};
 
 use crate::{
-    AlarmView, BoxFuture, ClientsAnswer, ClientsOf, ClientsQuestion, ClusterOrder, ClusterView, EventsQuestion,
-    GroupView, LoginsOf, LostMajorityView, NodeView, OrderError, ProcessView, ProductView, QueueView, ReplicaView,
-    StatisticsQuestion, View, peers,
+    AlarmView, BoxFuture, ClientsAnswer, ClientsQuestion, ClusterOrder, ClusterView, Control, EventsQuestion,
+    GroupView, Health, LocalProcess, LocalReplicas, LoginsOf, LostMajorityView, NodeView, OrderError, Peers,
+    ProcessView, ProductView, QueueView, ReplicaView, StatisticsQuestion, Topology, peers,
 };
 
 /// The running node.
@@ -81,7 +81,7 @@ impl Node {
     }
 }
 
-impl View for Node {
+impl Health for Node {
     fn readiness(&self) -> Result<(), Vec<String>> {
         let mut reasons = Vec::new();
         match self.replication.own_state() {
@@ -125,19 +125,43 @@ impl View for Node {
         }
     }
 
-    fn queue(&self, vhost: &str, name: &str) -> Option<QueueView> {
-        let group = self.replication.read().queue(vhost.as_bytes(), name.as_bytes())?.group;
-        let members = match group.local_node() {
-            Some(node) => vec![node],
-            None => self.replication.status().into_iter().find(|status| status.group == group)?.members,
-        };
-        Some(QueueView {
-            name: name.to_owned(),
-            vhost: vhost.to_owned(),
-            group: group.0,
-            leader: self.replication.leader(group).map(|node| self.name(node)),
-            members: self.names(&members),
+    fn lost_majority(&self) -> Option<LostMajorityView> {
+        self.replication.lost_majority().map(|lost| LostMajorityView {
+            refused: lost.refused(),
+            groups: lost.groups.iter().map(|group| group.0).collect(),
+            missing: lost.missing,
         })
+    }
+
+    fn alarms(&self) -> Vec<String> {
+        let alarms = self.replication.alarms().into_iter();
+        let alarms = alarms.map(|(node, kind)| format!("{} alarm on node {}", kind.as_str(), self.name(node)));
+        let stuck = self.stuck_replicas().into_iter().map(|stuck| stuck.to_string());
+        alarms.chain(self.replication.lost_majority().map(|lost| lost.to_string())).chain(stuck).collect()
+    }
+
+    fn standing_alarms(&self) -> Vec<AlarmView> {
+        let alarms = self.replication.alarms().into_iter();
+        alarms.map(|(node, kind)| AlarmView { node: self.name(node), resource: kind.as_str() }).collect()
+    }
+
+    fn stuck_replicas(&self) -> Vec<StuckReplicas> {
+        self.replication.stuck_replicas()
+    }
+
+    fn critical_groups(&self) -> BoxFuture<Vec<CriticalGroup>> {
+        let replication = self.replication.clone();
+        Box::pin(async move { replication.critical_groups().await })
+    }
+}
+
+impl Topology for Node {
+    fn node_id(&self) -> u64 {
+        self.replication.node().0
+    }
+
+    fn cluster_id(&self) -> String {
+        self.replication.cluster_id().iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
     fn cluster(&self) -> ClusterView {
@@ -171,14 +195,134 @@ impl View for Node {
         self.replication.zones().into_iter().map(|(node, zone)| (node.0, zone)).collect()
     }
 
-    fn lost_majority(&self) -> Option<LostMajorityView> {
-        self.replication.lost_majority().map(|lost| LostMajorityView {
-            refused: lost.refused(),
-            groups: lost.groups.iter().map(|group| group.0).collect(),
-            missing: lost.missing,
+    fn queue(&self, vhost: &str, name: &str) -> Option<QueueView> {
+        let group = self.replication.read().queue(vhost.as_bytes(), name.as_bytes())?.group;
+        let members = match group.local_node() {
+            Some(node) => vec![node],
+            None => self.replication.status().into_iter().find(|status| status.group == group)?.members,
+        };
+        Some(QueueView {
+            name: name.to_owned(),
+            vhost: vhost.to_owned(),
+            group: group.0,
+            leader: self.replication.leader(group).map(|node| self.name(node)),
+            members: self.names(&members),
+        })
+    }
+}
+
+impl LocalReplicas for Node {
+    fn replicas(&self) -> BoxFuture<Vec<ReplicaView>> {
+        let replication = self.replication.clone();
+        Box::pin(async move {
+            let states = tokio::task::spawn_blocking(move || replication.replicas()).await.unwrap_or_default();
+            let view = |state: ReplicaState| ReplicaView {
+                group: state.group.0,
+                applied: state.applied,
+                digest: format!("{:016x}", state.digest),
+            };
+            states.into_iter().map(view).collect()
         })
     }
 
+    fn queue_stats(&self, group: GroupId, queue: QueueId) -> Option<QueueStats> {
+        self.replication.queue_stats(group, queue)
+    }
+
+    fn queue_memory(&self, group: GroupId, queue: QueueId) -> Option<u64> {
+        self.replication.queue_memory(group, queue)
+    }
+
+    fn visit_queues(&self, visit: &mut dyn FnMut(GroupId, QueueId, &QueueStats)) {
+        self.replication.visit_queues(visit);
+    }
+
+    fn log_figures(&self) -> Vec<LogFigures> {
+        self.replication.log_figures()
+    }
+}
+
+impl LocalProcess for Node {
+    fn product(&self) -> ProductView {
+        self.product.clone()
+    }
+
+    fn process(&self) -> ProcessView {
+        let Process { started, data_dir, listeners } = &self.process;
+        let limits = self.resources.limits();
+        // A node that is drained does not listen for AMQP.
+        let is_serving = self.is_serving.load(Ordering::Relaxed);
+        let is_open = |protocol: &str| is_serving || !protocol.starts_with("amqp");
+        ProcessView {
+            pid: std::process::id(),
+            uptime_ms: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
+            data_dir: data_dir.clone(),
+            memory_used: self.resources.memory_used(),
+            memory_limit: limits.memory,
+            disk_free: self.resources.disk_free(),
+            disk_free_limit: limits.disk_free,
+            listeners: listeners.iter().filter(|(protocol, _)| is_open(protocol)).copied().collect(),
+        }
+    }
+
+    fn document(&self) -> Value {
+        self.figures()
+    }
+
+    fn refresh_metrics(&self) {
+        (self.refresh_store_metrics)();
+        self.replication.refresh_metrics();
+    }
+}
+
+impl Peers for Node {
+    fn ask_statistics(&self, question: StatisticsQuestion) -> BoxFuture<Vec<(u64, Value)>> {
+        let peers = self.replication.clone();
+        Box::pin(async move { peers::statistics(&peers, question).await })
+    }
+
+    fn ask_events(&self, question: EventsQuestion) -> BoxFuture<Vec<(u64, Value)>> {
+        let peers = self.replication.clone();
+        Box::pin(async move { peers::events(&peers, question).await })
+    }
+
+    fn ask_clients(&self, node: Option<u64>, question: ClientsQuestion) -> BoxFuture<Vec<(u64, ClientsAnswer)>> {
+        let peers = self.replication.clone();
+        Box::pin(async move { peers::clients::ask(&peers, node, question).await })
+    }
+
+    fn logins(&self, node: u64, what: LoginsOf) -> BoxFuture<Option<Value>> {
+        let peers = self.replication.clone();
+        Box::pin(async move { peers::logins(&peers, NodeId(node), what).await })
+    }
+
+    fn stored(&self, question: crate::StoredQuestion) -> BoxFuture<Vec<(u64, Value)>> {
+        let peers = self.replication.clone();
+        Box::pin(async move { peers::stored(&peers, question).await })
+    }
+
+    fn logs_of(&self, group: GroupId) -> BoxFuture<Vec<(u64, LogFigures)>> {
+        let replication = self.replication.clone();
+        Box::pin(async move { replication.logs_of(group).await.into_iter().map(|(node, log)| (node.0, log)).collect() })
+    }
+
+    fn forget_past(&self, node: Option<u64>) -> BoxFuture<()> {
+        let peers = self.replication.clone();
+        Box::pin(async move { peers::forget_past(&peers, node.map(NodeId)).await })
+    }
+
+    fn close_connection(&self, name: &str, reason: &str) -> BoxFuture<bool> {
+        let (peers, name, reason) = (self.replication.clone(), name.to_owned(), reason.to_owned());
+        Box::pin(async move { peers::clients::close(&peers, name, reason).await })
+    }
+
+    fn close_connections_of_user(&self, user: &str, reason: &str) -> BoxFuture<()> {
+        let (peers, user, reason) = (self.replication.clone(), user.to_owned(), reason.to_owned());
+        Box::pin(async move { peers::clients::close_of_user(&peers, user, reason).await })
+    }
+}
+
+impl Control for Node {
     fn order(&self, order: ClusterOrder) -> BoxFuture<Result<String, OrderError>> {
         let replication = self.replication.clone();
         Box::pin(async move {
@@ -206,146 +350,7 @@ impl View for Node {
         Box::pin(drained::end(self.replication.clone(), self.process.data_dir.clone()))
     }
 
-    fn replicas(&self) -> BoxFuture<Vec<ReplicaView>> {
-        let replication = self.replication.clone();
-        Box::pin(async move {
-            let states = tokio::task::spawn_blocking(move || replication.replicas()).await.unwrap_or_default();
-            let view = |state: ReplicaState| ReplicaView {
-                group: state.group.0,
-                applied: state.applied,
-                digest: format!("{:016x}", state.digest),
-            };
-            states.into_iter().map(view).collect()
-        })
-    }
-
-    fn queue_stats(&self, group: GroupId, queue: QueueId) -> Option<QueueStats> {
-        self.replication.queue_stats(group, queue)
-    }
-
-    fn queue_memory(&self, group: GroupId, queue: QueueId) -> Option<u64> {
-        self.replication.queue_memory(group, queue)
-    }
-
-    fn node_id(&self) -> u64 {
-        self.replication.node().0
-    }
-
-    fn document(&self) -> Value {
-        self.figures()
-    }
-
-    fn visit_queues(&self, visit: &mut dyn FnMut(GroupId, QueueId, &QueueStats)) {
-        self.replication.visit_queues(visit);
-    }
-
-    fn log_figures(&self) -> Vec<LogFigures> {
-        self.replication.log_figures()
-    }
-
-    fn cluster_id(&self) -> String {
-        self.replication.cluster_id().iter().map(|byte| format!("{byte:02x}")).collect()
-    }
-
-    fn ask_statistics(&self, question: StatisticsQuestion) -> BoxFuture<Vec<(u64, Value)>> {
-        let peers = self.replication.clone();
-        Box::pin(async move { peers::statistics(&peers, question).await })
-    }
-
-    fn ask_events(&self, question: EventsQuestion) -> BoxFuture<Vec<(u64, Value)>> {
-        let peers = self.replication.clone();
-        Box::pin(async move { peers::events(&peers, question).await })
-    }
-
-    fn logins(&self, node: u64, what: LoginsOf) -> BoxFuture<Option<Value>> {
-        let peers = self.replication.clone();
-        Box::pin(async move { peers::logins(&peers, NodeId(node), what).await })
-    }
-
-    fn stored(&self, question: crate::StoredQuestion) -> BoxFuture<Vec<(u64, Value)>> {
-        let peers = self.replication.clone();
-        Box::pin(async move { peers::stored(&peers, question).await })
-    }
-
-    fn forget_past(&self, node: Option<u64>) -> BoxFuture<()> {
-        let peers = self.replication.clone();
-        Box::pin(async move { peers::forget_past(&peers, node.map(NodeId)).await })
-    }
-
-    fn product(&self) -> ProductView {
-        self.product.clone()
-    }
-
-    fn process(&self) -> ProcessView {
-        let Process { started, data_dir, listeners } = &self.process;
-        let limits = self.resources.limits();
-        // A node that is drained does not listen for AMQP.
-        let is_serving = self.is_serving.load(Ordering::Relaxed);
-        let is_open = |protocol: &str| is_serving || !protocol.starts_with("amqp");
-        ProcessView {
-            pid: std::process::id(),
-            uptime_ms: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
-            data_dir: data_dir.clone(),
-            memory_used: self.resources.memory_used(),
-            memory_limit: limits.memory,
-            disk_free: self.resources.disk_free(),
-            disk_free_limit: limits.disk_free,
-            listeners: listeners.iter().filter(|(protocol, _)| is_open(protocol)).copied().collect(),
-        }
-    }
-
     fn set_resource_limits(&self, limits: ResourceLimits) {
         self.resources.set_limits(limits);
-    }
-
-    fn alarms(&self) -> Vec<String> {
-        let alarms = self.replication.alarms().into_iter();
-        let alarms = alarms.map(|(node, kind)| format!("{} alarm on node {}", kind.as_str(), self.name(node)));
-        let stuck = self.stuck_replicas().into_iter().map(|stuck| stuck.to_string());
-        alarms.chain(self.replication.lost_majority().map(|lost| lost.to_string())).chain(stuck).collect()
-    }
-
-    fn stuck_replicas(&self) -> Vec<StuckReplicas> {
-        self.replication.stuck_replicas()
-    }
-
-    fn standing_alarms(&self) -> Vec<AlarmView> {
-        let alarms = self.replication.alarms().into_iter();
-        alarms.map(|(node, kind)| AlarmView { node: self.name(node), resource: kind.as_str() }).collect()
-    }
-
-    fn critical_groups(&self) -> BoxFuture<Vec<CriticalGroup>> {
-        let replication = self.replication.clone();
-        Box::pin(async move { replication.critical_groups().await })
-    }
-
-    fn logs_of(&self, group: GroupId) -> BoxFuture<Vec<(u64, LogFigures)>> {
-        let replication = self.replication.clone();
-        Box::pin(async move { replication.logs_of(group).await.into_iter().map(|(node, log)| (node.0, log)).collect() })
-    }
-
-    fn clients(&self, what: ClientsOf) -> BoxFuture<Vec<Value>> {
-        let peers = self.replication.clone();
-        Box::pin(async move { peers::clients::list(&peers, what).await })
-    }
-
-    fn close_connection(&self, name: &str, reason: &str) -> BoxFuture<bool> {
-        let (peers, name, reason) = (self.replication.clone(), name.to_owned(), reason.to_owned());
-        Box::pin(async move { peers::clients::close(&peers, name, reason).await })
-    }
-
-    fn ask_clients(&self, node: Option<u64>, question: ClientsQuestion) -> BoxFuture<Vec<(u64, ClientsAnswer)>> {
-        let peers = self.replication.clone();
-        Box::pin(async move { peers::clients::ask(&peers, node, question).await })
-    }
-
-    fn close_connections_of_user(&self, user: &str, reason: &str) -> BoxFuture<()> {
-        let (peers, user, reason) = (self.replication.clone(), user.to_owned(), reason.to_owned());
-        Box::pin(async move { peers::clients::close_of_user(&peers, user, reason).await })
-    }
-
-    fn refresh_metrics(&self) {
-        (self.refresh_store_metrics)();
-        self.replication.refresh_metrics();
     }
 }

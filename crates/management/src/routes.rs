@@ -16,7 +16,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::{
-    ClusterView, GroupView, LostMajorityView, NodeView, SecureListener, Statistics, View, api,
+    ClusterView, GroupView, LostMajorityView, NodeAccess, NodeView, SecureListener, Statistics, api,
     budgets::Budgets,
     prometheus::pages,
     route_table::{Access::Everybody, Routes},
@@ -28,7 +28,7 @@ const JSON: HeaderValue = HeaderValue::from_static("application/json");
 /// What the handlers have access to.
 #[derive(Clone)]
 pub(crate) struct App {
-    pub(crate) view: Arc<dyn View>,
+    pub(crate) view: Arc<dyn NodeAccess>,
     pub(crate) broker: Arc<Broker>,
     /// Bearer token with administrator rights.
     pub(crate) token: Arc<str>,

@@ -11,10 +11,11 @@ use tokio::{net::TcpListener, sync::Semaphore};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    SecureListener, Statistics, View,
+    NodeAccess, SecureListener, Statistics, View,
     listener::{BoundedListener, Peer},
     routes::{self, App},
     starting::{self, Entrance},
+    view::Adapter,
 };
 
 /// How often samples of histograms are folded into buckets. Between two scrapes they would otherwise pile up in memory,
@@ -122,15 +123,20 @@ impl Server {
     /// Serves all routes from now on. A client that sends `token` as bearer token has administrator rights; the token
     /// is for those who can read the node's data directory. A second call changes nothing. The tasks of the
     /// caller's runtime are reported as the node's.
-    pub fn open(&self, view: Arc<dyn View>, broker: Arc<Broker>, token: String) {
+    pub fn open_node(&self, view: Arc<dyn NodeAccess>, broker: Arc<Broker>, token: String) {
         telemetry::task::spawn(TaskKind::Background, "end of a drain", view.end_drain());
         let app = self.app(view, broker, token);
         telemetry::task::spawn(TaskKind::Background, "statistics", Arc::clone(&self.statistics).run(app.clone()));
         self.entrance.open(routes::router(app));
     }
 
+    /// As [`Server::open_node`], for a [`View`].
+    pub fn open(&self, view: Arc<dyn View>, broker: Arc<Broker>, token: String) {
+        self.open_node(Arc::new(Adapter(view)), broker, token);
+    }
+
     /// Returns what the handlers have access to.
-    pub(crate) fn app(&self, view: Arc<dyn View>, broker: Arc<Broker>, token: String) -> App {
+    pub(crate) fn app(&self, view: Arc<dyn NodeAccess>, broker: Arc<Broker>, token: String) -> App {
         App {
             statistics: Arc::clone(&self.statistics),
             view,

@@ -1,194 +1,27 @@
-//! What the HTTP server can learn about the node and ask of it. [`Node`](crate::Node) implements [`View`].
+//! The node's state as the HTTP server sees it, and the traits by which it is read. [`Node`](crate::Node) implements them.
+
+mod combined;
+mod traits;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     future::Future,
-    io,
     net::SocketAddr,
     pin::Pin,
 };
 
 use metadata::Machine;
-use queue::QueueStats;
-use replication::{CriticalGroup, LogFigures, ResourceLimits};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
-use types::{GroupId, QueueId, ShortStr};
+use types::{GroupId, ShortStr};
 
-use crate::{ClientsAnswer, ClientsQuestion};
+pub(crate) use self::combined::Adapter;
+pub use self::{
+    combined::View,
+    traits::{Control, Health, LocalProcess, LocalReplicas, NodeAccess, Peers, Topology},
+};
 
-/// A boxed future, so that [`View`] can be used as a trait object.
+/// A boxed future, so that [`NodeAccess`] can be used as a trait object.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
-
-/// The node, as the HTTP server sees it.
-///
-/// The methods are called on the runtime's threads (`refresh_metrics` on its blocking pool). Those that do not return a
-/// future must not wait for the network or for a disk.
-pub trait View: Send + Sync + 'static {
-    /// Returns whether clients may be sent to this node.
-    ///
-    /// # Errors
-    /// The reasons why not, one sentence each.
-    fn readiness(&self) -> Result<(), Vec<String>>;
-
-    /// Returns whether this node has its place in the cluster. Its data is open. A cluster that lacks its majority does
-    /// not matter here, so that nobody restarts the node for the sake of the others.
-    ///
-    /// # Errors
-    /// What it waits for, one sentence each.
-    fn startup(&self) -> Result<(), Vec<String>> {
-        Ok(())
-    }
-
-    /// Returns where a queue lives, or `None` when there is no such queue.
-    fn queue(&self, vhost: &str, name: &str) -> Option<QueueView>;
-
-    /// Returns all nodes and groups.
-    fn cluster(&self) -> ClusterView;
-
-    /// Returns the groups that can decide nothing, since most of their voters are missing; `None` when there are none.
-    fn lost_majority(&self) -> Option<LostMajorityView> {
-        None
-    }
-
-    /// Returns a hash of the state of each replica on this node. Takes time in the size of the state, on the blocking
-    /// pool.
-    fn replicas(&self) -> BoxFuture<Vec<ReplicaView>>;
-
-    /// Returns a queue's figures from this node's replica; `None` when the node has no replica of it.
-    fn queue_stats(&self, group: GroupId, queue: QueueId) -> Option<QueueStats>;
-
-    /// Returns the memory of this node's replica of a queue; `None` when it has none. Unit: bytes.
-    fn queue_memory(&self, _group: GroupId, _queue: QueueId) -> Option<u64> {
-        None
-    }
-
-    /// Returns the id of the node that answers.
-    fn node_id(&self) -> u64 {
-        let cluster = self.cluster();
-        cluster.nodes.iter().find(|node| node.name == cluster.node).map_or(0, |node| node.id)
-    }
-
-    /// Returns the node's figures, in the form of `/api/nodes`, for other nodes to show.
-    fn document(&self) -> Value {
-        Value::Null
-    }
-
-    /// Calls `visit` with the figures of each queue of which this node has a replica. Takes time in their number, on the
-    /// blocking pool.
-    fn visit_queues(&self, _visit: &mut dyn FnMut(GroupId, QueueId, &QueueStats)) {}
-
-    /// Returns how far the logs of this node's replicas are.
-    fn log_figures(&self) -> Vec<LogFigures> {
-        Vec::new()
-    }
-
-    /// Returns the id that the cluster got when it was founded.
-    fn cluster_id(&self) -> String {
-        String::new()
-    }
-
-    /// Asks the other nodes what their clients do, and returns the answers that come, each with the node's id. Waits for
-    /// the network.
-    fn ask_statistics(&self, _question: StatisticsQuestion) -> BoxFuture<Vec<(u64, Value)>> {
-        Box::pin(async { Vec::new() })
-    }
-
-    /// Asks the other nodes what has happened there lately, and returns the answers that come, each with the node's id. Waits
-    /// for the network.
-    fn ask_events(&self, _question: EventsQuestion) -> BoxFuture<Vec<(u64, Value)>> {
-        Box::pin(async { Vec::new() })
-    }
-
-    /// Returns what another node has counted of its logins; `None` when it does not answer. Waits for the network.
-    fn logins(&self, _node: u64, _what: LoginsOf) -> BoxFuture<Option<Value>> {
-        Box::pin(async { None })
-    }
-
-    /// Returns the other nodes' hashes of stored messages, by their ids. Waits for the network.
-    fn stored(&self, _question: crate::StoredQuestion) -> BoxFuture<Vec<(u64, Value)>> {
-        Box::pin(async { Vec::new() })
-    }
-
-    /// Lets another node, or all, forget how their figures were in the past. Waits for the network.
-    fn forget_past(&self, _node: Option<u64>) -> BoxFuture<()> {
-        Box::pin(async {})
-    }
-
-    /// Returns the names and the version that the node shows to clients.
-    fn product(&self) -> ProductView;
-
-    /// Returns figures of the node's process.
-    fn process(&self) -> ProcessView;
-
-    /// Sets at how much memory and free disk this node blocks publishers. The limits hold until the node stops.
-    fn set_resource_limits(&self, limits: ResourceLimits);
-
-    /// Returns the alarms that are in force in the cluster, in words.
-    fn alarms(&self) -> Vec<String>;
-
-    /// Returns the nodes that are low on memory or disk.
-    fn standing_alarms(&self) -> Vec<AlarmView> {
-        Vec::new()
-    }
-
-    /// Returns the replicas that are behind their groups and make no progress, by node.
-    fn stuck_replicas(&self) -> Vec<replication::StuckReplicas> {
-        Vec::new()
-    }
-
-    /// Returns the groups that would have no majority if this node stopped now. May wait for the network.
-    fn critical_groups(&self) -> BoxFuture<Vec<CriticalGroup>> {
-        Box::pin(async { Vec::new() })
-    }
-
-    /// Returns how far the logs of a group's replicas are, each with its node's id, as far as nodes answer. Waits for the
-    /// network.
-    fn logs_of(&self, _group: GroupId) -> BoxFuture<Vec<(u64, LogFigures)>> {
-        Box::pin(async { Vec::new() })
-    }
-
-    /// Returns the connections, channels or consumers of all nodes that answer. May wait for the network.
-    fn clients(&self, what: ClientsOf) -> BoxFuture<Vec<Value>>;
-
-    /// Asks another node for some of its clients (`None`: all others), and returns the answers that come, each with the
-    /// node's id. Waits for the network.
-    fn ask_clients(&self, _node: Option<u64>, _question: ClientsQuestion) -> BoxFuture<Vec<(u64, ClientsAnswer)>> {
-        Box::pin(async { Vec::new() })
-    }
-
-    /// Gives an order to the cluster. Returns, in words, what was done or what the order waits for. May wait for the
-    /// network.
-    fn order(&self, order: ClusterOrder) -> BoxFuture<Result<String, OrderError>>;
-
-    /// Returns the zones of the nodes that have one, by the nodes' ids.
-    fn zones(&self) -> BTreeMap<u64, String> {
-        BTreeMap::new()
-    }
-
-    /// Notes whether a drain of this node, which is ordered next, is to end when the node is started again.
-    fn note_drain(&self, _until_restart: bool) -> BoxFuture<io::Result<()>> {
-        Box::pin(async { Ok(()) })
-    }
-
-    /// Ends a drain of this node that was to last until it is started again. Called once, when the node is up. Waits for
-    /// a majority.
-    fn end_drain(&self) -> BoxFuture<()> {
-        Box::pin(async {})
-    }
-
-    /// Closes the connection of that name, at whichever node it is. Returns whether there was one. May wait for the
-    /// network.
-    fn close_connection(&self, name: &str, reason: &str) -> BoxFuture<bool>;
-
-    /// Closes a user's connections to the other nodes. May wait for the network.
-    fn close_connections_of_user(&self, _user: &str, _reason: &str) -> BoxFuture<()> {
-        Box::pin(async {})
-    }
-
-    /// Brings gauges up to date that nothing else updates. Called before each scrape.
-    fn refresh_metrics(&self);
-}
 
 /// What a node asks the others to tell of their clients and queues.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -114,7 +114,7 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
         refresh_store_metrics: Box::new(move || gauged.publish_metrics()),
         data_format: Box::new(move || formatted.data_format()),
     };
-    front.of_cluster(&release::hex(&cluster_id)).open(Arc::new(node), Arc::clone(&broker), admin_token);
+    front.of_cluster(&release::hex(&cluster_id)).open_node(Arc::new(node), Arc::clone(&broker), admin_token);
     let ready = async {
         replication.caught_up().await;
         Keeper::new(&config, &broker, &replication, &store).start(&root).await;

@@ -20,6 +20,7 @@ use crate::{
     listener::Peer,
     routes,
     starting::{self, Entrance},
+    view::Adapter,
 };
 
 /// A port on which a node serves HTTP.
@@ -54,7 +55,11 @@ impl Ports {
     pub fn new(view: Arc<dyn View>, broker: Arc<Broker>, token: &str) -> Self {
         let prometheus = PrometheusBuilder::new().build_recorder().handle();
         let entrance = Arc::new(Entrance::new(prometheus.clone()));
-        entrance.open(routes::router(Server::new(prometheus, 1).app(view, broker, token.to_owned())));
+        entrance.open(routes::router(Server::new(prometheus, 1).app(
+            Arc::new(Adapter(view)),
+            broker,
+            token.to_owned(),
+        )));
         Ports {
             management: starting::router(Arc::clone(&entrance), "/mq".into()),
             metrics: starting::metrics_router(entrance),

@@ -15,7 +15,7 @@ use super::{
     recorded::Recorded,
     text::labels,
 };
-use crate::{View, routes::App};
+use crate::{NodeAccess, routes::App};
 
 /// The figures of the node.
 #[derive(Clone, Debug, Default)]
@@ -79,7 +79,7 @@ impl Node {
 }
 
 /// Returns the groups that the node leads, its own memory included.
-pub(crate) fn led(view: &dyn View) -> BTreeSet<GroupId> {
+pub(crate) fn led(view: &dyn NodeAccess) -> BTreeSet<GroupId> {
     let cluster = view.cluster();
     let own = cluster.nodes.iter().find(|node| node.name == cluster.node);
     let groups = own.into_iter().flat_map(|node| node.leads.iter().copied().map(GroupId));

@@ -13,7 +13,7 @@ use super::{
     state::{Other, Own},
 };
 use crate::{
-    View,
+    NodeAccess,
     prometheus::{depths::Depths, memory::QueueMemory},
     routes::App,
     view::StatisticsQuestion,
@@ -80,20 +80,20 @@ impl Statistics {
     }
 
     /// The nodes of which this one needs only what is new.
-    fn known(&self, view: &Arc<dyn View>, tick: u64) -> BTreeSet<u64> {
+    fn known(&self, view: &Arc<dyn NodeAccess>, tick: u64) -> BTreeSet<u64> {
         let state = self.state.read();
         view.cluster().nodes.iter().map(|node| node.id).filter(|node| state.sources.is_known(*node, tick)).collect()
     }
 }
 
 /// The groups of which this node has no replica.
-fn missing_groups(view: &Arc<dyn View>) -> BTreeSet<u32> {
+fn missing_groups(view: &Arc<dyn NodeAccess>) -> BTreeSet<u32> {
     let cluster = view.cluster();
     let elsewhere = cluster.groups.iter().filter(|group| !group.members.contains(&cluster.node));
     elsewhere.map(|group| group.id).collect()
 }
 
-fn own(view: &dyn View, broker: &Broker) -> Own {
+fn own(view: &dyn NodeAccess, broker: &Broker) -> Own {
     broker.measure_clients();
     let mut levels = Vec::new();
     let mut depths = Depths::new(&broker.read_metadata());
@@ -111,7 +111,7 @@ fn own(view: &dyn View, broker: &Broker) -> Own {
 
 /// Measures a queue's memory, and adds it to that of its kind. Queues that were never used need no lock.
 fn add_memory(
-    view: &dyn View,
+    view: &dyn NodeAccess,
     broker: &Broker,
     (group, queue): (GroupId, QueueId),
     levels: &mut Levels,
