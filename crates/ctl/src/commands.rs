@@ -5,6 +5,7 @@ mod arguments;
 mod cluster;
 mod senders;
 mod status;
+mod streams;
 mod top;
 
 use std::{
@@ -82,6 +83,9 @@ pub(crate) enum Topic {
     /// Manages queues
     #[command(subcommand)]
     Queues(Queues),
+    /// Shows streams, their publishers and consumers; manages stored offsets and super streams
+    #[command(subcommand)]
+    Streams(streams::Streams),
     /// Manages exchanges
     #[command(subcommand)]
     Exchanges(Exchanges),
@@ -133,6 +137,7 @@ impl Topic {
             | Topic::TopicPermissions(_)
             | Topic::Policies(_)
             | Topic::Queues(_)
+            | Topic::Streams(_)
             | Topic::Exchanges(_)
             | Topic::Bindings(_)
             | Topic::Channels(_)
@@ -209,6 +214,7 @@ mod tests {
             "limits",
             "parameters",
             "queues",
+            "streams",
             "exchanges",
             "bindings",
             "connections",

@@ -17,6 +17,7 @@ mod proxy;
 mod secure;
 mod target;
 mod terminal;
+mod tracking;
 
 pub use client::{Client, Error, part};
 pub use commands::{Args, run};

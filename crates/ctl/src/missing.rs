@@ -46,6 +46,13 @@ impl Missing {
         match parts.as_slice() {
             ["users" | "user-limits", user, ..] => thing(no_user(user)),
             ["queues", vhost, name, ..] => inside(vhost, format!("queue '{name}'")),
+            ["stream", "super-streams", vhost, name] => inside(vhost, format!("super stream '{name}'")),
+            ["stream", _, vhost, name] | ["quorate", "streams", vhost, name, _] => {
+                inside(vhost, format!("stream '{name}'"))
+            }
+            ["quorate", "streams", vhost, name, _, entry] => {
+                inside(vhost, format!("entry '{entry}' of stream '{name}'"))
+            }
             ["exchanges", vhost, name] => inside(vhost, format!("exchange '{name}'")),
             ["policies", vhost, name] => inside(vhost, format!("policy '{name}'")),
             ["operator-policies", vhost, name] => inside(vhost, format!("operator policy '{name}'")),
@@ -63,7 +70,8 @@ impl Missing {
                 | "definitions",
                 vhost,
                 ..,
-            ] => Missing { vhost: Some((*vhost).to_owned()), user: None, thing: no_vhost(vhost) },
+            ]
+            | ["stream", _, vhost] => Missing { vhost: Some((*vhost).to_owned()), user: None, thing: no_vhost(vhost) },
             _ => thing(format!("the node does not know /api/{path}: does it run another version?")),
         }
     }

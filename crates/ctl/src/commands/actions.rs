@@ -11,7 +11,7 @@ use super::{
         Bindings, Channels, Connections, Consumers, Definitions, Exchanges, Limits, Parameters, Permissions, Policies,
         Queues, TopicPermissions, Users, Vhosts,
     },
-    cluster, senders, status, top,
+    cluster, senders, status, streams, top,
 };
 use crate::{
     client::{Client, part},
@@ -38,6 +38,7 @@ pub(super) fn act(client: &Client, topic: &Topic, format: Format) -> Result<Stri
         Topic::Limits(command) => limits(client, command, format),
         Topic::Parameters(command) => parameters(client, command, format),
         Topic::Queues(command) => queues(client, command, format),
+        Topic::Streams(command) => streams::act(client, command, format),
         Topic::Exchanges(command) => exchanges(client, command, format),
         Topic::Bindings(Bindings::List { vhost }) => show(
             &within("bindings", vhost.as_deref()),

@@ -7,7 +7,7 @@ use clap::{ArgGroup, Subcommand};
 use crate::bytes;
 
 /// The virtual host of a command that is given none.
-const VHOST: &str = "/";
+pub(super) const VHOST: &str = "/";
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Cluster {

@@ -50,15 +50,26 @@ fn summary(overview: &Value, node: &Value) -> String {
     }
     let totals = ["connections", "channels", "queues", "consumers"];
     let totals = totals.map(|kind| format!("{} {kind}", count(&format!("object_totals.{kind}"))));
-    let (ready, unacknowledged) = (count("queue_totals.messages_ready"), count("queue_totals.messages_unacknowledged"));
     let alarms = field("alarms");
     rows.extend([
         ("Cluster totals", totals.join(", ")),
-        ("Messages", format!("{ready} ready, {unacknowledged} unacknowledged")),
+        ("Messages", messages(overview)),
         ("Alarms", if alarms.is_empty() { "none".to_owned() } else { alarms }),
     ]);
     let lines: Vec<String> = rows.iter().map(|(title, value)| format!("{title:<16}{}\n", visible(value))).collect();
     lines.concat()
+}
+
+/// Describes the messages of the cluster. Those that streams retain are not ready; older nodes do not report them apart.
+pub(super) fn messages(overview: &Value) -> String {
+    let all = &overview["queue_totals"];
+    let backlog = overview.get("backlog").unwrap_or(all);
+    let count = |totals: &Value, field: &str| totals[field].as_u64().unwrap_or_default();
+    let (ready, unacknowledged) = (count(backlog, "messages_ready"), count(backlog, "messages_unacknowledged"));
+    match count(all, "messages_ready").saturating_sub(ready) {
+        0 => format!("{ready} ready, {unacknowledged} unacknowledged"),
+        retained => format!("{ready} ready, {unacknowledged} unacknowledged, {retained} retained in streams"),
+    }
 }
 
 fn duration(seconds: u64) -> String {
@@ -70,6 +81,12 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn messages_of_streams_are_not_ready() {
+        let overview = json!({"queue_totals": {"messages_ready": 105}, "backlog": {"messages_ready": 5}});
+        assert_eq!(messages(&overview), "5 ready, 0 unacknowledged, 100 retained in streams");
+    }
 
     #[test]
     fn the_summary_is_about_the_node_that_answers() {

@@ -17,7 +17,7 @@ use crate::{
 /// Most queues that are asked for: more than a terminal has lines.
 const QUEUES_MAX: usize = 200;
 /// The fields of queues that are shown or sorted by.
-const COLUMNS: &str = "name,vhost,messages,messages_ready,messages_unacknowledged,consumers,\
+const COLUMNS: &str = "name,vhost,type,backlog,messages,messages_ready,messages_unacknowledged,consumers,\
                        message_stats.publish_details.rate,message_stats.deliver_get_details.rate";
 
 /// What the command takes.
@@ -40,7 +40,7 @@ pub(crate) struct Top {
 /// By what the queues are sorted; the largest come first, but names from A to Z.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(super) enum Order {
-    /// Messages in the queue.
+    /// Messages that wait in the queue; streams have none.
     #[default]
     Messages,
     /// Unacknowledged messages.
@@ -115,17 +115,15 @@ pub(super) fn act(client: &Client, options: &Top, format: Format) -> Result<Stri
 impl Figures {
     fn of(client: &Client, choice: &Choice) -> Result<Self> {
         let is_reversed = choice.order != Order::Name;
+        let overview = client.get("overview")?;
+        let has_backlog = choice.order == Order::Messages && overview["backlog"].is_object();
         let queues = client.get(&format!(
             "queues?page=1&page_size={QUEUES_MAX}&sort={}&sort_reverse={is_reversed}&name={}&columns={COLUMNS}",
-            choice.order.field(),
+            if has_backlog { "backlog.messages" } else { choice.order.field() },
             part(&choice.filter),
         ))?;
         let nodes = client.get("nodes")?;
-        Ok(Figures {
-            overview: client.get("overview")?,
-            nodes: nodes.as_array().cloned().unwrap_or_default(),
-            queues: chosen(&queues, choice),
-        })
+        Ok(Figures { overview, nodes: nodes.as_array().cloned().unwrap_or_default(), queues: chosen(&queues, choice) })
     }
 }
 
@@ -135,7 +133,10 @@ fn chosen(answer: &Value, choice: &Choice) -> Vec<Value> {
     let filter = choice.filter.to_lowercase();
     let is_wanted = |queue: &&Value| queue["name"].as_str().is_some_and(|name| name.to_lowercase().contains(&filter));
     let mut queues: Vec<Value> = items.into_iter().flatten().filter(is_wanted).cloned().collect();
-    let figure = |queue: &Value| look_up(queue, choice.order.field()).as_f64().unwrap_or_default();
+    let figure = |queue: &Value| {
+        let is_retained = choice.order == Order::Messages && queue["type"] == "stream";
+        if is_retained { 0.0 } else { look_up(queue, choice.order.field()).as_f64().unwrap_or_default() }
+    };
     if choice.order != Order::Name {
         queues.sort_by(|a, b| figure(b).total_cmp(&figure(a)));
     }
@@ -166,6 +167,12 @@ mod tests {
             assert_eq!(names(&by(Order::Name, "")), ["a", "Bee", "be"]);
         }
         assert!(chosen(&Value::Null, &Choice::default()).is_empty());
+    }
+
+    #[test]
+    fn a_long_stream_does_not_displace_a_queue_with_a_backlog() {
+        let all = json!([{"name": "s", "type": "stream", "messages": 100}, {"name": "q", "messages": 1}]);
+        assert_eq!(names(&chosen(&all, &Choice::default())), ["q", "s"]);
     }
 
     #[test]

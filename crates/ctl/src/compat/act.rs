@@ -11,6 +11,7 @@ pub(super) mod plugins;
 pub(super) mod replicas;
 pub(super) mod resources;
 pub(super) mod status;
+pub(super) mod streams;
 pub(super) mod super_streams;
 pub(super) mod things;
 pub(super) mod upgrade;
@@ -95,7 +96,7 @@ fn request(context: &Context<'_>) -> Result<Output> {
             client.delete(&call.path(path), None)?;
             Ok(Output::Nothing)
         }
-        Action::List(listing) => {
+        Action::List(listing) | Action::Derive(listing, _) => {
             let mut items = context.items(&call.path(listing.path))?;
             items.retain(|item| (listing.is_wanted)(call, item));
             if call.flag("local") {
@@ -105,6 +106,9 @@ fn request(context: &Context<'_>) -> Result<Output> {
             if items.is_empty() && call.flag("vhost") {
                 // One that is not there has no empty list.
                 client.get(&call.path("vhosts/{vhost}"))?;
+            }
+            if let Action::Derive(_, derive) = call.command.action {
+                items = derive(context, items)?;
             }
             let asked = call.arguments.get(call.command.arguments.len()..).unwrap_or_default();
             Ok(Output::Rows(listing.columns(asked), items))

@@ -59,7 +59,7 @@ impl Call {
         let command = table::find(program, &name).ok_or_else(|| {
             Failure::plain(USAGE, format!("\nCommand '{name}' not found.\n\n{}", table::overview(program)))
         })?;
-        if matches!(command.action, Action::List(_)) && matches!(command.extra, Extra::Many(_)) {
+        if matches!(command.action, Action::List(_) | Action::Derive(..)) && matches!(command.extra, Extra::Many(_)) {
             // Columns may also be separated by commas.
             let names = arguments.iter().flat_map(|word| word.split(',')).map(str::trim);
             arguments = names.filter(|name| !name.is_empty()).map(str::to_owned).collect();

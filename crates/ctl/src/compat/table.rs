@@ -7,6 +7,7 @@ mod plugins;
 mod refused;
 mod replicas;
 mod settings;
+mod streams;
 mod things;
 
 use serde_json::Value;
@@ -90,6 +91,8 @@ pub(crate) enum Action {
     Delete(&'static str),
     /// Reads a list from the API and prints it.
     List(&'static Listing),
+    /// Reads a list from the API, and prints the rows that a function makes of it.
+    Derive(&'static Listing, fn(&Context<'_>, Vec<Value>) -> Result<Vec<Value>>),
     /// Calls a function, for commands that need more than one request, or none.
     Run(fn(&Context<'_>) -> Result<Output>),
     /// Does nothing but say what to do instead.
@@ -256,7 +259,7 @@ impl Command {
 
     /// The arguments that name no column of the command's list, with commas between; `None` if there are none.
     pub(crate) fn unknown_columns(&self, arguments: &[String]) -> Option<String> {
-        let Action::List(listing) = self.action else { return None };
+        let (Action::List(listing) | Action::Derive(listing, _)) = self.action else { return None };
         let columns = arguments.get(self.arguments.len()..).unwrap_or_default();
         let unknown = columns.iter().filter(|name| !listing.keys.iter().any(|key| key.name == **name));
         let unknown: Vec<&str> = unknown.map(String::as_str).collect();
@@ -286,6 +289,7 @@ pub(crate) fn commands() -> impl Iterator<Item = &'static Command> {
         health::COMMANDS,
         plugins::COMMANDS,
         replicas::COMMANDS,
+        streams::COMMANDS,
         refused::COMMANDS,
     ];
     tables.into_iter().flatten()

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::{Choice, Figures};
 use crate::{
     bytes,
+    commands::status,
     output::{self, Format, columns, look_up, titled},
     terminal::visible,
 };
@@ -50,7 +51,7 @@ fn head(overview: &Value) -> String {
     let alarms: String = alarms.map(|alarm| format!("ALARM: {}\n", visible(&output::text(alarm)))).collect();
     format!(
         "{} {}, cluster {}: {} connections, {} channels, {} queues, {} consumers\n\
-         messages: {} ready, {} unacknowledged; per second: {} published, {} delivered, {} acknowledged\n{alarms}",
+         messages: {}; per second: {} published, {} delivered, {} acknowledged\n{alarms}",
         text("product_name"),
         text("product_version"),
         text("cluster_name"),
@@ -58,8 +59,7 @@ fn head(overview: &Value) -> String {
         count("object_totals.channels"),
         count("object_totals.queues"),
         count("object_totals.consumers"),
-        count("queue_totals.messages_ready"),
-        count("queue_totals.messages_unacknowledged"),
+        status::messages(overview),
         rate(overview, "publish"),
         rate(overview, "deliver_get"),
         rate(overview, "ack"),
@@ -78,8 +78,9 @@ fn node(node: &Value) -> Value {
 }
 
 fn queue(queue: &Value) -> Value {
+    let ready = if queue["type"] == "stream" { &Value::Null } else { &queue["messages_ready"] };
     json!({
-        "messages": queue["messages"], "ready": queue["messages_ready"], "unacked": queue["messages_unacknowledged"],
+        "messages": queue["messages"], "ready": ready, "unacked": queue["messages_unacknowledged"],
         "consumers": queue["consumers"], "publish/s": rate(queue, "publish"), "deliver/s": rate(queue, "deliver_get"),
         "vhost": queue["vhost"], "queue": queue["name"],
     })
@@ -130,6 +131,12 @@ mod tests {
             assert!(shown.contains(part), "{part:?} is not in {shown}");
         }
         assert!(!shown.contains(['\u{1b}', '\u{7}']));
+    }
+
+    #[test]
+    fn a_stream_has_no_ready_messages() {
+        let shown = queue(&json!({"type": "stream", "messages": 9, "messages_ready": 9}));
+        assert_eq!((&shown["messages"], &shown["ready"]), (&json!(9), &Value::Null));
     }
 
     #[test]

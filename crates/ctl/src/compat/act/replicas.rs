@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Context, Failure, Output, Result, upgrade};
+use super::{Context, Failure, Output, Result, streams, upgrade};
 use crate::{
     client::part,
     compat::{
@@ -13,6 +13,7 @@ use crate::{
     },
     output::text,
     terminal::complain,
+    tracking::{OFFSETS, PUBLISHING_IDS},
 };
 
 /// The last position that `peek` reads: it has to fetch all messages before it.
@@ -38,8 +39,15 @@ pub(crate) fn quorum_status(context: &Context<'_>) -> Result<Output> {
 }
 
 pub(crate) fn stream_status(context: &Context<'_>) -> Result<Output> {
-    if context.client.get(&context.call.path("queues/{vhost}/{0}"))?["type"] != "stream" {
+    let stream = context.client.get(&context.call.path("queues/{vhost}/{0}"))?;
+    if stream["type"] != "stream" {
         return Err(Failure::unavailable(context.fill("Cannot get stream status of '{0}': it is not a stream")));
+    }
+    if context.call.flag("tracking") {
+        let rows =
+            streams::tracked(context, context.call.argument(0), [("offset", OFFSETS), ("sequence", PUBLISHING_IDS)])?;
+        let row = |row: &Value| json!({"type": row["type"], "reference": row["name"], "value": row["tracking_value"]});
+        return Ok(Output::Rows(["type", "reference", "value"].map(key).to_vec(), rows.iter().map(row).collect()));
     }
     let row = |replica: &Value| {
         let role = match replica["Raft State"].as_str() {
@@ -47,9 +55,17 @@ pub(crate) fn stream_status(context: &Context<'_>) -> Result<Output> {
             Some("follower") => "replica",
             Some(_) | None => "down",
         };
-        json!({"role": role, "node": replica["Node Name"], "epoch": replica["Term"]})
+        let mut row = json!({"role": role, "node": replica["Node Name"], "epoch": replica["Term"]});
+        // The API reports the stream's state, not that of each replica.
+        if role == "writer" {
+            for field in ["committed_offset", "first_offset", "segments"] {
+                row[field] = stream[field].clone();
+            }
+        }
+        row
     };
-    Ok(Output::Rows(["role", "node", "epoch"].map(key).to_vec(), replicas(context)?.iter().map(row).collect()))
+    let columns = ["role", "node", "epoch", "committed_offset", "first_offset", "segments"];
+    Ok(Output::Rows(columns.map(key).to_vec(), replicas(context)?.iter().map(row).collect()))
 }
 
 fn replicas(context: &Context<'_>) -> Result<Vec<Value>> {

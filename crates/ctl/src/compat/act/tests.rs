@@ -1,6 +1,7 @@
 //! Commands against a server that answers from a script.
 
 mod members;
+mod streams;
 
 use std::{
     io::{BufRead, BufReader, Read, Write},

@@ -13,7 +13,6 @@ pub(crate) const ERLANG: &str =
 const LOGS: &str =
     "a node logs to standard error; rotate the log with whatever collects it (journald, Docker, logrotate)";
 const COMPACTION: &str = "logs are compacted automatically";
-const STREAM_CLIENTS: &str = "use 'list_stream_connections', or the column 'consumers' of 'rabbitmqctl list_queues'";
 const QUEUES: Scope = Scope::Of(&[Program::Queues]);
 const STREAMS: Scope = Scope::Of(&[Program::Streams]);
 
@@ -44,12 +43,12 @@ pub(super) const COMMANDS: &[Command] = &[
     refused("force_checkpoint", COMPACTION).scope(QUEUES),
     refused("restart_stream", "use 'quorate ctl cluster transfer-leader' to move a leader").scope(STREAMS),
     refused("set_stream_retention_policy", "set a policy with max-age or max-length-bytes").scope(STREAMS),
-    refused("list_stream_consumers", STREAM_CLIENTS).scope(STREAMS),
-    refused("list_stream_publishers", STREAM_CLIENTS).scope(STREAMS),
-    refused("list_stream_consumer_groups", STREAM_CLIENTS).scope(STREAMS),
-    refused("list_stream_group_consumers", STREAM_CLIENTS).scope(STREAMS),
-    refused("list_stream_tracking", "query stored offsets with a stream client").scope(STREAMS),
-    refused("reset_offset", "store the offset with a stream client").scope(STREAMS),
+    refused("coordinator_status", "streams have no coordinator: use 'stream_status' or 'quorate ctl cluster status'").scope(STREAMS),
+    refused(
+        "activate_stream_consumer",
+        "a group's active consumer is chosen automatically; to hand over to another, close the connection of the active one",
+    )
+    .scope(STREAMS),
 ];
 
 const fn refused(name: &'static str, instead: &'static str) -> Command {

@@ -37,7 +37,7 @@ fn an_option_means_the_same_in_every_command() {
 #[test]
 fn defaults_of_lists_are_columns_of_theirs() {
     for command in commands() {
-        let Action::List(listing) = command.action else { continue };
+        let (Action::List(listing) | Action::Derive(listing, _)) = command.action else { continue };
         let shown = if listing.defaults.is_empty() { listing.keys.len() } else { listing.defaults.len() };
         assert_eq!(listing.columns(&[]).len(), shown, "{}", command.name);
         for name in listing.defaults {
