@@ -260,6 +260,17 @@ impl Client {
         Ok(())
     }
 
+    /// Waits for the confirm of the only publish in flight.
+    ///
+    /// # Errors
+    /// As [`Client::next`], and when the message is returned, refused or not confirmed in time.
+    pub fn wait_for_confirm(&mut self) -> Result<()> {
+        match self.next(Instant::now() + ANSWER_TIME_MAX)? {
+            Some(Incoming::Method(Method::BasicAck(_))) => Ok(()),
+            other => Err(anyhow!("instead of a confirm: {other:?}")),
+        }
+    }
+
     /// Adds a method that has no answer to what is written next.
     pub fn push(&mut self, method: &impl EncodeMethod) {
         self.link.push(CHANNEL, method);
@@ -307,6 +318,11 @@ impl Client {
             }
         }
     }
+}
+
+/// Makes a table with one field.
+pub(crate) fn table(name: &'static str, value: FieldValue) -> FieldTable {
+    FieldTable(vec![(ShortStr::from_static(name), value)])
 }
 
 fn unexpected(method: &Method) -> anyhow::Error {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use base64::{Engine, engine::general_purpose::STANDARD};
 use serde::Deserialize;
 use serde_json::Value;
 use ureq::Agent;
@@ -60,6 +61,50 @@ impl Api {
         let request = self.agent.get(format!("{}{path}", self.node)).header("authorization", AUTHORIZATION);
         let text = request.call()?.body_mut().read_to_string()?;
         serde_json::from_str(&text).with_context(|| format!("{path} of {} is no JSON", self.node))
+    }
+
+    /// Creates or replaces a definition.
+    ///
+    /// # Errors
+    /// When the node refuses it, or does not answer.
+    pub fn put(&self, path: &str, body: &Value) -> Result<()> {
+        let request = self.patient.put(format!("{}{path}", self.node)).header("authorization", AUTHORIZATION);
+        request.header("content-type", "application/json").send(body.to_string()).with_context(|| path.to_owned())?;
+        Ok(())
+    }
+
+    /// Exports the cluster's definitions.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn definitions(&self) -> Result<Value> {
+        self.get("/api/definitions")
+    }
+
+    /// Returns the public keys that sign deliveries, as a JSON Web Key Set.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn signing_keys(&self) -> Result<Value> {
+        self.get("/.well-known/jwks.json")
+    }
+
+    /// Makes a request as another user.
+    ///
+    /// # Errors
+    /// When the node refuses the password, or does not answer.
+    pub fn log_in(&self, user: &str, password: &str) -> Result<()> {
+        let authorization = format!("Basic {}", STANDARD.encode(format!("{user}:{password}")));
+        self.patient.get(format!("{}/api/whoami", self.node)).header("authorization", authorization).call()?;
+        Ok(())
+    }
+
+    /// Returns the format of the node's data directory; zero if its version does not report it.
+    ///
+    /// # Errors
+    /// When the node does not answer.
+    pub fn data_format(&self) -> Result<u64> {
+        self.metric("quorate_storage_data_format")
     }
 
     /// Asks the node whether clients can use it; `false` if it does not answer.

@@ -6,6 +6,7 @@
 
 mod acked;
 mod confirms;
+pub(crate) mod definitions;
 pub mod gaps;
 mod holders;
 pub mod linear;
@@ -15,6 +16,7 @@ mod phantom;
 mod redelivered;
 pub mod replicas;
 mod returns;
+pub(crate) mod signatures;
 mod single;
 
 use std::{collections::BTreeMap, fmt};

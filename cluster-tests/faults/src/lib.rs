@@ -4,10 +4,10 @@
 //! allows that (`world`); of clients, which write down what they see (`history`); and of faults, which a `scenario`
 //! makes on a `stage`. A `plan` says what the clients do, and `workload` does it over this crate's own AMQP client
 //! (`amqp`). Afterwards the checkers (`check`) look for what must not be in the history, and `report` writes the
-//! results.
+//! results. The clients of a stream (`streams`) are checked while they run.
 //!
-//! Architecture invariant: this crate knows the broker only as a binary, through AMQP and HTTP. What counts as right is
-//! written here, and is taken from nowhere in the product.
+//! Architecture invariant: this crate knows the broker only as a binary, through its public protocols. What counts as
+//! right is written here and in `test-streams`, and is taken from nowhere in the product.
 #![expect(clippy::print_stdout, reason = "a command line tool")]
 
 pub mod amqp;
@@ -20,6 +20,7 @@ pub mod report;
 pub mod scenario;
 pub mod secure;
 pub mod stage;
+mod streams;
 mod tour;
 pub mod witness;
 pub mod workload;

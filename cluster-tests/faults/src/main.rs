@@ -17,9 +17,12 @@ struct Args {
     /// Library of `cluster-tests/shim`, loaded before the broker where clocks are wrong and syncs fail
     #[arg(long, required_unless_present = "list")]
     shim: Option<PathBuf>,
-    /// Binary of an earlier version, from which nodes are upgraded
+    /// Binary of the last release, from which nodes are upgraded
     #[arg(long)]
     old_binary: Option<PathBuf>,
+    /// Binary of the first release, from which nodes are upgraded
+    #[arg(long)]
+    first_binary: Option<PathBuf>,
     /// Lists the scenarios
     #[arg(long)]
     list: bool,
@@ -39,7 +42,7 @@ struct Args {
     #[arg(long)]
     untimed: bool,
     /// TLS for clients and between nodes. An earlier version, which may have none, is left out
-    #[arg(long, conflicts_with = "old_binary")]
+    #[arg(long, conflicts_with_all = ["old_binary", "first_binary"])]
     tls: bool,
 }
 
@@ -67,6 +70,7 @@ fn start(args: Args) -> Result<bool> {
         binary: args.broker.context("which broker?")?,
         shim: args.shim.context("which library?")?,
         old_binary: args.old_binary,
+        first_binary: args.first_binary,
         folder: paths::root()?.join("target/faults"),
         scenario: args.scenario,
         is_quick: args.quick,

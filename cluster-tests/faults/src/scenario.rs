@@ -22,6 +22,7 @@ mod slow;
 mod snapshots;
 mod space;
 mod streams;
+mod upgrades;
 
 use std::time::Duration;
 
@@ -46,14 +47,23 @@ pub struct Scenario {
     pub shimmed: bool,
     /// Settings of the nodes' stores: keys of `[storage]`, as TOML. Empty for the default settings.
     pub settings: &'static str,
-    /// Whether nodes start with an earlier version and are upgraded.
-    pub upgrades: bool,
+    /// The release with which nodes start, if they are upgraded.
+    pub upgrades_from: Option<Release>,
     /// Whether the scenario is among those that every change must pass.
     pub is_quick: bool,
     /// Makes the plan of the clients.
     pub plan: fn() -> Plan,
     /// Makes the faults, most of them for as long as [`Stage::goes_on`].
     pub run: fn(&mut Stage) -> Result<()>,
+}
+
+/// A release from which a cluster is upgraded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Release {
+    /// The first one, with data format 1: it has no streams, and does not record senders.
+    First,
+    /// The last one.
+    Last,
 }
 
 /// Gives stores little memory, so that they write files though little is published.
@@ -70,7 +80,7 @@ impl Scenario {
             detours: false,
             shimmed: false,
             settings: SMALL,
-            upgrades: false,
+            upgrades_from: None,
             is_quick: false,
             plan: Plan::standard,
             run,
@@ -148,7 +158,7 @@ pub const ALL: &[Scenario] = &[
     damage::WIPED,
     damage::REVERTED,
     restarts::ROLLING,
-    restarts::UPGRADE,
+    upgrades::WITH_DOWNGRADE,
     herd::HERD,
     clients::CLIENTS,
     letters::KILLS,
@@ -168,4 +178,6 @@ pub const ALL: &[Scenario] = &[
     fanout::MIXED,
     fanout::WIDE,
     fanout::KILLS,
+    upgrades::FROM_LAST,
+    upgrades::FROM_FIRST,
 ];

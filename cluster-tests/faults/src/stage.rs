@@ -51,7 +51,7 @@ pub struct Setting {
     pub binary: PathBuf,
     /// The library that can stand between nodes and their kernels.
     pub shim: PathBuf,
-    /// An earlier version of the broker, if there is one.
+    /// The release from which the scenario upgrades its nodes, if it does.
     pub old_binary: Option<PathBuf>,
     /// The folder below which histories and reports go.
     pub folder: PathBuf,
@@ -266,7 +266,7 @@ pub fn run(scenario: &'static Scenario, setting: &Setting) -> Result<Outcome> {
         detours: scenario.detours,
         shim: scenario.shimmed.then(|| setting.shim.clone()),
         settings: scenario.settings,
-        old_binary: setting.old_binary.clone().filter(|_| scenario.upgrades),
+        old_binary: setting.old_binary.clone(),
     };
     let world = World::build(&setting.world, &setting.binary, shape, setting.seed)?;
     let clock = Clock::new();

@@ -12,7 +12,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
     report,
-    scenario::{ALL, Scenario},
+    scenario::{ALL, Release, Scenario},
     stage::{self, Outcome, Setting},
     world,
 };
@@ -30,8 +30,10 @@ pub struct Tour {
     pub binary: PathBuf,
     /// The library that can stand between nodes and their kernels.
     pub shim: PathBuf,
-    /// An earlier version of the broker; without one the scenario with upgrades is skipped.
+    /// The last release of the broker. Without it, the scenarios that upgrade from it are skipped.
     pub old_binary: Option<PathBuf>,
+    /// The first release of the broker. Without it, the scenario that upgrades from it is skipped.
+    pub first_binary: Option<PathBuf>,
     /// The folder for histories and reports. A run replaces what an earlier one with the same scenario and seed has
     /// left.
     pub folder: PathBuf,
@@ -78,7 +80,12 @@ pub fn run(tour: &Tour) -> Result<bool> {
     println!("disks are in {}; seed {}", place.display(), tour.seed);
     let (mut outcomes, mut skipped) = (Vec::new(), Vec::new());
     for scenario in chosen {
-        let no_upgrade = (scenario.upgrades && tour.old_binary.is_none()).then_some("no --old-binary is given");
+        let (old_binary, no_upgrade) = match scenario.upgrades_from {
+            None => (None, None),
+            Some(Release::Last) => (tour.old_binary.clone(), Some("no --old-binary is given")),
+            Some(Release::First) => (tour.first_binary.clone(), Some("no --first-binary is given")),
+        };
+        let no_upgrade = no_upgrade.filter(|_| old_binary.is_none());
         if let Some(why) = host.lacks(scenario.need).or(no_upgrade) {
             println!("\n{} {}: skipped, {why}", scenario.id, scenario.title);
             skipped.push((scenario.id, why.to_owned()));
@@ -88,7 +95,7 @@ pub fn run(tour: &Tour) -> Result<bool> {
         let setting = Setting {
             binary: tour.binary.clone(),
             shim: tour.shim.clone(),
-            old_binary: tour.old_binary.clone(),
+            old_binary,
             folder: tour.folder.clone(),
             world: place.clone(),
             seed: tour.seed,

@@ -120,6 +120,9 @@ impl World {
             if shape.need >= Need::Disks {
                 node.disk = Some(Disk::create(&node.folder, DISK_MIB)?);
             }
+            if shape.old_binary.is_some() {
+                node.listen_for_streams();
+            }
             node.write_config(&peers, shape.settings)?;
             node.shim = shape.shim.as_deref().map(|library| Shim::create(library, &node.folder)).transpose()?;
         }
@@ -165,6 +168,11 @@ impl World {
     /// Returns the address to which a node's clients connect.
     pub fn amqp(&self, number: usize) -> SocketAddr {
         self.node(number).amqp
+    }
+
+    /// Returns the address of a node's stream protocol listener. Only nodes that are upgraded have one.
+    pub fn stream(&self, number: usize) -> Option<SocketAddr> {
+        self.node(number).stream
     }
 
     /// Makes a client for a node's HTTP API.

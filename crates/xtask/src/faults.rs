@@ -7,7 +7,7 @@ use std::{
 
 use anyhow::Result;
 
-use crate::{cargo, paths, shell};
+use crate::{cargo, paths, released, shell};
 
 /// The manifest of the library that is loaded into nodes to make system calls fail. It is a workspace of its own, since
 /// it is no Rust library for others.
@@ -31,14 +31,17 @@ pub struct FaultsArgs {
     /// Only the scenarios that every change must pass
     #[arg(long)]
     quick: bool,
-    /// Binary of an earlier version, from which nodes are upgraded; without it that scenario is skipped
+    /// Binary of the last release, from which nodes are upgraded; without it those scenarios are skipped
     #[arg(long, value_name = "FILE")]
     old_binary: Option<PathBuf>,
+    /// Binary of the first release, from which nodes are upgraded; without it that scenario is skipped
+    #[arg(long, value_name = "FILE")]
+    first_binary: Option<PathBuf>,
     /// Times without confirms are told, but not held against the bounds: others may use the machine meanwhile
     #[arg(long)]
     untimed: bool,
     /// TLS for clients and between nodes
-    #[arg(long, conflicts_with = "old_binary")]
+    #[arg(long, conflicts_with_all = ["old_binary", "first_binary"])]
     tls: bool,
 }
 
@@ -63,9 +66,10 @@ pub(crate) fn upgrade(root: &Path, old_binary: PathBuf) -> Result<()> {
     start(root, &FaultsArgs { scenario: Some("S21-upgrade".to_owned()), old_binary: Some(old_binary), ..untimed() })
 }
 
-/// Runs all scenarios with their time bounds, with the binaries that are built.
+/// Runs all scenarios with their time bounds, with the binaries that are built. It builds the first release on demand.
 pub(crate) fn full(root: &Path, old_binary: PathBuf) -> Result<()> {
-    start(root, &FaultsArgs { seconds: FULL_SECONDS, untimed: false, old_binary: Some(old_binary), ..untimed() })
+    let (old_binary, first_binary) = (Some(old_binary), released::first_broker(root)?);
+    start(root, &FaultsArgs { seconds: FULL_SECONDS, untimed: false, old_binary, first_binary, ..untimed() })
 }
 
 fn untimed() -> FaultsArgs {
@@ -101,6 +105,9 @@ fn start(root: &Path, args: &FaultsArgs) -> Result<()> {
     }
     if let Some(old) = &args.old_binary {
         command.arg("--old-binary").arg(old);
+    }
+    if let Some(first) = &args.first_binary {
+        command.arg("--first-binary").arg(first);
     }
     for (flag, is_set) in
         [("--list", args.list), ("--quick", args.quick), ("--untimed", args.untimed), ("--tls", args.tls)]

@@ -1,4 +1,4 @@
-//! The last release, which tests of upgrades and of compatibility compare with.
+//! The releases, which tests of upgrades and of compatibility compare with.
 
 use std::{
     fs,
@@ -11,23 +11,36 @@ use anyhow::{Context, Result};
 use crate::{cargo, paths, shell, tools};
 
 /// The commit of the last release.
-const COMMIT: &str = "60261bd";
+const LAST: &str = "60261bd";
+/// The commit of the first release, which has data format 1.
+const FIRST: &str = "f244fda";
 /// The crates whose Rust API is stable.
 const LIBRARIES: [&str; 6] = ["types", "amqp-codec", "amqp-connection", "stream-codec", "routing", "patterns"];
 
-/// Returns the release's broker, which is built unoptimised once per machine. Without the commit, as in a shallow
+/// Returns the last release's broker, which is built unoptimised once per machine. Without the commit, as in a shallow
 /// clone, it reports a skip and returns `None`.
 pub(crate) fn broker(root: &Path) -> Result<Option<PathBuf>> {
-    let broker = folder()?.join(cargo::BROKER);
+    broker_of(root, LAST)
+}
+
+/// Returns the first release's broker, as [`broker`] does.
+pub(crate) fn first_broker(root: &Path) -> Result<Option<PathBuf>> {
+    broker_of(root, FIRST)
+}
+
+fn broker_of(root: &Path, commit: &str) -> Result<Option<PathBuf>> {
+    let broker = folder(commit)?.join(cargo::BROKER);
     if broker.is_file() {
         return Ok(Some(broker));
     }
-    let Some(sources) = sources(root)? else { return Ok(None) };
-    println!("building {COMMIT}, once on this machine");
-    // With today's profiles and versions, most dependencies are compiled already.
+    let Some(sources) = sources(root, commit)? else { return Ok(None) };
+    println!("building {commit}, once on this machine");
+    // With today's profiles, versions and flags, most dependencies are compiled already.
     let read = |folder: &Path| fs::read_to_string(folder.join("Cargo.toml")).context("cannot read Cargo.toml");
     fs::write(sources.join("Cargo.toml"), with_profiles_of(&read(&sources)?, &read(root)?)?)?;
-    fs::copy(root.join("Cargo.lock"), sources.join("Cargo.lock")).context("cannot copy Cargo.lock")?;
+    for file in ["Cargo.lock", ".cargo/config.toml"] {
+        fs::copy(root.join(file), sources.join(file)).with_context(|| format!("cannot copy {file}"))?;
+    }
     let mut build = cargo::command(root, &["build", "--profile", "test", "--workspace", "--bin", cargo::BROKER])?;
     build.args(["--features", "tokio/full,tokio/test-util", "--config", "profile.test.incremental=false"]);
     // As in the release. This also keeps its crates apart from today's in the target folder.
@@ -37,25 +50,25 @@ pub(crate) fn broker(root: &Path) -> Result<Option<PathBuf>> {
     Ok(Some(broker))
 }
 
-/// Checks that programs written against the release's library crates still compile.
+/// Checks that programs written against the last release's library crates still compile.
 pub(crate) fn check_rust_api(root: &Path) -> Result<()> {
-    let Some(sources) = sources(root)? else { return Ok(()) };
+    let Some(sources) = sources(root, LAST)? else { return Ok(()) };
     let mut check = cargo::command(root, &["semver-checks", "--release-type", "minor", "--baseline-root"])?;
     check.arg(sources).args(LIBRARIES.iter().flat_map(|name| ["--package", name]));
     shell::run(check.env("PATH", tools::SEMVER_CHECKS.search_path(root)?))
 }
 
-fn folder() -> Result<PathBuf> {
-    Ok(paths::cache()?.join("releases").join(COMMIT))
+fn folder(commit: &str) -> Result<PathBuf> {
+    Ok(paths::cache()?.join("releases").join(commit))
 }
 
-/// Unpacks the release's sources; reports a skip and returns `None` if the clone does not have them.
-fn sources(root: &Path) -> Result<Option<PathBuf>> {
-    let (sources, archive) = (folder()?.join("sources"), folder()?.join("sources.tar"));
+/// Unpacks a release's sources; reports a skip and returns `None` if the clone does not have them.
+fn sources(root: &Path, commit: &str) -> Result<Option<PathBuf>> {
+    let (sources, archive) = (folder(commit)?.join("sources"), folder(commit)?.join("sources.tar"));
     fs::create_dir_all(&sources).with_context(|| format!("cannot make {}", sources.display()))?;
-    if shell::quiet(Command::new("git").current_dir(root).args(["archive", COMMIT, "--output"]).arg(&archive)).is_err()
+    if shell::quiet(Command::new("git").current_dir(root).args(["archive", commit, "--output"]).arg(&archive)).is_err()
     {
-        println!("skipped: this checkout does not have the release {COMMIT} (git fetch --unshallow)");
+        println!("skipped: this checkout does not have the release {commit} (git fetch --unshallow)");
         return Ok(None);
     }
     // With the current time, so that cargo does not take what it built of another release for up to date.
@@ -65,8 +78,8 @@ fn sources(root: &Path) -> Result<Option<PathBuf>> {
 
 /// Replaces the profiles, which are the end of a manifest, by those of another.
 fn with_profiles_of(manifest: &str, other: &str) -> Result<String> {
-    const FIRST: &str = "\n[profile.";
-    let (head, _) = manifest.split_once(FIRST).context("the release's Cargo.toml has no profiles")?;
-    let (_, profiles) = other.split_once(FIRST).context("Cargo.toml has no profiles")?;
-    Ok(format!("{head}{FIRST}{profiles}"))
+    const PROFILE: &str = "\n[profile.";
+    let (head, _) = manifest.split_once(PROFILE).context("the release's Cargo.toml has no profiles")?;
+    let (_, profiles) = other.split_once(PROFILE).context("Cargo.toml has no profiles")?;
+    Ok(format!("{head}{PROFILE}{profiles}"))
 }

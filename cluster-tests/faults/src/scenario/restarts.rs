@@ -9,19 +9,9 @@ use crate::{
     host::Need,
     plan::{ConsumerPlan, Plan, PublisherPlan, QueuePlan},
     stage::Stage,
-    world::Version,
 };
 
 pub(super) const ROLLING: Scenario = Scenario::new("S21", "a rolling restart", Need::Processes, rolling).quick();
-pub(super) const UPGRADE: Scenario = Scenario {
-    upgrades: true,
-    ..Scenario::new(
-        "S21-upgrade",
-        "a rolling upgrade, a downgrade of one node, and an upgrade again",
-        Need::Processes,
-        upgrade,
-    )
-};
 pub(super) const COLD: Scenario = Scenario {
     plan: backlog,
     ..Scenario::new("S28", "all nodes are stopped and started with a backlog", Need::Processes, cold)
@@ -35,27 +25,6 @@ fn rolling(stage: &mut Stage) -> Result<()> {
         })?;
     }
     Ok(())
-}
-
-/// Gives one node after the other the new version, as an operator does it; then one goes back. A second round
-/// upgrades the format of the data, too.
-fn upgrade(stage: &mut Stage) -> Result<()> {
-    stage.world.keep_format(true);
-    let all = stage.world.all();
-    for node in &all {
-        change(stage, *node, Version::New)?;
-    }
-    change(stage, all[0], Version::Old)?;
-    stage.world.keep_format(false);
-    all.iter().try_for_each(|node| change(stage, *node, Version::New))
-}
-
-fn change(stage: &mut Stage, node: usize, version: Version) -> Result<()> {
-    stage.fault(format!("node{node} gets the {version:?} version").to_lowercase(), bounds::HAND_OVER, |stage| {
-        stage.world.stop(node)?;
-        stage.world.set_version(node, version)?;
-        stage.world.restart(&[node])
-    })
 }
 
 /// Makes the plan: publishers are as fast as they can, and nobody consumes until the nodes are back.

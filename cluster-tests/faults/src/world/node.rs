@@ -23,6 +23,8 @@ use super::{
 /// The ports before the first node's, for AMQP, HTTP and peers, when nodes share this machine's own network: the node's
 /// number is added to each.
 const LOOPBACK: [u16; 3] = [10_671, 20_671, 30_671];
+/// The same for the stream protocol.
+const STREAM_PORT: u16 = 10_551;
 /// The number of lines that are shown of a log.
 const LOG_TAIL_LINES: usize = 20;
 
@@ -33,6 +35,7 @@ pub(super) struct Node {
     pub binary: PathBuf,
     has_network: bool,
     pub amqp: SocketAddr,
+    pub stream: Option<SocketAddr>,
     pub http: String,
     pub peer: String,
     pub disk: Option<Disk>,
@@ -58,6 +61,7 @@ impl Node {
             binary: binary.to_owned(),
             has_network,
             amqp: amqp.parse().expect("it is an address and a port"),
+            stream: None,
             http,
             peer,
             disk: None,
@@ -65,6 +69,11 @@ impl Node {
             keeps_format: false,
             process: Mutex::new(None),
         }
+    }
+
+    pub(super) fn listen_for_streams(&mut self) {
+        let port = STREAM_PORT + u16::try_from(self.number).expect("there are few nodes");
+        self.stream = Some(SocketAddr::new(self.amqp.ip(), port));
     }
 
     pub(super) fn name(&self) -> String {
@@ -109,8 +118,9 @@ impl Node {
         if let Some(shim) = &self.shim {
             command.env("LD_PRELOAD", &shim.library).env(shim::VARIABLE, &shim.orders);
         }
-        // A variable, since earlier versions refuse the key in a file.
+        // Variables, since earlier versions refuse these keys in a file.
         command.envs(self.keeps_format.then_some(("QUORATE_SENDERS_RECORD", "false")));
+        command.envs(self.stream.map(|address| ("QUORATE_LISTEN_STREAM", address.to_string())));
         // A group of its own: Ctrl-C is for this program, which ends the nodes.
         command.stdin(Stdio::null()).stderr(log.try_clone()?).stdout(log).process_group(0);
         let child = command.spawn().with_context(|| format!("cannot start node{}", self.number))?;
