@@ -243,12 +243,39 @@ test("a stream is shown as a stream, and its messages have dates", async () => {
   await page.getByRole("button", { name: "Browse messages" }).click();
   expect(await page.getByLabel("Message 1").textContent()).toBe("one");
   expect(await page.locator(".messages").innerText()).toMatch(/timestamp: \d+ Jun 2026.*time: \d+ Jun 2025/s);
+  await page.getByText("0 to 1", { exact: true }).waitFor();
+
+  // With a prefetch of 1 and no ack, the consumer stays one message behind.
+  const connection = await connect(cluster.amqp("n2"));
+  const channel = await connection.createChannel();
+  await channel.prefetch(1);
+  await new Promise((resolve) => {
+    const options = { consumerTag: HOSTILE.markup, arguments: { "x-stream-offset": "first" } };
+    void channel.consume("events", resolve, options);
+  });
+  const consumer = page.getByRole("region", { name: "Consumers" }).getByRole("row").nth(1).getByRole("cell");
+  await expect
+    .poll(async () => (await consumer.allInnerTexts()).slice(0, 3), { timeout: 15_000 })
+    .toEqual([HOSTILE.markup, "1", "0"]);
+  await page.getByText("No stored offsets.").waitFor();
   await expectAccessible(page, "stream");
+  await connection.close();
 
   await visit(page, ["queues"], "?name=events");
   await page.getByRole("row", { name: /events.*max age.*stream/ }).waitFor();
   await visit(page, ["trace"], "?key=events");
   await page.getByRole("region", { name: "Message route" }).getByText("stream", { exact: true }).waitFor();
+});
+
+test("a super stream is added and deleted with its partitions", async () => {
+  const partitions = async (): Promise<unknown> => cluster.api("GET", "queues?page=1&name=invoices&columns=name,type");
+  await visit(page, ["queues"]);
+  await act("Add a super stream…", { Name: "invoices", "Binding keys": "eu, us" });
+  expect(await partitions()).toMatchObject({
+    items: ["invoices-eu", "invoices-us"].map((name) => ({ name, type: "stream" })),
+  });
+  await act("Delete the super stream…", { "to confirm": "invoices" });
+  expect(await partitions()).toMatchObject({ items: [] });
 });
 
 test.skipIf(QUORATE_NGINX === "")("names with slashes work behind a proxy that decodes them", async () => {

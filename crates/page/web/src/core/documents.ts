@@ -10,7 +10,10 @@ export interface Overview {
   product_version?: string;
   rabbitmq_version: string;
   message_stats?: MessageStats;
+  /** Counts the messages that streams retain as ready. */
   queue_totals?: Totals;
+  /** The same without streams. */
+  backlog?: Totals;
   object_totals: Partial<Record<"connections" | "channels" | "queues" | "exchanges" | "consumers", number>>;
   alarms?: string[];
 }
@@ -96,6 +99,49 @@ export interface Queue extends Totals {
   head_message_timestamp?: number | null;
   idle_since?: string;
   memory?: number;
+  /** Of a stream. */
+  first_offset?: number;
+  next_offset?: number;
+}
+
+/** What publishers and consumers of the stream protocol have in common. */
+export interface StreamClient {
+  queue: { name: string; vhost: string };
+  connection_details: { name: string; user: string };
+}
+
+export interface StreamPublisher extends StreamClient {
+  publisher_id: number;
+  reference: string;
+  published: number;
+  confirmed: number;
+  errored: number;
+}
+
+export interface StreamConsumer extends StreamClient {
+  subscription_id: number;
+  activity_status: string;
+  offset?: number | null;
+  offset_lag?: number;
+  properties: Record<string, string>;
+}
+
+/** A consumer's stored offset, or a named publisher's last publishing id. */
+export interface Tracked {
+  /** Null for an entry that an older version stored under the `hash` of its name. */
+  name: string | null;
+  hash?: string;
+  offset?: number;
+  offset_lag?: number;
+  publishing_id?: number;
+}
+
+export interface PageOf<T> {
+  total_count: number;
+  filtered_count: number;
+  page: number;
+  page_count: number;
+  items: T[];
 }
 
 export interface Consumer {
@@ -107,6 +153,9 @@ export interface Consumer {
   activity_status?: string;
   prefetch_count: number;
   messages_unacknowledged?: number;
+  /** Of a consumer of a stream. */
+  offset?: number | null;
+  offset_lag?: number;
   arguments?: Record<string, unknown>;
   channel_details: {
     name?: string;
@@ -194,6 +243,7 @@ export interface Vhost extends Totals {
   default_queue_type?: string;
   tracing?: boolean;
   protected_from_deletion?: boolean;
+  backlog?: Totals;
   message_stats?: MessageStats;
 }
 

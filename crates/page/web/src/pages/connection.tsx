@@ -16,12 +16,12 @@ import { Pairs } from "../ui/pairs";
 import { Table } from "../ui/table";
 import { CHANNEL_COLUMNS } from "./channels";
 import { givenName } from "./connections";
+import { StreamsOfConnection } from "./stream";
 
 const HISTORY = { data_rates_age: 600, data_rates_incr: 5 };
 
 export function Connection({ name }: { name: string }) {
   const connection = useLive<Document>(path`connections/${name}`, HISTORY);
-  const channels = useLive<Channel[]>(path`connections/${name}/channels`);
   return (
     <>
       <p class="crumbs">
@@ -58,19 +58,32 @@ export function Connection({ name }: { name: string }) {
               ]}
               wide={[["Client", <Pairs of={data.client_properties} />]]}
             />
-            <h2>Channels</h2>
-            <Loaded of={channels}>
-              {(list) => (
-                <Table
-                  label="Channels"
-                  items={list}
-                  id={(channel) => channel.name}
-                  columns={CHANNEL_COLUMNS}
-                  empty="No open channels."
-                />
-              )}
-            </Loaded>
+            {data.protocol === "stream" ? (
+              <StreamsOfConnection vhost={data.vhost} name={name} />
+            ) : (
+              <Channels name={name} />
+            )}
           </>
+        )}
+      </Loaded>
+    </>
+  );
+}
+
+function Channels({ name }: { name: string }) {
+  const channels = useLive<Channel[]>(path`connections/${name}/channels`);
+  return (
+    <>
+      <h2>Channels</h2>
+      <Loaded of={channels}>
+        {(list) => (
+          <Table
+            label="Channels"
+            items={list}
+            id={(channel) => channel.name}
+            columns={CHANNEL_COLUMNS}
+            empty="No open channels."
+          />
         )}
       </Loaded>
     </>

@@ -59,10 +59,12 @@ export function ConsumedQueues({ of }: { of: readonly Consumer[] }) {
     title: "Queue",
     cell: ({ queue: { vhost, name } }) => <QueueLink vhost={vhost} name={name} />,
   };
+  const lag: Column<Consumer> = { title: "Lag", isNumber: true, cell: ({ offset_lag: lag }) => count(lag) };
+  const columns = [queue, ...COLUMNS, ...(of.some(({ offset_lag: lag }) => lag !== undefined) ? [lag] : [])];
   return (
     <section>
       <h2>Consumers</h2>
-      <Table label="Consumers" items={of} id={idOf} empty="No consumers." columns={[queue, ...COLUMNS]} />
+      <Table label="Consumers" items={of} id={idOf} empty="No consumers." columns={columns} />
     </section>
   );
 }

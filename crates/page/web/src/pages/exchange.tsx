@@ -15,6 +15,7 @@ import { Loaded } from "../ui/notice";
 import { Pairs } from "../ui/pairs";
 import { Bindings } from "./bindings";
 import { Publish } from "./publish";
+import { DeleteSuperStream } from "./super-stream";
 
 const HISTORY = { msg_rates_age: 600, msg_rates_incr: 5 };
 
@@ -51,6 +52,7 @@ export function Exchange({ vhost, name }: { vhost: string; name: string }) {
                 Where would a message go?
               </Link>
               {!isDefault && !name.startsWith("amq.") && <Delete vhost={vhost} name={name} />}
+              {data.arguments["x-super-stream"] === true && <DeleteSuperStream vhost={vhost} name={name} />}
             </div>
             <Curve exchange={data} />
             <Facts

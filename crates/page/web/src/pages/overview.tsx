@@ -4,6 +4,7 @@ import { count, rate } from "../core/format";
 import { NODES } from "../core/health";
 import { useLive } from "../core/live";
 import { levels, rates } from "../core/samples";
+import { retained } from "../core/streams";
 import { monitors } from "../core/user";
 import { Chart } from "../ui/chart";
 import { State } from "../ui/facts";
@@ -60,7 +61,7 @@ function Nodes() {
 }
 
 function Figures({ data }: { data: Document }) {
-  const { message_stats: stats = {}, queue_totals: totals = {}, object_totals: objects } = data;
+  const { message_stats: stats = {}, backlog: totals = {}, object_totals: objects } = data;
   const flow = useMemo(
     () =>
       rates([
@@ -85,7 +86,8 @@ function Figures({ data }: { data: Document }) {
     ["Connections", objects.connections, ["connections"]],
     ["Channels", objects.channels, ["channels"]],
     ["Consumers", objects.consumers, undefined],
-    ["Messages", totals.messages, ["queues"]],
+    ["Messages in queues", totals.messages, ["queues"]],
+    ["Retained in streams", retained(data.queue_totals, totals), ["queues"]],
   ] as const;
   return (
     <>
@@ -104,7 +106,7 @@ function Figures({ data }: { data: Document }) {
           data={flow}
           show={rate}
         />
-        <Chart title="Messages in queues and streams" labels={["Ready", "Unacknowledged"]} data={backlog} />
+        <Chart title="Messages in queues" labels={["Ready", "Unacknowledged"]} data={backlog} />
       </section>
       <p class="quiet">
         Quorate {data.product_version ?? ""}, reported by node <Name name={data.node} />

@@ -7,6 +7,7 @@ import { type Live, useLive } from "../core/live";
 import { date } from "../core/meaning";
 import { go } from "../core/router";
 import { levels, rates } from "../core/samples";
+import { offsets } from "../core/streams";
 import { path } from "../core/url";
 import { Action } from "../ui/action";
 import { Chart } from "../ui/chart";
@@ -20,6 +21,7 @@ import { Bindings } from "./bindings";
 import { Consumers } from "./consumers";
 import { Messages } from "./messages";
 import { Publish } from "./publish";
+import { StreamDetails } from "./stream";
 
 const HISTORY = { lengths_age: 600, lengths_incr: 5, msg_rates_age: 600, msg_rates_incr: 5 };
 
@@ -50,7 +52,11 @@ export function Queue({ vhost, name }: { vhost: string; name: string }) {
             <Numbers queue={data} />
             <Curves queue={data} />
             <About queue={data} />
-            <Consumers of={data.consumer_details ?? []} total={data.consumers} />
+            {kind === "stream" ? (
+              <StreamDetails stream={data} />
+            ) : (
+              <Consumers of={data.consumer_details ?? []} total={data.consumers} />
+            )}
             <Loaded of={bindings}>
               {(list) => (
                 <Bindings
@@ -211,6 +217,7 @@ function About({ queue }: { queue: Document }) {
       <Facts
         of={[
           ["Type", queue.type],
+          queue.type === "stream" && ["Offsets", offsets(queue)],
           ["Policy", policy ? policyLink(policy) : "none"],
           operator ? ["Operator policy", policyLink(operator)] : undefined,
           [

@@ -11,6 +11,7 @@ import { Check, Choice, Field, Values } from "../ui/field";
 import { Link, Name, QueueLink } from "../ui/name";
 import { type Column, List } from "../ui/table";
 import { VhostField, VhostFilter } from "../ui/vhosts";
+import { AddSuperStream, STREAM_ARGUMENTS } from "./super-stream";
 
 const FIELDS = [
   "name",
@@ -45,12 +46,6 @@ const ARGUMENTS = {
   "x-delivery-limit": "number",
 } as const;
 
-const STREAM_ARGUMENTS = {
-  "x-max-age": "text",
-  "x-max-length-bytes": "number",
-  "x-stream-max-segment-size-bytes": "number",
-} as const;
-
 /** A stream keeps its messages after delivery, so they are neither ready nor unacknowledged. */
 function unlessStream(queue: Queue, messages: number | undefined): string {
   return count(queue.type === "stream" ? undefined : messages);
@@ -71,7 +66,7 @@ const COLUMNS: readonly Column<Queue>[] = [
   { title: "State", sort: "state", cell: (queue) => <State state={queue.state} /> },
   {
     title: "Ready",
-    sort: "messages_ready",
+    sort: "backlog.messages_ready",
     isNumber: true,
     cell: (queue) => unlessStream(queue, queue.messages_ready),
   },
@@ -128,6 +123,7 @@ export function Queues() {
       >
         <VhostFilter />
         <span class="grow" />
+        <AddSuperStream />
         <AddQueue />
       </List>
     </>

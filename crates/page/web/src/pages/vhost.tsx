@@ -3,6 +3,7 @@ import type { Permission, Vhost as Document } from "../core/documents";
 import { count } from "../core/format";
 import { useLive } from "../core/live";
 import { go } from "../core/router";
+import { retained } from "../core/streams";
 import { path } from "../core/url";
 import { administrates } from "../core/user";
 import { Action } from "../ui/action";
@@ -34,7 +35,8 @@ export function Vhost({ name }: { name: string }) {
                 ["Tags", <Name name={data.tags?.join(", ") ?? ""} empty="–" />],
                 ["Default queue type", data.default_queue_type === "undefined" ? "–" : data.default_queue_type],
                 ["Protected", data.protected_from_deletion === true ? "yes" : "no"],
-                ["Messages", count(data.messages)],
+                ["Messages in queues", count(data.backlog?.messages)],
+                ["Retained in streams", count(retained(data, data.backlog))],
                 [
                   "Show",
                   <>

@@ -20,7 +20,12 @@ const COLUMNS: readonly Column<Vhost>[] = [
     ),
   },
   { title: "Description", cell: ({ description = "" }) => <Name name={description} empty="–" /> },
-  { title: "Ready", sort: "messages_ready", isNumber: true, cell: (vhost) => count(vhost.messages_ready) },
+  {
+    title: "Ready",
+    sort: "backlog.messages_ready",
+    isNumber: true,
+    cell: ({ backlog }) => count(backlog?.messages_ready),
+  },
   {
     title: "Unacked",
     sort: "messages_unacknowledged",

@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import type { PageOf } from "../core/documents";
 import { count, plural } from "../core/format";
 import { type Live, useLive } from "../core/live";
 import { ask, here } from "../core/router";
@@ -74,14 +75,6 @@ function Head<T>({ column, sorted }: { column: Column<T>; sorted: TableProps<T>[
       </button>
     </th>
   );
-}
-
-interface PageOf<T> {
-  total_count: number;
-  filtered_count: number;
-  page: number;
-  page_count: number;
-  items: T[];
 }
 
 interface ListProps<T> {
