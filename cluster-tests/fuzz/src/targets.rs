@@ -7,6 +7,7 @@ mod definitions;
 mod frames;
 mod headers;
 mod logins;
+mod messages;
 mod metadata_commands;
 mod metadata_snapshots;
 mod methods;
@@ -25,6 +26,7 @@ pub use definitions::definitions;
 pub use frames::frames;
 pub use headers::headers;
 pub use logins::logins;
+pub use messages::messages;
 pub use metadata_commands::metadata_commands;
 pub use metadata_snapshots::metadata_snapshots;
 pub use methods::methods;
@@ -40,7 +42,7 @@ pub use topics::topics;
 pub type Target = fn(&[u8]);
 
 /// All targets, by their names. Their binaries and their folders in `corpus` have the same names.
-pub const ALL: [(&str, Target); 17] = [
+pub const ALL: [(&str, Target); 18] = [
     ("frames", frames),
     ("methods", methods),
     ("tables", tables),
@@ -56,6 +58,7 @@ pub const ALL: [(&str, Target); 17] = [
     ("raft_records", raft_records),
     ("logins", logins),
     ("stream_frames", stream_frames),
+    ("messages", messages),
     ("http_requests", http_requests),
     ("metrics_requests", metrics_requests),
 ];

@@ -107,7 +107,7 @@ macro_rules! targets {
 
 targets! {
     frames methods tables headers connection topics definitions metadata_commands metadata_snapshots chunks checkpoints
-    peer_messages raft_records logins stream_frames http_requests metrics_requests
+    peer_messages raft_records logins stream_frames messages http_requests metrics_requests
 }
 
 #[test]

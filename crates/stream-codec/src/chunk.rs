@@ -1,11 +1,11 @@
 //! Makes the chunk of a `Deliver` frame from a stream's records.
 
 use bytes::{BufMut, Bytes, BytesMut};
-use types::{MessageRecord, RecordError, Timestamp};
+use message::{Format, Stored};
+use types::{RecordError, Timestamp};
 
 use crate::{
-    Output, message,
-    record::Form,
+    Output,
     wire::{put_sized, size},
 };
 
@@ -83,16 +83,14 @@ impl ChunkHead {
 
 /// Returns the number of messages that the entry has.
 fn put_entry(out: &mut BytesMut, record: &Bytes) -> Result<u16, RecordError> {
-    let (form, stored) = (Form::of(record), MessageRecord::decode(record.clone())?);
-    match (form, &stored.body[..]) {
-        (Form::Placeholder, _) => return Ok(0),
-        (Form::Compressed, body @ [_, high, low, ..]) => {
+    let stored = Stored::decode(record.clone())?;
+    match (stored.format, &stored.message.body[..]) {
+        (Format::Placeholder, _) => Ok(0),
+        (Format::CompressedSubEntry, body @ [_, high, low, ..]) => {
             out.put_slice(body);
-            return Ok(u16::from_be_bytes([*high, *low]));
+            Ok(u16::from_be_bytes([*high, *low]))
         }
-        (Form::Compressed, _) => return Err(RecordError),
-        (Form::Encoded, body) => put_sized(out, |out| out.put_slice(body)),
-        (Form::Amqp, _) => message::encode(out, &stored).map_err(|_| RecordError)?,
+        (Format::CompressedSubEntry, _) => Err(RecordError),
+        (Format::Amqp091 | Format::Amqp10, _) => put_sized(out, |out| stored.put_amqp10(out)).map(|()| 1),
     }
-    Ok(1)
 }

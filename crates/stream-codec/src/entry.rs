@@ -5,7 +5,7 @@ use bytes::{Buf, Bytes};
 use crate::wire::{self, FrameError, Parsed};
 
 /// The size of a sub-entry's head: type, count, and its sizes without and with compression. Unit: bytes.
-pub(crate) const BATCH_HEAD_BYTES: usize = 11;
+const BATCH_HEAD_BYTES: usize = 11;
 
 /// Something that a publisher has numbered, and that is confirmed as one.
 #[derive(Clone, Debug, PartialEq, Eq)]

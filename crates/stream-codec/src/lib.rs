@@ -1,5 +1,5 @@
 //! RabbitMQ's stream protocol as bytes: the [`Request`]s of clients, the [frames](Output) of the server, and the
-//! [records](record) in which a stream keeps the messages of both protocols (ADR 0051).
+//! [records](record) in which a stream keeps the messages of both protocols (ADR 0055).
 //!
 //! Architecture invariant: no IO, clock or randomness. No input makes it panic, or reserve memory for something that is
 //! only announced.
@@ -7,13 +7,11 @@
 mod chunk;
 mod code;
 mod entry;
-mod message;
 mod output;
 pub mod record;
 mod request;
 #[cfg(test)]
 mod tests;
-mod value;
 mod wire;
 
 pub use chunk::ChunkHead;

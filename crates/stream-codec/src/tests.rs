@@ -2,10 +2,11 @@
 
 use amqp_codec::BasicProperties;
 use bytes::{Bytes, BytesMut};
+use message::Layout;
 use proptest::{collection::vec, prelude::*, sample::select, test_runner::RngSeed};
-use types::{BlobBuilder, FieldTable, FieldValue, MessageRecord, ShortStr, Timestamp};
+use types::{BlobBuilder, MessageRecord, ShortStr, Timestamp};
 
-use crate::{ChunkHead, Entry, FrameError, Output, Published, Request, message, record, wire::size};
+use crate::{ChunkHead, Entry, FrameError, Output, Published, Request, record, wire::size};
 
 /// A message of AMQP 1.0 with the user id `ann` and the body `hi`.
 const MESSAGE: &[u8] = b"\0\x53\x73\xc0\x07\x02\x40\xa0\x03ann\0\x53\x75\xa0\x02hi";
@@ -15,6 +16,10 @@ const BATCH: &[u8] = b"\x90\0\x03\0\0\0\x20\0\0\0\x02gz";
 fn stored(entry: Entry) -> Vec<Bytes> {
     let mut blob = BlobBuilder::default();
     record::store(&Published { id: 1, filter: None, entry }, &mut blob, &mut Vec::new(), |push| push(b""));
+    records_of(blob)
+}
+
+fn records_of(mut blob: BlobBuilder) -> Vec<Bytes> {
     let blob = blob.finish();
     (0..blob.slot_count()).map(|slot| blob.record(slot).unwrap()).collect()
 }
@@ -39,6 +44,22 @@ fn records_have_the_bytes_that_are_stored() {
 }
 
 #[test]
+fn both_layouts_are_delivered_alike() {
+    let entries = [Entry::Single(MESSAGE.into()), Entry::Compressed(BATCH.into(), 3), Entry::Single("plain".into())];
+    let [old, new] = [Layout::ReservedExchange, Layout::FormatByte].map(|layout| {
+        let (mut blob, mut sizes) = (BlobBuilder::default(), Vec::new());
+        for entry in entries.clone() {
+            let published = Published { id: 1, filter: Some("f".into()), entry };
+            record::store_as(layout, &published, &mut blob, &mut sizes, |push| push(b"stamp"));
+        }
+        assert_eq!(sizes, [size(MESSAGE.len()), 0, 0, size(BATCH.len()), 5]);
+        deliver(0, &records_of(blob), 4096)
+    });
+    assert_eq!(old, new);
+    assert!(new.0 == (5, 5) && new.1.ends_with(b"\0\0\0\x05plain"));
+}
+
+#[test]
 fn a_compressed_sub_entry_comes_whole_from_each_of_its_offsets() {
     let records = stored(Entry::Compressed(BATCH.into(), 3));
     for (offset, from) in (10..).zip(0..3) {
@@ -58,51 +79,6 @@ fn a_chunk_fits_its_frame_unless_one_message_is_larger() {
 fn a_user_id_is_only_passed_on_for_that_user() {
     assert_eq!(as_amqp(MESSAGE.into(), b"ann").0.user_id.unwrap(), "ann");
     assert_eq!(as_amqp(MESSAGE.into(), b"bob"), (BasicProperties::default(), "hi".into()));
-}
-
-#[test]
-fn bytes_that_are_no_message_become_a_body() {
-    let deep = [&b"\0\x53\x74\xd0\0\0\xff\x04\0\0\0\x01"[..], &[0; 0xff00]].concat();
-    let zeros = b"\0\x53\x74\xd1\0\0\x40\x10\0\0\0\x02\xa1\x01k\xd0\0\0\x40\x04\0\0\x40\0";
-    let growing = [&zeros[..], &[0x43; 0x4000]].concat();
-    assert!(message::decode(growing.clone().into()).is_ok());
-    for bytes in [&growing[..], b"plain", &MESSAGE[..MESSAGE.len() - 1], &deep].map(Bytes::copy_from_slice) {
-        assert_eq!(as_amqp(bytes.clone(), b""), (BasicProperties::default(), bytes));
-    }
-}
-
-#[test]
-fn properties_survive_both_conversions() {
-    let text = |text| Some(ShortStr::from_static(text));
-    let headers = [
-        ("x-list", FieldValue::Array(vec![FieldValue::Bool(true), FieldValue::Void, FieldValue::F64(0.5)])),
-        ("x-exchange", FieldValue::LongStr("".into())),
-        ("x-routing-key", FieldValue::LongStr("".into())),
-        ("count", FieldValue::I64(-2)),
-    ];
-    let properties = BasicProperties {
-        headers: Some(FieldTable(headers.map(|(name, value)| (ShortStr::from_static(name), value)).into())),
-        content_type: text("a"),
-        content_encoding: text("b"),
-        delivery_mode: Some(2),
-        priority: Some(3),
-        correlation_id: text("c"),
-        reply_to: text("d"),
-        expiration: text("60000"),
-        message_id: text("e"),
-        timestamp: Some(1_700_000_000),
-        type_: text("f"),
-        user_id: text("g"),
-        app_id: text("h"),
-        cluster_id: None,
-    };
-    let (mut out, body, [exchange, routing_key]) = (BytesMut::new(), Bytes::from(vec![7; 256]), Default::default());
-    message::encode(
-        &mut out,
-        &MessageRecord { exchange, routing_key, properties: properties.to_bytes(), body: body.clone() },
-    )
-    .unwrap();
-    assert_eq!(message::decode(out.freeze().slice(4..)), Ok((properties, body)));
 }
 
 #[test]

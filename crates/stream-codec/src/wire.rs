@@ -61,12 +61,13 @@ pub(crate) fn put_array<T>(out: &mut BytesMut, items: &[T], put: impl Fn(&mut By
 }
 
 /// Writes something behind its size.
-pub(crate) fn put_sized(out: &mut BytesMut, put: impl FnOnce(&mut BytesMut)) {
+pub(crate) fn put_sized<T>(out: &mut BytesMut, put: impl FnOnce(&mut BytesMut) -> T) -> T {
     let at = out.len();
     out.put_u32(0);
-    put(out);
+    let result = put(out);
     let len = size(out.len() - at - 4);
     out[at..at + 4].copy_from_slice(&len.to_be_bytes());
+    result
 }
 
 pub(crate) fn size(len: usize) -> u32 {

@@ -12,7 +12,7 @@ pub mod text;
 
 pub use field_table::{FieldTable, FieldValue};
 pub use ids::{ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SeqRange, SessionId, Timestamp};
-pub use message::{Blob, BlobBuilder, BlobError, MessageRecord, RecordError, RecordParts};
+pub use message::{Blob, BlobBuilder, BlobError, MessageRecord, RecordError, RecordMeta, RecordParts};
 pub use short_str::{ShortStr, ShortStrTooLong};
 
 /// Limits that more than one layer checks.

@@ -6,23 +6,30 @@
 //!
 //! ```text
 //! blob   = records | count x end u32 LE (from the start of the records) | count u32 LE
-//! record = exchange len u8 | exchange | key len u8 | key | properties len u32 LE | [stamp] | properties | body
+//! record = exchange len u8 | exchange | key len u8 | key | properties len u32 LE | [format] | [stamp] | properties | body
+//! format = has filter value: 1 bit | number: 7 bits | [len u16 LE | filter value]
 //! stamp  = len u8, or 255 and len u16 LE | bytes
 //! ```
 //! The highest bit of the properties' length marks a dead letter: the broker has made its `x-death` headers itself. In
 //! all other records such headers come from a client, and mean nothing. The next bit says that there is a stamp, which
-//! names the sender; records of format 1 have none (ADR 0048).
+//! names the sender; records of data format 1 have none (ADR 0048). The third says that the record names the format of
+//! its message; without it the message is one of AMQP 0-9-1 (ADR 0055).
 //!
 //! In a trimmed blob the records that no queue needs are empty, or missing at its end. The others keep their slots.
 
+mod meta;
+
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
+pub use self::meta::RecordMeta;
 use crate::ShortStr;
 
 /// The bit that marks a dead letter in the properties' length. The length itself stays far below.
 const DEAD_LETTER: u32 = 1 << 31;
 /// The bit that says that a stamp follows.
 const STAMPED: u32 = 1 << 30;
+/// The bit that says that a format follows.
+const HAS_FORMAT: u32 = 1 << 29;
 
 /// One message as it is stored, decoded. All parts are slices of one buffer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +38,8 @@ pub struct MessageRecord {
     pub exchange: ShortStr,
     /// The message's routing key.
     pub routing_key: ShortStr,
-    /// The content header's property flags and property list, as received (AMQP 0-9-1 §4.2.6.1).
+    /// The content header's property flags and property list, as received (AMQP 0-9-1 §4.2.6.1). In a record that
+    /// names another [format](RecordMeta::format), that format says how properties and body are encoded.
     pub properties: Bytes,
     /// The message's body.
     pub body: Bytes,
@@ -72,7 +80,7 @@ impl MessageRecord {
     /// # Errors
     /// When the bytes are cut short.
     pub fn decode(record: Bytes) -> Result<Self, RecordError> {
-        Self::decode_with(record, Bytes::advance).map(|(message, ())| message)
+        Self::decode_with(record, Bytes::advance).map(|(message, _)| message)
     }
 
     /// Decodes a record, and returns its stamp too, which is empty if it has none.
@@ -80,14 +88,44 @@ impl MessageRecord {
     /// # Errors
     /// When the bytes are cut short.
     pub fn decode_stamped(record: Bytes) -> Result<(Self, Bytes), RecordError> {
+        Self::decode_with_meta(record).map(|(message, meta)| (message, meta.stamp))
+    }
+
+    /// Decodes a record, and returns everything that it has beside the message too.
+    ///
+    /// # Errors
+    /// When the bytes are cut short.
+    pub fn decode_with_meta(record: Bytes) -> Result<(Self, RecordMeta<Bytes>), RecordError> {
         Self::decode_with(record, Bytes::split_to)
     }
 
-    fn decode_with<S>(mut record: Bytes, take: impl Fn(&mut Bytes, usize) -> S) -> Result<(Self, S), RecordError> {
+    /// Returns the number of a record's [format](RecordMeta::format), without decoding the record.
+    ///
+    /// # Errors
+    /// When the bytes end before the format.
+    #[inline]
+    pub fn format_of(mut record: &[u8]) -> Result<u8, RecordError> {
+        for _name in 0..2 {
+            let (len, rest) = record.split_first().ok_or(RecordError)?;
+            record = rest.get(usize::from(*len)..).ok_or(RecordError)?;
+        }
+        let (marked, rest) = record.split_first_chunk().ok_or(RecordError)?;
+        if u32::from_le_bytes(*marked) & HAS_FORMAT == 0 {
+            return Ok(0);
+        }
+        rest.first().map(|format| format & !meta::HAS_FILTER).ok_or(RecordError)
+    }
+
+    fn decode_with<B>(
+        mut record: Bytes,
+        take: impl Fn(&mut Bytes, usize) -> B,
+    ) -> Result<(Self, RecordMeta<B>), RecordError> {
         let exchange = take_short(&mut record)?;
         let routing_key = take_short(&mut record)?;
         let marked = record.try_get_u32_le().map_err(|_| RecordError)?;
-        let properties_len = offset(marked & !(DEAD_LETTER | STAMPED));
+        let properties_len = offset(marked & !(DEAD_LETTER | STAMPED | HAS_FORMAT));
+        let (format, filter) =
+            if marked & HAS_FORMAT == 0 { (0, None) } else { meta::take_format(&mut record, &take)? };
         let stamp_len = match if marked & STAMPED == 0 { Ok(0) } else { record.try_get_u8() } {
             Ok(u8::MAX) => record.try_get_u16_le(),
             short => short.map(u16::from),
@@ -98,7 +136,8 @@ impl MessageRecord {
         }
         let stamp = take(&mut record, stamp_len);
         let properties = record.split_to(properties_len);
-        Ok((MessageRecord { exchange, routing_key, properties, body: record }, stamp))
+        let meta = RecordMeta { format, is_dead_letter: marked & DEAD_LETTER != 0, filter, stamp };
+        Ok((MessageRecord { exchange, routing_key, properties, body: record }, meta))
     }
 
     /// Whether the record is that of a dead letter, so that the broker has made its `x-death` headers. Returns false
@@ -150,16 +189,30 @@ impl BlobBuilder {
     /// # Panics
     /// As [`BlobBuilder::push`], and for a stamp of 64 KiB.
     pub fn push_stamped(&mut self, parts: &RecordParts<'_>, stamp: &[u8], is_dead_letter: bool) -> u32 {
-        let mark = if is_dead_letter { DEAD_LETTER } else { 0 } | if stamp.is_empty() { 0 } else { STAMPED };
+        self.push_with_meta(parts, &RecordMeta { format: 0, is_dead_letter, filter: None, stamp })
+    }
+
+    /// Adds a record with everything that it has beside the message, and returns its slot.
+    ///
+    /// # Panics
+    /// As [`BlobBuilder::push`], for a stamp or a filter value of 64 KiB, and for a format above 127.
+    pub fn push_with_meta(&mut self, parts: &RecordParts<'_>, meta: &RecordMeta<&[u8]>) -> u32 {
+        let RecordMeta { format, is_dead_letter, filter, stamp } = *meta;
+        let has_format = format != 0 || filter.is_some();
+        let bit = |is_set: bool, bit: u32| if is_set { bit } else { 0 };
+        let mark = bit(is_dead_letter, DEAD_LETTER) | bit(!stamp.is_empty(), STAMPED) | bit(has_format, HAS_FORMAT);
         let body_len: usize = parts.body.iter().map(Bytes::len).sum();
-        self.records.reserve(
-            9 + stamp.len() + parts.exchange.len() + parts.routing_key.len() + parts.properties.len() + body_len,
-        );
+        let meta_len = 12 + stamp.len() + filter.map_or(0, <[u8]>::len);
+        self.records
+            .reserve(meta_len + parts.exchange.len() + parts.routing_key.len() + parts.properties.len() + body_len);
         self.put_short(parts.exchange);
         self.put_short(parts.routing_key);
-        let properties_len = u32::try_from(parts.properties.len()).ok().filter(|len| *len < STAMPED);
-        let properties_len = properties_len.expect("a content header stays below 1 GiB");
+        let properties_len = u32::try_from(parts.properties.len()).ok().filter(|len| *len < HAS_FORMAT);
+        let properties_len = properties_len.expect("a content header stays below 512 MiB");
         self.records.put_u32_le(properties_len | mark);
+        if has_format {
+            meta::put_format(&mut self.records, format, filter);
+        }
         match u8::try_from(stamp.len()) {
             Ok(0) => {}
             Ok(len) if len < u8::MAX => self.records.put_u8(len),

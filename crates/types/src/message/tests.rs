@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use proptest::{collection::vec, prelude::*};
 
-use super::{Blob, BlobBuilder, BlobError, MessageRecord, RecordParts};
+use super::{Blob, BlobBuilder, BlobError, MessageRecord, RecordMeta, RecordParts};
 
 /// Exchange, routing key, properties, body in pieces.
 type Parts = (Vec<u8>, Vec<u8>, Vec<u8>, Vec<Vec<u8>>);
@@ -23,6 +23,28 @@ fn messages() -> impl Strategy<Value = Vec<Parts>> {
 }
 
 proptest! {
+    #[test]
+    fn a_record_keeps_its_format_filter_value_and_stamp(
+        format in 0..128_u8,
+        is_dead_letter in any::<bool>(),
+        filter in proptest::option::of(vec(any::<u8>(), 0..300)),
+        stamp in vec(any::<u8>(), 0..300),
+    ) {
+        let mut builder = BlobBuilder::default();
+        let parts = RecordParts { exchange: b"x", routing_key: b"k", properties: b"p", body: &[] };
+        builder.push_with_meta(&parts, &RecordMeta { format, is_dead_letter, filter: filter.as_deref(), stamp: &stamp[..] });
+        let record = builder.finish().record(0).unwrap();
+        let (message, meta) = MessageRecord::decode_with_meta(record.clone()).unwrap();
+        let expected = RecordMeta { format, is_dead_letter, filter: filter.map(Bytes::from), stamp: Bytes::from(stamp) };
+        prop_assert_eq!(meta, expected);
+        prop_assert_eq!(&message.properties[..], &b"p"[..]);
+        prop_assert_eq!(MessageRecord::format_of(&record), Ok(format));
+        prop_assert_eq!(MessageRecord::decode(record.clone()), Ok(message));
+        for len in 0..record.len() {
+            prop_assert!(MessageRecord::decode(record.slice(..len)).is_err());
+        }
+    }
+
     #[test]
     fn a_trimmed_blob_has_the_kept_records_in_their_slots_and_no_others(messages in messages(), kept in any::<u8>()) {
         let (blob, is_kept) = (build(&messages), |slot: u32| u32::from(kept) >> slot & 1 == 1);

@@ -1,0 +1,31 @@
+//! Messages in all the formats that the broker stores (ADR 0055).
+//!
+//! A message is stored once, in the [`Format`] that it came in. The broker reads its properties through a [`View`], and
+//! changes them with [`Edits`] and [`Stored::dead_letter`], which keep the format. A [`Stored`] message is converted when
+//! it is delivered by a protocol of another format; `docs/reference/message-conversion.md` has the mapping.
+//!
+//! Architecture invariant: no IO, clock or randomness. No input makes it panic, recurse without bound, or allocate more
+//! than in proportion to that input. Only a damaged record cannot be converted.
+
+pub mod amqp10;
+mod convert;
+mod death;
+mod edit;
+mod encoded;
+mod expiration;
+mod format;
+mod legacy;
+mod options;
+mod stored;
+mod stream_records;
+mod view;
+
+pub use amqp_codec::{BasicProperties, properties::PERSISTENT};
+pub use death::{DeadLetter, Death};
+pub use edit::{Edits, set_stream_offset};
+pub use expiration::InvalidExpiration;
+pub use format::Format;
+pub use options::{InvalidOptions, Options};
+pub use stored::{FILTER_HEADER, Stored};
+pub use stream_records::{Layout, StreamRecords};
+pub use view::View;

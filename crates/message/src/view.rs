@@ -1,0 +1,181 @@
+//! Reads the properties of a message of any format, when they are asked for. A property that cannot be read is missing.
+//!
+//! Properties have the names and types of AMQP 0-9-1, in which bindings and policies are written. A message of AMQP 1.0 has
+//! those that its conversion would have.
+
+use std::borrow::Cow;
+
+use amqp_codec::{BasicProperties, properties::PropertiesView};
+use bytes::Bytes;
+use routing::Properties;
+use types::{FieldTable, FieldValue, RecordError, ShortStr};
+
+use crate::{
+    FILTER_HEADER, Format, InvalidOptions, Options, convert,
+    encoded::Encoded,
+    options::{self, DELAY_HEADER},
+};
+
+/// The properties of a message. Making a view reads nothing.
+#[derive(Clone, Copy, Debug)]
+pub struct View<'a> {
+    pub(crate) format: Format,
+    pub(crate) properties: &'a Bytes,
+    body: &'a [Bytes],
+}
+
+impl<'a> View<'a> {
+    /// Returns the view of a message whose body is given in any number of pieces. A message of AMQP 1.0 is only read
+    /// without a copy if its body is one piece.
+    #[inline]
+    pub fn new(format: Format, properties: &'a Bytes, body: &'a [Bytes]) -> Self {
+        View { format, properties, body }
+    }
+
+    /// Returns the view of properties of AMQP 0-9-1 without a body.
+    #[inline]
+    pub fn amqp091(properties: &'a Bytes) -> Self {
+        View::new(Format::Amqp091, properties, &[])
+    }
+
+    /// Returns `false` if the message certainly has no [options](Self::options). In AMQP 0-9-1 the property flags say so.
+    #[inline]
+    pub fn may_have_options(self) -> bool {
+        match self.format {
+            Format::Amqp091 => options::are_any_in_amqp091(self.properties),
+            Format::Amqp10 => self.with_amqp10(options::are_any_in_amqp10),
+            Format::CompressedSubEntry | Format::Placeholder => false,
+        }
+    }
+
+    /// Returns what the message asks of the broker.
+    ///
+    /// # Errors
+    /// When its expiration or its further routing keys are invalid.
+    pub fn options(self) -> Result<Options, InvalidOptions> {
+        match self.format {
+            Format::Amqp091 => Options::of_amqp091(self.properties),
+            Format::Amqp10 => Ok(self.with_amqp10(Options::of_amqp10).unwrap_or_default()),
+            Format::CompressedSubEntry | Format::Placeholder => Ok(Options::default()),
+        }
+    }
+
+    /// Returns the routing keys in `CC`, which consumers see.
+    pub fn cc_keys(self) -> Vec<ShortStr> {
+        options::routing_keys(self.header(b"CC").as_ref())
+    }
+
+    /// Returns the properties that the message has, with the names and types of RabbitMQ's firehose.
+    pub fn to_table(self) -> FieldTable {
+        let p = match self.format {
+            Format::Amqp091 => BasicProperties::decode(self.properties.clone()).ok(),
+            _ => self.converted(),
+        }
+        .unwrap_or_default();
+        let text = |text: Option<ShortStr>| text.map(|text| FieldValue::LongStr(text.bytes()));
+        let octet = |octet: Option<u8>| octet.map(|octet| FieldValue::I32(octet.into()));
+        let seconds = p.timestamp.map(|seconds| i64::try_from(seconds).unwrap_or(i64::MAX));
+        let fields = [
+            ("content_type", text(p.content_type)),
+            ("content_encoding", text(p.content_encoding)),
+            ("headers", p.headers.map(FieldValue::Table)),
+            ("delivery_mode", octet(p.delivery_mode)),
+            ("priority", octet(p.priority)),
+            ("correlation_id", text(p.correlation_id)),
+            ("reply_to", text(p.reply_to)),
+            ("expiration", text(p.expiration)),
+            ("message_id", text(p.message_id)),
+            ("timestamp", seconds.map(options::narrowed)),
+            ("type", text(p.type_)),
+            ("user_id", text(p.user_id)),
+            ("app_id", text(p.app_id)),
+            ("cluster_id", text(p.cluster_id)),
+        ];
+        FieldTable(fields.into_iter().filter_map(|(name, value)| Some((ShortStr::from_static(name), value?))).collect())
+    }
+
+    /// Returns the application's data: the body that a consumer of AMQP 0-9-1 would get.
+    pub fn payload(self) -> Cow<'a, [Bytes]> {
+        match self.format {
+            Format::Amqp10 => Cow::Owned(vec![self.with_amqp10(convert::payload)]),
+            Format::Amqp091 | Format::CompressedSubEntry | Format::Placeholder => Cow::Borrowed(self.body),
+        }
+    }
+
+    /// Returns how long exchanges that delay are to keep the message. Unit: milliseconds.
+    pub(crate) fn delay_ms(self) -> Option<u32> {
+        match self.format {
+            Format::Amqp091 => options::delay_ms(&self.header(DELAY_HEADER.as_bytes())?),
+            _ => self.options().ok()?.delay_ms,
+        }
+    }
+
+    /// Returns the filter value of a message of AMQP 0-9-1. Other formats have theirs beside the message.
+    pub(crate) fn filter_header(self) -> Result<Option<Bytes>, RecordError> {
+        if self.format != Format::Amqp091 {
+            return Ok(None);
+        }
+        match PropertiesView::new(self.properties).and_then(|view| view.header(FILTER_HEADER.as_bytes())) {
+            Ok(Some(FieldValue::LongStr(value))) => Ok(Some(value)),
+            Ok(_) => Ok(None),
+            Err(_) => Err(RecordError),
+        }
+    }
+
+    pub(crate) fn with_amqp10<T>(self, read: impl FnOnce(Encoded<'_>) -> T) -> T {
+        match self.body {
+            [rest] => read(Encoded { head: self.properties, rest }),
+            pieces => read(Encoded { head: self.properties, rest: &Bytes::from(pieces.concat()) }),
+        }
+    }
+
+    /// Returns the properties of a message of AMQP 1.0.
+    fn converted(self) -> Option<BasicProperties> {
+        (self.format == Format::Amqp10).then(|| self.with_amqp10(convert::properties)).flatten()
+    }
+
+    /// Reads a property from the bytes of AMQP 0-9-1, or else from the converted properties.
+    fn property<T>(
+        self,
+        encoded: impl FnOnce(&PropertiesView<'a>) -> Option<T>,
+        converted: impl FnOnce(BasicProperties) -> Option<T>,
+    ) -> Option<T> {
+        match self.format {
+            Format::Amqp091 => encoded(&PropertiesView::new(self.properties).ok()?),
+            _ => converted(self.converted()?),
+        }
+    }
+}
+
+impl Properties for View<'_> {
+    fn headers(&self) -> Option<FieldTable> {
+        self.property(|view| view.headers().ok()?, |properties| properties.headers)
+    }
+
+    fn header(&self, name: &[u8]) -> Option<FieldValue> {
+        let find = |properties: BasicProperties| {
+            properties.headers?.0.into_iter().find(|(other, _)| other.as_bytes() == name).map(|(_, value)| value)
+        };
+        self.property(|view| view.header(name).ok()?, find)
+    }
+
+    fn message_id(&self) -> Option<ShortStr> {
+        self.property(PropertiesView::message_id, |properties| properties.message_id)
+    }
+
+    fn correlation_id(&self) -> Option<ShortStr> {
+        self.property(PropertiesView::correlation_id, |properties| properties.correlation_id)
+    }
+
+    fn timestamp(&self) -> Option<u64> {
+        self.property(PropertiesView::timestamp, |properties| properties.timestamp)
+    }
+
+    fn asks_for_delay(&self) -> bool {
+        self.delay_ms().is_some()
+    }
+
+    fn may_be_kept(&self) -> bool {
+        self.header(b"x-recent-history-no-store") != Some(FieldValue::Bool(true))
+    }
+}
