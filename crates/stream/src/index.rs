@@ -1,0 +1,163 @@
+//! The index of a stream: which log entry holds the message of each offset, and what retention drops.
+//!
+//! Data formats 2 and 3 share it, so a change of its behaviour needs a feature level (ADR 0012).
+
+mod read;
+
+use std::{collections::VecDeque, sync::Arc};
+
+use types::Timestamp;
+
+pub use self::read::{StreamPart, StreamStart, StreamState};
+
+/// Runs in a block. A checkpoint shares the blocks, so a change beside it copies 12 KiB.
+const BLOCK_RUNS: usize = 256;
+/// The weight of a message beside its body, so that empty ones fill a stream, too. Unit: bytes.
+const MESSAGE_BYTES: u64 = 32;
+/// Old messages are dropped at multiples of this, so that they cost the log one tick at most in that time. Unit: milliseconds.
+const AGE_STEP_MS: u64 = 1000;
+
+/// The limits by which a stream drops its oldest messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Retention {
+    /// The age at which a message is dropped. Unit: milliseconds.
+    pub age_ms: Option<u64>,
+    /// The size beyond which whole segments are dropped, but never the last. Unit: bytes.
+    pub bytes: Option<u64>,
+    /// The size at which a new segment begins. Unit: bytes.
+    pub segment_bytes: u64,
+}
+
+/// Messages with consecutive offsets in consecutive slots of one entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Run {
+    /// The offset of the first message.
+    pub offset: u64,
+    /// The index of the log entry.
+    pub index: u64,
+    /// The slot of the first message in the entry's blob.
+    pub first_slot: u32,
+    /// The number of messages; not zero.
+    pub count: u32,
+    /// The sum of the bodies. Unit: bytes.
+    pub bytes: u64,
+    /// The time at which the messages were appended.
+    pub time: Timestamp,
+    /// The segment before this run was full.
+    pub begins_segment: bool,
+}
+
+impl Run {
+    /// Returns the offset after the last message.
+    pub fn end(&self) -> u64 {
+        self.offset + u64::from(self.count)
+    }
+
+    fn weight(&self) -> u64 {
+        self.bytes + MESSAGE_BYTES * u64::from(self.count)
+    }
+}
+
+/// The messages that a stream keeps. Offsets, indexes and times ascend; no block is empty.
+#[derive(Clone, Debug, Default)]
+pub struct Index {
+    blocks: VecDeque<Arc<VecDeque<Run>>>,
+    messages: u64,
+    /// The sum of the bodies. Unit: bytes.
+    bytes: u64,
+    /// The weight of what is left of the last segment. Unit: bytes.
+    open_weight: u64,
+    /// The number of runs that begin a segment.
+    boundaries: u64,
+}
+
+impl Index {
+    /// Returns the number of messages.
+    pub fn messages(&self) -> u64 {
+        self.messages
+    }
+
+    /// Returns the sum of the bodies. Unit: bytes.
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    /// Estimates the allocated memory, with that of the value itself, in constant time. Unit: bytes.
+    pub fn allocated(&self) -> usize {
+        let last = self.blocks.back().map_or(0, |block| block.capacity());
+        size_of::<Self>() + (self.blocks.len().saturating_sub(1) * BLOCK_RUNS + last) * size_of::<Run>()
+    }
+
+    /// Returns whether the next run begins a segment.
+    pub fn is_segment_full(&self, retention: &Retention) -> bool {
+        self.open_weight >= retention.segment_bytes
+    }
+
+    /// Adds a run, which must begin where the last one ends.
+    pub fn push(&mut self, run: Run) {
+        self.messages += u64::from(run.count);
+        self.bytes += run.bytes;
+        self.boundaries += u64::from(run.begins_segment);
+        self.open_weight = run.weight() + if run.begins_segment { 0 } else { self.open_weight };
+        match self.blocks.back_mut().filter(|block| block.len() < BLOCK_RUNS) {
+            Some(block) => Arc::make_mut(block).push_back(run),
+            None => self.blocks.push_back(Arc::new([run].into())),
+        }
+    }
+
+    /// Drops the oldest segments while the stream is too large.
+    pub fn trim(&mut self, retention: &Retention, mut dropped: impl FnMut(Run)) {
+        while retention.bytes.is_some_and(|most| self.weight() > most.max(self.open_weight)) {
+            self.pop().into_iter().for_each(&mut dropped);
+            while self.runs().next().is_some_and(|run| !run.begins_segment) {
+                self.pop().into_iter().for_each(&mut dropped);
+            }
+        }
+    }
+
+    /// Drops the runs that are too old, each for one unit of the budget.
+    pub fn expire(&mut self, retention: &Retention, now: Timestamp, budget: &mut u64, mut expired: impl FnMut(Run)) {
+        while *budget > 0
+            && self.next_expiry(retention).is_some_and(|due| due <= now)
+            && let Some(run) = self.pop()
+        {
+            *budget -= 1;
+            expired(run);
+        }
+    }
+
+    /// Returns the time at which the oldest run is too old; `None` for never.
+    pub fn next_expiry(&self, retention: &Retention) -> Option<Timestamp> {
+        let age_ms = retention.age_ms?;
+        self.runs().next()?.time.plus_ms(age_ms).0.checked_next_multiple_of(AGE_STEP_MS).map(Timestamp)
+    }
+
+    /// Returns all runs, the oldest first.
+    pub fn runs(&self) -> impl DoubleEndedIterator<Item = &Run> {
+        self.blocks.iter().flat_map(|block| block.iter())
+    }
+
+    /// Removes the oldest run.
+    fn pop(&mut self) -> Option<Run> {
+        let block = Arc::make_mut(self.blocks.front_mut()?);
+        let run = block.pop_front()?;
+        if block.is_empty() {
+            self.blocks.pop_front();
+        }
+        self.messages -= u64::from(run.count);
+        self.bytes -= run.bytes;
+        self.boundaries -= u64::from(run.begins_segment);
+        self.open_weight = self.open_weight.min(self.weight());
+        Some(run)
+    }
+
+    /// Returns the runs after all that `is_before` holds for, by binary search.
+    fn runs_after(&self, is_before: impl Fn(&Run) -> bool) -> impl Iterator<Item = &Run> {
+        let first = self.blocks.partition_point(|block| block.back().is_some_and(&is_before));
+        self.blocks.range(first..).flat_map(move |block| block.range(block.partition_point(&is_before)..))
+    }
+
+    fn weight(&self) -> u64 {
+        self.bytes + MESSAGE_BYTES * self.messages
+    }
+}

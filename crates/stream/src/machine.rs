@@ -1,0 +1,197 @@
+//! The streams of one group, and the dispatch of commands to them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Bound,
+    sync::Arc,
+};
+
+use types::{ConsumerKey, QueueId, SessionId, Timestamp};
+
+use crate::{
+    Append, Batch, Command, Context, EntryKind, InvariantBroken, References, Refusal, Reply, Stream, state::hold,
+};
+
+/// The state of all streams of one group.
+///
+/// It is cheap to clone (about a pointer for each stream), so a checkpoint is taken of a clone while the original goes on.
+#[derive(Clone, Debug, Default)]
+pub struct Machine {
+    pub(crate) streams: BTreeMap<QueueId, Arc<Stream>>,
+    /// The streams whose messages expire, by the time at which the oldest do.
+    deadlines: BTreeSet<(Timestamp, QueueId)>,
+}
+
+impl Machine {
+    /// Applies one command. Like every change of a stream, it first drops the messages that are too old.
+    pub fn apply(&mut self, command: &Command, cx: &mut Context<'_>) -> Reply {
+        if let Command::Create { stream, retention } = command
+            && !self.streams.contains_key(stream)
+        {
+            self.insert(*stream, Stream::new(*stream, *retention));
+        }
+        reply(self.change(command.stream(), cx, |stream, cx| apply(stream, command, cx)))
+    }
+
+    /// Appends messages that have no publishing ids. Returns whether the stream exists.
+    pub fn append(&mut self, id: QueueId, batch: Batch, cx: &mut Context<'_>) -> bool {
+        self.change(id, cx, |stream, cx| stream.append(batch, cx)).is_some()
+    }
+
+    /// Removes a consumer, if it is there. A role that it held goes to the next member of its group.
+    pub fn unsubscribe(&mut self, id: QueueId, consumer: ConsumerKey, cx: &mut Context<'_>) {
+        self.change(id, cx, |stream, _| stream.consumers.remove(consumer));
+    }
+
+    /// Removes all consumers of a session from a stream.
+    pub fn close_session(&mut self, id: QueueId, session: SessionId, cx: &mut Context<'_>) {
+        self.change(id, cx, |stream, _| {
+            let consumers: Vec<ConsumerKey> = stream.consumers.of_session(session).collect();
+            consumers.into_iter().for_each(|consumer| stream.consumers.remove(consumer));
+        });
+    }
+
+    /// Drops the messages of one stream that are too old, and returns the stream.
+    pub fn refresh(&mut self, id: QueueId, cx: &mut Context<'_>) -> Option<&Stream> {
+        self.change(id, cx, |_, _| ())?;
+        self.get(id)
+    }
+
+    /// Deletes a stream with its entries, and releases its messages. Returns it as it was.
+    pub fn delete(&mut self, id: QueueId, references: &mut dyn References) -> Option<Arc<Stream>> {
+        let stream = self.streams.remove(&id)?;
+        if let Some(deadline) = stream.deadline() {
+            self.deadlines.remove(&(deadline, id));
+        }
+        stream.index.runs().for_each(|run| references.release(run.index, run.count));
+        Some(stream)
+    }
+
+    /// Drops messages that are too old. Each stream and each run takes one unit of the budget; the rest stays due.
+    pub fn tick(&mut self, budget: &mut u64, cx: &mut Context<'_>) {
+        while *budget > 0
+            && let Some(&(deadline, id)) = self.deadlines.first()
+            && deadline <= cx.now
+        {
+            *budget -= 1;
+            self.change_within(budget, id, cx, |_, _| ());
+        }
+    }
+
+    /// Returns when the next [`Machine::tick`] is due; `None` when no message waits to expire.
+    pub fn next_deadline(&self) -> Option<Timestamp> {
+        self.deadlines.first().map(|(deadline, _)| *deadline)
+    }
+
+    /// Returns a stream.
+    pub fn get(&self, id: QueueId) -> Option<&Stream> {
+        self.streams.get(&id).map(Arc::as_ref)
+    }
+
+    /// Returns all streams, by ascending id.
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = (QueueId, &Stream)> {
+        self.streams.iter().map(|(id, stream)| (*id, stream.as_ref()))
+    }
+
+    /// Returns the ids of the streams after this one, ascending; of all streams for `None`.
+    pub fn ids_after(&self, id: Option<QueueId>) -> impl Iterator<Item = QueueId> {
+        self.streams.range((id.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded)).map(|(id, _)| *id)
+    }
+
+    /// Checks all invariants. It walks the whole state.
+    ///
+    /// # Errors
+    /// The first invariant that does not hold.
+    pub fn check(&self) -> Result<(), InvariantBroken> {
+        self.streams.values().try_for_each(|stream| stream.check())?;
+        let deadlines: BTreeSet<_> = self.iter().filter_map(|(id, stream)| Some((stream.deadline()?, id))).collect();
+        hold(deadlines == self.deadlines, "its deadline is not registered")
+    }
+
+    /// Adds a stream. There must be none with that id.
+    pub(crate) fn insert(&mut self, id: QueueId, stream: Stream) {
+        self.deadlines.extend(stream.deadline().map(|deadline| (deadline, id)));
+        self.streams.insert(id, Arc::new(stream));
+    }
+
+    /// Drops what is too old in a stream, and then changes it. `None` when it does not exist.
+    pub(crate) fn change<R>(
+        &mut self,
+        id: QueueId,
+        cx: &mut Context<'_>,
+        change: impl FnOnce(&mut Stream, &mut Context<'_>) -> R,
+    ) -> Option<R> {
+        let mut budget = u64::MAX;
+        self.change_within(&mut budget, id, cx, change)
+    }
+
+    fn change_within<R>(
+        &mut self,
+        budget: &mut u64,
+        id: QueueId,
+        cx: &mut Context<'_>,
+        change: impl FnOnce(&mut Stream, &mut Context<'_>) -> R,
+    ) -> Option<R> {
+        let stream = Arc::make_mut(self.streams.get_mut(&id)?);
+        let before = stream.deadline();
+        if before.is_some_and(|deadline| deadline <= cx.now) {
+            stream.expire(budget, cx);
+        }
+        let result = change(stream, cx);
+        let after = stream.deadline();
+        if after != before {
+            if let Some(deadline) = before {
+                self.deadlines.remove(&(deadline, id));
+            }
+            self.deadlines.extend(after.map(|deadline| (deadline, id)));
+        }
+        Some(result)
+    }
+}
+
+/// Turns the result of [`Machine::change`] into a reply.
+pub(crate) fn reply(result: Option<Result<Reply, Refusal>>) -> Reply {
+    result.unwrap_or(Err(Refusal::NoSuchStream)).unwrap_or_else(Reply::Refused)
+}
+
+fn apply(stream: &mut Stream, command: &Command, cx: &mut Context<'_>) -> Result<Reply, Refusal> {
+    match command {
+        Command::Create { .. } => {}
+        Command::Configure { retention, .. } => {
+            stream.retention = *retention;
+            stream.trim(cx);
+        }
+        Command::Append(Append { publisher, messages, .. }) => {
+            let kind = EntryKind::PublishingId;
+            if !stream.entries.has_room_for(kind, publisher) {
+                return Err(Refusal::TooManyNames);
+            }
+            let last_id = stream.entries.get(kind, publisher);
+            if let Some(id) = stream.append_after(last_id, messages, cx)?.max(last_id) {
+                stream.entries_mut().set(kind, publisher, id);
+            }
+        }
+        Command::StoreOffset { name, offset, .. } => {
+            if !stream.entries.has_room_for(EntryKind::Offset, name) {
+                return Err(Refusal::TooManyNames);
+            }
+            stream.entries_mut().set(EntryKind::Offset, name, *offset);
+        }
+        Command::DeleteEntry { kind, key, .. } => {
+            if !stream.entries_mut().delete(*kind, key) {
+                return Err(Refusal::NoSuchEntry);
+            }
+        }
+        Command::Subscribe { number, exclusive, group, .. } => {
+            let consumer = cx.consumer(*number);
+            if stream.consumers.add(consumer, *exclusive)?
+                && let Some(membership) = group
+            {
+                stream.consumers.join(consumer, membership);
+            }
+            return Ok(Reply::Subscribed { next_offset: stream.next_offset });
+        }
+        Command::Release { number, epoch, .. } => stream.consumers.release(cx.consumer(*number), *epoch),
+    }
+    Ok(Reply::Done)
+}
