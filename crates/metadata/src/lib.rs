@@ -66,6 +66,6 @@ pub use policy::{AppliedPolicies, ApplyTo, Policy, policy_keys};
 pub use queue::{ConnectionId, Home, Queue, QueueType};
 pub use refusal::{BindingInvalid, ExchangeInvalid, Inequivalence, InvalidArg, LimitReached, Refusal, Resource, Shown};
 pub use reply::{Change, Reply};
-pub use stream::{ARGUMENTS as STREAM_ARGUMENTS, StreamSettings, interval_ms};
+pub use stream::{ARGUMENTS as STREAM_ARGUMENTS, FORMAT_LEVEL as STREAM_FORMAT_LEVEL, StreamSettings, interval_ms};
 pub use user::{HashAlgorithm, PasswordHash, Permissions, TopicPermissions, User};
 pub use vhost::Vhost;

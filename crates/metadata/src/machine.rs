@@ -176,11 +176,11 @@ impl Machine {
     ///
     /// Only declares, binds, unbinds and policies are looked at; `None` means that the command can be proposed. Call
     /// this before a policy is proposed: [`Machine::apply`] does not check whether the policy's pattern is a regular
-    /// expression.
+    /// expression. A stream is judged as if the cluster took streams, since its first one makes it do so.
     pub fn refusal_now(&self, command: &Command) -> Option<Refusal> {
         match command {
             Command::DeclareExchange(c) => commands::declare_exchange::check(self, c).err(),
-            Command::DeclareQueue(c) => commands::declare_queue::check(self, c).err(),
+            Command::DeclareQueue(c) => commands::declare_queue::check(self, c, true).err(),
             Command::Bind(c) => commands::bind::check(self, c).err(),
             Command::Unbind(c) => commands::unbind::check(self, c).err(),
             Command::PutPolicy(c) => commands::put_policy::check(self, c).err(),

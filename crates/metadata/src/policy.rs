@@ -56,7 +56,6 @@ pub enum ApplyTo {
 pub(crate) enum Subject {
     Exchange,
     Queue(QueueType),
-    Stream,
 }
 
 /// The policy and the operator policy that apply to an exchange or queue.
@@ -117,7 +116,7 @@ impl ApplyTo {
             ApplyTo::Queues => subject != Subject::Exchange,
             ApplyTo::ClassicQueues => subject == Subject::Queue(QueueType::Classic),
             ApplyTo::QuorumQueues => subject == Subject::Queue(QueueType::Quorum),
-            ApplyTo::Streams => subject == Subject::Stream,
+            ApplyTo::Streams => subject == Subject::Queue(QueueType::Stream),
         }
     }
 }

@@ -21,13 +21,15 @@ pub struct Home {
 }
 
 /// The type with which a queue was declared. It is kept and reported, and decides which properties a queue may have and
-/// some defaults; otherwise all queues work the same.
+/// some defaults; classic and quorum queues otherwise work the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum QueueType {
     /// `classic`
     Classic,
     /// `quorum`
     Quorum,
+    /// `stream`
+    Stream,
 }
 
 /// A queue, as it was declared, and where its messages are.
@@ -63,7 +65,7 @@ pub struct Queue {
 
 impl QueueType {
     /// Returns the type that has this name in `x-queue-type`. As in RabbitMQ, the names of its modules are accepted
-    /// too.
+    /// too. It knows only the types that can be a default, which [`QueueType::Stream`] cannot.
     pub fn parse(text: &[u8]) -> Option<Self> {
         match text {
             b"classic" | b"rabbit_classic_queue" => Some(QueueType::Classic),
@@ -77,6 +79,7 @@ impl QueueType {
         match self {
             QueueType::Classic => "classic",
             QueueType::Quorum => "quorum",
+            QueueType::Stream => "stream",
         }
     }
 }

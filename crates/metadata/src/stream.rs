@@ -1,8 +1,15 @@
-//! Streams (ADR 0050). A stream is kept as a queue of type `quorum` whose argument `x-queue-type` says `stream`.
+//! Streams (ADR 0050): their arguments and limits, and the data format that gives them a machine of their own.
+
+pub(crate) mod legacy;
 
 use types::{FieldTable, FieldValue};
 
-use crate::{DeclareQueue, InvalidArg, Machine, Queue, Refusal, Resource, policy::Subject};
+use crate::{
+    ClusterCommand, Command, DeclareQueue, InvalidArg, Machine, Queue, QueueType, Refusal, Resource, policy::Subject,
+};
+
+/// The feature level at which a cluster has data format 3, with the commands and the state of streams (ADR 0012).
+pub const FORMAT_LEVEL: u32 = 9;
 
 /// The arguments that only streams have. A redeclare must repeat them, beside those of queues.
 pub const ARGUMENTS: [&str; 3] = ["x-max-age", "x-stream-max-segment-size-bytes", "x-stream-filter-size-bytes"];
@@ -49,16 +56,28 @@ pub fn interval_ms(text: &str) -> Option<u64> {
 impl Queue {
     /// Returns whether it is a stream.
     pub fn is_stream(&self) -> bool {
-        is_asked(&self.arguments)
+        self.declared_type == QueueType::Stream
     }
 
     /// Returns `classic`, `quorum` or `stream`.
     pub fn type_name(&self) -> &'static str {
-        if self.is_stream() { "stream" } else { self.declared_type.as_str() }
+        self.declared_type.as_str()
     }
 
     pub(crate) fn subject(&self) -> Subject {
-        if self.is_stream() { Subject::Stream } else { Subject::Queue(self.declared_type) }
+        Subject::Queue(self.declared_type)
+    }
+}
+
+impl Command {
+    /// Returns the command that switches the cluster to data format 3. All members must understand that format.
+    pub fn adopt_stream_format() -> Self {
+        Command::Cluster(ClusterCommand::UseFeatureLevel { level: FORMAT_LEVEL })
+    }
+
+    /// Returns whether the command declares a stream.
+    pub fn declares_stream(&self) -> bool {
+        matches!(self, Command::DeclareQueue(declare) if is_asked(&declare.arguments))
     }
 }
 
@@ -78,9 +97,14 @@ impl Machine {
         })
     }
 
-    /// Returns whether the cluster is at format 2. Earlier in the log streams were refused, and are so when it is replayed.
-    pub(crate) fn takes_streams(&self) -> bool {
-        self.signing_keys().next().is_some()
+    /// Returns whether the cluster has adopted data format 3. That is never undone, and all members understand it.
+    pub fn has_stream_format(&self) -> bool {
+        self.feature_level() >= FORMAT_LEVEL
+    }
+
+    /// Returns whether a stream can be declared. Earlier in the log streams were refused, and are so when it is replayed.
+    pub fn takes_streams(&self) -> bool {
+        self.has_stream_format() || legacy::has_format_2(self)
     }
 }
 

@@ -1,4 +1,5 @@
 //! Turns on the recording of senders once all nodes can read them, and replaces the signing key when it is old (ADR 0048).
+//! It also switches the cluster to data format 3. `senders.record = false` holds both back, so that nodes can be downgraded.
 
 use std::{sync::Arc, time::Duration};
 
@@ -6,7 +7,7 @@ use broker::Broker;
 use replication::{Metadata, Replication};
 use storage::RocksStore;
 use telemetry::{Shutdown, task::TaskKind};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use types::GroupId;
 
 use crate::config::{Config, SendersSection};
@@ -57,6 +58,9 @@ impl Keeper {
         while is_wanted && broker.signing_keys().is_empty() && begin.elapsed() < patience() {
             sleep(AT_START).await;
         }
+        if is_wanted && is_new {
+            timeout(FOR_KEY.saturating_sub(begin.elapsed()), replication.adopt_stream_format()).await.ok();
+        }
     }
 
     async fn run(self, begin: Instant) {
@@ -75,8 +79,10 @@ impl Keeper {
                 let store = Arc::clone(&self.store);
                 is_marked = matches!(tokio::task::spawn_blocking(move || store.mark_stamped()).await, Ok(Ok(())));
             }
+            let is_format_settled = !self.settings.record || self.replication.adopt_stream_format().await;
             let pause = if begin.elapsed() < FOR_KEY { AT_START } else { UNTIL_FIRST };
-            sleep(if is_marked && !self.broker.signing_keys().is_empty() { LATER } else { pause }).await;
+            sleep(if is_marked && is_format_settled && !self.broker.signing_keys().is_empty() { LATER } else { pause })
+                .await;
         }
     }
 }

@@ -10,12 +10,12 @@ use types::{NodeId, QueueId, SeqRange, SessionId, Timestamp};
 
 use self::config::{config_from_wire, config_to_wire};
 pub use self::fan_out::has_fan_out;
-use crate::{DecodeError, generated::shard as wire};
+use crate::{DecodeError, generated::shard as wire, stream_command};
 
 /// A chunk does not note a cost below this: hundreds of such chunks fit into one log entry. Unit: bytes.
 const NOTED_COST_MIN: usize = 2048;
 
-/// Encodes a chunk so that every version can read it.
+/// Encodes a chunk so that every version that knows its commands can read it.
 pub fn encode(chunk: &Chunk) -> Bytes {
     encode_with(chunk, command_to_wire)
 }
@@ -118,6 +118,8 @@ fn command_to_wire(command: &Command) -> wire::Command {
         Command::SettleDead { queue, ranges } => W::SettleDead(held_to_wire(*queue, 0, ranges)),
         Command::RetryDead { queue, ranges } => W::RetryDead(held_to_wire(*queue, 0, ranges)),
         Command::Forget { queues } => W::Forget(wire::Queues { queues: queues.iter().map(|queue| queue.0).collect() }),
+        Command::AdoptStreamFormat => W::AdoptStreamFormat(wire::Nothing {}),
+        Command::Stream(command) => W::Stream(stream_command::to_wire(command)),
     };
     wire::Command { command: Some(command) }
 }
@@ -217,6 +219,8 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
             Command::RetryDead { queue, ranges }
         }
         W::Forget(c) => Command::Forget { queues: c.queues.into_iter().map(QueueId).collect() },
+        W::AdoptStreamFormat(_) => Command::AdoptStreamFormat,
+        W::Stream(c) => Command::Stream(stream_command::from_wire(c)?),
     })
 }
 

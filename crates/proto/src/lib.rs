@@ -1,8 +1,8 @@
 //! Encodes what nodes store and send each other, and decodes it: queue commands, metadata commands and metadata
 //! snapshots.
 //!
-//! The layouts are the protobuf files in `/proto`, from which [`generated`] is made. [`chunk`] and [`metadata`] convert
-//! between those messages and the types of the machines in the crates `queue` and `metadata`.
+//! The layouts are the protobuf files in `/proto`, from which [`generated`] is made. [`chunk`], [`metadata`] and
+//! [`stream_query`] convert between those messages and the types of the crates `queue`, `metadata` and `stream`.
 //!
 //! Architecture invariant: nothing but data. What is read from bytes is checked here, so that the machines only see
 //! commands that have a meaning.
@@ -10,6 +10,8 @@
 pub mod chunk;
 mod error;
 pub mod metadata;
+mod stream_command;
+pub mod stream_query;
 
 pub use error::DecodeError;
 

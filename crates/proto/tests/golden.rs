@@ -5,6 +5,8 @@
 
 #[path = "../../metadata/tests/behaviour/generate.rs"]
 mod generate;
+#[path = "golden/streams.rs"]
+mod streams;
 
 use std::{fs, path::PathBuf};
 

@@ -23,6 +23,7 @@ impl Machine {
     /// The first invariant that does not hold, in words.
     pub fn check(&self) -> Result<(), String> {
         self.check_queues()?;
+        self.streams.check().map_err(|broken| broken.to_string())?;
         self.check_deadlines()?;
         self.check_live()
     }
@@ -36,7 +37,16 @@ impl Machine {
                 sessions.insert(session, *id);
             }
         }
-        if let Some(id) = self.ended.iter().find(|id| self.queues.contains_key(id)) {
+        for (id, stream) in self.streams.iter() {
+            if self.queues.contains_key(&id) {
+                return Err(format!("queue {id} is also a stream"));
+            }
+            stream.consumers().for_each(|consumer| sessions.insert(consumer.session, id));
+        }
+        if self.has_stream_format && self.has_legacy_streams() {
+            return Err("streams of data format 2 are left after the switch".to_owned());
+        }
+        if let Some(id) = self.ended.iter().find(|id| self.queues.contains_key(id) || self.is_stream(**id)) {
             return Err(format!("queue {id} is over, but here"));
         }
         if sessions == self.sessions { Ok(()) } else { Err("sessions are not those of the consumers".to_owned()) }

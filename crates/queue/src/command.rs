@@ -32,7 +32,7 @@ pub struct Chunk {
     pub slots: u32,
 }
 
-/// One command to the queue machine.
+/// One command to the queue machine. A stream takes these too; those that move messages to consumers change nothing there.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
     /// Creates a queue; changes nothing when the queue exists. Reply: [`Reply::Done`](crate::Reply::Done), or a refusal
@@ -196,6 +196,12 @@ pub enum Command {
         /// The queues. Ids without a tombstone are passed over.
         queues: Vec<QueueId>,
     },
+    /// Switches the group to data format 3: its streams move to the stream machine. Changes nothing after the switch.
+    /// Proposed by the group's leader once the cluster has adopted that format. Reply: `Done`.
+    AdoptStreamFormat,
+    /// A command of the stream machine. It switches the group first, as `AdoptStreamFormat` does. Reply: that of the
+    /// stream machine, with `NoSuchQueue` for a stream that does not exist.
+    Stream(stream::Command),
 }
 
 /// A batch of published messages, and the queues that each of them goes to.

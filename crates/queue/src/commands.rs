@@ -24,10 +24,10 @@ mod touch;
 
 use types::{ConsumerKey, QueueId, SeqRange, SessionId};
 
-use crate::{Command, Machine, Outcome, Reply, queue::Verdict};
+use crate::{Command, Machine, Outcome, Reply, queue::Verdict, streams};
 
 /// The chunk that a command is in.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Scope {
     /// Index of the log entry that has the chunk.
     pub(crate) index: u64,
@@ -40,13 +40,18 @@ pub(crate) struct Scope {
 }
 
 impl Scope {
-    fn consumer(&self, number: u32) -> ConsumerKey {
+    pub(crate) fn consumer(&self, number: u32) -> ConsumerKey {
         ConsumerKey { session: self.session, number }
     }
 }
 
 /// Applies one command. A command that is refused changes nothing.
 pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out: &mut Outcome) -> Reply {
+    if machine.has_stream_format
+        && let Some(reply) = streams::apply_shared(machine, scope, command, out)
+    {
+        return reply;
+    }
     match command {
         Command::CreateQueue { queue, config } => create_queue::apply(machine, *queue, config, out),
         Command::DeleteQueue { queue, if_unused, if_empty } => {
@@ -75,6 +80,11 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         Command::Forget { queues } => forget::apply(machine, queues),
         Command::SettleDead { queue, ranges } => settle_dead::apply(machine, *queue, ranges, out),
         Command::RetryDead { queue, ranges } => retry_dead::apply(machine, *queue, ranges, out),
+        Command::AdoptStreamFormat => {
+            machine.adopt_stream_format(out);
+            Reply::Done
+        }
+        Command::Stream(command) => streams::apply(machine, scope, command, out),
     }
 }
 

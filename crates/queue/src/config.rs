@@ -7,7 +7,8 @@ pub struct QueueConfig {
     /// milliseconds.
     pub message_ttl_ms: Option<u64>,
     /// How long the queue lives without a consumer, a [`Get`](crate::Command::Get) or a
-    /// [`Touch`](crate::Command::Touch). Zero marks a [stream](QueueConfig::of_stream). Unit: milliseconds.
+    /// [`Touch`](crate::Command::Touch). Zero marks a [stream of data format 2](QueueConfig::of_stream). Unit:
+    /// milliseconds.
     pub expires_ms: Option<u64>,
     /// Most ready messages. Where `dead_letter` is at-least-once and `overflow` rejects, waiting dead letters count
     /// too.

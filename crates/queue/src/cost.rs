@@ -29,6 +29,7 @@ impl Command {
             | Command::Discard { ranges, .. }
             | Command::SettleDead { ranges, .. }
             | Command::RetryDead { ranges, .. } => ranges.len() * RANGE_COST,
+            Command::Stream(stream::Command::Append(append)) => append.messages.ids.len().saturating_mul(MESSAGE_COST),
             _ => 0,
         };
         variable.saturating_add(COMMAND_COST)

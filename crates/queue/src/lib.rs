@@ -7,6 +7,8 @@
 //! One Raft log entry holds a batch of [`Chunk`]s; a chunk is the [`Command`]s (enqueue, settle, attach a consumer) of
 //! one AMQP channel. [`Machine::apply_entry`] applies them and adds to an [`Outcome`] the replies, the deliveries and
 //! whatever else has to be done outside of the machine.
+//!
+//! The machine also hosts the group's streams, which are a [`stream::Machine`].
 
 mod backlog;
 mod check;
@@ -17,6 +19,7 @@ mod consumers;
 mod cost;
 mod held;
 mod lanes;
+mod legacy_stream;
 mod letters;
 mod live;
 mod machine;
@@ -33,13 +36,14 @@ mod snapshot;
 mod sources;
 mod stats;
 mod steps;
-mod stream;
+mod streams;
 
 pub use command::{
     Chunk, Command, ConsumerOptions, DeadLetterSource, Delay, Enqueue, EnqueueOptions, EnqueueRun, Producer,
 };
 pub use config::{DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, RetryKind};
 pub use lanes::PEEKED_MAX;
+pub use legacy_stream::{GroupMember, Mark, StreamFacts, StreamQuestion};
 pub use machine::{At, HeldPart, Machine};
 pub use outcome::{
     CancelReason, Cancelled, ChunkReply, ChunkResult, DeadLetter, DeadLetters, DeathReason, Delivered, Delivery,
@@ -48,4 +52,4 @@ pub use outcome::{
 pub use references::{Reference, ReferenceCounts};
 pub use snapshot::RestoreError;
 pub use stats::{ConsumerInfo, DeadLetterStats, NodePresence, QueueStats};
-pub use stream::{GroupMember, Mark, Retention, StreamFacts, StreamPart, StreamQuestion, StreamStart};
+pub use stream::{Retention, StreamPart, StreamStart};

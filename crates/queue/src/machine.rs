@@ -22,6 +22,7 @@ use crate::{
     queue::{Queue, Work},
     sessions::Sessions,
     sources::Sources,
+    streams,
 };
 use deadlines::Deadlines;
 pub use reissue::HeldPart;
@@ -42,7 +43,7 @@ pub struct At {
     pub proposed_at: Timestamp,
 }
 
-/// The state of all queues of one group.
+/// The state of all queues and streams of one group. Where it speaks of queues by their ids, streams are among them.
 ///
 /// It depends on the applied entries alone, never on the clock or on chance. It is cheap to clone (about a pointer for
 /// each queue), so a checkpoint is taken of a clone while the original goes on.
@@ -52,6 +53,9 @@ pub struct Machine {
     /// The least log index that the next entry may have.
     pub(crate) next_index: u64,
     pub(crate) queues: BTreeMap<QueueId, Arc<Queue>>,
+    /// Empty until the group adopts data format 3.
+    pub(crate) streams: stream::Machine,
+    pub(crate) has_stream_format: bool,
     pub(crate) sessions: Sessions,
     pub(crate) producers: Producers,
     pub(crate) live: LiveCounts,
@@ -100,7 +104,7 @@ impl Machine {
     /// When the next [`Command::Tick`](crate::Command::Tick) is due; `None` when nothing waits for time. The answer can
     /// be too early, which a tick then corrects; it is never too late.
     pub fn next_deadline(&self) -> Option<Timestamp> {
-        self.deadlines.first().map(|(deadline, _)| deadline)
+        self.deadlines.first().map(|(deadline, _)| deadline).into_iter().chain(self.streams.next_deadline()).min()
     }
 
     /// The ids of queues that the machine has ended, ascending. [`Command::Forget`](crate::Command::Forget) removes
@@ -142,12 +146,17 @@ impl Machine {
 
     /// The ids of all queues, ascending.
     pub fn queues(&self) -> impl Iterator<Item = QueueId> + '_ {
-        self.queues.keys().copied()
+        self.queues_after(None)
+    }
+
+    /// Returns the number of queues.
+    pub fn queue_count(&self) -> usize {
+        self.queues.len() + self.streams.iter().len()
     }
 
     /// A queue's depth and counters; `None` when it does not exist.
     pub fn stats(&self, queue: QueueId) -> Option<QueueStats> {
-        self.queues.get(&queue).map(|state| state.stats())
+        self.queues.get(&queue).map(|state| state.stats()).or_else(|| self.streams.get(queue).map(streams::stats))
     }
 
     /// The queues, of this group or others, whose dead letters the group has taken in, ascending.
@@ -159,7 +168,7 @@ impl Machine {
     /// The consumers of a queue that are attached or hold messages, and sessions that used `basic.get`, by key.
     pub fn consumers(&self, queue: QueueId) -> impl Iterator<Item = ConsumerInfo> + '_ {
         let state = self.queues.get(&queue).into_iter();
-        state.flat_map(|state| {
+        let of_queue = state.flat_map(|state| {
             let is_active = |key| !state.config.single_active_consumer || state.consumers.active() == Some(key);
             state.consumers.iter().map(move |consumer| ConsumerInfo {
                 key: consumer.key,
@@ -168,7 +177,8 @@ impl Machine {
                 active: consumer.attached && is_active(consumer.key),
                 held: consumer.held.count(),
             })
-        })
+        });
+        of_queue.chain(self.streams.get(queue).into_iter().flat_map(streams::consumers))
     }
 
     /// The node incarnations whose chunks the machine accepts, at most one for each node, ascending.
@@ -280,6 +290,7 @@ impl Machine {
             budget -= 1;
             self.with_queue_within(&mut budget, id, out, |_, _| ());
         }
+        self.with_streams(&Scope::default(), out, |streams, cx| streams.tick(&mut budget, cx));
     }
 
     /// Adds a queue from a snapshot.

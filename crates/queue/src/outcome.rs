@@ -102,6 +102,11 @@ pub enum Reply {
         /// Number of attached consumers.
         consumers: u32,
     },
+    /// The answer to [`stream::Command::Subscribe`].
+    Subscribed {
+        /// The offset that the stream's next message gets.
+        next_offset: u64,
+    },
     /// The command was refused and changed nothing.
     Refused(Refusal),
 }
@@ -143,6 +148,12 @@ pub enum Refusal {
     NotEmpty,
     /// `Get` is refused since the queue has a single active consumer, which alone gets its messages.
     SingleActiveConsumer,
+    /// A stream has no room for another stored offset or publishing id.
+    TooManyNames,
+    /// A stream has no such stored offset or publishing id.
+    NoSuchEntry,
+    /// A command for a stream contradicts itself or its chunk.
+    Malformed,
 }
 
 /// Consecutive slots of a chunk.

@@ -6,8 +6,8 @@ mod death;
 mod delayed;
 mod due;
 mod enqueue;
+mod legacy_stream;
 mod limits;
-mod retain;
 mod serve;
 
 pub(crate) use enqueue::PRIORITY_DEFAULT;
@@ -17,6 +17,7 @@ use std::{
     sync::Arc,
 };
 
+use stream::Index;
 use types::{ConsumerKey, QueueId, SeqRange, SessionId, Timestamp};
 
 use crate::{
@@ -29,7 +30,6 @@ use crate::{
     live::Releaser,
     machine::NEVER,
     sessions::Sessions,
-    stream::Stream,
 };
 use death::bury;
 pub(crate) use delayed::Delayed;
@@ -42,8 +42,8 @@ pub(crate) struct Queue {
     pub(crate) config: Arc<QueueConfig>,
     /// Ready messages.
     pub(crate) lanes: Lanes,
-    /// The messages of a stream, which has no ready ones; `None` before the first.
-    pub(crate) stream: Option<Box<Stream>>,
+    /// The messages of a stream of data format 2, which has no ready ones; `None` before the first.
+    pub(crate) stream: Option<Box<Index>>,
     /// The position that the next message gets.
     pub(crate) next_position: u64,
     /// Messages that may not be delivered yet; `None` when there are none.
@@ -309,14 +309,7 @@ impl Queue {
     /// Calls `on_reference` with the slots that messages refer to.
     pub(crate) fn for_each_reference(&self, mut on_reference: impl FnMut(Reference)) {
         self.lanes.for_each_reference(&mut on_reference);
-        for run in self.stream.iter().flat_map(|stream| stream.runs()) {
-            on_reference(Reference {
-                index: run.index,
-                first_slot: run.first_slot,
-                count: run.count,
-                bytes: run.bytes,
-            });
-        }
+        self.stream.iter().flat_map(|stream| stream.runs()).map(Reference::of_run).for_each(&mut on_reference);
         self.letters.iter().for_each(|letters| letters.for_each_reference(&mut on_reference));
         let delayed = self.delayed.iter().flat_map(|delayed| delayed.iter());
         delayed.for_each(|(_, message, _)| on_reference(Reference::of_message(&message)));
@@ -343,7 +336,7 @@ impl Queue {
     pub(crate) fn stats(&self) -> QueueStats {
         QueueStats {
             ready: self.depth(),
-            ready_bytes: self.lanes.bytes() + self.stream.as_ref().map_or(0, |stream| stream.bytes),
+            ready_bytes: self.lanes.bytes() + self.stream.as_deref().map_or(0, Index::bytes),
             unacked: self.unacked,
             unacked_bytes: self.unacked_bytes,
             delayed: self.delayed.as_ref().map_or(0, |delayed| delayed.count()),

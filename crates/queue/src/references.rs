@@ -33,6 +33,10 @@ impl Reference {
         Reference::one(message.index, message.slot, message.size)
     }
 
+    pub(crate) fn of_run(run: &stream::Run) -> Self {
+        Reference { index: run.index, first_slot: run.first_slot, count: run.count, bytes: run.bytes }
+    }
+
     pub(crate) fn of_piece(piece: &Piece<'_>) -> Self {
         Reference { index: piece.index, first_slot: piece.first_slot, count: piece.count, bytes: piece.bytes() }
     }
@@ -67,5 +71,6 @@ impl Machine {
     /// It walks the whole state; called on a clone of the machine, it holds up nothing.
     pub fn for_each_reference(&self, mut on_reference: impl FnMut(Reference)) {
         self.queues.values().for_each(|queue| queue.for_each_reference(&mut on_reference));
+        self.streams.iter().flat_map(|(_, stream)| stream.index().runs()).map(Reference::of_run).for_each(on_reference);
     }
 }

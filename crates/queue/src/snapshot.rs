@@ -4,7 +4,7 @@
 //! the others hold queues by id, small ones together, a large one in several. Numbers are varints (LEB128).
 //!
 //! ```text
-//! header   = version | time | next index | queues | segments | nodes | node*
+//! header   = version | time | next index | queues | segments | nodes | node* | segments of streams (3)
 //! node     = id | 1 or 0 | fenced boot | 1 or 0 | boot | last seq, where 0 says that what follows is not there
 //! ended    = tag 6 | id (2), for all queues that are over, then
 //! source   = tag 9 | id | greatest number | how many | refused number - number before, each (2), then
@@ -13,7 +13,7 @@
 //!          | next consumer's order (2), then in this order its
 //! config   = tag 7 | settings (2), unless they are the usual ones
 //! run      = tag 15 | offset, index and time, each - that of the run before | first slot | count | bytes | 1 or 0: it
-//!                  begins a segment; only in streams
+//!                  begins a segment; only in streams of data format 2
 //! place    = tag 8 | priority | position | expiry of the pieces that follow, unless they continue those before (2)
 //! piece    = tag 2 | index - index of the piece before | first slot | count | size of each
 //! loose    = tag 3 | message; in version 1: position | index | slot | size | delivery count
@@ -30,7 +30,8 @@
 //! message  = position | index | slot | size | delivery count * 2 + redelivered | priority (2) | expiry (2)
 //! expiry   = time + 1, or 0 for never
 //! ```
-//! A (2) marks what version 2 has added; version 1 is still read.
+//! A (2) marks what version 2 has added; version 1 is still read. Version 3 is that of a group that has adopted data
+//! format 3. The segments of its [stream machine](stream::Machine::snapshot) follow those that the header counts first.
 //!
 //! What can be computed from the rest is not written: live counts, depths, the index of sessions. Equal machines write
 //! equal bytes, whatever entries made them so.
@@ -38,8 +39,8 @@
 mod config;
 mod decode;
 mod encode;
+mod legacy_runs;
 mod letters;
-mod runs;
 mod values;
 mod varint;
 
@@ -48,7 +49,9 @@ use bytes::Bytes;
 use crate::Machine;
 
 /// The version that is written. Older ones are read as long as clusters with them may be upgraded.
-const VERSION: u64 = 2;
+const VERSION: u64 = 3;
+/// The version that is written until the group adopts data format 3, so that older nodes can read it.
+const VERSION_BEFORE_STREAM_FORMAT: u64 = 2;
 /// The oldest version that is read.
 const VERSION_MIN: u64 = 1;
 
@@ -99,6 +102,9 @@ pub enum RestoreError {
     /// All segments can be read, but together they describe a state that cannot be.
     #[error("queue snapshot contradicts itself: {0}")]
     Contradiction(String),
+    /// The segments of the streams are damaged.
+    #[error(transparent)]
+    Streams(#[from] stream::RestoreError),
 }
 
 impl Machine {

@@ -1,5 +1,5 @@
-//! The dead letters of other queues that this group has taken in, so that none is taken in twice. The marks of streams
-//! are rows of the same table.
+//! The dead letters of other queues that this group has taken in, so that none is taken in twice. In data format 2,
+//! the marks of streams are rows of the same table.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,6 +54,12 @@ impl Sources {
     /// Drops what is known of a queue that is over.
     pub(crate) fn forget(&mut self, queue: QueueId) {
         self.change(queue, |queues| drop(queues.remove(&queue)));
+    }
+
+    /// Drops all marks.
+    pub(crate) fn forget_marks(&mut self) {
+        self.queues.retain(|row, _| !Mark::is_row(*row));
+        self.marks.clear();
     }
 
     /// Returns the number of a stream's marks.

@@ -102,7 +102,7 @@ pub struct NodePresence {
 }
 
 impl Machine {
-    /// The settings that are in force for a queue; `None` when it does not exist.
+    /// The settings that are in force for a queue; `None` when it does not exist, or is a stream of data format 3.
     pub fn config(&self, queue: QueueId) -> Option<&QueueConfig> {
         self.queues.get(&queue).map(|state| &*state.config)
     }
@@ -110,6 +110,11 @@ impl Machine {
     /// The ids of the queues after this one, ascending; `None` for all queues.
     pub fn queues_after(&self, queue: Option<QueueId>) -> impl Iterator<Item = QueueId> + '_ {
         let from = queue.map_or(Bound::Unbounded, Bound::Excluded);
-        self.queues.range((from, Bound::Unbounded)).map(|(id, _)| *id)
+        let mut queues = self.queues.range((from, Bound::Unbounded)).map(|(id, _)| *id).peekable();
+        let mut streams = self.streams.ids_after(queue).peekable();
+        std::iter::from_fn(move || {
+            let next_stream = streams.peek().copied();
+            queues.next_if(|id| next_stream.is_none_or(|stream| *id < stream)).or_else(|| streams.next())
+        })
     }
 }

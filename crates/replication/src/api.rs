@@ -73,7 +73,8 @@ pub trait Groups: Send + Sync + 'static {
         Box::pin(std::future::pending())
     }
 
-    /// Asks a stream's leader, however long that takes. The answer has all that this node was told to be applied. Cancel safe.
+    /// Asks a stream's leader a question of data format 2, however long that takes. The answer has all that this node was
+    /// told to be applied. Cancel safe.
     fn ask_stream(
         &self,
         _group: GroupId,
@@ -81,6 +82,17 @@ pub trait Groups: Send + Sync + 'static {
         _question: queue::StreamQuestion,
     ) -> BoxFuture<queue::StreamFacts> {
         Box::pin(std::future::pending())
+    }
+
+    /// Does as [`Groups::ask_stream`], with a query. While the leader runs a version without queries, this node's replica
+    /// answers, which may lag.
+    fn query_stream(&self, _group: GroupId, _stream: QueueId, _query: stream::Query) -> BoxFuture<stream::Answer> {
+        Box::pin(std::future::pending())
+    }
+
+    /// Returns the extent of a stream in this node's replica; `None` when this node has no replica of such a stream.
+    fn local_stream_state(&self, _group: GroupId, _stream: QueueId) -> Option<stream::StreamState> {
+        None
     }
 
     /// Reads a page of the entries of this node's replica that still hold a message, from an index on.
@@ -290,6 +302,8 @@ pub trait Metadata: Send + Sync + 'static {
     /// Commands are applied in the order of the calls. Only when the leader changes meanwhile, those that were not
     /// answered yet may be applied in any order.
     ///
+    /// A cluster that takes no streams yet adopts data format 3 before it declares one, if all members understand that.
+    ///
     /// # Errors
     /// When no majority answered in time. The command may have been applied, or may be applied later.
     fn change(&self, command: metadata::Command) -> BoxFuture<Result<AppliedChange, MetadataUnavailable>>;
@@ -325,6 +339,12 @@ pub trait Metadata: Send + Sync + 'static {
 
     /// Returns a description of a member that may be unable to read the senders of messages; `None` when there is none.
     fn without_senders(&self) -> Option<String> {
+        None
+    }
+
+    /// Returns a description of a member that may be unable to read data format 3; `None` when there is none. Until then
+    /// [`metadata::Command::adopt_stream_format`] must not be proposed.
+    fn without_stream_format(&self) -> Option<String> {
         None
     }
 }

@@ -27,7 +27,9 @@ impl Features {
     pub(crate) const MARKS: Features = Features(7);
     /// Chunks may name the queues of their messages in target sets. The metadata says when the cluster uses this level.
     pub(crate) const TARGET_SETS: Features = Features(8);
+    /// Streams have their own commands and state. The metadata says when the cluster uses this level.
+    pub(crate) const STREAM_FORMAT: Features = Features(metadata::STREAM_FORMAT_LEVEL);
     /// The level of this version. Whatever is new in a log gets the next level, and is proposed only when all nodes
     /// have reached it.
-    pub(crate) const OWN: Features = Features::TARGET_SETS;
+    pub(crate) const OWN: Features = Features::STREAM_FORMAT;
 }

@@ -1,5 +1,8 @@
 //! Deliberate bugs that the tests of the simulation switch on, to check that it finds them. A product build has none.
 
+#[cfg(feature = "injected-bugs")]
+pub use stream::injected_bugs::{LOSE_OFFSET_IN_CHECKPOINT, SKIP_DEDUPLICATION, TWO_ACTIVE_MEMBERS};
+
 /// Switches on a bug for the whole process: a leader counts the answers of followers that have seen a later term.
 #[cfg(feature = "injected-bugs")]
 pub static ACK_OF_OLD_TERM: std::sync::atomic::AtomicBool = std::sync::atomic::AtomicBool::new(false);

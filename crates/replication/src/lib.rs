@@ -67,5 +67,5 @@ pub use node::{
     ReplicaState, ReplicaView, Replication, ResourceLimits, Resources, StartError, StuckReplicas,
 };
 pub use peers::history::Reverted;
-pub use queues::settings::queue_config;
+pub use queues::settings::{create_command, queue_config};
 pub use witness::{EntryId, MachineState, Witness};

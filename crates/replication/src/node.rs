@@ -3,6 +3,7 @@
 mod admin;
 mod answers;
 mod figures;
+mod format;
 mod history;
 mod inspect;
 mod join;
@@ -22,7 +23,6 @@ mod stall;
 mod start;
 mod stored;
 mod streams;
-mod target_sets;
 mod zones;
 
 use std::{
@@ -126,7 +126,8 @@ struct Inner {
     forwarded: AtomicU64,
     looks: Looks,
     streams: streams::Streams,
-    target_sets: target_sets::TargetSets,
+    /// The data directory has format 3.
+    is_format_marked: AtomicBool,
     caches: Arc<CacheBudget>,
     rounds: Rounds,
     /// Peers that lead groups and were told of the pace of this node's sessions since the link to them came up.
@@ -292,6 +293,16 @@ impl Groups for Replication {
         Box::pin(Arc::clone(&self.0).ask_stream(group, queue, question))
     }
 
+    fn query_stream(&self, group: GroupId, stream: QueueId, query: stream::Query) -> BoxFuture<stream::Answer> {
+        Box::pin(Arc::clone(&self.0).query_stream(group, stream, query))
+    }
+
+    fn local_stream_state(&self, group: GroupId, stream: QueueId) -> Option<stream::StreamState> {
+        let group = self.0.shards.read().get(&group).cloned()?;
+        let machine = group.machine.lock();
+        machine.queues().stream_state(stream)
+    }
+
     fn stored_entries(&self, group: GroupId, from: u64) -> BoxFuture<Result<StoredEntries, String>> {
         self.read_stored(group, from)
     }
@@ -326,7 +337,17 @@ impl Groups for Replication {
 
 impl Metadata for Replication {
     fn change(&self, command: metadata::Command) -> BoxFuture<Result<AppliedChange, MetadataUnavailable>> {
-        Box::pin(self.0.meta.change(&command))
+        let meta = &self.0.meta;
+        let switch =
+            self.0.is_switch_due_before(&command).then(|| meta.change(&metadata::Command::adopt_stream_format()));
+        let change = meta.change(&command);
+        Box::pin(async move {
+            if let Some(switch) = switch {
+                // The command's own answer tells whether it came after the switch.
+                switch.await.ok();
+            }
+            change.await
+        })
     }
 
     fn read(&self) -> parking_lot::RwLockReadGuard<'_, metadata::Machine> {
@@ -339,6 +360,10 @@ impl Metadata for Replication {
 
     fn without_senders(&self) -> Option<String> {
         self.0.without_senders()
+    }
+
+    fn without_stream_format(&self) -> Option<String> {
+        self.0.without_stream_format()
     }
 
     fn without_argon2id(&self) -> Option<String> {

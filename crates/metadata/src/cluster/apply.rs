@@ -15,7 +15,8 @@ impl Cluster {
         if let ClusterCommand::Record(founded) = command {
             return Ok(Reply::Done(self.record(founded)));
         }
-        if !self.is_recorded() {
+        // A feature level is enabled in every cluster, also in one whose members never change.
+        if !self.is_recorded() && !matches!(command, ClusterCommand::UseFeatureLevel { .. }) {
             return Err(Refusal::NotRecorded);
         }
         match command {

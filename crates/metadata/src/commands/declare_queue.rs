@@ -26,7 +26,7 @@ pub(crate) fn apply(
     now: Timestamp,
     events: &mut Vec<Event>,
 ) -> Result<Reply, Refusal> {
-    let (arguments, declared_type) = match check(machine, c)? {
+    let (arguments, declared_type) = match check(machine, c, machine.takes_streams())? {
         Action::Known(queue) => return Ok(Reply::Queue { queue: queue.id, group: queue.group, created: false }),
         Action::Create(arguments, declared_type) => (compact::table(&arguments), declared_type),
     };
@@ -41,7 +41,7 @@ pub(crate) fn preview(vhost: &Vhost, c: &DeclareQueue) -> Queue {
     let arguments = with_default_type(default_type(vhost, c), c).into_owned();
     let named = arguments.get("x-queue-type").and_then(FieldValue::as_str);
     let declared_type = if stream::is_asked(&arguments) {
-        QueueType::Quorum
+        QueueType::Stream
     } else {
         named.and_then(|name| QueueType::parse(name.as_bytes())).unwrap_or(QueueType::Classic)
     };
@@ -68,13 +68,14 @@ fn new_queue(c: &DeclareQueue, id: QueueId, arguments: FieldTable, declared_type
 }
 
 pub(crate) fn known(machine: &Machine, c: &DeclareQueue) -> Option<Reply> {
-    match check(machine, c) {
+    match check(machine, c, machine.takes_streams()) {
         Ok(Action::Known(queue)) => Some(Reply::Queue { queue: queue.id, group: queue.group, created: false }),
         Ok(Action::Create(..)) | Err(_) => None,
     }
 }
 
-pub(crate) fn check<'a>(machine: &'a Machine, c: &'a DeclareQueue) -> Result<Action<'a>, Refusal> {
+/// Without `takes_streams`, `stream` is an unknown type.
+pub(crate) fn check<'a>(machine: &'a Machine, c: &'a DeclareQueue, takes_streams: bool) -> Result<Action<'a>, Refusal> {
     let vhost = machine.vhost(c.vhost.as_bytes()).ok_or_else(|| Refusal::NoSuchVhost(c.vhost.clone()))?;
     let default = default_type(vhost, c);
     if let Some(current) = machine.queue(c.vhost.as_bytes(), c.name.as_bytes()) {
@@ -82,7 +83,7 @@ pub(crate) fn check<'a>(machine: &'a Machine, c: &'a DeclareQueue) -> Result<Act
         return Ok(Action::Known(current));
     }
     let arguments = with_default_type(default, c);
-    let declared_type = may_be_created(machine, c, &arguments)?;
+    let declared_type = may_be_created(machine, c, &arguments, takes_streams)?;
     Ok(Action::Create(arguments, declared_type))
 }
 
@@ -108,13 +109,18 @@ fn with_default_type(default: Option<QueueType>, c: &DeclareQueue) -> Cow<'_, Fi
     Cow::Owned(arguments)
 }
 
-fn may_be_created(machine: &Machine, c: &DeclareQueue, arguments: &FieldTable) -> Result<QueueType, Refusal> {
+fn may_be_created(
+    machine: &Machine,
+    c: &DeclareQueue,
+    arguments: &FieldTable,
+    takes_streams: bool,
+) -> Result<QueueType, Refusal> {
     let resource = || Resource::queue(&c.vhost, &c.name);
     if c.name.is_empty() {
         return Err(Refusal::NotFound(resource()));
     }
-    let declared_type = if stream::is_asked(arguments) && machine.takes_streams() {
-        stream::check(c).map(|()| QueueType::Quorum)?
+    let declared_type = if stream::is_asked(arguments) && takes_streams {
+        stream::check(c).map(|()| QueueType::Stream)?
     } else {
         arguments::declared_queue_type(&c.vhost, &c.name, arguments)?
     };
@@ -136,7 +142,7 @@ fn may_be_created(machine: &Machine, c: &DeclareQueue, arguments: &FieldTable) -
     }
     arguments::check_queue_arguments(&c.vhost, &c.name, arguments)?;
     machine.check_queue_limits(&c.vhost, &c.name)?;
-    if declared_type == QueueType::Quorum {
+    if declared_type != QueueType::Classic {
         let property = match (c.auto_delete, c.exclusive, c.durable) {
             (true, _, _) => "auto-delete",
             (false, true, _) => "exclusive-owner",

@@ -47,7 +47,7 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
         dead_letter_strategy,
         max_priority: max_priority(&sources),
         single_active_consumer: matches!(sources.argument("x-single-active-consumer"), Some(FieldValue::Bool(true))),
-        delivery_limit: delivery_limit(&sources, queue.declared_type).filter(|_| !queue.is_stream()),
+        delivery_limit: delivery_limit(&sources, queue.declared_type),
         delayed_retry: delayed_retry(&sources),
         consumer_timeout_ms: milliseconds(&sources, CONSUMER_TIMEOUT, the_arguments).filter(|ms| *ms > 0),
         consumer_disconnected_timeout_ms: milliseconds(&shared, DISCONNECTED_TIMEOUT, the_arguments),
@@ -83,7 +83,7 @@ fn name(sources: &Sources<'_>, names: Names) -> Option<ShortStr> {
 fn overflow(sources: &Sources<'_>, declared_type: QueueType) -> Overflow {
     let winner = match declared_type {
         QueueType::Classic => Winner::Argument,
-        QueueType::Quorum => Winner::Policy,
+        QueueType::Quorum | QueueType::Stream => Winner::Policy,
     };
     match sources.text(OVERFLOW, winner).map(|text| &text[..]) {
         Some(b"reject-publish") => Overflow::RejectPublish,
@@ -109,7 +109,7 @@ fn max_priority(sources: &Sources<'_>) -> Option<u8> {
 
 fn delivery_limit(sources: &Sources<'_>, declared_type: QueueType) -> Option<u32> {
     let default = match declared_type {
-        QueueType::Classic => None,
+        QueueType::Classic | QueueType::Stream => None,
         QueueType::Quorum => Some(DELIVERY_LIMIT_QUORUM),
     };
     let limit = sources.number(DELIVERY_LIMIT, delivery_limit_of_two).or(default)?;

@@ -5,6 +5,7 @@ use types::{QueueId, ShortStr};
 use super::{InvariantBroken, Machine, VhostState};
 use crate::{
     Binding, Cluster, Event, Exchange, Permissions, Policy, Queue, TopicPermissions, User, Vhost, Zones, compact,
+    stream::legacy,
 };
 
 /// One piece of the machine's state.
@@ -112,7 +113,7 @@ impl Machine {
             .chain(permissions)
             .chain(self.administration_records())
             .chain(exchanges.map(|exchange| Record::Exchange(Exchange { history: None, ..exchange.clone() })))
-            .chain(self.queues.values().cloned().map(Record::Queue))
+            .chain(self.queues.values().map(|queue| Record::Queue(legacy::stored(self, queue.clone()))))
             .chain(self.vhosts.values().flat_map(VhostState::binding_records))
     }
 
@@ -203,7 +204,8 @@ impl Machine {
                     return Err(RestoreError::OutOfOrder);
                 }
                 let (name, arguments) = (queue.name.compact(), compact::table(&queue.arguments));
-                self.insert_queue(Queue { name, arguments, ..queue }, events);
+                let declared_type = legacy::type_of_stored(&queue);
+                self.insert_queue(Queue { name, arguments, declared_type, ..queue }, events);
             }
             Record::Binding(binding) => {
                 self.need_vhost(&binding.vhost)?;

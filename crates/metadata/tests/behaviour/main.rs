@@ -12,6 +12,7 @@ mod properties;
 mod queues;
 mod redeclare;
 mod settings;
+mod streams;
 mod unread;
 mod users;
 mod world;

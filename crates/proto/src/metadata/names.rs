@@ -53,6 +53,7 @@ pub(super) fn queue_type_to_wire(queue_type: Option<QueueType>) -> i32 {
         None => wire::QueueType::None,
         Some(QueueType::Classic) => wire::QueueType::Classic,
         Some(QueueType::Quorum) => wire::QueueType::Quorum,
+        Some(QueueType::Stream) => wire::QueueType::Stream,
     }
     .into()
 }
@@ -63,6 +64,7 @@ pub(super) fn queue_type_from_wire(queue_type: i32) -> Option<Option<QueueType>>
         wire::QueueType::None => Some(None),
         wire::QueueType::Classic => Some(Some(QueueType::Classic)),
         wire::QueueType::Quorum => Some(Some(QueueType::Quorum)),
+        wire::QueueType::Stream => Some(Some(QueueType::Stream)),
     }
 }
 

@@ -6,7 +6,7 @@ use super::Scope;
 
 pub(super) fn apply(machine: &mut Machine, scope: &Scope, out: &mut Outcome) -> Reply {
     for queue in machine.sessions.close(scope.session) {
-        machine.with_queue(queue, out, |state, work| state.close_session(scope.session, work));
+        machine.close_session_in(queue, scope.session, out);
     }
     Reply::Done
 }

@@ -1,4 +1,4 @@
-//! `Enqueue` adds published messages to queues.
+//! `Enqueue` adds published messages to queues and streams.
 //!
 //! Its cost is per run, whatever the number of messages, but for their sizes, which are summed. A run with slots that
 //! its chunk does not have is dropped: nobody can have been promised that these messages are there.
@@ -59,7 +59,11 @@ fn apply_run(
             slots.first -= first_slot - run.first_slot;
         }
     });
-    if there.is_none() {
+    if there.is_some() {
+        return;
+    }
+    let bytes = sizes_of(enqueue, run).iter().copied().map(u64::from).sum();
+    if !machine.append_to_stream(scope, run.queue, stream::Batch { first_slot, count: run.count, bytes }, out) {
         missing.push(SlotRange { first: run.first_slot, count: run.count });
     }
 }

@@ -9,7 +9,7 @@ use types::{ConsumerKey, NodeId, QueueId, SessionId, Timestamp};
 use super::{
     FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, RestoreError, TAG_CONFIG, TAG_CONSUMER, TAG_ENDED,
     TAG_HELD, TAG_LETTER, TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RETRY,
-    TAG_RUN, TAG_SOURCE, VERSION, VERSION_MIN, config, letters, runs,
+    TAG_RUN, TAG_SOURCE, VERSION, VERSION_BEFORE_STREAM_FORMAT, VERSION_MIN, config, legacy_runs, letters,
     values::{COUNTER_MAX, Parsed, Values},
     varint,
 };
@@ -37,25 +37,52 @@ pub(super) fn restore(segments: impl IntoIterator<Item = (u64, Bytes)>) -> Resul
     if !(VERSION_MIN..=VERSION).contains(&version) {
         return Err(RestoreError::UnknownVersion(version));
     }
-    let (mut reader, segment_count, queue_count) =
+    let (mut reader, counts) =
         read_header(version, header).map_err(|what| RestoreError::Damaged { segment: 0, what })?;
-    for expected in 1..segment_count {
+    for expected in 1..counts.segments {
         let Some((_, bytes)) = segments.next().filter(|(key, _)| *key == expected) else {
             return Err(RestoreError::Missing { expected });
         };
         reader.segment(&bytes).map_err(|what| RestoreError::Damaged { segment: expected, what })?;
     }
-    let last = segment_count.saturating_sub(1);
+    let last = counts.segments.saturating_sub(1);
     reader.end_queue().map_err(|what| RestoreError::Damaged { segment: last, what })?;
-    let machine = reader.machine;
-    if number::count(machine.queues.len()) != queue_count || segments.next().is_some() {
+    let mut machine = reader.machine;
+    let keys = counts.segments..counts.segments.saturating_add(counts.stream_segments);
+    let streams = keys.map(|expected| match segments.next() {
+        Some((key, bytes)) if key == expected => Ok(bytes),
+        Some(_) | None => Err(RestoreError::Missing { expected }),
+    });
+    restore_streams(&mut machine, streams.collect::<Result<_, _>>()?)?;
+    if number::count(machine.queues.len()) != counts.queues || segments.next().is_some() {
         return Err(RestoreError::Contradiction("not as many queues or segments as the header says".to_owned()));
     }
     machine.check_queues().map_err(RestoreError::Contradiction)?;
     Ok(machine)
 }
 
-fn read_header(version: u64, mut header: Values<'_>) -> Parsed<(Reader, u64, u64)> {
+/// Restores the stream machine, and what the host keeps for it.
+fn restore_streams(machine: &mut Machine, segments: Vec<Bytes>) -> Result<(), RestoreError> {
+    let streams = stream::Machine::restore(segments, machine.time)?;
+    for (id, stream) in streams.iter() {
+        for run in stream.index().runs() {
+            refer(machine, run.index, run.count).map_err(stream::RestoreError::Damaged)?;
+        }
+        stream.consumers().for_each(|consumer| machine.sessions.insert(consumer.session, id));
+    }
+    machine.streams = streams;
+    Ok(())
+}
+
+/// The numbers that the header announces.
+struct Counts {
+    queues: u64,
+    /// With the header, and without those of the streams.
+    segments: u64,
+    stream_segments: u64,
+}
+
+fn read_header(version: u64, mut header: Values<'_>) -> Parsed<(Reader, Counts)> {
     let mut machine = Machine { time: Timestamp(header.value()?), next_index: header.value()?, ..Machine::default() };
     let (queues, segments, nodes) = (header.value()?, header.value()?, header.value()?);
     let mut last_node = None;
@@ -71,8 +98,10 @@ fn read_header(version: u64, mut header: Values<'_>) -> Parsed<(Reader, u64, u64
         last_node = Some(node);
         machine.producers.restore(NodeId(node), NodeProducer { fenced, current });
     }
+    machine.has_stream_format = version > VERSION_BEFORE_STREAM_FORMAT;
+    let stream_segments = if machine.has_stream_format { header.value()? } else { 0 };
     header.end()?;
-    Ok((Reader { version, machine, queue: None, consumer: None }, segments, queues))
+    Ok((Reader { version, machine, queue: None, consumer: None }, Counts { queues, segments, stream_segments }))
 }
 
 /// Reads the items of segments into a machine.
@@ -236,7 +265,7 @@ impl Reader {
 
     fn run(&mut self, values: &mut Values<'_>) -> Parsed<()> {
         let stream = self.queue.as_mut().ok_or("messages without a queue")?.queue.stream.get_or_insert_default();
-        let run = runs::from_values(values, stream, self.machine.time)?;
+        let run = legacy_runs::from_values(values, stream, self.machine.time)?;
         stream.push(run);
         refer(&mut self.machine, run.index, run.count)
     }

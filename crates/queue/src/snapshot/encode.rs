@@ -8,7 +8,7 @@ use types::{ConsumerKey, QueueId, Timestamp};
 use super::{
     FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, TAG_CONFIG, TAG_CONSUMER, TAG_ENDED, TAG_HELD, TAG_LETTER,
     TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RETRY, TAG_RUN, TAG_SOURCE,
-    VERSION, config, letters, runs, varint,
+    VERSION, VERSION_BEFORE_STREAM_FORMAT, config, legacy_runs, letters, varint,
 };
 use crate::{Machine, QueueConfig, consumers::Consumer, held::Taken, number, queue::Queue};
 
@@ -36,8 +36,9 @@ pub(super) fn snapshot(machine: &Machine) -> Vec<(u64, Bytes)> {
         write_queue(&mut segments, *id, queue);
     }
     segments.end();
-    let header = header(machine, number::count(segments.done.len()) + 1);
-    (0..).zip(std::iter::once(header).chain(segments.done)).collect()
+    let streams = machine.streams.snapshot();
+    let header = header(machine, number::count(segments.done.len()) + 1, number::count(streams.len()));
+    (0..).zip(std::iter::once(header).chain(segments.done).chain(streams)).collect()
 }
 
 impl Segments {
@@ -66,11 +67,12 @@ impl Segments {
     }
 }
 
-fn header(machine: &Machine, segments: u64) -> Bytes {
+fn header(machine: &Machine, segments: u64, stream_segments: u64) -> Bytes {
+    let version = if machine.has_stream_format { VERSION } else { VERSION_BEFORE_STREAM_FORMAT };
     let mut bytes = Vec::new();
     let queues = number::count(machine.queues.len());
     let nodes = number::count(machine.producers.iter().count());
-    for value in [VERSION, machine.time.0, machine.next_index, queues, segments, nodes] {
+    for value in [version, machine.time.0, machine.next_index, queues, segments, nodes] {
         varint::put(&mut bytes, value);
     }
     for (node, known) in machine.producers.iter() {
@@ -80,6 +82,9 @@ fn header(machine: &Machine, segments: u64) -> Bytes {
         for value in fenced.into_iter().chain([is_current, boot, last_seq]) {
             varint::put(&mut bytes, value);
         }
+    }
+    if machine.has_stream_format {
+        varint::put(&mut bytes, stream_segments);
     }
     Bytes::from(bytes)
 }
@@ -110,7 +115,7 @@ fn write_queue(segments: &mut Segments, id: QueueId, queue: &Queue) {
     }
     let mut before = None;
     for run in queue.stream.iter().flat_map(|stream| stream.runs()) {
-        segments.item(TAG_RUN, &runs::to_values(run, before.replace(run)));
+        segments.item(TAG_RUN, &legacy_runs::to_values(run, before.replace(run)));
     }
     write_lanes(segments, queue);
     for (due, message, is_new) in queue.delayed.iter().flat_map(|delayed| delayed.iter()) {

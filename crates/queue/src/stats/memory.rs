@@ -14,6 +14,9 @@ impl Machine {
     /// The memory that is allocated for a queue, its consumers and its references to messages; `None` when it does not
     /// exist. The work does not depend on the number of messages. Unit: bytes.
     pub fn memory(&self, queue: QueueId) -> Option<u64> {
+        if let Some(stream) = self.streams.get(queue) {
+            return Some(number::count(stream.allocated()));
+        }
         let queue = self.queues.get(&queue)?;
         let ready: usize = queue.lanes.descending().map(|lane| lane.backlog.allocated() + lane.loose.allocated()).sum();
         let consumers = sum(queue.consumers.iter(), |consumer| size_of::<Consumer>() + consumer.held.allocated());

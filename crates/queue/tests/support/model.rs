@@ -723,6 +723,7 @@ impl Model {
                 }
                 Reply::Done
             }
+            Command::AdoptStreamFormat | Command::Stream(_) => unreachable!("streams have their own model"),
         }
     }
 

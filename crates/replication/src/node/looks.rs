@@ -134,11 +134,10 @@ impl Inner {
                 return None;
             }
             let depth = |queue: &QueueId| {
-                machine
-                    .queues()
-                    .config(*queue)
-                    .filter(|config| config.expires_ms.is_none() || config.retention().is_some())?;
-                machine.queues().stats(*queue).map(|stats| (stats.ready, stats.consumers))
+                let queues = machine.queues();
+                let expires = queues.config(*queue).is_some_and(|config| config.expires_ms.is_some());
+                let stats = queues.stats(*queue).filter(|_| !expires || queues.stream_retention(*queue).is_some())?;
+                Some((stats.ready, stats.consumers))
             };
             queues.iter().map(depth).collect::<Option<Vec<_>>>()?
         };

@@ -44,7 +44,7 @@ impl Reconciler {
                 self.say_where().await;
             }
             self.inner.say_zone().await;
-            self.inner.enable_target_sets().await;
+            self.inner.mark_data_format().await;
             // The sender is as old as the node: it is not dropped.
             tokio::time::timeout_at(self.inner.rounds.after(Instant::now(), ROUND), changes.changed()).await.ok();
         }

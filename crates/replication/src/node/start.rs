@@ -205,7 +205,7 @@ impl Inner {
             forwarded: AtomicU64::new(0),
             looks: Looks::default(),
             streams: super::streams::Streams::default(),
-            target_sets: super::target_sets::TargetSets::default(),
+            is_format_marked: AtomicBool::new(false),
             caches: Arc::default(),
             rounds: Rounds::begin(),
             paced: Mutex::default(),

@@ -3,9 +3,10 @@
 
 mod ahead;
 mod background;
-mod facts;
+mod legacy_questions;
 mod pace;
 mod plan;
+mod queries;
 mod remote;
 mod replica;
 
@@ -27,7 +28,7 @@ use super::Inner;
 use crate::api::StreamBatches;
 
 /// A reader that has waited so long looks anew where the replicas are.
-const PATIENCE: Duration = Duration::from_secs(10);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause after a read that has failed.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Most reads of a node from its disk, and from other nodes, at once. More would delay publishers, who share both.
@@ -88,7 +89,7 @@ impl Inner {
 
     async fn try_read(&self, group: GroupId, place: Place) -> Option<StreamBatches> {
         while let Some(replica) = self.replica(group) {
-            if timeout(PATIENCE, replica.wait(place)).await.is_ok() {
+            if timeout(WAIT_TIMEOUT, replica.wait(place)).await.is_ok() {
                 match replica.read(place).await {
                     Some(page) => return Some(page),
                     // A replica that catches up lacks the bodies that retention drops further on in the log.

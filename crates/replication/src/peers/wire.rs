@@ -209,6 +209,7 @@ fn answer(answer: Answer) -> p::Answer {
         Answer::Reply(Reply::Empty) => W::Empty(p::Nothing {}),
         Answer::Reply(Reply::Purged { messages }) => W::Purged(messages),
         Answer::Reply(Reply::Depth { messages, consumers }) => W::Depth(p::Depth { messages, consumers }),
+        Answer::Reply(Reply::Subscribed { next_offset }) => W::Subscribed(next_offset),
         Answer::Reply(Reply::Refused(refusal)) => W::Refused(refusal_code(refusal)),
     };
     p::Answer { answer: Some(answer) }
@@ -239,6 +240,7 @@ fn answer_from(answer: p::Answer) -> Result<Answer, DecodeError> {
         W::Empty(_) => Reply::Empty,
         W::Purged(messages) => Reply::Purged { messages },
         W::Depth(depth) => Reply::Depth { messages: depth.messages, consumers: depth.consumers },
+        W::Subscribed(next_offset) => Reply::Subscribed { next_offset },
         W::Refused(code) => Reply::Refused(refusal_from(code).ok_or(unknown)?),
     }))
 }
@@ -259,6 +261,9 @@ fn refusal_code(refusal: Refusal) -> u32 {
         Refusal::InUse => 3,
         Refusal::NotEmpty => 4,
         Refusal::SingleActiveConsumer => 5,
+        Refusal::TooManyNames => 6,
+        Refusal::NoSuchEntry => 7,
+        Refusal::Malformed => 8,
     }
 }
 
@@ -269,6 +274,9 @@ fn refusal_from(code: u32) -> Option<Refusal> {
         3 => Refusal::InUse,
         4 => Refusal::NotEmpty,
         5 => Refusal::SingleActiveConsumer,
+        6 => Refusal::TooManyNames,
+        7 => Refusal::NoSuchEntry,
+        8 => Refusal::Malformed,
         _ => return None,
     })
 }

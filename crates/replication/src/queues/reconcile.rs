@@ -9,7 +9,10 @@ use queue::{Command, EndReason, QueueEnded};
 use tokio::time::Instant;
 use types::{GroupId, QueueId};
 
-use crate::{meta::changes::GroupChanges, queues::settings::queue_config};
+use crate::{
+    meta::changes::GroupChanges,
+    queues::settings::{configure_command, create_command},
+};
 
 /// How often a leader compares its queues with metadata.
 const EVERY: Duration = Duration::from_secs(10);
@@ -66,6 +69,9 @@ impl Reconcile {
     ) -> Round {
         let mut round = Round::default();
         if group.local_node().is_none() {
+            if meta.has_stream_format() && !queues.has_stream_format() {
+                round.commands.push(Command::AdoptStreamFormat);
+            }
             self.queues(group, meta, queues, &mut round);
         }
         self.ended(meta, queues, &mut round);
@@ -75,8 +81,7 @@ impl Reconcile {
     }
 
     fn queues(&mut self, group: GroupId, meta: &metadata::Machine, queues: &queue::Machine, round: &mut Round) {
-        // The length of a map's iterator is known: nothing is counted.
-        let differs = meta.queue_count_in_group(group) != queues.queues().size_hint().0;
+        let differs = meta.queue_count_in_group(group) != queues.queue_count();
         // A declaration or deletion that is under way differs for a moment; one that its node did not finish, for longer.
         let unfinished = differs && self.differed;
         self.differed = differs;
@@ -124,8 +129,8 @@ impl Reconcile {
         let changed_count = self.changed.len();
         let changed: Vec<QueueId> = self.changed.iter().copied().take(WORK_MAX).collect();
         for queue in changed {
-            let is_awaited = meta.queue_by_id(queue).is_some() && queues.config(queue).is_none();
-            round.commands.extend(configure(meta, queues, queue));
+            let is_awaited = meta.queue_by_id(queue).is_some() && queues.stats(queue).is_none();
+            round.commands.extend(configure_command(meta, queues, queue));
             // Whoever creates it may have read the settings before they changed. Then it is told once it is there.
             if !is_awaited {
                 self.changed.remove(&queue);
@@ -136,7 +141,7 @@ impl Reconcile {
         let some: Vec<QueueId> = queues.queues_after(self.settled_to).take(count).collect();
         self.settled_to = some.last().copied().filter(|_| some.len() == count);
         self.all_settled |= self.settled_to.is_none();
-        round.commands.extend(some.into_iter().filter_map(|queue| configure(meta, queues, queue)));
+        round.commands.extend(some.into_iter().filter_map(|queue| configure_command(meta, queues, queue)));
         round.again = !self.all_settled || changed_count > WORK_MAX;
     }
 }
@@ -166,7 +171,7 @@ fn disagreements(
             // One with a higher id than metadata has given out here is one that this node has not heard of yet.
             commands.push(Command::DeleteQueue { queue, if_unused: false, if_empty: false });
         } else if is_wanted && !is_here && !queues.has_ended(queue) {
-            commands.push(Command::CreateQueue { queue, config: queue_config(meta, queue) });
+            commands.push(create_command(meta, queue));
         }
         looked_at = Some(queue);
         if commands.len() >= WORK_MAX {
@@ -174,14 +179,6 @@ fn disagreements(
         }
     }
     looked_at
-}
-
-/// Returns the command that updates a queue's settings, if they differ from those in the metadata.
-fn configure(meta: &metadata::Machine, queues: &queue::Machine, queue: QueueId) -> Option<Command> {
-    let now = queues.config(queue)?;
-    meta.queue_by_id(queue)?;
-    let config = queue_config(meta, queue);
-    (config != *now).then_some(Command::ConfigureQueue { queue, config })
 }
 
 /// Infers from a queue's settings why it has ended: the machine does not keep the reason.

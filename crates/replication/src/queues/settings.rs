@@ -1,16 +1,49 @@
 //! Translates the settings of a queue from the terms of the metadata to those of the queue machine. Nothing else does
 //! that.
 
-use queue::{DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, Retention, RetryKind};
+use queue::{Command, DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, Retention, RetryKind};
 use types::QueueId;
 
+/// Returns the command that creates a queue or a stream in its group, in the cluster's data format.
+pub fn create_command(machine: &metadata::Machine, queue: QueueId) -> Command {
+    match machine.queue_by_id(queue).and_then(|queue| retention(machine, queue)) {
+        Some(retention) if machine.has_stream_format() => {
+            Command::Stream(stream::Command::Create { stream: queue, retention })
+        }
+        Some(_) | None => Command::CreateQueue { queue, config: queue_config(machine, queue) },
+    }
+}
+
+/// Returns the command that updates the settings of a queue or a stream, if they differ from those in the metadata.
+pub(crate) fn configure_command(meta: &metadata::Machine, queues: &queue::Machine, queue: QueueId) -> Option<Command> {
+    let declared = meta.queue_by_id(queue)?;
+    if queues.has_stream_format()
+        && let Some(retention) = retention(meta, declared)
+    {
+        let configure = Command::Stream(stream::Command::Configure { stream: queue, retention });
+        return (retention != queues.stream_retention(queue)?).then_some(configure);
+    }
+    let now = queues.config(queue)?;
+    let config = queue_config(meta, queue);
+    (config != *now).then_some(Command::ConfigureQueue { queue, config })
+}
+
+/// Returns the limits of a stream; `None` for a queue.
+fn retention(machine: &metadata::Machine, queue: &metadata::Queue) -> Option<Retention> {
+    let settings = machine.effective_stream(queue)?;
+    Some(Retention {
+        age_ms: settings.max_age_ms,
+        bytes: settings.max_length_bytes,
+        segment_bytes: settings.segment_bytes,
+    })
+}
+
 /// Returns the settings of a queue for its machine: declared arguments and policies, merged. For a queue that the
-/// metadata does not have, returns the defaults.
+/// metadata does not have, returns the defaults; for a stream, its settings in data format 2.
 pub fn queue_config(machine: &metadata::Machine, queue: QueueId) -> QueueConfig {
     let Some(queue) = machine.queue_by_id(queue) else { return QueueConfig::default() };
-    if let Some(stream) = machine.effective_stream(queue) {
-        let metadata::StreamSettings { max_age_ms: age_ms, max_length_bytes: bytes, segment_bytes, .. } = stream;
-        return QueueConfig::of_stream(Retention { age_ms, bytes, segment_bytes });
+    if let Some(retention) = retention(machine, queue) {
+        return QueueConfig::of_stream(retention);
     }
     let settings = machine.effective_queue(queue);
     let strategy = match settings.dead_letter_strategy {

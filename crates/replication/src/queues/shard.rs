@@ -41,6 +41,13 @@ pub(crate) struct ShardMachine {
     disconnected: Disconnected,
 }
 
+/// A leader's answer about a stream.
+pub(crate) enum Lookup<T> {
+    Ready(T),
+    /// The asker knows the answer. The channel closes when the stream's consumers may have changed.
+    Unchanged(watch::Receiver<()>),
+}
+
 impl std::fmt::Debug for ShardMachine {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("ShardMachine").field("group", &self.group).finish_non_exhaustive()
@@ -76,23 +83,34 @@ impl ShardMachine {
         is_empty.then(|| self.awaited.entry(queue).or_default().subscribe())
     }
 
-    /// Answers a question if this node leads. For a group of consumers that is as it was seen, it returns a channel that
-    /// closes when that may have changed.
-    pub(crate) fn ask_stream(
-        &mut self,
-        queue: QueueId,
-        question: &StreamQuestion,
-    ) -> Option<Result<StreamFacts, watch::Receiver<()>>> {
+    /// Answers a question if this node leads. The answer waits while a group of consumers is as it was seen.
+    pub(crate) fn ask_stream(&mut self, queue: QueueId, question: &StreamQuestion) -> Option<Lookup<StreamFacts>> {
         let facts = self.batcher.leading().map(|_| self.queues.stream_facts(queue, question))?;
         let is_known = matches!(question, StreamQuestion::Group(_, seen) if *seen == facts.members);
-        Some(if is_known { Err(self.watched.entry(queue).or_default().subscribe()) } else { Ok(facts) })
+        Some(if is_known { self.watch_consumers(queue) } else { Lookup::Ready(facts) })
+    }
+
+    /// Answers a query if this node leads. The answer waits while the asker knows it.
+    pub(crate) fn query_stream(&mut self, queue: QueueId, query: &stream::Query) -> Option<Lookup<stream::Answer>> {
+        let answer = self.batcher.leading().map(|_| self.queues.query_stream(queue, query))?;
+        Some(if query.is_known(&answer) { self.watch_consumers(queue) } else { Lookup::Ready(answer) })
+    }
+
+    fn watch_consumers<T>(&mut self, queue: QueueId) -> Lookup<T> {
+        Lookup::Unchanged(self.watched.entry(queue).or_default().subscribe())
     }
 
     fn wake_readers(&mut self, chunks: &[Chunk]) {
         for command in chunks.iter().flat_map(|chunk| &chunk.commands) {
             match command {
                 Command::Enqueue(enqueue) => enqueue.runs.iter().for_each(|run| drop(self.awaited.remove(&run.queue))),
-                // Each stored offset forgets a mark, and must not cost a walk over all streams.
+                Command::Stream(stream::Command::Append(append)) => drop(self.awaited.remove(&append.stream)),
+                Command::Stream(
+                    stream::Command::Subscribe { stream, .. } | stream::Command::Release { stream, .. },
+                ) => {
+                    self.watched.remove(stream);
+                }
+                // In data format 2 each stored offset forgets a mark, and must not cost a walk over all streams.
                 Command::Forget { queues } if !queues.iter().copied().all(Mark::is_row) => {
                     self.awaited.retain(|_, readers| !readers.is_closed());
                 }

@@ -1,10 +1,8 @@
-//! Messages to many queues: the cluster enables target sets when it first has a use for them.
+//! Messages to many queues: target sets come with data format 3.
 
-use bytes::Bytes;
-use metadata::{PutGlobalParameter, senders::KEY_PREFIX};
 use queue::{Command, Enqueue, EnqueueOptions, EnqueueRun, QueueConfig};
 use replication::{Groups, Metadata};
-use types::{BlobBuilder, GroupId, QueueId, RecordParts, ShortStr};
+use types::{BlobBuilder, GroupId, QueueId, RecordParts};
 
 use crate::{
     cluster::{Cluster, Node},
@@ -30,7 +28,7 @@ fn publish(node: &Node, number: usize) {
 }
 
 #[test]
-fn target_sets_are_enabled_by_the_first_wide_chunk_and_take_less_of_the_log() {
+fn target_sets_come_with_format_3_and_take_less_of_the_log() {
     let cluster = Cluster::in_memory();
     cluster.settle();
     let leader = cluster.leader(GROUP);
@@ -38,8 +36,6 @@ fn target_sets_are_enabled_by_the_first_wide_chunk_and_take_less_of_the_log() {
     let create = |id| Command::CreateQueue { queue: QueueId(id), config: QueueConfig::default() };
     node.submit(GROUP, node.session(1), 0, (1..=QUEUES).map(create).collect());
     node.recorder.answers(node.session(1), GROUP, 1);
-    let name = ShortStr::from_bytes(Bytes::from([KEY_PREFIX, b"1"].concat())).unwrap();
-    node.propose(metadata::Command::PutGlobalParameter(PutGlobalParameter { name, value: "{}".to_owned() }));
     assert_eq!(node.replication.read().feature_level(), 0);
 
     let mut chunks = 1;
@@ -47,7 +43,8 @@ fn target_sets_are_enabled_by_the_first_wide_chunk_and_take_less_of_the_log() {
     let last_head_bytes =
         || cluster.on_disk_of(leader, GROUP).last.map_or(0, |entry| u64::try_from(entry.head.len()).unwrap());
     until("the first chunk is written with a run for each message and queue", || last_head_bytes() > 30 * QUEUES);
-    until("all nodes know the level", || cluster.nodes().all(|node| node.replication.read().feature_level() == 8));
+    node.propose(metadata::Command::adopt_stream_format());
+    until("all nodes know the level", || cluster.nodes().all(|node| node.replication.read().has_stream_format()));
     until("chunks are written with target sets", || {
         chunks += 1;
         publish(node, chunks);

@@ -19,6 +19,7 @@ mod quorum;
 mod recorder;
 mod snapshots;
 mod stalls;
+mod streams;
 mod submissions;
 mod time;
 mod trimming;

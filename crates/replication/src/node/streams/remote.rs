@@ -16,7 +16,7 @@ use telemetry::TaskKind;
 use tokio::{sync::oneshot, time::timeout};
 use types::{GroupId, NodeId, QueueId, Timestamp};
 
-use super::{Inner, PATIENCE, Place};
+use super::{Inner, Place, WAIT_TIMEOUT};
 use crate::{
     api::{StreamBatches, StreamPage},
     peers::wire,
@@ -61,7 +61,7 @@ impl Inner {
         let place = (QueueId(read.queue), start_of(&read));
         telemetry::spawn(TaskKind::Background, "stream-read", async move {
             let page = match replica {
-                Some(replica) if read.only_wait => timeout(PATIENCE, replica.wait(place)).await.ok().and(None),
+                Some(replica) if read.only_wait => timeout(WAIT_TIMEOUT, replica.wait(place)).await.ok().and(None),
                 Some(replica) => replica.read(place).await,
                 None => None,
             };
@@ -90,7 +90,7 @@ impl Inner {
         let open = Open(questions, questions.next.fetch_add(1, Ordering::Relaxed));
         questions.open.lock().insert(open.1, (node, asker));
         self.peers.forward(node, wire::message(ask(open.1)));
-        timeout(PATIENCE, answer).await.ok()?.ok()
+        timeout(WAIT_TIMEOUT, answer).await.ok()?.ok()
     }
 }
 

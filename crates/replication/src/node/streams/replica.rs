@@ -3,7 +3,7 @@
 
 use std::{ops::Range, sync::Arc};
 
-use queue::{StreamQuestion, StreamStart};
+use queue::StreamStart;
 use storage::LogStore;
 use telemetry::TaskKind;
 use tokio::{
@@ -67,18 +67,18 @@ impl Replica {
     /// Returns `None` when there is no message at that place, or its body is gone.
     pub(super) async fn read(&self, (queue, start): Place) -> Option<StreamBatches> {
         let until = if let StreamStart::Offset(at) = start { self.disk.ahead.next_after(queue, at) } else { u64::MAX };
-        let (plan, facts) = {
+        let (plan, state) = {
             let machine = self.group.machine.lock();
             let plan = |until| Plan::new(machine.queues().read_stream(queue, start), until);
             // Retention may have dropped everything before `until`.
             let plan = plan(until).or_else(|| plan(u64::MAX))?;
-            (plan, machine.queues().stream_facts(queue, &StreamQuestion::Offset(start)))
+            (plan, machine.queues().stream_state(queue)?)
         };
         let page = match plan.gather(|index| self.group.log.cached_blob(index)) {
             Some(cached) => cached,
-            None => self.load(queue, &plan, facts.end).await?,
+            None => self.load(queue, &plan, state.next_offset).await?,
         };
-        Some(StreamBatches { page, ends: plan.ends().collect(), last_batch: facts.last_batch })
+        Some(StreamBatches { page, ends: plan.ends().collect(), last_batch: state.last_batch })
     }
 
     /// Reads from the store. `end` is the stream's next offset.

@@ -29,7 +29,15 @@ fn answers() -> impl Strategy<Value = Answer> {
             Answer::Got(Got { seq, message, redelivered, delivery_count, remaining }, record)
         },
     );
-    let refusals = [Refusal::NoSuchQueue, Refusal::ExclusiveUse, Refusal::InUse, Refusal::NotEmpty];
+    let refusals = [
+        Refusal::NoSuchQueue,
+        Refusal::ExclusiveUse,
+        Refusal::InUse,
+        Refusal::NotEmpty,
+        Refusal::TooManyNames,
+        Refusal::NoSuchEntry,
+        Refusal::Malformed,
+    ];
     prop_oneof![
         3 => Just(Answer::Reply(Reply::Done)),
         1 => any::<u64>().prop_map(|messages| Answer::Reply(Reply::Deleted { messages })),
@@ -38,6 +46,7 @@ fn answers() -> impl Strategy<Value = Answer> {
         1 => (slots(), slots())
             .prop_map(|(rejected, missing)| Answer::Reply(Reply::NotTaken { rejected, missing })),
         1 => Just(Answer::Reply(Reply::Empty)),
+        1 => any::<u64>().prop_map(|next_offset| Answer::Reply(Reply::Subscribed { next_offset })),
         1 => any::<u64>().prop_map(|messages| Answer::Reply(Reply::Purged { messages })),
         1 => (any::<u64>(), any::<u32>())
             .prop_map(|(messages, consumers)| Answer::Reply(Reply::Depth { messages, consumers })),

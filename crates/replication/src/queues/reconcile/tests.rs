@@ -39,6 +39,10 @@ impl World {
     }
 
     fn declare(&mut self, queue: &str, auto_delete: bool) -> QueueId {
+        self.declare_with(queue, auto_delete, FieldTable::default())
+    }
+
+    fn declare_with(&mut self, queue: &str, auto_delete: bool, arguments: FieldTable) -> QueueId {
         let declare = DeclareQueue {
             vhost: name("/"),
             name: name(queue),
@@ -47,7 +51,7 @@ impl World {
             durable: true,
             auto_delete,
             exclusive: false,
-            arguments: FieldTable::default(),
+            arguments,
             connection: ConnectionId { node: NODE, serial: 1 },
             home: Home { node: NODE, boot: 1 },
             group: GROUP,
@@ -222,4 +226,30 @@ fn what_many_rounds_find_is_found_though_much_is_to_be_done() {
     queues.iter().for_each(|queue| drop(world.change(metadata::Command::DeleteQueue { queue: *queue })));
     world.agree();
     assert_eq!(world.queues.queues().count(), 0);
+}
+
+#[test]
+fn a_group_follows_the_switch_to_format_3_and_its_streams_follow_their_policies() {
+    let mut world = World::new();
+    let key = ShortStr::from_bytes([metadata::senders::KEY_PREFIX, b"1".as_slice()].concat().into()).unwrap();
+    world.change(metadata::Command::PutGlobalParameter(metadata::PutGlobalParameter { name: key, value: "{}".into() }));
+    let arguments = FieldTable(vec![(name("x-queue-type"), FieldValue::LongStr("stream".into()))]);
+    let old = world.declare_with("old", false, arguments.clone());
+    world.agree();
+    assert!(!world.queues.has_stream_format() && world.queues.stream_state(old).is_some());
+    world.change(metadata::Command::adopt_stream_format());
+    world.agree();
+    assert!(world.queues.has_stream_format());
+    let new = world.declare_with("new", false, arguments);
+    world.change(metadata::Command::PutPolicy(PutPolicy {
+        vhost: name("/"),
+        name: name("p"),
+        pattern: ".*".to_owned(),
+        priority: 0,
+        apply_to: name("streams"),
+        definition: FieldTable(vec![(name("max-length-bytes"), FieldValue::I32(7))]),
+        operator: false,
+    }));
+    world.agree();
+    assert_eq!([old, new].map(|id| world.queues.stream_retention(id).unwrap().bytes), [Some(7); 2]);
 }

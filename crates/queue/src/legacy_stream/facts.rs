@@ -1,11 +1,12 @@
-//! Answers questions about a stream: its ends, a mark, and a group of its consumers. A question changes nothing.
+//! Answers the questions of data format 2, in either format: for a stream's ends, a mark, or a group of its consumers.
 
+use stream::{StreamStart, StreamState};
 use types::{ConsumerKey, QueueId};
 
-use super::{Mark, Stream, StreamStart};
-use crate::Machine;
+use super::{Mark, group_of};
+use crate::{Machine, number};
 
-/// A question about a stream.
+/// A question about a stream that every version with streams answers. Format 3 has [`stream::Query`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum StreamQuestion {
@@ -48,20 +49,28 @@ pub struct StreamFacts {
 impl Machine {
     /// Answers a question about a stream.
     pub fn stream_facts(&self, id: QueueId, question: &StreamQuestion) -> StreamFacts {
-        let Some(queue) = self.queues.get(&id) else { return StreamFacts::default() };
-        let (empty, end) = (Stream::default(), queue.next_position);
-        let stream = queue.stream.as_deref().unwrap_or(&empty);
-        let [first, last_batch] =
-            [stream.runs().next(), stream.runs().next_back()].map(|run| run.map_or(end, |run| run.offset));
+        let Some(StreamState { first_offset: first, last_batch, next_offset: end, .. }) = self.stream_state(id) else {
+            return StreamFacts::default();
+        };
         let mut facts = StreamFacts { first, last_batch, end, ..StreamFacts::default() };
-        match *question {
-            StreamQuestion::Offset(start) => facts.value = Some(stream.offset_of(start.before(end)).max(first)),
-            StreamQuestion::Mark(mark) => {
-                (facts.value, facts.other_marks) = (self.mark(mark), self.marks_beside(id, mark));
+        match (question, self.streams.get(id)) {
+            (StreamQuestion::Offset(start), _) => {
+                facts.value = Some(self.stream_index(id).map_or(end, |index| index.locate(*start, end)));
             }
-            StreamQuestion::Group(key, _) => {
-                let group = queue.consumers.with_priority(key);
-                facts.members.extend(group.iter().map(|one| GroupMember { consumer: one.key, claims: one.credit }));
+            (StreamQuestion::Mark(mark), None) => {
+                (facts.value, facts.other_marks) = (self.mark(*mark), self.marks_beside(id, *mark));
+            }
+            (StreamQuestion::Mark(mark), Some(stream)) => {
+                facts.value = stream.value_by_hash(mark.name_hash());
+                facts.other_marks = number::count(stream.hashes_beside(mark.name_hash()));
+            }
+            (StreamQuestion::Group(key, _), None) => {
+                let group = self.queues.get(&id).into_iter().flat_map(|queue| queue.consumers.with_priority(*key));
+                facts.members.extend(group.map(|one| GroupMember { consumer: one.key, claims: one.credit }));
+            }
+            (StreamQuestion::Group(key, _), Some(stream)) => {
+                let group = group_of(*key).into_iter().flat_map(|hash| stream.claims_by_hash(hash));
+                facts.members.extend(group.map(|(consumer, claims)| GroupMember { consumer, claims }));
             }
         }
         facts

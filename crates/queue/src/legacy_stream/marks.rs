@@ -1,8 +1,9 @@
-//! The numbers that a stream keeps by name: the last publishing id of a publisher, the offset of a consumer (ADR 0051).
+//! The numbers that a stream of data format 2 keeps by name: the last id of a publisher, the offset of a consumer.
 //!
 //! They lie in the table that keeps dead letters from coming in twice, under ids that no queue can have. A mark has two
 //! rows: its value, and behind it the id of its stream.
 
+use stream::NameHash;
 use types::QueueId;
 
 use crate::{Command, DeadLetterSource, Enqueue, Machine};
@@ -31,7 +32,12 @@ impl Mark {
 
     /// Returns the commands that set the value, to a lower one too.
     pub fn set(self, value: u64) -> [Command; 2] {
-        [Command::Forget { queues: vec![QueueId(self.0)] }, raise(QueueId(self.0), value)]
+        [self.clear(), raise(self.value(), value)]
+    }
+
+    /// Returns the command that removes the value. The mark stays one of its stream's.
+    pub fn clear(self) -> Command {
+        Command::Forget { queues: vec![self.value()] }
     }
 
     /// Returns the source of messages with these ids, one for each slot. The stream takes those above the mark, and
@@ -50,6 +56,11 @@ impl Mark {
         Mark::is_row(row).then(|| Mark::new(row.0))
     }
 
+    /// Returns the same key, as the stream machine knows it.
+    pub(crate) fn name_hash(self) -> NameHash {
+        NameHash::new(self.0)
+    }
+
     /// Returns the row with the mark's value.
     pub(crate) fn value(self) -> QueueId {
         QueueId(self.0)
@@ -58,6 +69,12 @@ impl Mark {
     /// Returns the row with the id of the mark's stream.
     pub(crate) fn owner(self) -> QueueId {
         QueueId(self.0 | 1)
+    }
+}
+
+impl From<NameHash> for Mark {
+    fn from(hash: NameHash) -> Self {
+        Mark::new(hash.bits())
     }
 }
 

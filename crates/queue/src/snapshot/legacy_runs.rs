@@ -1,9 +1,9 @@
-//! The runs of a stream as numbers in a snapshot. Offset, index and time count from those of the run before.
+//! The runs of a stream of data format 2, as numbers. Offset, index and time count from those of the run before.
 
+use stream::{Index, Run};
 use types::Timestamp;
 
 use super::values::{COUNTER_MAX, Parsed, Values};
-use crate::stream::{Run, Stream};
 
 /// Returns the numbers of a run.
 pub(super) fn to_values(run: &Run, before: Option<&Run>) -> [u64; 7] {
@@ -13,7 +13,7 @@ pub(super) fn to_values(run: &Run, before: Option<&Run>) -> [u64; 7] {
 }
 
 /// Reads the run that follows those of the stream. `now` is the machine's time.
-pub(super) fn from_values(values: &mut Values<'_>, stream: &Stream, now: Timestamp) -> Parsed<Run> {
+pub(super) fn from_values(values: &mut Values<'_>, stream: &Index, now: Timestamp) -> Parsed<Run> {
     let before = stream.runs().next_back();
     let (offset, index, time) = base(before);
     let run = Run {
@@ -25,7 +25,7 @@ pub(super) fn from_values(values: &mut Values<'_>, stream: &Stream, now: Timesta
         bytes: values.counter()?,
         begins_segment: values.flag()?,
     };
-    if run.count == 0 || run.first_slot.checked_add(run.count - 1).is_none() || stream.bytes > COUNTER_MAX {
+    if run.count == 0 || run.first_slot.checked_add(run.count - 1).is_none() || stream.bytes() > COUNTER_MAX {
         return Err("a run does not fit its blob");
     }
     if (before.is_some() && run.offset != offset) || run.time > now {

@@ -1,14 +1,14 @@
-//! Answers questions about a stream from the memory of its leader.
+//! Answers the questions of data format 2 about a stream from the memory of its leader, which may run an older version.
 
 use std::sync::Arc;
 
 use proto::generated::peer::{self as p, message::Kind};
 use queue::{GroupMember, Mark, StreamFacts, StreamQuestion};
 use telemetry::TaskKind;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use types::{ConsumerKey, GroupId, NodeId, QueueId, SessionId};
 
-use super::{Inner, PATIENCE, PAUSE, remote, replica::Replica};
+use super::{Inner, PAUSE, remote};
 use crate::{features::Features, peers::wire};
 
 impl Inner {
@@ -34,7 +34,7 @@ impl Inner {
         }
         let leader = self.client(group).known_leader()?;
         if leader == self.identity.node {
-            return self.replica(group)?.facts(queue, question).await;
+            return self.replica(group)?.look_up(|machine| machine.ask_stream(queue, question)).await;
         }
         let mut read = p::StreamRead { group: group.0, queue: queue.0, boot: self.boot, ..p::StreamRead::default() };
         let mut asked = p::StreamQuestion::default();
@@ -54,7 +54,7 @@ impl Inner {
     }
 
     /// Answers another node.
-    pub(in crate::node) fn answer_stream_question(&self, from: NodeId, asked: &p::StreamQuestion) {
+    pub(super) fn answer_legacy_question(&self, from: NodeId, asked: &p::StreamQuestion) {
         let read = asked.read.unwrap_or_default();
         let question = match (asked.mark, asked.group) {
             (Some(bits), _) => StreamQuestion::Mark(Mark::new(bits)),
@@ -63,29 +63,14 @@ impl Inner {
         };
         let (replica, peers) = (self.replica(GroupId(read.group)), Arc::clone(&self.peers));
         telemetry::spawn(TaskKind::Background, "stream-question", async move {
-            let facts = async { replica?.facts(QueueId(read.queue), &question).await }.await;
+            let facts =
+                async { replica?.look_up(|machine| machine.ask_stream(QueueId(read.queue), &question)).await }.await;
             let facts = facts.map(|StreamFacts { first, last_batch, end, value, other_marks, members, .. }| {
                 p::StreamFacts { first, last_batch, end, value, other_marks, members: to_wire(&members) }
             });
             let page = p::StreamPage { number: read.number, boot: read.boot, facts, ..p::StreamPage::default() };
             peers.forward(from, wire::message(Kind::StreamPage(page)));
         });
-    }
-}
-
-impl Replica {
-    /// Returns `None` unless the replica leads, and when a group of consumers has not changed for long.
-    async fn facts(&self, queue: QueueId, question: &StreamQuestion) -> Option<StreamFacts> {
-        let answer = async {
-            loop {
-                let answer = self.group.machine.lock().ask_stream(queue, question)?;
-                match answer {
-                    Ok(facts) => return Some(facts),
-                    Err(mut consumers) => consumers.changed().await.ok(),
-                };
-            }
-        };
-        timeout(PATIENCE, answer).await.ok()?
     }
 }
 

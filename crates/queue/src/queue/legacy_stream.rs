@@ -1,9 +1,10 @@
-//! The part of a queue that is a stream: it appends, and drops by retention. Its consumers are counted, and get nothing here.
+//! A queue that is a stream of data format 2: it appends, and drops by retention. Its consumers get nothing here.
 
+use stream::{Index, Retention, Run, StreamState};
 use types::Timestamp;
 
 use super::{Queue, Work};
-use crate::{Retention, backlog::Piece, machine::NEVER, stream::Run};
+use crate::{backlog::Piece, machine::NEVER};
 
 impl Queue {
     /// Gives messages the next offsets. Their own times to live, priorities and delays do not count.
@@ -24,25 +25,27 @@ impl Queue {
             self.counters.dropped += u64::from(run.count);
             work.releaser.release(run.index, run.count);
         });
-        while *budget > 0
-            && stream.next_expiry(&retention) <= work.now
-            && let Some(run) = stream.pop()
-        {
-            *budget -= 1;
+        stream.expire(&retention, work.now, budget, |run| {
             self.counters.expired += u64::from(run.count);
             work.releaser.release(run.index, run.count);
-        }
+        });
         self.lower_due(self.retention_due());
     }
 
     /// Returns the time at which the stream's oldest messages are too old.
     pub(super) fn retention_due(&self) -> Timestamp {
         let stream = self.stream.as_ref().zip(self.config.retention());
-        stream.map_or(NEVER, |(stream, retention)| stream.next_expiry(&retention))
+        stream.and_then(|(stream, retention)| stream.next_expiry(&retention)).unwrap_or(NEVER)
+    }
+
+    /// Returns the extent of a stream; `None` for a queue.
+    pub(crate) fn stream_state(&self) -> Option<StreamState> {
+        let empty = Index::default();
+        self.config.retention().map(|_| self.stream.as_deref().unwrap_or(&empty).state(self.next_position))
     }
 
     /// Returns the number of messages that clients are told: the ready ones, or all that a stream keeps.
     pub(crate) fn depth(&self) -> u64 {
-        self.ready() + self.stream.as_ref().map_or(0, |stream| stream.messages)
+        self.ready() + self.stream.as_deref().map_or(0, Index::messages)
     }
 }
