@@ -115,7 +115,6 @@ export interface StreamPublisher extends StreamClient {
   reference: string;
   published: number;
   confirmed: number;
-  errored: number;
 }
 
 export interface StreamConsumer extends StreamClient {

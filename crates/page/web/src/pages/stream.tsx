@@ -32,7 +32,6 @@ const PUBLISHER: readonly Column<StreamPublisher>[] = [
   { title: "Name", cell: ({ reference }) => <Name name={reference} /> },
   { title: "Published", isNumber: true, cell: ({ published }) => count(published) },
   { title: "Confirmed", isNumber: true, cell: ({ confirmed }) => count(confirmed) },
-  { title: "Failed", isNumber: true, cell: ({ errored }) => count(errored) },
 ];
 
 function ConnectionLink({ name }: { name: string }) {
