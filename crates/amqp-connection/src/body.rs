@@ -58,6 +58,19 @@ impl Body {
         }
     }
 
+    /// Takes the body apart without copying or cloning its pieces.
+    ///
+    /// # Errors
+    /// The pieces, if there are several.
+    #[inline]
+    pub fn try_into_bytes(self) -> Result<Bytes, Vec<Bytes>> {
+        match self.pieces {
+            Pieces::Empty => Ok(Bytes::new()),
+            Pieces::One(one) => Ok(one),
+            Pieces::Many(many) => Err(many),
+        }
+    }
+
     fn push(&mut self, piece: Bytes) {
         if piece.is_empty() {
             return;
@@ -74,6 +87,14 @@ impl From<Bytes> for Body {
     fn from(piece: Bytes) -> Self {
         let mut body = Body::default();
         body.push(piece);
+        body
+    }
+}
+
+impl FromIterator<Bytes> for Body {
+    fn from_iter<I: IntoIterator<Item = Bytes>>(pieces: I) -> Self {
+        let mut body = Body::default();
+        pieces.into_iter().for_each(|piece| body.push(piece));
         body
     }
 }

@@ -17,7 +17,10 @@ use std::{collections::BTreeMap, fmt, sync::Arc};
 use amqp_codec::methods::connection::Close;
 use amqp_codec::segments::Segments;
 use bytes::{Bytes, BytesMut};
-use types::{ShortStr, Timestamp};
+use types::{
+    ShortStr, Timestamp,
+    timers::{Due, Timers},
+};
 
 use self::draining::Draining;
 pub use self::{answers::Tuning, channels::ChannelStats, close::CloseReason};
@@ -26,7 +29,6 @@ use crate::{
     channel::{Channel, OpenChannel},
     events::Events,
     phase::Phase,
-    timers::{Due, Timers},
 };
 
 /// The server side of one AMQP 0-9-1 connection.
@@ -117,6 +119,16 @@ impl Connection {
             draining: BTreeMap::new(),
             client_close: None,
         }
+    }
+
+    /// The settings with which the connection was made.
+    pub fn config(&self) -> &Arc<Config> {
+        &self.config
+    }
+
+    /// Stops the timeout of the handshake, for a caller that has handed the socket to another protocol.
+    pub fn stop_handshake_timeout(&mut self) {
+        self.timers.hold_handshake();
     }
 
     /// Takes whole frames from the front of `buf`, to which the caller appends what it receives, and leaves a frame

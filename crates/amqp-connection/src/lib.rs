@@ -31,7 +31,6 @@ mod held;
 mod octets;
 mod phase;
 mod text;
-mod timers;
 
 pub use body::Body;
 pub use config::{Config, server_capabilities};

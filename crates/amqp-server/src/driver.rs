@@ -1,21 +1,18 @@
-//! Drives one connection. Its task reads and writes the socket, and passes everything between the connection and its
-//! handler.
+//! Drives one connection. Its task reads and writes the socket, and passes bytes, mail and time to the protocol.
 //!
 //! ```text
-//!   socket ── bytes ──> Connection ── events ──> ConnectionHandler ── chunks ──> groups
-//!   socket <─ pieces ── Connection <─ answers ── ConnectionHandler <── mail ──── groups
+//!   socket ── bytes ──> protocol ── requests ──> core ── chunks ──> groups
+//!   socket <─ pieces ── protocol <── results ─── core <─── mail ─── groups
 //! ```
 //! Reading and writing never wait for each other: the task sleeps until the socket can do either, mail has come, or a
-//! timer is due. Reading stops while the handler has too much under way or an alarm blocks the client; deliveries stop
+//! timer is due. Reading stops while the client has too much in flight or an alarm blocks it; deliveries stop
 //! while the client does not read.
 
 mod parting;
 
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
-use amqp_codec::ReplyCode;
-use amqp_connection::Connection;
-use broker::{Broker, ConnectionHandler, Mailbox, StreamSession};
+use broker_core::{Mailbox, ProtocolConnection};
 use bytes::Bytes;
 use telemetry::Shutdown;
 use tokio::{
@@ -25,7 +22,7 @@ use tokio::{
 };
 
 use crate::{
-    Config, StreamClients, clock,
+    Config, clock,
     input::Input,
     lingering_close, metrics,
     output::{Output, Wrote},
@@ -40,15 +37,7 @@ const LAST_WORDS: Duration = Duration::from_secs(5);
 const LINGER: Duration = Duration::from_secs(5);
 /// How long the broker may take, when the socket is gone, to finish what the client has asked for before.
 const AFTERMATH: Duration = Duration::from_secs(60);
-/// How many bytes of replies a client may leave unread before its socket is not read any more, so that it cannot ask
-/// for more. Deliveries are held back long before. Unit: bytes.
-const UNREAD_MAX: usize = 16 * 1024 * 1024;
-/// How long a client may keep its worker thread before others have a turn. What it sends at once may take long: a
-/// publish whose key is compared with many wildcards takes milliseconds.
-const TURN: Duration = Duration::from_millis(10);
-/// How many events are acted on between two looks at the clock, which are not free. After a client has used up a turn,
-/// the clock is looked at after each event.
-const EVENTS_PER_LOOK: u32 = 8;
+
 /// A timer that is never due.
 const NEVER: Duration = Duration::from_secs(365 * 24 * 3600);
 
@@ -56,16 +45,13 @@ const NEVER: Duration = Duration::from_secs(365 * 24 * 3600);
 pub(crate) struct Driver {
     socket: Socket,
     shutdown: Shutdown,
-    shutdown_patience: Duration,
+    shutdown_timeout: Duration,
     wire: Wire,
 }
 
-/// The connection, its handler and the buffers: all but the socket.
+/// The connection and the buffers: all but the socket.
 struct Wire {
-    connection: Connection,
-    handler: ConnectionHandler,
-    /// Stands before these two if the client speaks the stream protocol.
-    stream: Option<Box<StreamSession>>,
+    connection: Box<dyn ProtocolConnection>,
     mailbox: Arc<Mailbox>,
     input: Input,
     output: Output,
@@ -73,8 +59,7 @@ struct Wire {
     pieces: Vec<Bytes>,
     /// Whether the socket is being read.
     is_reading: bool,
-    /// Whether the connection has events that were put off, so that others have a turn. Nothing is read meanwhile.
-    is_behind: bool,
+
     /// Whether the client has closed its side.
     is_ended: bool,
     /// The last time that something happened.
@@ -87,63 +72,40 @@ enum Wake {
     Socket(io::Result<tokio::io::Ready>),
     Mail,
     Timer,
-    /// Other tasks have had their turn.
-    Turn,
+    /// Other tasks have run, and the connection may continue.
+    Resume,
     Shutdown,
 }
 
 impl Driver {
-    /// Serves a client of AMQP with these settings, or one of the stream protocol if there are settings for that.
+    /// Joins a socket and the connection of its client.
     pub(crate) fn new(
         socket: Socket,
-        peer: SocketAddr,
-        (amqp, stream): (&Arc<amqp_connection::Config>, Option<&StreamClients>),
+        connection: Box<dyn ProtocolConnection>,
         config: &Config,
-        broker: &Arc<Broker>,
         shutdown: Shutdown,
     ) -> Self {
-        let protocol = Arc::clone(stream.map_or(amqp, |stream| &stream.connection));
-        // A socket that has no address any more is found to be lost as soon as it is read.
-        let local = socket.tcp().local_addr().unwrap_or(peer);
-        let handler = ConnectionHandler::accepted(broker, peer, local);
-        let mut connection = Connection::new(protocol, clock::now());
-        if broker.has_login_backends() {
-            connection.allow_long_login();
-        }
         let wire = Wire {
+            mailbox: Arc::clone(connection.client().mailbox()),
             connection,
-            stream: stream
-                .map(|stream| Box::new(StreamSession::new(broker, &handler, stream.advertised(&socket, local)))),
-            mailbox: handler.mailbox(),
-            handler,
             input: Input::new(),
             output: Output::default(),
             pieces: Vec::new(),
             is_reading: true,
-            is_behind: false,
             is_ended: false,
             active_at: Instant::now(),
             is_trimmed: true,
         };
-        Driver { socket, shutdown, shutdown_patience: config.shutdown_patience, wire }
-    }
-
-    /// Notes what TLS knows of the client.
-    pub(crate) fn secured(&mut self, secured: broker::Secured) {
-        self.wire.handler.secured(secured);
-    }
-
-    /// Tells the broker of the certificate that the client has shown.
-    pub(crate) fn certified(&mut self, shown: &tls::Certificate) {
-        self.wire.handler.certified(shown.digest(), shown.hosts());
+        Driver { socket, shutdown, shutdown_timeout: config.shutdown_patience, wire }
     }
 
     /// Serves the client until its connection is over.
     pub(crate) async fn run(self) {
-        let Driver { mut socket, shutdown, shutdown_patience, mut wire } = self;
-        let outcome = wire.converse(&mut socket, &shutdown, shutdown_patience).await;
-        wire.handler.log_end(&wire.connection, outcome.as_ref().err());
-        wire.take_last_offsets(&mut socket, shutdown_patience).await;
+        let Driver { mut socket, shutdown, shutdown_timeout, mut wire } = self;
+        let outcome = wire.converse(&mut socket, &shutdown, shutdown_timeout).await;
+        wire.connection.log_end(outcome.as_ref().err());
+        wire.connection.disconnect();
+        wire.take_last_input(&mut socket, shutdown_timeout).await;
         let is_heard = outcome.is_ok() && !wire.is_ended;
         let closing = async {
             if is_heard {
@@ -159,13 +121,13 @@ impl Driver {
 
 impl Wire {
     /// Moves bytes until the connection is closed and all output written, the socket breaks, or a deadline passes.
-    async fn converse(&mut self, socket: &mut Socket, shutdown: &Shutdown, patience: Duration) -> io::Result<()> {
+    async fn converse(&mut self, socket: &mut Socket, shutdown: &Shutdown, timeout: Duration) -> io::Result<()> {
         let timer = tokio::time::sleep(NEVER);
         // Made once: all connections wait in one list, under one lock.
         let stopping = shutdown.triggered();
         tokio::pin!(timer, stopping);
         let mut deadline: Option<Instant> = None;
-        // With the last bytes of a TLS handshake the first of AMQP may have come.
+        // With the last bytes of a TLS handshake the first of the protocol may have come.
         self.read(socket)?;
         loop {
             self.write(socket)?;
@@ -183,7 +145,7 @@ impl Wire {
                 ready = ready(socket, interest) => Wake::Socket(ready),
                 () = self.mailbox.arrived() => Wake::Mail,
                 () = timer.as_mut() => Wake::Timer,
-                () = yield_now(), if self.is_behind => Wake::Turn,
+                () = yield_now(), if self.connection.is_behind() => Wake::Resume,
                 () = stopping.as_mut(), if !is_stopping => Wake::Shutdown,
             };
             match wake {
@@ -199,15 +161,13 @@ impl Wire {
                     }
                     self.tick();
                 }
-                Wake::Turn => {
+                Wake::Resume => {
                     self.touch();
-                    self.act();
+                    self.connection.resume();
                 }
                 Wake::Shutdown => {
-                    let text = "broker forced connection closure with reason 'shutdown'";
-                    self.connection.close(ReplyCode::ConnectionForced, text);
-                    self.act();
-                    deadline = Some(Instant::now() + patience);
+                    self.connection.shut_down("broker forced connection closure with reason 'shutdown'");
+                    deadline = Some(Instant::now() + timeout);
                 }
             }
         }
@@ -215,20 +175,18 @@ impl Wire {
 
     /// Finishes what the client sent before its socket was closed, and waits for the answers that this takes.
     async fn aftermath(&mut self) {
-        if !self.connection.is_closed() {
-            self.connection.handle_eof();
-        }
-        self.act();
-        self.act_on_rest().await;
-        self.handler.flush(&mut self.connection);
         let deadline = Instant::now() + AFTERMATH;
-        while !self.handler.is_finished() {
-            if tokio::time::timeout_at(deadline, self.mailbox.arrived()).await.is_err() {
+        loop {
+            while self.connection.is_behind() {
+                yield_now().await;
+                self.connection.resume();
+            }
+            self.connection.flush(clock::now());
+            if self.connection.is_finished() || tokio::time::timeout_at(deadline, self.mailbox.arrived()).await.is_err()
+            {
                 return;
             }
             self.take_mail();
-            self.act_on_rest().await;
-            self.handler.flush(&mut self.connection);
         }
     }
 
@@ -240,66 +198,29 @@ impl Wire {
             // Nothing came, which is no sign of life.
             Read::Bytes(0) => return Ok(()),
             Read::Bytes(count) => {
-                self.handler.note_traffic(count, 0);
+                self.connection.client_mut().note_traffic(count, 0);
                 metrics::read(count);
             }
             Read::End => self.is_ended = true,
         }
-        if let Some(stream) = &mut self.stream {
-            stream.receive(&mut self.connection, now, &mut self.input.buffer, self.is_ended);
-            return Ok(());
-        }
-        self.connection.handle_bytes(now, &mut self.input.buffer);
-        if self.is_ended {
-            self.connection.handle_eof();
-        }
-        self.act();
+        self.connection.receive(now, &mut self.input.buffer, self.is_ended);
         Ok(())
     }
 
     fn take_mail(&mut self) {
         self.touch();
-        match &mut self.stream {
-            Some(stream) => stream.on_mail(&mut self.connection, &mut self.handler),
-            None => self.handler.on_mail(&mut self.connection),
-        }
-        self.act();
+        self.connection.on_mail();
     }
 
     /// Acts on a timer that is due: the connection's, or the one that frees an idle connection's memory.
     fn tick(&mut self) {
-        self.connection.handle_timeout(clock::now());
-        self.act();
+        self.connection.on_timeout(clock::now());
         if !self.is_trimmed && self.active_at.elapsed() >= IDLE {
             self.is_trimmed = true;
             self.input.trim();
             self.output.trim();
             self.pieces = Vec::new();
-            self.handler.trim();
-        }
-    }
-
-    /// Has the handler act on the connection's events, until none is left or the turn is over.
-    fn act(&mut self) {
-        let begin = Instant::now();
-        let events_per_look = if self.is_behind { 1 } else { EVENTS_PER_LOOK };
-        let mut acted = 0_u32;
-        while let Some(event) = self.connection.poll_event() {
-            self.handler.on_event(&mut self.connection, event);
-            acted += 1;
-            if acted.is_multiple_of(events_per_look) && begin.elapsed() >= TURN {
-                self.is_behind = true;
-                return;
-            }
-        }
-        self.is_behind = false;
-    }
-
-    /// Has the handler act on the events that were put off.
-    async fn act_on_rest(&mut self) {
-        while self.is_behind {
-            yield_now().await;
-            self.act();
+            self.connection.trim();
         }
     }
 
@@ -307,16 +228,10 @@ impl Wire {
     fn write(&mut self, socket: &mut Socket) -> io::Result<()> {
         let mut written = 0;
         let result = loop {
-            if let Some(stream) = &mut self.stream {
-                stream.act(&mut self.connection, &mut self.handler, clock::now());
-            }
-            self.handler.flush(&mut self.connection);
+            self.connection.flush(clock::now());
             if self.output.is_empty() {
                 // Only now: what the connection holds is what keeps deliveries back.
-                match &mut self.stream {
-                    Some(stream) => self.pieces.push(stream.transmit()),
-                    None => self.connection.poll_transmit(&mut self.pieces),
-                }
+                self.connection.transmit(&mut self.pieces);
                 self.output.push(&mut self.pieces);
             }
             if self.output.is_empty() {
@@ -330,26 +245,17 @@ impl Wire {
         };
         let result = result.and_then(|()| socket.flush());
         if written > 0 {
-            self.handler.note_traffic(0, written);
+            self.connection.client_mut().note_traffic(0, written);
             metrics::written(written);
         }
-        self.handler.note_unsent(self.output.bytes() + self.connection.pending_output_bytes());
+        self.connection.client().note_unsent(self.output.bytes() + self.connection.unsent_bytes());
         self.follow_back_pressure();
         result
     }
 
     /// Decides whether the socket is read from now on, and tells the connection.
     fn follow_back_pressure(&mut self) {
-        let has_room = || {
-            self.connection.wants_input()
-                && self.handler.wants_input()
-                && self.connection.pending_output_bytes() < UNREAD_MAX
-        };
-        // What comes at the end is passed over: a client that is stopped from writing may never read why.
-        let reading = !self.is_ended
-            && !self.is_behind
-            && self.stream.as_deref().is_none_or(StreamSession::wants_input)
-            && (self.connection.is_ending() || has_room());
+        let reading = !self.is_ended && self.connection.wants_input();
         if reading != self.is_reading {
             self.is_reading = reading;
             self.connection.set_reading(clock::now(), reading);

@@ -1,10 +1,11 @@
-//! Serves AMQP clients over TCP: accepts their connections, and moves bytes between each socket and the broker.
+//! The listeners of all protocols: accepts clients over TCP, with TLS and behind proxies, and moves bytes between each
+//! socket and its protocol.
 //!
-//! [`Listener`] binds an address and accepts clients. For each client it starts a task, which reads the socket, passes
-//! the bytes to [`amqp_connection`], has [`broker`] act on what the client asks for, and writes the answers.
+//! [`Listener`] binds addresses and accepts clients. For each client it starts a task, which drives a
+//! [`ProtocolConnection`](broker_core::ProtocolConnection). Only `protocols` knows which protocols there are.
 //!
-//! Architecture invariant: this crate moves bytes and time. What they mean is said by [`amqp_connection`], what is done
-//! about it by [`broker`]. A connection is one task, which ends alone whatever happens to it.
+//! Architecture invariant: this crate moves bytes and time, and does not interpret them. A connection is one task, which
+//! ends alone whatever happens to it.
 
 mod clock;
 mod config;
@@ -14,6 +15,7 @@ mod lingering_close;
 mod listener;
 pub mod metrics;
 mod output;
+mod protocols;
 mod proxy;
 mod secure;
 mod socket;

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use broker::Broker;
+use broker_core::Broker;
 use socket2::{SockRef, TcpKeepalive};
 use telemetry::{BoxFuture, Seldom, Shutdown, TaskKind};
 use tokio::{
@@ -20,6 +20,7 @@ use crate::{
     Config, StreamClients,
     driver::Driver,
     metrics,
+    protocols::Protocol,
     proxy::{self, ProxyError},
     secure::SecureClients,
     socket::Socket,
@@ -33,7 +34,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// How long a peer may be silent before TCP asks whether it is still there, for clients without heartbeats.
 const KEEPALIVE: Duration = Duration::from_secs(60);
 
-/// The sockets that AMQP clients connect to.
+/// The sockets that clients connect to.
 #[derive(Debug)]
 pub struct Listener {
     sockets: Sockets,
@@ -58,13 +59,16 @@ impl Listener {
     /// Makes a listener of sockets that listen already. [`Config::connections_max`] holds for all of them together, and
     /// [`Config::address`] is ignored.
     pub fn over(sockets: Vec<TcpListener>, config: Config, broker: Arc<Broker>) -> Self {
-        Listener { sockets: Sockets::new(sockets), config: Arc::new(config), broker, secure: None }
+        let mut all = Sockets::default();
+        all.add(sockets, &Entrance { is_secure: false, protocol: Protocol::Amqp091(Arc::clone(&config.connection)) });
+        Listener { sockets: all, config: Arc::new(config), broker, secure: None }
     }
 
     /// Also listens on sockets whose clients connect with TLS. All settings but those of the protocol hold for both kinds
     /// of clients together.
     pub fn and_secure(mut self, sockets: Vec<TcpListener>, clients: SecureClients) -> Self {
-        self.sockets.add(sockets, &Entrance { is_secure: true, of_streams: None });
+        self.sockets
+            .add(sockets, &Entrance { is_secure: true, protocol: Protocol::Amqp091(Arc::clone(&clients.connection)) });
         self.secure = Some(Arc::new(clients));
         self
     }
@@ -75,7 +79,7 @@ impl Listener {
     /// When they are to have TLS, and [`Listener::and_secure`] was not called before.
     pub fn and_streams(mut self, sockets: Vec<TcpListener>, clients: StreamClients, is_secure: bool) -> Self {
         assert!(!is_secure || self.secure.is_some(), "sockets with TLS need the node's certificates");
-        self.sockets.add(sockets, &Entrance { is_secure, of_streams: Some(Arc::new(clients)) });
+        self.sockets.add(sockets, &Entrance { is_secure, protocol: Protocol::Stream(Arc::new(clients)) });
         self
     }
 
@@ -153,17 +157,16 @@ impl Listener {
             return;
         }
         let (config, broker, shutdown) = (Arc::clone(&self.config), Arc::clone(&self.broker), shutdown.clone());
-        let (secure, of_streams) = (self.secure.clone().filter(|_| entrance.is_secure), entrance.of_streams.clone());
+        let (secure, protocol) = (self.secure.clone().filter(|_| entrance.is_secure), entrance.protocol.clone());
         telemetry::spawn(TaskKind::Connection, "amqp-connection", async move {
             let mut stream = stream;
             if let Some(client) = client_behind(&mut stream, peer, &config, &shutdown).await {
                 match secure {
-                    Some(secure) => {
-                        secure.serve((stream, of_streams.as_deref()), client, &config, &broker, shutdown).await
-                    }
+                    Some(secure) => secure.serve((stream, &protocol), client, &config, &broker, shutdown).await,
                     None => {
-                        let protocol = (&config.connection, of_streams.as_deref());
-                        Driver::new(Socket::plain(stream), client, protocol, &config, &broker, shutdown).run().await;
+                        let socket = Socket::plain(stream);
+                        let connection = protocol.connect(&broker, &socket, client);
+                        Driver::new(socket, connection, &config, shutdown).run().await;
                     }
                 }
             }

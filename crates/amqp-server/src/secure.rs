@@ -2,13 +2,13 @@
 
 use std::{io, net::SocketAddr, sync::Arc};
 
-use broker::{Broker, ClientCertificate};
+use broker_core::{Broker, ClientCertificate};
 use telemetry::Shutdown;
 use tls::{Identity, LoginFrom, Secured};
 use tokio::net::TcpStream;
 use tracing::{debug, warn};
 
-use crate::{Config, StreamClients, driver::Driver, metrics, socket::Socket};
+use crate::{Config, driver::Driver, metrics, protocols::Protocol, socket::Socket};
 
 /// What clients with TLS are shown and asked.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ impl SecureClients {
     /// Waits for the handshake, then serves the client until its connection is over.
     pub(crate) async fn serve(
         &self,
-        (stream, of_streams): (TcpStream, Option<&StreamClients>),
+        (stream, protocol): (TcpStream, &Protocol),
         client: SocketAddr,
         config: &Config,
         broker: &Arc<Broker>,
@@ -40,20 +40,19 @@ impl SecureClients {
             Ok(socket) => socket,
             Err(error) => return refused(client, &error),
         };
-        let secured = socket.tls().map(|connection| Secured::of(connection));
-        let mut driver = Driver::new(socket, client, (&self.connection, of_streams), config, broker, shutdown);
-        if let Some(secured) = secured {
+        let mut connection = protocol.connect(broker, &socket, client);
+        if let Some(secured) = socket.tls().map(|connection| Secured::of(connection)) {
             if let Some(shown) = &secured.certificate {
-                driver.certified(shown);
+                connection.client_mut().certified(shown.digest(), shown.hosts());
             }
-            driver.secured(for_broker(secured, self.login_from));
+            connection.client_mut().secured(for_broker(secured, self.login_from));
         }
-        driver.run().await;
+        Driver::new(socket, connection, config, shutdown).run().await;
     }
 }
 
 /// What the broker wants to know of a client's TLS.
-fn for_broker(secured: Secured, login_from: LoginFrom) -> broker::Secured {
+fn for_broker(secured: Secured, login_from: LoginFrom) -> broker_core::Secured {
     let certificate = secured.certificate.map(|shown| ClientCertificate {
         validity: shown.validity(),
         login_name: shown.login_name(login_from),
@@ -61,7 +60,7 @@ fn for_broker(secured: Secured, login_from: LoginFrom) -> broker::Secured {
         issuer: shown.issuer,
     });
     let Secured { protocol, cipher, key_exchange, hash, .. } = secured;
-    broker::Secured { protocol, cipher, key_exchange, hash, certificate }
+    broker_core::Secured { protocol, cipher, key_exchange, hash, certificate }
 }
 
 /// Tells why a client got no connection. Those who only look whether somebody listens do so every few seconds.

@@ -4,27 +4,23 @@ use std::{
     future::poll_fn,
     io,
     net::SocketAddr,
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
+    sync::atomic::{AtomicUsize, Ordering},
     task::Poll,
 };
 
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::StreamClients;
+use crate::protocols::Protocol;
 
 /// The kind of clients that a socket is for.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct Entrance {
     pub(crate) is_secure: bool,
-    /// Set for the stream protocol.
-    pub(crate) of_streams: Option<Arc<StreamClients>>,
+    pub(crate) protocol: Protocol,
 }
 
 /// The sockets that clients connect to.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Sockets {
     all: Vec<(TcpListener, Entrance)>,
     /// The socket that is tried first, as an index: the one after the socket that had the last client.
@@ -32,12 +28,6 @@ pub(crate) struct Sockets {
 }
 
 impl Sockets {
-    pub(crate) fn new(all: Vec<TcpListener>) -> Self {
-        let mut sockets = Sockets { all: Vec::new(), first: AtomicUsize::new(0) };
-        sockets.add(all, &Entrance::default());
-        sockets
-    }
-
     pub(crate) fn add(&mut self, sockets: Vec<TcpListener>, entrance: &Entrance) {
         self.all.extend(sockets.into_iter().map(|socket| (socket, entrance.clone())));
     }
@@ -77,8 +67,9 @@ mod tests {
             clients.push(TcpStream::connect(address).await.unwrap());
         }
         let [first, second] = sockets;
-        let mut sockets = Sockets::new(vec![first]);
-        sockets.add(vec![second], &Entrance { is_secure: true, of_streams: None });
+        let (mut sockets, protocol) = (Sockets::default(), Protocol::Amqp091(Default::default()));
+        sockets.add(vec![first], &Entrance { is_secure: false, protocol: protocol.clone() });
+        sockets.add(vec![second], &Entrance { is_secure: true, protocol });
         let mut served = Vec::new();
         for _ in &clients {
             let (stream, _, entrance) = sockets.accept().await.unwrap();

@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use bytes::Bytes;
 use stream_codec::Advertised;
 
 use crate::socket::Socket;
@@ -21,6 +22,21 @@ pub struct StreamClients {
 }
 
 impl StreamClients {
+    /// Returns the settings of a connection whose client is told this address.
+    pub fn config(&self, advertised: Advertised) -> protocol_stream::Config {
+        let settings = &self.connection;
+        let properties = settings.server_properties.0.iter();
+        let texts = properties.filter_map(|(name, value)| Some((name.bytes(), value.as_str()?.to_owned().into())));
+        protocol_stream::Config {
+            server_properties: texts.collect(),
+            mechanisms: settings.mechanisms.split(' ').map(|name| Bytes::copy_from_slice(name.as_bytes())).collect(),
+            frame_max: settings.frame_max,
+            heartbeat_s: settings.heartbeat_s,
+            handshake_timeout_ms: settings.handshake_timeout_ms,
+            advertised,
+        }
+    }
+
     /// Returns the address that a client is told. With TLS it is the name that the client has checked the certificate for.
     pub(crate) fn advertised(&self, socket: &Socket, local: SocketAddr) -> Advertised {
         let named = self.advertised_host.as_deref().or_else(|| socket.tls()?.server_name());

@@ -31,7 +31,7 @@ const LEVELS: [(&str, &str); 8] = [
     ("none", "off"),
 ];
 /// What logs: our parts, and the libraries that may have something to say.
-const TARGETS: [&str; 38] = [
+const TARGETS: [&str; 43] = [
     "amqp_codec",
     "amqp_connection",
     "amqp_server",
@@ -39,6 +39,7 @@ const TARGETS: [&str; 38] = [
     "auth",
     "axum",
     "broker",
+    "broker_core",
     "certs",
     "ctl",
     "h2",
@@ -47,6 +48,7 @@ const TARGETS: [&str; 38] = [
     "identity",
     "kubernetes",
     "management",
+    "message",
     "metadata",
     "mio",
     "openraft",
@@ -56,11 +58,14 @@ const TARGETS: [&str; 38] = [
     "patterns",
     "perf",
     "proto",
+    "protocol_amqp091",
+    "protocol_stream",
     "queue",
     "quorate",
     "replication",
     "routing",
     "storage",
+    "stream",
     "stream_codec",
     "telemetry",
     "test_support",
@@ -132,7 +137,17 @@ fn understood(filter: &str) -> anyhow::Result<String> {
     }
     let parts = filter.split([',', ';']).map(str::trim).filter(|part| !part.is_empty());
     let parts: Vec<_> = parts.map(directive).collect::<anyhow::Result<_>>()?;
-    Ok(parts.join(","))
+    Ok(parts.into_iter().flat_map(with_moved_modules).collect::<Vec<_>>().join(","))
+}
+
+/// Applies a directive for a module of `broker` to where that module is. The target `broker` alone is a prefix of
+/// `broker_core`, and needs no translation.
+fn with_moved_modules(directive: String) -> Vec<String> {
+    let Some(module) = directive.strip_prefix("broker::") else { return vec![directive] };
+    match module.strip_prefix("connection") {
+        Some(rest) => vec![format!("broker_core::client{rest}"), format!("broker_core::session{rest}")],
+        None => vec![format!("broker_core::{module}")],
+    }
 }
 
 fn directive(text: &str) -> anyhow::Result<String> {
@@ -187,6 +202,8 @@ mod tests {
             ("info,amqp-server=critical", "info,amqp_server=error"),
             ("replication::node", "replication::node"),
             ("broker", "broker"),
+            ("broker::dead_letter=debug", "broker_core::dead_letter=debug"),
+            ("broker::connection::log=warn", "broker_core::client::log=warn,broker_core::session::log=warn"),
             ("info,broker[session{user=\"a\"}]=trace", "info,broker[session{user=\"a\"}]=trace"),
             ("", ""),
         ] {

@@ -9,6 +9,7 @@ mod ids;
 mod message;
 mod short_str;
 pub mod text;
+pub mod timers;
 
 pub use field_table::{FieldTable, FieldValue};
 pub use ids::{ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SeqRange, SessionId, Timestamp};

@@ -22,7 +22,7 @@ use tokio::{
 };
 use types::FieldTable;
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// Smaller than the server's, so that bodies are cut.
 const FRAME_MAX: u32 = 16 * 1024;
 
@@ -143,7 +143,7 @@ impl Client {
     /// Whether the server closes its side, with nothing more to say.
     pub(crate) async fn is_closed_by_server(&mut self) -> bool {
         let mut rest = Vec::new();
-        timeout(PATIENCE, self.reader.socket.read_to_end(&mut rest)).await.unwrap().ok();
+        timeout(TIMEOUT, self.reader.socket.read_to_end(&mut rest)).await.unwrap().ok();
         rest.is_empty() && self.reader.inbox.is_empty()
     }
 }
@@ -162,7 +162,7 @@ impl Writer {
 
     pub(crate) async fn flush(&mut self) {
         let bytes = self.buffer.split();
-        timeout(PATIENCE, self.socket.write_all(&bytes)).await.expect("the server does not read").unwrap();
+        timeout(TIMEOUT, self.socket.write_all(&bytes)).await.expect("the server does not read").unwrap();
     }
 }
 
@@ -174,7 +174,7 @@ impl Reader {
                 return heard;
             }
             let reading = self.socket.read_buf(&mut self.inbox.bytes);
-            let count = timeout(PATIENCE, reading).await.expect("the server says nothing").unwrap();
+            let count = timeout(TIMEOUT, reading).await.expect("the server says nothing").unwrap();
             assert_ne!(count, 0, "the server has closed the socket");
         }
     }

@@ -24,7 +24,7 @@ use crate::{
     fake::Fake,
 };
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A server on a free port.
 struct Server {
@@ -55,7 +55,7 @@ impl Server {
 
     async fn stop(self) {
         self.shutdown.request("test");
-        timeout(PATIENCE, self.task).await.unwrap().unwrap();
+        timeout(TIMEOUT, self.task).await.unwrap().unwrap();
     }
 }
 
@@ -118,7 +118,7 @@ async fn both_directions_full_at_once_do_not_lock_up() {
             assert_eq!(reader.hear().await.body, body);
         }
     };
-    timeout(PATIENCE, async { tokio::join!(publishing, consuming) }).await.unwrap();
+    timeout(TIMEOUT, async { tokio::join!(publishing, consuming) }).await.unwrap();
     server.stop().await;
 }
 
@@ -173,7 +173,7 @@ async fn a_client_whose_publishes_take_long_to_route_does_not_hold_up_others() {
         other.declare("other").await;
         begin.elapsed()
     };
-    let (all, answered) = timeout(PATIENCE, async { tokio::join!(waiting, asking) }).await.unwrap();
+    let (all, answered) = timeout(TIMEOUT, async { tokio::join!(waiting, asking) }).await.unwrap();
     assert!(answered * 2 < all, "another client was answered after {answered:?} of {all:?}");
     server.stop().await;
 }
@@ -233,7 +233,7 @@ async fn clients_whose_heartbeats_lie_unread_after_a_standstill_are_kept() {
 
 #[tokio::test]
 async fn a_shutdown_closes_connections_in_good_order() {
-    let server = Server::start(|config| config.shutdown_patience = PATIENCE);
+    let server = Server::start(|config| config.shutdown_patience = TIMEOUT);
     let mut client = Client::connect(server.address).await;
     server.shutdown.request("test");
     let close = client.expect::<connection::Close>().await;
@@ -243,7 +243,7 @@ async fn a_shutdown_closes_connections_in_good_order() {
     client.send(0, &connection::CloseOk {});
     client.flush().await;
     assert!(client.is_closed_by_server().await);
-    timeout(PATIENCE, server.task).await.unwrap().unwrap();
+    timeout(TIMEOUT, server.task).await.unwrap().unwrap();
     assert!(TcpStream::connect(server.address).await.is_err());
 }
 
@@ -262,7 +262,7 @@ async fn another_protocol_is_answered_with_a_header_and_costs_nobody_else() {
     let mut stranger = TcpStream::connect(server.address).await.unwrap();
     stranger.write_all(b"AMQP\0\0\x09\x02").await.unwrap();
     let mut answer = Vec::new();
-    timeout(PATIENCE, stranger.read_to_end(&mut answer)).await.unwrap().unwrap();
+    timeout(TIMEOUT, stranger.read_to_end(&mut answer)).await.unwrap().unwrap();
     assert_eq!(answer, b"AMQP\0\0\x09\x01");
     let mut garbage = Client::connect(server.address).await;
     garbage.raw(&[9; 64]);
@@ -279,7 +279,7 @@ async fn clients_beyond_the_limit_are_turned_away() {
     let mut second = TcpStream::connect(server.address).await.unwrap();
     let mut answer = Vec::new();
     // The socket may be reset or closed; nothing is said in either case.
-    timeout(PATIENCE, second.read_to_end(&mut answer)).await.unwrap().ok();
+    timeout(TIMEOUT, second.read_to_end(&mut answer)).await.unwrap().ok();
     assert!(answer.is_empty());
     client.declare("q").await;
     server.stop().await;

@@ -9,7 +9,7 @@ use tokio::{
 };
 
 use crate::{
-    PATIENCE, Server,
+    Server, TIMEOUT,
     client::{Client, short},
 };
 
@@ -24,7 +24,7 @@ async fn answer(server: &Server, bytes: &[u8]) -> Vec<u8> {
     socket.write_all(bytes).await.unwrap();
     let mut answer = Vec::new();
     // The socket may be reset or closed.
-    timeout(PATIENCE, socket.read_to_end(&mut answer)).await.unwrap().ok();
+    timeout(TIMEOUT, socket.read_to_end(&mut answer)).await.unwrap().ok();
     answer
 }
 
@@ -62,7 +62,7 @@ async fn the_header_may_come_byte_by_byte() {
         tokio::task::yield_now().await;
     }
     let mut start = [0; 11];
-    timeout(PATIENCE, socket.read_exact(&mut start)).await.unwrap().unwrap();
+    timeout(TIMEOUT, socket.read_exact(&mut start)).await.unwrap().unwrap();
     assert_eq!((start[0], &start[7..]), (1, &[0, 10, 0, 10][..]));
     server.stop().await;
 }

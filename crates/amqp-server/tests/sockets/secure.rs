@@ -16,7 +16,7 @@ use tokio::{
 };
 
 use crate::{
-    PATIENCE, Server,
+    Server, TIMEOUT,
     client::{Client, short},
 };
 
@@ -85,7 +85,7 @@ async fn both_directions_full_at_once_do_not_lock_up() {
             assert_eq!(reader.hear().await.body, vec![number; *size]);
         }
     };
-    timeout(PATIENCE, async { tokio::join!(publishing, consuming) }).await.unwrap();
+    timeout(TIMEOUT, async { tokio::join!(publishing, consuming) }).await.unwrap();
     server.stop().await;
 }
 

@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, OnceLock, Weak},
 };
 
-use broker::{Broker, Config};
+use broker_core::{Broker, Config};
 use bytes::Bytes;
 use metadata::{Bootstrap, HashAlgorithm, Machine as MetadataMachine, PasswordHash, VhostDefaults};
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 33] = [
+const LAYERS: [(&str, u8); 38] = [
     ("types", 0),
     ("patterns", 0),
     ("page", 0),
@@ -16,23 +16,28 @@ const LAYERS: [(&str, u8); 33] = [
     ("certs", 1),
     ("amqp-codec", 1),
     ("routing", 1),
-    ("queue", 1),
     ("metadata", 1),
+    ("stream", 1),
+    ("queue", 2),
     ("amqp-connection", 2),
-    ("stream-codec", 2),
-    ("proto", 2),
     ("auth", 2),
     ("origin", 2),
+    ("message", 3),
+    ("proto", 3),
     ("identity", 3),
     ("storage", 3),
+    ("stream-codec", 4),
     ("replication", 4),
-    ("broker", 5),
-    ("amqp-server", 6),
+    ("broker-core", 5),
+    ("protocol-amqp091", 6),
+    ("protocol-stream", 6),
     ("management", 6),
     ("perf", 6),
     ("ctl", 6),
+    ("amqp-server", 7),
     ("kubernetes", 7),
-    ("quorate", 8),
+    ("broker", 8),
+    ("quorate", 9),
     ("test-support", DEVELOPMENT),
     ("xtask", DEVELOPMENT),
     ("chart", DEVELOPMENT + 1),
@@ -53,6 +58,12 @@ const USERS: [(&str, &[&str]); 4] = [
     ("axum", &["management"]),
     ("tonic", &["proto", "replication", "sim"]),
 ];
+
+/// The crates of each wire protocol. Those of one may not depend on those of another.
+const PROTOCOLS: [&[&str]; 2] =
+    [&["amqp-codec", "amqp-connection", "protocol-amqp091"], &["stream-codec", "protocol-stream"]];
+/// The crate that may depend on no protocol's crates. It reads messages through `message`.
+const CORE: &str = "broker-core";
 
 /// A crate of the workspace and its dependencies, each with whether it is more than a dependency of tests.
 #[derive(Clone, Debug)]
@@ -84,12 +95,23 @@ fn findings(one: &Crate) -> Vec<String> {
         if self::layer(dependency).is_some_and(|below| *is_normal && below >= layer) {
             findings.push(format!("{}: depends on {dependency}, which is not in a lower layer", one.name));
         }
+        if *is_normal && crosses_protocols(&one.name, dependency) {
+            findings.push(format!(
+                "{}: depends on {dependency}, which belongs to a protocol that it may not know",
+                one.name
+            ));
+        }
         let users = USERS.iter().find(|(foreign, _)| foreign == dependency);
         if users.is_some_and(|(_, users)| !users.contains(&&*one.name)) {
             findings.push(format!("{}: names {dependency}, which only other crates may use", one.name));
         }
     }
     findings
+}
+
+fn crosses_protocols(name: &str, dependency: &str) -> bool {
+    let protocol = |name| PROTOCOLS.iter().position(|crates| crates.contains(&name));
+    protocol(dependency).is_some_and(|used| name == CORE || protocol(name).is_some_and(|own| own != used))
 }
 
 fn layer(name: &str) -> Option<u8> {
@@ -107,7 +129,7 @@ mod tests {
 
     #[test]
     fn a_crate_may_depend_on_lower_layers_and_in_tests_on_any() {
-        assert_eq!(findings_of("broker", &[("queue", true), ("replication", true), ("bytes", true)]), 0);
+        assert_eq!(findings_of("broker-core", &[("queue", true), ("replication", true), ("bytes", true)]), 0);
         assert_eq!(findings_of("queue", &[("test-support", false), ("replication", false)]), 0);
     }
 
@@ -122,6 +144,14 @@ mod tests {
     fn a_foreign_crate_with_certain_users_is_named_only_there() {
         assert_eq!(findings_of("storage", &[("rocksdb", true)]), 0);
         assert_eq!(findings_of("replication", &[("rocksdb", false)]), 1);
+    }
+
+    #[test]
+    fn the_core_knows_no_protocol_and_no_protocol_knows_another() {
+        assert_eq!(findings_of("broker-core", &[("amqp-codec", true), ("stream-codec", true), ("message", true)]), 2);
+        assert_eq!(findings_of("protocol-stream", &[("amqp-connection", true), ("stream-codec", true)]), 1);
+        assert_eq!(findings_of("protocol-amqp091", &[("stream-codec", true), ("amqp-codec", true)]), 1);
+        assert_eq!(findings_of("amqp-server", &[("protocol-amqp091", true), ("protocol-stream", true)]), 0);
     }
 
     #[test]

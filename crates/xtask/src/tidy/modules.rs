@@ -9,8 +9,8 @@ use super::source::Source;
 const MODULES: [(&str, &[&str]); 2] = [
     ("crates/replication/src/", &["peers", "raft", "meta", "queues", "cluster", "node"]),
     (
-        "crates/broker/src/",
-        &["message", "services", "changes", "events", "dead_letter", "connection", "broker", "stream"],
+        "crates/broker-core/src/",
+        &["message", "services", "changes", "events", "dead_letter", "client", "session", "broker", "streams"],
     ),
 ];
 /// Files of the top folder that speak for the whole crate, and so may use all modules.

@@ -1,0 +1,290 @@
+//! The node's broker, as replication, the HTTP API and the node's own start and stop see it.
+
+mod admin;
+mod alarms;
+mod connections;
+mod features;
+mod keys;
+mod local_client;
+mod local_queues;
+mod logins;
+mod messages;
+mod queue_warnings;
+mod rights;
+pub(crate) mod super_streams;
+mod way;
+
+use std::{net::SocketAddr, sync::Arc};
+
+use metadata::{Event, Machine, senders};
+use queue::{Cancelled, Command, DeathReason, QueueEnded};
+use replication::{
+    AlarmKind, ChunkReplies, Counts, DeadLetterBatch, Groups, Metadata, MetadataObserver, SessionDelivery, Sessions,
+};
+use tracing::{debug, info, warn};
+use types::{GroupId, NodeId, QueueId, SessionId, ShortStr};
+
+pub use self::{
+    admin::{AdminError, NewQueue},
+    features::Feature,
+    local_client::{ClientError, Fetched, LocalClient, Settlement},
+    logins::{LoginRefused, Principal},
+    messages::{Moved, Seen},
+    super_streams::NewSuperStream,
+};
+use crate::{
+    Security,
+    changes::EndedQueues,
+    client::{Client, ProtocolLabel},
+    config::Config,
+    dead_letter::{Inbox, Input},
+    events::{self, Events},
+    metrics, reply_to,
+    services::{Backend, Services, mailbox::Mail},
+};
+
+/// The node's broker. Made first, then [attached](Broker::attach) to replication, which needs it as [`Sessions`] and
+/// [`MetadataObserver`].
+pub struct Broker {
+    services: Arc<Services>,
+    /// Queues that are on their way out of metadata.
+    ended: Arc<EndedQueues>,
+    dead_letters: Arc<Inbox>,
+    events: Events,
+    queue_warnings: queue_warnings::QueueWarnings,
+}
+
+impl std::fmt::Debug for Broker {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Broker").field("config", self.config()).finish_non_exhaustive()
+    }
+}
+
+impl Broker {
+    /// Makes a broker that is not attached yet: metadata may change already, connections may not come yet.
+    pub fn new(config: Config) -> Arc<Self> {
+        Self::with_security(config, Security::default())
+    }
+
+    /// Does as [`Broker::new`], with other settings for logins and senders than the usual ones.
+    pub fn with_security(config: Config, security: Security) -> Arc<Self> {
+        Arc::new(Broker {
+            services: Arc::new(Services::new(config, security)),
+            ended: Arc::default(),
+            dead_letters: Arc::default(),
+            events: Events::default(),
+            queue_warnings: queue_warnings::QueueWarnings::default(),
+        })
+    }
+
+    /// Gives the broker its groups, its metadata and what is counted over all nodes, before the first connection. A
+    /// second call changes nothing.
+    pub fn attach(&self, groups: Arc<dyn Groups>, metadata: Arc<dyn Metadata>, counts: Arc<dyn Counts>) {
+        let (tables, registry) = (Arc::clone(self.services.tables()), Arc::clone(self.services.registry()));
+        let senders = Arc::clone(self.services.senders());
+        let is_first = self.services.attach(Backend { groups, metadata, counts, tables, senders, registry });
+        debug_assert!(is_first, "a broker is attached once");
+        metrics::start();
+        let machine = self.services.metadata().read();
+        self.services.senders().follow_keys(&machine);
+        self.services.senders().follow_policies(&machine);
+        self.services.traced_vhosts().follow(&machine);
+        self.events.rebuild(&machine);
+        self.create_local_queues(&machine);
+        drop(machine);
+        if self.dead_letters.has_any() {
+            self.dead_letters.start(self.services.backend());
+        }
+    }
+
+    /// Returns whether [`Broker::attach`] was called.
+    pub fn is_attached(&self) -> bool {
+        self.services.attached().is_some()
+    }
+
+    /// Returns the settings.
+    pub fn config(&self) -> &Config {
+        self.services.config()
+    }
+
+    /// Returns the settings for logins and senders.
+    pub fn security(&self) -> &Security {
+        self.services.security()
+    }
+
+    /// Raises (or, with `None`, clears) the node's alarm: while it stands, connections that publish are told
+    /// this reason, and are not read.
+    pub fn set_alarm(&self, reason: Option<&str>) {
+        let reason = reason.map(ShortStr::truncated);
+        if !self.services.set_alarm(reason.clone()) {
+            return;
+        }
+        events::tell_alarm(&self.services, reason.as_ref());
+        match reason {
+            Some(reason) => warn!(%reason, "publishers are blocked"),
+            None => info!("publishers are no longer blocked"),
+        }
+        self.services.registry().broadcast(|| Mail::AlarmChanged);
+    }
+
+    fn follow_senders(&self, machine: &Machine, events: &[Event]) {
+        for event in events {
+            match event {
+                Event::PolicyChanged { vhost, name, operator } => {
+                    self.services.senders().follow_policy(machine, vhost, name, *operator);
+                }
+                Event::VhostDeleted { vhost } => self.services.senders().forget_policies(vhost),
+                Event::GlobalParameterChanged { name } if name.as_bytes() == senders::DOUBTS => {
+                    self.services.follow_doubts(machine);
+                }
+                Event::GlobalParameterChanged { .. } => self.services.senders().follow_keys(machine),
+                _ => {}
+            }
+        }
+    }
+
+    /// Closes the connections of deleted users, and those to deleted virtual hosts.
+    fn close_orphans(&self, events: &[Event]) {
+        for event in events {
+            if let Event::UserDeleted { user } = event {
+                self.close_connections_of_user(user, &format!("user '{user}' is deleted"));
+            } else if let Event::VhostDeleted { vhost } = event {
+                self.close_connections_of_vhost(vhost, &format!("vhost '{vhost}' is deleted"));
+            }
+        }
+    }
+}
+
+impl Client {
+    /// Registers a client whose socket has these ends: the client's, and this node's.
+    ///
+    /// # Panics
+    /// When the broker is not attached yet.
+    pub fn new(broker: &Arc<Broker>, protocol: ProtocolLabel, peer: SocketAddr, local: SocketAddr) -> Self {
+        assert!(broker.is_attached(), "connections come after the broker is attached");
+        let client = Self::register(&broker.services, protocol, peer, local);
+        // Replication answers the client's sessions through the broker, which nobody else may hold.
+        client.mailbox.keep_alive(Arc::<Broker>::clone(broker));
+        client
+    }
+}
+
+impl Sessions for Broker {
+    fn replied(&self, session: SessionId, _group: GroupId, token: u64, replies: ChunkReplies) {
+        self.services.registry().post_replies(session, token, replies);
+    }
+
+    fn deliver(&self, delivery: SessionDelivery) {
+        let session = delivery.consumer.session;
+        self.services.registry().post(session, |to| Mail::Delivery { to, delivery });
+    }
+
+    fn cancelled(&self, cancelled: Cancelled) {
+        let Cancelled { consumer, reason, .. } = cancelled;
+        let (session, number) = (consumer.session, consumer.number);
+        self.services.registry().post(session, |to| Mail::Cancelled { to, number, reason });
+    }
+
+    fn dead_letters(&self, group: GroupId, letters: DeadLetterBatch) {
+        self.dead_letters.push(Input::Letters(group, letters));
+        // Those that come earlier wait for the broker to be attached.
+        if let Some(backend) = self.services.attached() {
+            self.dead_letters.start(backend);
+        }
+    }
+
+    fn messages_dropped(&self, queue: QueueId, reason: DeathReason, count: u64) {
+        let is_quorum = self.services.attached().is_some_and(|backend| backend.is_quorum(queue));
+        metrics::messages_dropped(reason, is_quorum, count);
+    }
+
+    fn queues_ended(&self, group: GroupId, queues: Vec<QueueEnded>) {
+        debug!(%group, count = queues.len(), "queues were deleted");
+        let (replies, others): (Vec<QueueId>, Vec<QueueId>) =
+            queues.into_iter().map(|ended| ended.queue).partition(|queue| reply_to::is_reply_queue(*queue));
+        // Before the broker is attached this can wait: replication tells of them again.
+        if let Some(backend) = self.services.attached() {
+            self.ended.forget(&backend.metadata, others.into_iter());
+        }
+        if !replies.is_empty() {
+            // Metadata has never heard of them.
+            self.submit_unanswered(group, vec![Command::Forget { queues: replies }]);
+        }
+    }
+
+    fn alarms_changed(&self, alarms: Vec<(NodeId, AlarmKind)>) {
+        self.set_alarm(alarms::reason(&alarms));
+    }
+
+    fn sessions_lost(&self, group: GroupId) {
+        warn!(%group, "a group ended the sessions of this node, closing their connections");
+        self.services.registry().broadcast(|| Mail::SessionsLost(group));
+    }
+}
+
+impl MetadataObserver for Broker {
+    fn changed(&self, machine: &Machine, events: &[Event]) {
+        self.follow_senders(machine, events);
+        self.services.tables().apply(events);
+        self.services.deleted_queues().apply(events);
+        if events.iter().any(concerns_access) {
+            self.services.access().changed();
+        }
+        self.follow_local_queues(machine, events);
+        self.queue_warnings.check(&self.services, machine, events);
+        self.close_orphans(events);
+        for vhost in events.iter().filter_map(changed_vhost) {
+            self.services.traced_vhosts().follow_one(machine, vhost);
+        }
+        self.events.tell_changes(&self.services, machine, events);
+        self.dead_letters.topology_changed();
+    }
+
+    fn replaced(&self, machine: &Machine) {
+        self.services.senders().follow_keys(machine);
+        self.services.senders().follow_policies(machine);
+        self.services.tables().rebuild(machine);
+        self.services.access().changed();
+        self.create_local_queues(machine);
+        self.services.traced_vhosts().follow(machine);
+        self.events.rebuild(machine);
+        self.dead_letters.topology_changed();
+    }
+}
+
+impl Drop for Broker {
+    fn drop(&mut self) {
+        self.dead_letters.push(Input::Closed);
+    }
+}
+
+fn changed_vhost(event: &Event) -> Option<&ShortStr> {
+    match event {
+        Event::VhostCreated { vhost } | Event::VhostChanged { vhost } | Event::VhostDeleted { vhost } => Some(vhost),
+        _ => None,
+    }
+}
+
+fn concerns_access(event: &Event) -> bool {
+    match event {
+        Event::UserChanged { .. }
+        | Event::UserDeleted { .. }
+        | Event::PolicyChanged { .. }
+        | Event::PermissionsChanged { .. }
+        | Event::TopicPermissionsChanged { .. }
+        | Event::VhostCreated { .. }
+        | Event::VhostDeleted { .. } => true,
+        Event::VhostChanged { .. }
+        | Event::ExchangeDeclared { .. }
+        | Event::ExchangeChanged { .. }
+        | Event::ExchangeDeleted { .. }
+        | Event::ParameterChanged { .. }
+        | Event::GlobalParameterChanged { .. }
+        | Event::ClusterChanged
+        | Event::QueueSettingsChanged { .. }
+        | Event::QueueDeclared { .. }
+        | Event::QueueDeleted { .. }
+        | Event::Bound(_)
+        | Event::Unbound(_) => false,
+    }
+}

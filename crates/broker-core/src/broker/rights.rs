@@ -1,0 +1,46 @@
+//! What users may do outside of AMQP: the same permissions hold.
+
+use auth::{Access, Kind, text};
+use routing::ExchangeKind;
+use types::ShortStr;
+
+use super::Broker;
+
+impl Broker {
+    /// Checks that the user has a permission on an exchange or queue, which need not be there.
+    ///
+    /// # Errors
+    /// The text with which AMQP clients are refused.
+    pub fn check_access(
+        &self,
+        user: &ShortStr,
+        vhost: &ShortStr,
+        access: Access,
+        (kind, name): (Kind, &ShortStr),
+    ) -> Result<(), String> {
+        let grants = self.services.grants(user, vhost, &[]);
+        if grants.is_some_and(|grants| grants.allows(access, kind, name.as_bytes())) {
+            return Ok(());
+        }
+        Err(text::access_refused(access, kind, name.as_bytes(), vhost, user))
+    }
+    /// Checks that the user may use a routing key with a topic exchange; with others everybody may use any.
+    ///
+    /// # Errors
+    /// The text with which AMQP clients are refused.
+    pub fn check_topic(
+        &self,
+        user: &ShortStr,
+        vhost: &ShortStr,
+        access: Access,
+        (exchange, key): (&ShortStr, &ShortStr),
+    ) -> Result<(), String> {
+        let found = self.services.tables().read().exchange(vhost.as_bytes(), exchange.as_bytes()).map(|info| info.kind);
+        match found {
+            Some(ExchangeKind::Topic) => {
+                self.services.check_topic(user, vhost, access, (exchange, key), &[]).map_err(|failure| failure.text)
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,312 @@
+//! One client of any protocol: its login, virtual host, rights, limits and alarms, and what operators see of it.
+//!
+//! A protocol calls the methods of [`Client`] as its handshake proceeds. Each answer is a [`ClientEvent`], which is ready
+//! at once or after mail has come.
+
+mod announce;
+mod event;
+mod external;
+mod limits;
+mod log;
+mod login;
+mod protocol_connection;
+mod rights;
+mod scram;
+mod stamp;
+mod vhost;
+
+use std::{collections::VecDeque, net::SocketAddr, sync::Arc};
+
+use auth::{Fingerprint, Grants};
+use bytes::Bytes;
+use metadata::ConnectionId;
+use types::{ShortStr, Timestamp};
+
+pub(crate) use self::{announce::ConsumerDetails, rights::TablesVersion};
+pub use self::{
+    event::ClientEvent,
+    protocol_connection::{ProtocolConnection, UNREAD_MAX},
+};
+use self::{
+    external::External,
+    login::{Login, User},
+    stamp::Stamps,
+};
+use crate::{
+    Secured,
+    listing::{self, Tuning},
+    metrics::Tally,
+    security::Certified,
+    services::{
+        Mailbox, Services,
+        activities::{QueueKind, Source},
+        attempts::LoginProtocol,
+        mailbox::{Address, Mail},
+    },
+    statistics::{Count, MessageSizes},
+};
+
+/// How a protocol appears in listings and statistics.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProtocolLabel {
+    /// Its name in listings and events.
+    pub name: &'static str,
+    /// The statistics in which its logins and messages are counted.
+    pub counted_as: LoginProtocol,
+}
+
+/// A connected client. It is registered with the node until it is dropped.
+#[derive(Debug)]
+pub struct Client {
+    pub(crate) services: Arc<Services>,
+    pub(crate) mailbox: Arc<Mailbox>,
+    /// Its node, and its number there.
+    pub(crate) id: ConnectionId,
+    pub(crate) peer: SocketAddr,
+    pub(crate) local: SocketAddr,
+    /// The record that operators read.
+    pub(crate) listing: Arc<listing::Client>,
+    /// The virtual host that was opened.
+    pub(crate) vhost: ShortStr,
+    /// The size of the chunks that are submitted and not answered. Unit: bytes.
+    pub(crate) in_flight_bytes: usize,
+    /// The size of the requests that wait behind others. Unit: bytes.
+    pub(crate) backlog_bytes: usize,
+    /// Only clients that have published are blocked by an alarm.
+    pub(crate) has_published: bool,
+    pub(crate) is_blocked: bool,
+    pub(crate) is_closed: bool,
+    /// The counts since the last flush.
+    pub(crate) tally: Tally,
+    /// Its login and rights, if a back end decides them.
+    pub(crate) external: Option<Box<External>>,
+    /// Numbers and stamps its messages.
+    pub(crate) stamps: Stamps,
+    protocol: ProtocolLabel,
+    events: VecDeque<ClientEvent>,
+    connected_at: Timestamp,
+    secured: Option<Arc<Secured>>,
+    certified: Option<Box<Certified>>,
+    /// Its login, until that is decided.
+    login: Option<Box<Login>>,
+    mechanism: ShortStr,
+    /// The name that it has given to its connection.
+    connection_name: Option<ShortStr>,
+    /// Its description of itself, encoded.
+    client_properties: Bytes,
+    /// Set once its refusal is in the log.
+    is_refused: bool,
+    user: Option<User>,
+    /// The fingerprint of its password, which need not be checked again while it is connected or when it comes back.
+    credentials: Option<Fingerprint>,
+    tuning: Tuning,
+    is_open: bool,
+    /// Set for a client that acts for a user of the HTTP API.
+    is_of_api: bool,
+    /// Grows when its own rights may have changed.
+    rights_version: u64,
+    /// The permissions of an internal user, and the version at which they were looked up.
+    grants: Option<(u64, Option<Arc<Grants>>)>,
+}
+
+impl Client {
+    pub(crate) fn register(
+        services: &Arc<Services>,
+        protocol: ProtocolLabel,
+        peer: SocketAddr,
+        local: SocketAddr,
+    ) -> Self {
+        let mailbox = Arc::new(Mailbox::default());
+        let listing = services.connect(&mailbox, protocol.name, peer, local);
+        Client {
+            services: Arc::clone(services),
+            mailbox,
+            id: listing.id(),
+            peer,
+            local,
+            connected_at: listing.connected_at(),
+            listing,
+            vhost: ShortStr::EMPTY,
+            in_flight_bytes: 0,
+            backlog_bytes: 0,
+            has_published: false,
+            is_blocked: false,
+            is_closed: false,
+            tally: Tally::default(),
+            external: None,
+            stamps: Stamps::default(),
+            protocol,
+            events: VecDeque::new(),
+            secured: None,
+            certified: None,
+            login: None,
+            mechanism: ShortStr::EMPTY,
+            connection_name: None,
+            client_properties: Bytes::new(),
+            is_refused: false,
+            user: None,
+            credentials: None,
+            tuning: Tuning::default(),
+            is_open: false,
+            is_of_api: false,
+            rights_version: 0,
+            grants: None,
+        }
+    }
+
+    /// Changes the client's protocol. To be called before its login.
+    pub fn set_protocol(&mut self, protocol: ProtocolLabel) {
+        self.protocol = protocol;
+        self.listing.note_protocol(protocol.name);
+    }
+
+    /// Notes the client's TLS session. To be called before its login.
+    pub fn secured(&mut self, secured: Secured) {
+        let secured = Arc::new(secured);
+        self.listing.note_secured(&secured);
+        self.secured = Some(secured);
+    }
+
+    /// Notes the SHA-256 and the host names of the client's certificate. To be called before its login.
+    pub fn certified(&mut self, digest: [u8; 32], hosts: Vec<String>) {
+        self.certified = Some(Box::new(Certified { digest, hosts }));
+    }
+
+    /// Returns the mailbox, at which the connection's task waits.
+    pub fn mailbox(&self) -> &Arc<Mailbox> {
+        &self.mailbox
+    }
+
+    /// Returns the connection's number, for logs.
+    pub fn serial(&self) -> u64 {
+        self.id.serial
+    }
+
+    /// Returns the user's name; empty before the login.
+    pub fn user_name(&self) -> ShortStr {
+        self.user.as_ref().map_or(ShortStr::EMPTY, |user| user.name.clone())
+    }
+
+    /// Returns the next event. To be called after each call that can cause one, until there is none.
+    pub fn poll_event(&mut self) -> Option<ClientEvent> {
+        let event = self.events.pop_front();
+        if event.is_none() {
+            self.events.shrink_to_fit();
+        }
+        event
+    }
+
+    /// Returns whether the client's bytes may be read: not while an alarm blocks it, nor while it is over its limit.
+    pub fn wants_input(&self) -> bool {
+        !self.is_blocked && !self.is_over_limit()
+    }
+
+    /// Returns whether the client has so much in flight or waiting that no further request may be taken.
+    pub fn is_over_limit(&self) -> bool {
+        let config = self.services.config();
+        self.in_flight_bytes >= config.in_flight_bytes_max || self.backlog_bytes >= config.backlog_bytes_max
+    }
+
+    /// Returns how much was submitted and is not answered. Unit: bytes.
+    pub fn in_flight_bytes(&self) -> usize {
+        self.in_flight_bytes
+    }
+
+    /// Counts bytes that came from the client, and bytes that went to it.
+    pub fn note_traffic(&mut self, received: usize, sent: usize) {
+        let count = |bytes: usize| u64::try_from(bytes).unwrap_or(u64::MAX);
+        self.listing.note_traffic(count(received), count(sent));
+        let counts = self.tally.with_nothing(0);
+        counts.add(Count::ReceivedBytes, count(received));
+        counts.add(Count::SentBytes, count(sent));
+    }
+
+    /// Notes how many bytes wait for the client to read them.
+    pub fn note_unsent(&self, bytes: usize) {
+        self.listing.note_unsent(u64::try_from(bytes).unwrap_or(u64::MAX));
+    }
+
+    /// Counts an error that the protocol has found in the client's input.
+    pub fn note_error(&self) {
+        crate::metrics::client_error();
+    }
+
+    /// Notes that the connection is over, and removes it from the listings.
+    pub fn close(&mut self) {
+        self.is_closed = true;
+        self.forget_login();
+        self.listing.note_end();
+    }
+
+    /// Acts on mail for the client itself, and ignores any other.
+    pub(crate) fn on_mail(&mut self, mail: Mail) {
+        match mail {
+            Mail::LoginChecked(verdict) => self.login_checked(verdict),
+            Mail::Backend(news) if !self.is_closed => self.on_news(*news),
+            Mail::AlarmChanged => self.follow_alarm(),
+            Mail::ForceClose(reason) => self.emit(ClientEvent::ForceClose(reason)),
+            _ => {}
+        }
+    }
+
+    /// Adds the counts of a batch to those of the node.
+    pub(crate) fn end_batch(&mut self) {
+        self.stamps.end_batch();
+        self.tally.publish();
+        let Client { tally, services, vhost, id, protocol, .. } = self;
+        if tally.doings.is_empty() {
+            return;
+        }
+        let is_stream_protocol = protocol.counted_as == LoginProtocol::Stream;
+        let source = Source { serial: id.serial, vhost, is_stream_protocol };
+        let kind = |queue| QueueKind::of(&services.backend().metadata.read(), queue);
+        services.activities().add(source, &tally.doings, &tally.sizes, kind);
+        tally.doings.clear();
+        tally.sizes = MessageSizes::default();
+    }
+
+    /// Shows operators whether the client publishes, and whether it is held back.
+    pub(crate) fn note_state(&self) {
+        self.listing.note_state(self.has_published, self.is_over_limit());
+    }
+
+    /// Notes that the client publishes: from now on an alarm blocks it.
+    pub(crate) fn note_publisher(&mut self) {
+        if !std::mem::replace(&mut self.has_published, true) {
+            self.follow_alarm();
+        }
+    }
+
+    /// Mails an operation when this node has all metadata that was committed before, or when no majority answers.
+    pub(crate) fn await_metadata(&self, to: Address, operation: u64) {
+        let metadata = &self.services.backend().metadata;
+        self.services.metadata_barrier().wait(metadata, &self.mailbox, to, operation);
+    }
+
+    fn follow_alarm(&mut self) {
+        if !self.has_published {
+            return;
+        }
+        let alarm = self.services.alarm();
+        let was_blocked = std::mem::replace(&mut self.is_blocked, alarm.is_some());
+        match alarm {
+            Some(reason) => self.emit(ClientEvent::Blocked(reason)),
+            None if was_blocked => self.emit(ClientEvent::Unblocked),
+            None => {}
+        }
+    }
+
+    fn emit(&mut self, event: ClientEvent) {
+        self.events.push_back(event);
+    }
+}
+
+impl Drop for Client {
+    fn drop(&mut self) {
+        if self.is_open {
+            self.tell_connection_closed();
+        }
+        self.forget_login();
+        self.services.disconnect(self.id);
+    }
+}

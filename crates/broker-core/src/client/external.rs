@@ -1,0 +1,193 @@
+//! A connection whose login or rights come from a back end. Tasks ask, and the answers come by mail.
+
+use std::sync::Arc;
+
+use auth::Credentials;
+use bytes::Bytes;
+use identity::{Change, Identity, Login, Question};
+use origin::Authority;
+use telemetry::{TaskKind, audit};
+use tokio::task::JoinHandle;
+use tracing::{info, warn};
+use types::ShortStr;
+
+use super::{Client, ClientEvent, login::User};
+use crate::{
+    metrics,
+    services::{
+        LoginError,
+        external::{Admitted, News},
+        mailbox::Mail,
+    },
+};
+
+/// The part of a connection's state that a back end decides.
+#[derive(Debug)]
+pub(crate) struct External {
+    pub(super) identity: Arc<Identity>,
+    pub(super) has_expired: bool,
+    /// The question for whose answer the last check has failed.
+    pub(super) unanswered: Option<Question>,
+    /// Set while things are checked again that were allowed before: they stay so until the back end says no.
+    pub(super) is_rechecking: bool,
+    /// The name for a queue that the server names, kept until the back end has answered about it.
+    pub(super) drawn_name: Option<ShortStr>,
+    /// The user name that came with the secret.
+    claimed: ShortStr,
+    /// Tells the news of this login from those of the one before a new secret.
+    number: u64,
+    watcher: Option<JoinHandle<()>>,
+}
+
+impl Drop for External {
+    fn drop(&mut self) {
+        self.watcher.iter().for_each(JoinHandle::abort);
+    }
+}
+
+impl Client {
+    /// Has the chain of back ends check a login.
+    pub(super) fn ask_chain(&self, credentials: Credentials) {
+        let (services, from, certificate) = (Arc::clone(&self.services), self.peer.ip(), self.certificate_digest());
+        self.mail_later(
+            async move { News::Login(services.log_in_by_chain(credentials, from, certificate).await).into() },
+        );
+    }
+
+    /// Has a new secret checked, if a back end has checked the first. Returns whether it has.
+    pub(super) fn ask_about_secret(&self, password: Bytes) -> bool {
+        let checked = self.external.as_ref().filter(|external| external.identity.authority != Authority::Internal);
+        let Some(external) = checked else { return false };
+        let credentials = Credentials { user: external.claimed.clone(), password };
+        let (services, from, certificate) = (Arc::clone(&self.services), self.peer.ip(), self.certificate_digest());
+        self.mail_later(async move {
+            News::Secret(services.log_in_externally(&credentials, from, certificate).await).into()
+        });
+        true
+    }
+
+    /// Asks the question for whose answer a check has failed, if there is one; `then` comes when the answer is known.
+    pub(crate) fn ask_unanswered(&mut self, vhost: ShortStr, then: Mail) -> bool {
+        let Some(external) = &mut self.external else { return false };
+        let Some(question) = external.unanswered.take() else { return false };
+        let identity = Arc::clone(&external.identity);
+        self.mail_later(async move {
+            identity.find_out(vhost.as_bytes(), &question).await;
+            then
+        });
+        true
+    }
+
+    /// Takes the rights of an identity from now on, and returns its user.
+    pub(super) fn assume(&mut self, identity: Arc<Identity>, claimed: ShortStr) -> User {
+        let user = self.user_of(&identity);
+        self.forget_grants();
+        self.external = Some(Box::new(External {
+            identity,
+            has_expired: false,
+            unanswered: None,
+            is_rechecking: false,
+            drawn_name: None,
+            claimed,
+            number: self.rights_version,
+            watcher: None,
+        }));
+        user
+    }
+
+    /// Does as [`Client::assume`], and hears of changes of the login until the connection ends.
+    pub(super) fn follow(&mut self, mut login: Login, claimed: ShortStr) -> User {
+        let user = self.assume(Arc::clone(login.identity()), claimed);
+        let (mailbox, number) = (Arc::clone(&self.mailbox), self.rights_version);
+        let watch = async move {
+            let mut goes_on = true;
+            while goes_on {
+                let change = login.changed().await;
+                goes_on = matches!(change, Change::Renewed(_));
+                mailbox.push(News::Changed(number, change).into());
+            }
+        };
+        if let Some(external) = &mut self.external {
+            external.watcher = Some(telemetry::spawn(TaskKind::Connection, "login-watch", watch));
+        }
+        user
+    }
+
+    fn user_of(&self, identity: &Identity) -> User {
+        let is_impersonator = self.services.tags_of(identity).iter().any(|tag| tag == "impersonator");
+        User { name: identity.name.clone(), is_impersonator }
+    }
+
+    fn certificate_digest(&self) -> Option<[u8; 32]> {
+        self.certified.as_ref().map(|certified| certified.digest)
+    }
+
+    fn mail_later(&self, mail: impl Future<Output = Mail> + Send + 'static) {
+        let mailbox = Arc::clone(&self.mailbox);
+        telemetry::spawn(TaskKind::Connection, "login-question", async move { mailbox.push(mail.await) });
+    }
+
+    /// Acts on an answer of a back end.
+    pub(super) fn on_news(&mut self, news: News) {
+        match news {
+            News::Login(admitted) => {
+                let Some(claimed) = self.login.as_ref().map(|login| login.claimed.clone()) else { return };
+                let user = admitted.map(|admitted| match admitted {
+                    Admitted::Internal(user) => User::of(&user),
+                    Admitted::External(login) => self.follow(login, claimed),
+                });
+                self.end_login(user);
+            }
+            News::Secret(login) => self.secret_checked(login),
+            News::Vhost(vhost) => self.open(&vhost, self.tuning),
+            News::Changed(number, change) => self.login_changed(number, change),
+        }
+    }
+
+    fn secret_checked(&mut self, login: Result<Login, LoginError>) {
+        let Some(old) = &self.external else { return };
+        let login = login.and_then(|login| match login.identity() {
+            new if (&new.name, &new.backend) == (&old.identity.name, &old.identity.backend) => Ok(login),
+            new => Err(LoginError::OtherUser { name: new.name.clone(), backend: new.backend.to_string() }),
+        });
+        let (user, connection) = (self.user_name().to_string_lossy(), self.id.serial);
+        match login {
+            Ok(login) => {
+                self.user = Some(self.follow(login, old.claimed.clone()));
+                info!(user, connection, "secret updated");
+                self.emit(ClientEvent::RightsChanged);
+                self.emit(ClientEvent::SecretUpdated);
+            }
+            Err(error) => {
+                let reason = error.to_string();
+                warn!(user, connection, reason, "new secret refused");
+                audit::login_refused(&self.who(), "update-secret", &reason);
+                metrics::client_error();
+                self.emit(ClientEvent::SecretRefused(None));
+            }
+        }
+    }
+
+    fn login_changed(&mut self, number: u64, change: Change) {
+        let (user, connection) = (self.user_name().to_string_lossy(), self.id.serial);
+        let Some(external) = self.external.as_mut().filter(|external| external.number == number) else { return };
+        match change {
+            Change::Renewed(identity) => {
+                external.identity = Arc::clone(&identity);
+                self.user = Some(self.user_of(&identity));
+            }
+            Change::Expired => {
+                external.has_expired = true;
+                info!(user, connection, "token expired, the client is refused until it updates its secret");
+            }
+            Change::Revoked(reason) => {
+                external.has_expired = true;
+                warn!(user, connection, reason, "login revoked, closing the connection");
+                audit::access_refused(&self.who(), &reason);
+                self.emit(ClientEvent::ForceClose(format!("the login of user '{user}' is revoked")));
+            }
+        }
+        self.forget_grants();
+        self.emit(ClientEvent::RightsChanged);
+    }
+}

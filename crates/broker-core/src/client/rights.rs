@@ -1,0 +1,133 @@
+//! Checks what a client may do: by the permissions of an internal user, or by the rights that a back end gives.
+
+use auth::{Access, Kind, Variables, text};
+use identity::Question;
+use types::ShortStr;
+
+use super::{Client, login::User};
+use crate::{failure::Failure, names};
+
+/// The state of the tables by which routes were found and checked.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct TablesVersion {
+    /// Of the routing tables.
+    pub(crate) routes: u64,
+    /// Of users and permissions.
+    pub(crate) access: u64,
+}
+
+impl Client {
+    /// Returns the current version of the tables, which includes changes of this client's own rights.
+    pub(crate) fn tables_version(&self) -> TablesVersion {
+        TablesVersion {
+            routes: self.services.tables().version(),
+            access: self.services.access().version() + self.rights_version,
+        }
+    }
+
+    /// Refuses with 403 unless the user may do that.
+    pub(crate) fn check(&mut self, access: Access, kind: Kind, name: &ShortStr) -> Result<(), Failure> {
+        if self.allows(access, kind, name) {
+            return Ok(());
+        }
+        let text = text::access_refused(access, kind, name.as_bytes(), &self.vhost, &self.user_name());
+        let has_expired = self.external.as_ref().is_some_and(|external| external.has_expired);
+        Err(Failure::access_refused(if has_expired { text + ": the token has expired" } else { text }))
+    }
+
+    /// Refuses with 403 unless the user may do anything with it.
+    pub(crate) fn check_any(&mut self, kind: Kind, name: &ShortStr) -> Result<(), Failure> {
+        if self.allows(Access::Write, kind, name) || self.allows(Access::Read, kind, name) {
+            return Ok(());
+        }
+        self.check(Access::Configure, kind, name)
+    }
+
+    /// Refuses with 403 unless the user may use that routing key with that topic exchange.
+    pub(crate) fn check_topic(&mut self, access: Access, exchange: &ShortStr, key: &ShortStr) -> Result<(), Failure> {
+        let user = self.user_name();
+        match self.backend_allows(None, || Question::Topic(access, exchange.clone(), key.clone())) {
+            Some(true) => Ok(()),
+            Some(false) => {
+                Err(Failure::access_refused(text::topic_refused(access, key.as_bytes(), exchange, &self.vhost, &user)))
+            }
+            None => self.services.check_topic(&user, &self.vhost, access, (exchange, key), self.variables().hosts),
+        }
+    }
+
+    /// Refuses with 530 unless the user may enter the virtual host.
+    pub(super) fn check_vhost_access(&mut self, vhost: &ShortStr) -> Result<(), Failure> {
+        let (user, from) = (self.user_name(), self.peer.ip());
+        let is_allowed = self.backend_allows(Some(vhost), || Question::Vhost(from)).unwrap_or_else(|| {
+            self.services.metadata().read().permissions(user.as_bytes(), vhost.as_bytes()).is_some()
+        });
+        if is_allowed { Ok(()) } else { Err(Failure::not_allowed(text::vhost_refused(vhost, &user))) }
+    }
+
+    /// Refuses with 406 a message that says it comes from another user, unless the user may say so.
+    pub(crate) fn check_user_id(&self, user_id: &ShortStr) -> Result<(), Failure> {
+        match &self.user {
+            Some(User { name, is_impersonator: false }) if user_id != name => Err(Failure::of_user_id(user_id, name)),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Returns a name for a queue that the server names. A back end that is asked about it is asked about the same
+    /// name until [`Client::name_is_used`].
+    pub(crate) fn draw_name(&mut self) -> ShortStr {
+        let draw = || names::generate("amq.gen");
+        self.external.as_mut().map_or_else(draw, |external| external.drawn_name.get_or_insert_with(draw).clone())
+    }
+
+    /// Notes that a queue gets the name that was drawn.
+    pub(crate) fn name_is_used(&mut self) {
+        self.external.iter_mut().for_each(|external| external.drawn_name = None);
+    }
+
+    /// Begins or ends checks of things that were allowed before, and cannot wait for a back end.
+    pub(crate) fn set_rechecking(&mut self, is_rechecking: bool) {
+        self.external.iter_mut().for_each(|external| external.is_rechecking = is_rechecking);
+    }
+
+    /// Forgets what the user may do, and the routes that were allowed, to look them up anew.
+    pub(crate) fn forget_grants(&mut self) {
+        self.grants = None;
+        self.rights_version += 1;
+    }
+
+    /// Returns the values of the variables in patterns.
+    pub(crate) fn variables(&self) -> Variables<'_> {
+        Variables {
+            username: self.user.as_ref().map_or(&[], |user| user.name.as_bytes()),
+            vhost: self.vhost.as_bytes(),
+            hosts: self.certified.as_ref().map_or(&[], |certified| &certified.hosts),
+        }
+    }
+
+    fn allows(&mut self, access: Access, kind: Kind, name: &ShortStr) -> bool {
+        if let Some(is_allowed) = self.backend_allows(None, || Question::resource(access, kind, name)) {
+            return is_allowed;
+        }
+        let version = self.services.access().version();
+        if self.grants.as_ref().is_none_or(|(at, _)| *at != version) {
+            self.grants = Some((version, self.services.grants(&self.user_name(), &self.vhost, self.variables().hosts)));
+        }
+        let grants = self.grants.as_ref().and_then(|(_, grants)| grants.as_ref());
+        grants.is_some_and(|grants| grants.allows(access, kind, name.as_bytes()))
+    }
+
+    /// Returns the back end's answer for that virtual host, or the open one; `None`: internal permissions decide. An
+    /// answer that is not known yet is no, and the question is noted for the caller who tries again.
+    fn backend_allows(&mut self, vhost: Option<&ShortStr>, question: impl FnOnce() -> Question) -> Option<bool> {
+        let external = self.external.as_mut()?;
+        if external.has_expired || external.identity.has_internal_rights() {
+            return external.has_expired.then_some(false);
+        }
+        let (question, hosts) = (question(), self.certified.as_ref().map_or(&[][..], |certified| &certified.hosts));
+        let answer = external.identity.allows(vhost.unwrap_or(&self.vhost).as_bytes(), &question, hosts);
+        if answer.is_none() && !external.is_rechecking {
+            external.unanswered = Some(question);
+        }
+        Some(answer.unwrap_or(external.is_rechecking))
+    }
+}

@@ -1,0 +1,206 @@
+//! The way of dead letters: rewritten, routed, gathered per target group, submitted.
+
+mod answers;
+
+use std::sync::Arc;
+
+use queue::{Command, DeadLetterSource, Delay, EnqueueOptions};
+use replication::DeadLetterBatch;
+use routing::Routes;
+use tokio::time::Instant;
+use tracing::error;
+use types::{GroupId, MessageRecord, QueueId, RecordParts, SessionId, ShortStr};
+
+use super::{
+    Input, death,
+    pending::{Chunk, Finished, Pending, Source, Targets},
+    retry::Retries,
+    router::{self, Router},
+    settings::Settings,
+    waiting::{Letters, Waiting},
+};
+use crate::{
+    message::{
+        batch::Batch,
+        route::{Asks, Route},
+    },
+    services::Backend,
+    time_slice::TimeSlice,
+};
+
+/// So many letters of a queue are forwarded together even if the turn is over: each chunk costs an entry.
+const LETTERS_MIN: usize = 8;
+
+/// The state of the task.
+#[derive(Debug)]
+pub(crate) struct Worker {
+    session: SessionId,
+    pending: Pending,
+    waiting: Waiting,
+    retries: Retries,
+    routes: Routes,
+}
+
+/// A chunk in the making.
+struct Draft {
+    batch: Batch,
+    letters: Vec<(u64, Targets)>,
+}
+
+impl Worker {
+    /// Makes a worker without letters, which submits in that session.
+    pub(crate) fn new(session: SessionId) -> Self {
+        Worker {
+            session,
+            pending: Pending::default(),
+            waiting: Waiting::default(),
+            retries: Retries::default(),
+            routes: Routes::new(),
+        }
+    }
+
+    /// Acts on what has come.
+    pub(crate) fn take(&mut self, backend: &Backend, input: Input) {
+        match input {
+            Input::Letters(group, batch) => self.begin(backend, group, batch),
+            Input::Replied(token, replies) => self.replied(backend, token, &replies),
+            Input::TopologyChanged => self.retries.hasten(Instant::now()),
+            // The task is over before it gets here.
+            Input::Closed => {}
+        }
+    }
+
+    /// Returns whether letters wait to be routed, and there is room for them in flight.
+    pub(crate) fn can_forward(&self) -> bool {
+        !self.waiting.is_empty() && self.pending.has_room(0)
+    }
+
+    /// Routes and submits the letters that wait, until the turn is over or too much is in flight.
+    pub(crate) fn forward(&mut self, backend: &Backend, slice: &mut TimeSlice) {
+        while !slice.is_over()
+            && self.pending.has_room(0)
+            && let Some((queue, mut letters)) = self.waiting.pop()
+        {
+            self.forward_of(backend, queue, &mut letters, slice);
+            if !letters.left.is_empty() {
+                self.waiting.put_back(queue, letters);
+            }
+        }
+    }
+
+    /// Takes letters in hand, but for those that are in hand already.
+    fn begin(&mut self, backend: &Backend, group: GroupId, batch: DeadLetterBatch) {
+        let DeadLetterBatch { queue, letters } = batch;
+        let at_least_once =
+            Settings::of(&backend.metadata.read(), queue).is_some_and(|settings| settings.at_least_once);
+        let source = Source { group, queue, at_least_once };
+        let begin = |(letter, record)| Some((self.pending.begin(source, letter)?, letter, record));
+        let left = letters.into_iter().filter_map(begin).collect();
+        self.waiting.push(queue, Letters { left, paused: None });
+    }
+
+    /// Forwards letters of one queue, until the turn is over, routing pauses or too much is in flight.
+    fn forward_of(&mut self, backend: &Backend, queue: QueueId, letters: &mut Letters, slice: &mut TimeSlice) {
+        let (mut drafts, mut finished) = (Vec::<Draft>::new(), Vec::new());
+        {
+            let machine = backend.metadata.read();
+            let table = backend.tables.read();
+            let settings = Settings::of(&machine, queue);
+            let has_guards = backend.senders.has_guards();
+            let mut router = Router::new(&machine, &table, has_guards);
+            let mut taken = 0_usize;
+            while (taken < LETTERS_MIN || !slice.is_over())
+                && self.pending.has_room(drafts.iter().map(|draft| draft.batch.cost()).sum())
+                && let Some((id, letter, record)) = letters.left.pop_front()
+            {
+                taken += 1;
+                let paused = letters.paused.take();
+                let is_dead_letter = MessageRecord::is_dead_letter(&record);
+                let (Some(settings), Ok((message, stamp))) = (&settings, MessageRecord::decode_stamped(record.clone()))
+                else {
+                    finished.extend(self.pending.unrouted(id));
+                    continue;
+                };
+                let key = settings.routing_key.as_ref();
+                let Some(mut rewritten) = death::rewrite(&message, is_dead_letter, &settings.queue, &letter, key)
+                else {
+                    error!(queue_id = %queue, number = letter.number, "a stored message cannot be read");
+                    finished.extend(self.pending.unrouted(id));
+                    continue;
+                };
+                if let Some(paused) = paused.filter(|paused| paused.1 == *settings) {
+                    self.routes = paused.0;
+                }
+                let Some(mut route) = router.route(settings, &rewritten, &mut self.routes) else {
+                    letters.paused = Some(Box::new((std::mem::take(&mut self.routes), settings.clone())));
+                    letters.left.push_front((id, letter, record));
+                    break;
+                };
+                let stamp = backend.senders.passed_on(&stamp, letter.reason.as_str(), settings.queue.as_bytes());
+                if has_guards {
+                    let keys: Vec<_> = rewritten.routing_keys.iter().map(ShortStr::as_bytes).collect();
+                    let guard = backend.senders.guard_of_stored(&machine, settings.vhost.as_bytes(), &stamp, &keys);
+                    guard.restrict(Some((&settings.exchange, &self.routes)), Arc::make_mut(&mut route));
+                }
+                let delay = if route.is_delayed() { rewritten.take_delay_ms() } else { None };
+                let options = EnqueueOptions { priority: rewritten.priority, ..EnqueueOptions::default() };
+                let asks = Asks { options, delay: delay.map_or(Delay::None, Delay::For) };
+                let parts = RecordParts {
+                    exchange: settings.exchange.as_bytes(),
+                    routing_key: rewritten.routing_keys.first().map(ShortStr::as_bytes).unwrap_or_default(),
+                    properties: &rewritten.properties,
+                    body: std::slice::from_ref(&message.body),
+                };
+                finished.extend(self.gather(&mut drafts, id, route, (&parts, &stamp), asks));
+            }
+        }
+        for draft in drafts {
+            self.submit(backend, queue, draft);
+        }
+        self.settle(backend, finished);
+    }
+
+    /// Adds the letter to the chunks of its targets. Returns it when there is nothing to wait for.
+    fn gather(
+        &mut self,
+        drafts: &mut Vec<Draft>,
+        id: u64,
+        route: Arc<Route>,
+        (parts, stamp): (&RecordParts<'_>, &[u8]),
+        asks: Asks,
+    ) -> Option<Finished> {
+        if route.parts.is_empty() {
+            return self.pending.unrouted(id);
+        }
+        let route = router::without(route, &self.pending.reached(id));
+        for (at, part) in route.parts.iter().enumerate() {
+            self.pending.expect(id);
+            let draft = draft_of(drafts, part.group);
+            draft.batch.push(part, parts, stamp, true, asks);
+            draft.letters.push((id, Targets { route: Arc::clone(&route), part: at }));
+        }
+        if route.parts.is_empty() { self.pending.finish(id) } else { None }
+    }
+
+    fn submit(&mut self, backend: &Backend, source: QueueId, draft: Draft) {
+        let Draft { batch, letters } = draft;
+        let (group, cost) = (batch.group, batch.cost());
+        let (mut enqueue, blob) = batch.finish();
+        let numbers = letters.iter().filter_map(|(id, _)| self.pending.number_of(*id));
+        enqueue.source = Some(DeadLetterSource { queue: source, numbers: numbers.collect() });
+        let at_least_once = letters.first().is_some_and(|(id, _)| self.pending.is_at_least_once(*id));
+        let again = at_least_once.then(|| (enqueue.clone(), blob.clone()));
+        let token = self.pending.sent(Chunk { group, letters, cost, again });
+        backend.groups.submit(group, self.session, token, vec![Command::Enqueue(enqueue)], blob);
+    }
+}
+
+/// The group's chunk that is not complete yet.
+fn draft_of(drafts: &mut Vec<Draft>, group: GroupId) -> &mut Draft {
+    let open = drafts.iter().rposition(|draft| draft.batch.group == group && !draft.batch.is_full());
+    let at = open.unwrap_or_else(|| {
+        drafts.push(Draft { batch: Batch::new(group), letters: Vec::new() });
+        drafts.len() - 1
+    });
+    &mut drafts[at]
+}

@@ -1,0 +1,68 @@
+//! The broker's core, which knows no wire protocol: it logs clients in, checks permissions, publishes and confirms,
+//! delivers to consumers, and declares.
+//!
+//! Each node has one [`Broker`], and each connection one [`Client`]. A protocol crate translates its frames into the
+//! requests of [sessions](Connection) or of [streams](streams::Streams), and implements [`ProtocolConnection`] for the
+//! listener. The core turns requests into commands for the groups and the metadata of [`replication`].
+//!
+//! Architecture invariant: a connection's task never awaits a commit. It submits what takes time, and the answer
+//! arrives in its mailbox. This crate sees no frames or delivery tags, which the protocols have, and no Raft, which
+//! `replication` hides.
+//!
+//! The modules, each of which uses those before it and none after it (`cargo xtask tidy` checks that):
+//!
+//! | Module | What it owns |
+//! |---|---|
+//! | files directly in `src/` | settings, metrics, names, password hashes, errors |
+//! | `message` | options of a message (TTL, delay, CC) and its routing |
+//! | `services` | what all sessions of a node work with: tables, who is connected, the way to the groups |
+//! | `changes` | changes of metadata, such as declaring and deleting, and the work that follows them |
+//! | `events` | messages that report changes, as RabbitMQ's event exchange has them |
+//! | `dead_letter` | the way of dead letters to their exchange |
+//! | `client` | one client's login, virtual host, rights, limits and alarms |
+//! | `session` | its sessions: publish, subscribe, credit, settle, declare, commit |
+//! | `broker` | [`Broker`], which `replication` and the HTTP API call |
+//! | `streams` | its publishers, subscriptions and offsets on streams |
+
+mod broker;
+mod changes;
+mod client;
+mod config;
+mod dead_letter;
+mod events;
+mod failure;
+pub mod listing;
+mod message;
+pub mod metrics;
+mod names;
+pub mod passwords;
+mod reply_to;
+mod secured;
+mod security;
+mod services;
+mod session;
+pub mod statistics;
+mod stream_error;
+pub mod streams;
+mod time_slice;
+mod vhost_templates;
+
+pub use broker::{
+    AdminError, Broker, ClientError, Feature, Fetched, LocalClient, LoginRefused, Moved, NewQueue, NewSuperStream,
+    Principal, Seen, Settlement,
+};
+pub use client::{Client, ClientEvent, ProtocolConnection, ProtocolLabel, UNREAD_MAX};
+pub use config::Config;
+pub use failure::{Failure, FailureKind};
+pub use message::way::{Fate, Fullness, Inquiry, Leg, LegKind, NearBinding, Note, Place, PlaceKind, Way, Weight};
+pub use secured::{ClientCertificate, Secured};
+pub use security::Security;
+pub use services::{
+    attempts::{LoginCounts, LoginProtocol, LoginSource},
+    mailbox::Mailbox,
+    scram_salts::SCRAM_SECRET,
+};
+pub use session::{Connection, Delivery, OUTPUT_HIGH, Protocol, Response, SessionStats, request};
+pub use stream_error::StreamError;
+pub use time_slice::TimeSlice;
+pub use vhost_templates::VhostTemplates;

@@ -1,0 +1,245 @@
+//! What all sessions of a node work with: its settings, its tables, who is connected, and the way to the groups.
+//!
+//! Each file owns one of these and knows none of the others, but for [`backend`], which joins what a message needs on
+//! its way to a queue.
+
+mod access;
+pub(crate) mod activities;
+mod admission;
+pub(crate) mod announcer;
+pub(crate) mod attempts;
+pub(crate) mod backend;
+mod deleted_queues;
+pub(crate) mod external;
+mod login_error;
+pub(crate) mod logins;
+pub(crate) mod mailbox;
+pub(crate) mod metadata_barrier;
+pub(crate) mod registry;
+pub(crate) mod scram_salts;
+pub(crate) mod senders;
+pub(crate) mod tables;
+pub(crate) mod traced_vhosts;
+pub(crate) mod usage;
+
+use std::{
+    net::SocketAddr,
+    sync::{Arc, OnceLock},
+};
+
+use metadata::ConnectionId;
+use parking_lot::Mutex;
+use replication::{Groups, Metadata, clock};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use types::ShortStr;
+
+pub(crate) use self::{
+    access::AccessTable,
+    activities::{Activities, Turnover},
+    announcer::Announcer,
+    attempts::Attempts,
+    backend::Backend,
+    deleted_queues::DeletedQueues,
+    login_error::LoginError,
+    logins::Logins,
+    mailbox::Mailbox,
+    metadata_barrier::MetadataBarrier,
+    registry::Registry,
+    senders::Senders,
+    tables::Tables,
+    traced_vhosts::TracedVhosts,
+};
+use crate::{Security, config::Config, listing::Client, metrics};
+
+/// Declarations of all clients of a node that are ahead of their turns. The metadata group does so many in a fraction
+/// of a second: a client that has just one to make does not wait longer.
+const DECLARATIONS_AHEAD_MAX: usize = 2048;
+
+/// The services of one node.
+pub(crate) struct Services {
+    config: Config,
+    security: Security,
+    senders: Arc<Senders>,
+    /// Doubts about logins that the other nodes are still to hear of; `None`: no task tells them.
+    untold_doubts: Mutex<Option<identity::Doubts>>,
+    registry: Arc<Registry>,
+    tables: Arc<Tables>,
+    access: AccessTable,
+    activities: Activities,
+    alarm: Mutex<Option<ShortStr>>,
+    announcer: Announcer,
+    traced_vhosts: TracedVhosts,
+    /// Declarations that may be ahead of their turns.
+    ahead: Arc<Semaphore>,
+    metadata_barrier: Arc<MetadataBarrier>,
+    deleted_queues: DeletedQueues,
+    logins: Arc<Logins>,
+    attempts: Attempts,
+    backend: OnceLock<Arc<Backend>>,
+}
+
+impl std::fmt::Debug for Services {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Services").field("config", &self.config).finish_non_exhaustive()
+    }
+}
+
+impl Services {
+    /// Makes services without a way to the groups, which [`Services::attach`] adds.
+    pub(crate) fn new(config: Config, security: Security) -> Self {
+        let registry = Arc::new(Registry::new(config.node, config.serial_base));
+        let announcer = Announcer::new(&registry);
+        Services {
+            config,
+            senders: Arc::new(Senders::new(security.records_senders)),
+            security,
+            untold_doubts: Mutex::default(),
+            registry,
+            tables: Arc::default(),
+            access: AccessTable::default(),
+            activities: Activities::default(),
+            alarm: Mutex::default(),
+            announcer,
+            traced_vhosts: TracedVhosts::default(),
+            ahead: Arc::new(Semaphore::new(DECLARATIONS_AHEAD_MAX)),
+            metadata_barrier: Arc::default(),
+            deleted_queues: DeletedQueues::default(),
+            logins: Arc::default(),
+            attempts: Attempts::default(),
+            backend: OnceLock::new(),
+        }
+    }
+
+    /// Adds the way to the groups. Returns whether this was the first call; a second one changes nothing.
+    pub(crate) fn attach(&self, backend: Backend) -> bool {
+        self.backend.set(Arc::new(backend)).is_ok()
+    }
+
+    /// Returns the way to the groups, once there is one.
+    pub(crate) fn attached(&self) -> Option<&Arc<Backend>> {
+        self.backend.get()
+    }
+
+    /// Returns the way to the groups. Connections come after [`Services::attach`], and may rely on it.
+    pub(crate) fn backend(&self) -> &Arc<Backend> {
+        self.backend.get().expect("connections come after the broker is attached")
+    }
+
+    /// Returns the groups of queues.
+    pub(crate) fn groups(&self) -> &dyn Groups {
+        &*self.backend().groups
+    }
+
+    /// Returns the metadata, as this node has applied it.
+    pub(crate) fn metadata(&self) -> &dyn Metadata {
+        &*self.backend().metadata
+    }
+
+    /// Returns the settings.
+    pub(crate) fn config(&self) -> &Config {
+        &self.config
+    }
+
+    /// Returns the settings for logins and senders.
+    pub(crate) fn security(&self) -> &Security {
+        &self.security
+    }
+
+    /// Returns the state of senders.
+    pub(crate) fn senders(&self) -> &Arc<Senders> {
+        &self.senders
+    }
+
+    /// Returns who is connected.
+    pub(crate) fn registry(&self) -> &Arc<Registry> {
+        &self.registry
+    }
+
+    /// Returns the routing table.
+    pub(crate) fn tables(&self) -> &Arc<Tables> {
+        &self.tables
+    }
+
+    /// Returns what users may do.
+    pub(crate) fn access(&self) -> &AccessTable {
+        &self.access
+    }
+
+    /// Returns what clients have done.
+    pub(crate) fn activities(&self) -> &Activities {
+        &self.activities
+    }
+
+    /// Returns the broker's own publisher.
+    pub(crate) fn announcer(&self) -> &Announcer {
+        &self.announcer
+    }
+
+    /// Returns which virtual hosts are traced.
+    pub(crate) fn traced_vhosts(&self) -> &TracedVhosts {
+        &self.traced_vhosts
+    }
+
+    /// Returns what makes sure that this node knows of everything.
+    pub(crate) fn metadata_barrier(&self) -> &Arc<MetadataBarrier> {
+        &self.metadata_barrier
+    }
+
+    /// Returns the names of queues that were deleted a short while ago.
+    pub(crate) fn deleted_queues(&self) -> &DeletedQueues {
+        &self.deleted_queues
+    }
+
+    /// Returns what checks passwords.
+    pub(crate) fn logins(&self) -> &Arc<Logins> {
+        &self.logins
+    }
+
+    /// Returns what counts logins.
+    pub(crate) fn attempts(&self) -> &Attempts {
+        &self.attempts
+    }
+
+    /// Returns the reason why publishers are blocked, if they are.
+    pub(crate) fn alarm(&self) -> Option<ShortStr> {
+        self.alarm.lock().clone()
+    }
+
+    /// Replaces the reason why publishers are blocked. Returns whether that changes anything.
+    pub(crate) fn set_alarm(&self, reason: Option<ShortStr>) -> bool {
+        let mut alarm = self.alarm.lock();
+        let is_new = *alarm != reason;
+        *alarm = reason;
+        is_new
+    }
+
+    /// Lets one more declaration be ahead of its turn until the permit is dropped; `None`: there are enough.
+    pub(crate) fn permit_ahead(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.ahead).try_acquire_owned().ok()
+    }
+
+    /// Registers a new connection and returns what operators see of it; mail for it goes to `mailbox` from now on.
+    pub(crate) fn connect(
+        &self,
+        mailbox: &Arc<Mailbox>,
+        protocol: &'static str,
+        peer: SocketAddr,
+        local: SocketAddr,
+    ) -> Arc<Client> {
+        let id = ConnectionId { node: self.config.node, serial: self.registry.next_serial() };
+        let client = Arc::new(Client::new(id, protocol, peer, local, clock::now()));
+        self.registry.connect(&client, Arc::clone(mailbox));
+        metrics::connection_opened();
+        self.activities.turn_over(Turnover::ConnectionCreated);
+        client
+    }
+
+    /// Removes a connection that is over, and counts it no more.
+    pub(crate) fn disconnect(&self, connection: ConnectionId) {
+        if let Some(entry) = self.registry.disconnect(connection.serial) {
+            self.uncount(&entry);
+        }
+        metrics::connection_closed();
+        self.activities.turn_over(Turnover::ConnectionClosed);
+    }
+}

@@ -1,0 +1,208 @@
+//! The sessions of a client: each publishes, consumes, settles, declares and commits, in the order of its requests.
+//!
+//! A protocol opens sessions on a [`Connection`], passes in [`Request`]s, and gets the results through its
+//! implementation of [`Protocol`]. Everything is synchronous and runs in the connection's task. After a batch of
+//! requests or mail, [`Connection::flush`] submits one chunk for each session and group. Nothing here waits: what takes
+//! time answers by mail.
+//!
+//! Each session has an endpoint, and three parts that know nothing of each other's state: `publishing`, `consuming`
+//! and `declaring`.
+
+mod answers;
+mod call;
+mod caller;
+mod close;
+mod commit;
+mod consuming;
+mod declaring;
+mod describe;
+mod endpoint;
+mod firehose;
+mod flow;
+mod mail;
+mod order;
+mod outbox;
+mod pending;
+mod progress;
+mod protocol;
+mod publishing;
+pub mod request;
+mod retry;
+mod shared;
+mod time_slices;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use self::{
+    order::Session,
+    request::Request,
+    shared::{Context, Shared},
+};
+pub use self::{
+    protocol::{Delivery, Protocol, Response, SessionStats},
+    shared::OUTPUT_HIGH,
+};
+use crate::{
+    client::{Client, ClientEvent},
+    failure::Failure,
+    metrics,
+    services::{Turnover, mailbox::Mail},
+    time_slice::TimeSlice,
+};
+
+/// A client with its sessions.
+#[derive(Debug)]
+pub struct Connection {
+    shared: Shared,
+    /// The open sessions, by their channels.
+    channels: BTreeMap<u16, Session>,
+    /// Sessions that were closed while they still had requests to act on.
+    lingering: Vec<Session>,
+    mails: Vec<Mail>,
+    is_closed: bool,
+    /// Set if sessions still had requests to act on when it was closed.
+    was_busy_at_close: bool,
+}
+
+impl Connection {
+    /// Makes a connection without sessions.
+    pub fn new(client: Client) -> Self {
+        Connection {
+            shared: Shared::new(client),
+            channels: BTreeMap::new(),
+            lingering: Vec::new(),
+            mails: Vec::new(),
+            is_closed: false,
+            was_busy_at_close: false,
+        }
+    }
+
+    /// Returns the client.
+    pub fn client(&self) -> &Client {
+        &self.shared.client
+    }
+
+    /// Returns the client. Calls that cause events are followed by [`Connection::on_client_events`].
+    pub fn client_mut(&mut self) -> &mut Client {
+        &mut self.shared.client
+    }
+
+    /// Acts on the client's events, and passes them to the protocol.
+    pub fn on_client_events(&mut self, protocol: &mut impl Protocol) {
+        while let Some(event) = self.shared.client.poll_event() {
+            if event == ClientEvent::RightsChanged {
+                self.recheck(protocol);
+            }
+            protocol.client_event(event);
+        }
+    }
+
+    /// Sets whether a prefetch that is not shared also applies to the consumers that exist already.
+    pub fn set_prefetch_changes_consumers(&mut self, changes_consumers: bool) {
+        self.shared.prefetch_changes_consumers = changes_consumers;
+    }
+
+    /// Opens a session on a channel that has none, for a client whose virtual host is open.
+    ///
+    /// # Errors
+    /// When the node or the user has reached the limit of channels.
+    pub fn open_session(&mut self, channel: u16) -> Result<(), Failure> {
+        let client = &self.shared.client;
+        client.check_channel_limits().inspect_err(|_| metrics::client_error())?;
+        client.services.channel_opened(client.id, &client.user_name());
+        let mut session = Session::new(channel, client.services.registry().open(Arc::clone(&client.mailbox), channel));
+        session.touch(&mut self.shared.touched);
+        self.channels.insert(channel, session);
+        client.tell_channel_created(channel);
+        metrics::channel_opened();
+        client.services.activities().turn_over(Turnover::ChannelCreated);
+        Ok(())
+    }
+
+    /// Closes a session. It still acts on its earlier requests, but has no more results for the protocol.
+    pub fn close_session(&mut self, channel: u16) {
+        let Some(mut session) = self.channels.remove(&channel) else { return };
+        let client = &self.shared.client;
+        client.services.channel_closed(client.id, &client.user_name());
+        client.tell_channel_closed(channel);
+        client.listing.forget_channel(channel);
+        session.hang_up();
+        if session.is_idle() {
+            session.end(&mut self.shared);
+        } else {
+            self.lingering.push(session);
+        }
+    }
+
+    /// Has a session act on a request, now or after its earlier ones. Does nothing if the channel has no session.
+    #[inline]
+    pub fn request(&mut self, protocol: &mut impl Protocol, channel: u16, request: Request) {
+        if let Some(session) = self.channels.get_mut(&channel) {
+            session.touch(&mut self.shared.touched);
+            session.accept(&mut Context::new(&mut self.shared, protocol), request);
+        }
+    }
+
+    /// Submits what was gathered, sends the deliveries that have waited for the client to read, and grants credit. To
+    /// be called after each batch of requests or mail, and when output was written.
+    pub fn flush(&mut self, protocol: &mut impl Protocol) {
+        self.use_room(protocol);
+        let mut cx = Context::new(&mut self.shared, protocol);
+        for channel in std::mem::take(&mut cx.shared.busy) {
+            if let Some(session) = self.channels.get_mut(&channel) {
+                session.serve_consumers(&mut cx);
+            }
+        }
+        for channel in std::mem::take(&mut cx.shared.dirty) {
+            if let Some(session) = self.channels.get_mut(&channel) {
+                session.flush(cx.shared);
+            }
+        }
+        for session in &mut self.lingering {
+            session.flush(cx.shared);
+        }
+        self.shared.time_slices.current = TimeSlice::default();
+        self.count_by_session();
+        self.shared.client.end_batch();
+        self.note(protocol);
+    }
+
+    /// Returns whether the connection is closed, and has acted on all requests. Until then it needs its mail.
+    pub fn is_finished(&self) -> bool {
+        self.is_closed && self.lingering.is_empty()
+    }
+
+    /// Frees the memory that only a busy connection needs.
+    pub fn trim(&mut self) {
+        self.mails = Vec::new();
+        self.shared.trim();
+        for session in self.channels.values_mut() {
+            session.endpoint.outbox.trim();
+        }
+    }
+
+    /// Adds the counts of a batch to those of its sessions.
+    fn count_by_session(&mut self) {
+        let Shared { client, touched, .. } = &mut self.shared;
+        for doing in &client.tally.doings {
+            if let Some(session) = self.channels.get_mut(&doing.channel) {
+                let has_published = session.has_published();
+                session.activity.merge(&doing.counts);
+                session.touch(touched);
+                if !has_published && session.has_published() {
+                    client.services.activities().publisher_added();
+                }
+            }
+        }
+    }
+
+    /// Ends the consumers of queues that the user may not read any more.
+    fn recheck(&mut self, protocol: &mut impl Protocol) {
+        self.shared.client.set_rechecking(true);
+        for session in self.channels.values_mut() {
+            session.touch(&mut self.shared.touched);
+            session.recheck_consumers(&mut Context::new(&mut self.shared, protocol));
+        }
+        self.shared.client.set_rechecking(false);
+    }
+}

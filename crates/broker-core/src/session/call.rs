@@ -1,0 +1,50 @@
+//! Passes each call to its handler.
+
+use super::{Protocol, caller::Caller, consuming, order::Session, request::Call, shared::Context};
+use crate::failure::Failure;
+
+impl Session {
+    /// Acts on a call, or begins the operation that does.
+    pub(crate) fn dispatch(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        caller: Caller,
+        call: Call,
+    ) -> Result<(), Failure> {
+        let Session { endpoint, consuming, declaring, .. } = self;
+        let step = match call {
+            Call::DeclareExchange(declare) => return declaring.exchange_declare(cx, endpoint, caller, declare),
+            Call::DeleteExchange(delete) => return declaring.exchange_delete(cx, endpoint, caller, &delete),
+            Call::DeclareQueue(declare) => return declaring.queue_declare(cx, endpoint, caller, declare),
+            Call::DeleteQueue(delete) => return declaring.queue_delete(cx, endpoint, caller, &delete),
+            Call::Bind(binding) => {
+                let prepared = declaring.prepare_bind(cx, binding)?;
+                return declaring.carry_out(cx, endpoint, caller, prepared);
+            }
+            Call::Unbind(binding) => {
+                let prepared = declaring.prepare_unbind(cx, binding)?;
+                return declaring.carry_out(cx, endpoint, caller, prepared);
+            }
+            Call::Purge(purge) => Some(consuming::purge(cx, &declaring.last_queue, &purge)?),
+            Call::Get(get) => Some(consuming::get(cx, endpoint, &declaring.last_queue, &get)?),
+            Call::Subscribe(consume) => Some(consuming.consume(cx, endpoint, &declaring.last_queue, consume)?),
+            Call::Cancel(cancel) => consuming.cancel(cx, endpoint, cancel),
+            Call::SetPrefetch(prefetch) => {
+                consuming.set_prefetch(cx, endpoint, prefetch);
+                None
+            }
+            Call::Commit => {
+                self.commit(cx, caller);
+                return Ok(());
+            }
+            Call::Rollback => {
+                self.roll_back(cx);
+                return Ok(());
+            }
+        };
+        if let Some(step) = step {
+            declaring.begin(cx, endpoint, caller, step);
+        }
+        Ok(())
+    }
+}

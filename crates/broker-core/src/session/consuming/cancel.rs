@@ -1,0 +1,150 @@
+//! Ends consumers, with or without a request of their client.
+
+use auth::{Access, Kind};
+use queue::{CancelReason, Command};
+use telemetry::audit;
+
+use super::{
+    super::{
+        Protocol, Response,
+        declaring::{Detaching, Place, Step},
+        endpoint::Endpoint,
+        request::Cancel,
+        shared::{Context, Shared},
+    },
+    Consuming,
+    consumer::Consumer,
+};
+use crate::{metrics, reply_to};
+
+impl Consuming {
+    /// Returns the step that ends a consumer. One that is not known is answered as if it had been: then there is
+    /// nothing to wait for.
+    pub(crate) fn cancel(
+        &self,
+        cx: &mut Context<'_, impl Protocol>,
+        endpoint: &Endpoint,
+        cancel: Cancel,
+    ) -> Option<Step> {
+        let Cancel { consumer_tag, no_wait } = cancel;
+        let number = self.consumers.number_of(&consumer_tag);
+        let answer = Response::Cancelled(consumer_tag);
+        let Some((number, consumer)) = number.and_then(|number| Some((number, self.consumers.get(number)?))) else {
+            endpoint.answer(cx, no_wait, answer);
+            return None;
+        };
+        let place = Place { queue: consumer.queue, group: consumer.group };
+        Some(Step::Detach(Detaching { number, place, answer: (!no_wait).then_some(answer) }))
+    }
+
+    /// Ends a consumer whose client did not ask for that. While the client waits for a queue to be deleted
+    /// (`is_deleting`), what it is told of consumers follows the answer, as in RabbitMQ.
+    pub(crate) fn cancelled(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        endpoint: &mut Endpoint,
+        number: u32,
+        reason: CancelReason,
+        is_deleting: bool,
+    ) {
+        let Some(consumer) = self.consumers.get(number) else { return };
+        let (tag, was_active, held) = (consumer.tag.clone(), consumer.is_active, consumer.unacked.get());
+        match reason {
+            CancelReason::QueueGone => {
+                self.end_consumer(cx, endpoint, number);
+                if was_active && endpoint.takes_deliveries() {
+                    if is_deleting {
+                        self.cancels_due.push(tag);
+                    } else {
+                        cx.protocol.consumer_ended(endpoint.number, &tag);
+                    }
+                }
+            }
+            CancelReason::Timeout { after_ms } => {
+                self.end_consumer(cx, endpoint, number);
+                // What the client held is back in the queue. What it still says of it comes too late.
+                self.unacked = self.unacked.saturating_sub(held);
+                self.consumers.note_timed_out(number);
+                if endpoint.takes_deliveries() {
+                    cx.protocol.consumer_timed_out(endpoint.number, &tag, after_ms);
+                }
+            }
+        }
+        if self.waiting > 0 {
+            endpoint.has_work(cx.shared);
+        }
+    }
+
+    /// Ends the consumers of queues that the user may not read any more.
+    pub(crate) fn recheck_consumers(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        endpoint: &mut Endpoint,
+        is_deleting: bool,
+    ) {
+        let consumers: Vec<_> = self.consumers.iter().map(|(number, consumer)| (number, consumer.queue)).collect();
+        for (number, queue) in consumers {
+            let machine = cx.shared.client.services.metadata().read();
+            let name = machine.queue_by_id(queue).map(|queue| queue.name.clone());
+            drop(machine);
+            let Some(name) = name else { continue };
+            if let Err(failure) = cx.shared.client.check(Access::Read, Kind::Queue, &name) {
+                audit::access_refused(&cx.shared.client.who(), &failure.text);
+                self.revoke(cx, endpoint, number, is_deleting);
+            }
+        }
+    }
+
+    fn revoke(&mut self, cx: &mut Context<'_, impl Protocol>, endpoint: &mut Endpoint, number: u32, is_deleting: bool) {
+        let Some(consumer) = self.consumers.get(number) else { return };
+        let (queue, group) = (consumer.queue, consumer.group);
+        self.cancelled(cx, endpoint, number, CancelReason::QueueGone, is_deleting);
+        endpoint.chunk(cx.shared, group).push(Command::Detach { queue, number });
+    }
+
+    /// Tells of the consumers that ended with the queue whose deletion was just answered.
+    pub(crate) fn tell_cancelled(&mut self, cx: &mut Context<'_, impl Protocol>, endpoint: &Endpoint) {
+        for tag in std::mem::take(&mut self.cancels_due) {
+            if endpoint.takes_deliveries() {
+                cx.protocol.consumer_ended(endpoint.number, &tag);
+            }
+        }
+    }
+
+    /// Ends a consumer: what it was not sent goes back to its queue.
+    pub(crate) fn end_consumer(&mut self, cx: &mut Context<'_, impl Protocol>, endpoint: &mut Endpoint, number: u32) {
+        let Some(mut consumer) = self.forget_consumer(cx.shared, endpoint, number) else { return };
+        self.send_settled(cx, endpoint, number, &mut consumer);
+        self.give_back_waiting(cx.shared, endpoint, number, consumer);
+    }
+
+    /// Ends all consumers of a channel whose client is gone.
+    pub(crate) fn end_all(&mut self, shared: &mut Shared, endpoint: &mut Endpoint) {
+        let numbers: Vec<u32> = self.consumers.iter().map(|(number, _)| number).collect();
+        for number in numbers {
+            if let Some(consumer) = self.forget_consumer(shared, endpoint, number) {
+                self.give_back_waiting(shared, endpoint, number, consumer);
+            }
+        }
+    }
+
+    /// Removes a consumer, and returns it: what it was not sent is still to be given back.
+    pub(crate) fn forget_consumer(
+        &mut self,
+        shared: &Shared,
+        endpoint: &mut Endpoint,
+        number: u32,
+    ) -> Option<Consumer> {
+        let consumer = self.consumers.remove(number)?;
+        shared.client.services.registry().unwatch(consumer.queue, endpoint.key(number));
+        if reply_to::is_reply_queue(consumer.queue) {
+            endpoint.reply_name = None;
+        }
+        metrics::consumer_removed();
+        shared.client.services.activities().consumer_removed();
+        if consumer.is_active {
+            shared.client.tell_consumer_deleted(endpoint.number, &consumer.details());
+        }
+        Some(consumer)
+    }
+}

@@ -1,0 +1,47 @@
+//! Direct reply-to: a channel's own queue for replies, in this node's memory, without a name in metadata. It ends with
+//! its consumer.
+
+use queue::{Command, ConsumerOptions, QueueConfig};
+use types::GroupId;
+
+use super::{
+    super::{
+        Protocol,
+        declaring::{Place, Step},
+        endpoint::Endpoint,
+        request::Subscribe,
+        shared::Context,
+    },
+    Consuming,
+    credit::CreditWindow,
+    view::SenderView,
+};
+use crate::{failure::Failure, reply_to};
+
+impl Consuming {
+    /// Makes a queue for replies, and returns the step that attaches its consumer.
+    pub(super) fn consume_replies(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        endpoint: &mut Endpoint,
+        consume: Subscribe,
+    ) -> Result<Step, Failure> {
+        if !consume.no_ack {
+            return Err(Failure::precondition("reply consumer cannot acknowledge"));
+        }
+        if endpoint.reply_name.is_some() {
+            return Err(Failure::precondition("reply consumer already set"));
+        }
+        let view = SenderView::asked(cx.shared, &consume.arguments, &consume.queue)?;
+        let node = cx.shared.client.services.config().node;
+        let place = Place { queue: reply_to::new_queue(), group: GroupId::local(node) };
+        let config = QueueConfig { auto_delete: true, ..QueueConfig::default() };
+        endpoint.chunk(cx.shared, place.group).push(Command::CreateQueue { queue: place.queue, config });
+        endpoint.reply_name = Some(reply_to::name(node, place.queue));
+        let credit = CreditWindow::new(0, false);
+        let options = ConsumerOptions { no_ack: true, initial_credit: credit.granted(), ..ConsumerOptions::default() };
+        let number = self.add_consumer(cx.shared, endpoint, (&consume, view), place, Some(credit));
+        let name = consume.queue.compact();
+        Ok(Step::Attach { number, place, name, options, consume: Box::new(consume) })
+    }
+}

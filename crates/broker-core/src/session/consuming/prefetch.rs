@@ -1,0 +1,60 @@
+//! The prefetch: how many deliveries a client may hold.
+//!
+//! A prefetch that is not shared holds for each consumer that comes later, in its queue's machine. A shared one holds
+//! for all consumers of the session together, those that exist included: their queues may send each as much, and the
+//! session keeps back what the client may not hold yet. As in RabbitMQ, a prefetch that is not shared ends a shared one.
+//!
+//! A queue's machine learns a consumer's prefetch once, when the consumer comes. So where a limit may change later, the
+//! machine knows none, and the session grants [credit](super::credit) instead, as much as the limit of the moment
+//! allows.
+//!
+//! A protocol may [ask](crate::Connection::set_prefetch_changes_consumers) that a prefetch that is not shared also
+//! changes the limits of the consumers that exist.
+
+use super::{
+    super::{
+        Protocol, Response,
+        endpoint::Endpoint,
+        request::{Prefetch, RequestKind},
+        shared::{Context, Shared},
+    },
+    Consuming,
+    credit::{CreditWindow, tightest},
+};
+
+impl Consuming {
+    /// Sets the prefetch.
+    pub(crate) fn set_prefetch(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        endpoint: &mut Endpoint,
+        prefetch: Prefetch,
+    ) {
+        let (own_before, shared_before) = (self.prefetch, self.shared_prefetch);
+        if prefetch.is_shared {
+            self.shared_prefetch = prefetch.count;
+        } else {
+            self.prefetch = prefetch.count;
+            self.shared_prefetch = 0;
+        }
+        let changes_consumers = cx.shared.prefetch_changes_consumers && self.prefetch != own_before;
+        if changes_consumers {
+            self.consumers.set_prefetch(prefetch.count);
+        }
+        if changes_consumers || self.shared_prefetch != shared_before {
+            // What has waited may be sent now, and more may come.
+            self.credit_due = self.consumers.with_credit();
+            endpoint.has_work(cx.shared);
+        }
+        endpoint.send(cx, Response::Done(RequestKind::SetPrefetch));
+    }
+
+    /// Returns the credit of a new consumer; `None`: its queue is to know the prefetch.
+    pub(crate) fn credit_of_new(&self, shared: &Shared, no_ack: bool, is_timed: bool) -> Option<CreditWindow> {
+        if no_ack {
+            return Some(CreditWindow::new(0, is_timed));
+        }
+        let may_change = self.prefetch == 0 || self.shared_prefetch > 0 || shared.prefetch_changes_consumers;
+        may_change.then(|| CreditWindow::new(tightest(self.prefetch.into(), self.shared_prefetch), is_timed))
+    }
+}

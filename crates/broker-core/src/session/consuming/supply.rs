@@ -1,0 +1,119 @@
+//! What a consumer's queue has given it and did not send yet: large messages come in parts, for which the session asks
+//! as it has room.
+//!
+//! A prefetch says how many messages a client may hold, not how large they are. The queue's leader keeps them until
+//! they are asked for, so that a slow client costs this node a few megabytes, and never all that its prefetch allows.
+
+use replication::Pace;
+use types::SeqRange;
+
+use super::{
+    super::{endpoint::Endpoint, request::Disposition, shared::Shared},
+    Consuming,
+    consumer::Consumer,
+};
+
+/// What may wait for a client to read before its queue is told to pause. More than a consumer with a usual prefetch of
+/// messages of a few kilobytes ever has here. Unit: bytes.
+const PAUSE_ABOVE: usize = 8 * 1024 * 1024;
+/// So little must wait before more is asked for. Unit: bytes.
+const ASK_BELOW: usize = PAUSE_ABOVE / 2;
+/// Greater than all sequence numbers that come.
+const LAST: u64 = u64::MAX - 1;
+
+/// What is known of messages that a consumer was given and that are not here, or not sent.
+#[derive(Debug, Default)]
+pub(crate) struct Supply {
+    /// What waits here. Unit: bytes.
+    bytes: usize,
+    /// Whether the leader has more and waits until it is asked.
+    has_more: bool,
+    /// It was asked, and has not answered.
+    is_asked: bool,
+}
+
+impl Supply {
+    /// Counts a message that waits.
+    pub(crate) fn add(&mut self, bytes: usize) {
+        self.bytes += bytes;
+    }
+
+    /// Counts a message no more that was sent.
+    pub(crate) fn remove(&mut self, bytes: usize) {
+        self.bytes -= bytes;
+    }
+
+    /// Takes from a delivery whether the leader has more. Returns whether it has to be told to pause.
+    pub(crate) fn came(&mut self, has_more: bool) -> bool {
+        if std::mem::take(&mut self.is_asked) {
+            self.has_more = false;
+        }
+        let is_too_much = !has_more && self.bytes > PAUSE_ABOVE;
+        self.has_more |= has_more || is_too_much;
+        is_too_much
+    }
+
+    /// Returns whether it is time to ask the leader for more, once for each part.
+    pub(crate) fn asks(&mut self) -> bool {
+        let asks = self.has_more && !self.is_asked && self.bytes < ASK_BELOW;
+        self.is_asked |= asks;
+        asks
+    }
+}
+
+impl Consuming {
+    /// Asks for a consumer's next messages when there is room for them.
+    pub(crate) fn ask_for_more(&mut self, shared: &Shared, endpoint: &Endpoint, number: u32) {
+        let key = endpoint.key(number);
+        let Some(consumer) = self.consumers.get_mut(number) else { return };
+        consumer.read_on(shared, endpoint, number);
+        if consumer.supply.asks() {
+            let (group, next) = (consumer.group, consumer.last_seq + 1);
+            shared.client.services.groups().pace(group, key, consumer.queue, Pace::From(next));
+        }
+    }
+}
+
+/// Gives back to its queue what a consumer that ends was given, and has not come.
+pub(crate) fn give_back_unsent(shared: &mut Shared, endpoint: &mut Endpoint, number: u32, consumer: &Consumer) {
+    if consumer.supply.has_more {
+        let range = SeqRange { first: consumer.last_seq + 1, last: LAST };
+        let disposition = Disposition::Requeue { failed: false };
+        endpoint.chunk(shared, consumer.group).settle(disposition, consumer.queue, number, range);
+    }
+}
+
+/// Returns the messages from one on that come too late for their consumer: those of a delivery, or all.
+pub(crate) fn late(first: u64, count: u64, has_more: bool) -> SeqRange {
+    SeqRange { first, last: if has_more { LAST } else { first.saturating_add(count).saturating_sub(1) } }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn more_is_asked_for_once_when_there_is_room() {
+        let mut supply = Supply::default();
+        assert!(!supply.asks(), "the leader sends by itself");
+        supply.add(ASK_BELOW);
+        assert!(!supply.came(true), "it waits already");
+        assert!(!supply.asks());
+        supply.remove(1);
+        assert!(supply.asks() && !supply.asks());
+        assert!(!supply.came(true) && supply.asks(), "that was not all");
+        assert!(!supply.came(false) && !supply.asks());
+    }
+
+    #[test]
+    fn a_leader_that_sends_to_a_client_that_does_not_read_is_told_to_pause() {
+        let mut supply = Supply::default();
+        supply.add(PAUSE_ABOVE);
+        assert!(!supply.came(false));
+        supply.add(1);
+        assert!(supply.came(false) && supply.came(false), "a new leader has not heard it");
+        assert!(!supply.asks());
+        supply.remove(PAUSE_ABOVE);
+        assert!(supply.asks());
+    }
+}

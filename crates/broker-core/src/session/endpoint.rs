@@ -1,0 +1,158 @@
+//! What all parts of a channel share: who it is, whether its client still listens, and what is on its way to the
+//! groups.
+
+use std::collections::BTreeMap;
+
+use types::{Blob, ConsumerKey, GroupId, SessionId, ShortStr};
+
+use super::{
+    Protocol, Response,
+    outbox::{ChunkDraft, Outbox},
+    pending::PendingChunk,
+    shared::{Context, Shared},
+};
+use crate::services::mailbox::Address;
+
+/// A channel's two ends: its client, and the groups that do what the client asks.
+#[derive(Debug)]
+pub(crate) struct Endpoint {
+    /// Its number in the connection.
+    pub(crate) number: u16,
+    /// Its name in the groups.
+    pub(crate) session: SessionId,
+    /// Whether the client still hears what is sent.
+    pub(crate) is_open: bool,
+    /// The channel is closed as soon as all that the client has sent is answered.
+    pub(crate) is_draining: bool,
+    /// The client was told of an error; nothing that it sends counts any more.
+    pub(crate) has_failed: bool,
+    /// The name of its direct reply-to queue, which goes with its consumer.
+    pub(crate) reply_name: Option<ShortStr>,
+    /// What the next flush submits.
+    pub(crate) outbox: Outbox,
+    /// Chunks that were submitted and are not answered, by their tokens.
+    pub(crate) pending: BTreeMap<u64, PendingChunk>,
+    /// The groups in which the session has consumers or holds messages.
+    pub(crate) holding: Vec<GroupId>,
+    /// The last chunk with messages.
+    last_publishes: u64,
+    next_token: u64,
+    /// Whether the next flush looks at it.
+    is_busy: bool,
+}
+
+impl Endpoint {
+    /// Makes the ends of a channel that has just been opened.
+    pub(crate) fn new(number: u16, session: SessionId) -> Self {
+        Endpoint {
+            number,
+            session,
+            is_open: true,
+            is_draining: false,
+            has_failed: false,
+            reply_name: None,
+            outbox: Outbox::default(),
+            pending: BTreeMap::new(),
+            holding: Vec::new(),
+            last_publishes: 0,
+            next_token: 0,
+            is_busy: false,
+        }
+    }
+
+    /// Returns where mail for the channel goes.
+    pub(crate) fn address(&self) -> Address {
+        Address { channel: self.number, session: self.session }
+    }
+
+    /// Returns the name that one of its consumers has in the groups.
+    pub(crate) fn key(&self, number: u32) -> ConsumerKey {
+        ConsumerKey { session: self.session, number }
+    }
+
+    /// Returns whether the client may be sent deliveries.
+    pub(crate) fn takes_deliveries(&self) -> bool {
+        self.is_open && !self.is_draining && !self.has_failed
+    }
+
+    /// Answers the client, if it still listens.
+    pub(crate) fn send(&self, cx: &mut Context<'_, impl Protocol>, response: Response) {
+        if self.is_open {
+            cx.protocol.respond(self.number, response);
+        }
+    }
+
+    /// Answers the client unless it said no-wait.
+    pub(crate) fn answer(&self, cx: &mut Context<'_, impl Protocol>, no_wait: bool, response: Response) {
+        if !no_wait {
+            self.send(cx, response);
+        }
+    }
+
+    /// Has the next flush look for something to do, beside chunks.
+    pub(crate) fn has_work(&mut self, shared: &mut Shared) {
+        if !self.is_busy {
+            self.is_busy = true;
+            shared.busy.push(self.number);
+        }
+    }
+
+    /// Notes that a flush has done what it found, and whether something is left for the next.
+    pub(crate) fn rest(&mut self, shared: &mut Shared, is_busy: bool) {
+        self.is_busy = is_busy;
+        if is_busy {
+            shared.busy.push(self.number);
+        }
+    }
+
+    /// Returns whether the session has something in the group that it does not know the fate of when the group forgets
+    /// it.
+    pub(crate) fn is_concerned_by(&self, group: GroupId) -> bool {
+        self.holding.contains(&group) || self.pending.values().any(|chunk| chunk.group == group)
+    }
+
+    /// Notes that the session has something in the group that must end with it.
+    pub(crate) fn holds_in(&mut self, group: GroupId) {
+        if !self.holding.contains(&group) {
+            self.holding.push(group);
+        }
+    }
+
+    /// Returns the chunk in the making for a group.
+    pub(crate) fn chunk(&mut self, shared: &mut Shared, group: GroupId) -> &mut ChunkDraft {
+        if self.outbox.is_empty() {
+            shared.dirty.push(self.number);
+        }
+        self.outbox.chunk(group)
+    }
+
+    /// Returns whether nothing was published after the chunk with that token.
+    pub(crate) fn is_last_published(&self, token: u64) -> bool {
+        token == self.last_publishes && !self.outbox.has_publishes()
+    }
+
+    /// Submits what was gathered.
+    pub(crate) fn submit(&mut self, shared: &mut Shared) {
+        for chunk in self.outbox.take() {
+            self.submit_one(shared, chunk);
+        }
+    }
+
+    fn submit_one(&mut self, shared: &mut Shared, mut chunk: ChunkDraft) {
+        let token = self.next_token;
+        self.next_token += 1;
+        let blob = if chunk.blob.is_empty() { Blob::default() } else { chunk.blob.finish() };
+        chunk.pending.bytes = blob.as_bytes().len() + chunk.command_bytes();
+        shared.client.in_flight_bytes += chunk.pending.bytes;
+        shared.flow.gathered_cost -= chunk.publish_cost;
+        if blob.slot_count() > 0 {
+            self.last_publishes = token;
+            if chunk.pending.is_told() {
+                chunk.pending.blob = blob.clone();
+            }
+        }
+        self.pending.insert(token, chunk.pending);
+        self.outbox.recycle(chunk.blob);
+        shared.client.services.groups().submit(chunk.group, self.session, token, chunk.commands, blob);
+    }
+}

@@ -1,0 +1,128 @@
+//! The firehose: in virtual hosts with tracing, each message that is published or delivered goes to
+//! `amq.rabbitmq.trace`, too, with headers that tell what happened, as in RabbitMQ.
+
+use amqp_codec::BasicProperties;
+use bytes::Bytes;
+use types::{FieldTable, FieldValue, MessageRecord, QueueId, ShortStr, limits::NAME_BYTES_MAX};
+
+use super::{request::Publish, shared::Shared};
+use crate::{
+    events::Fields,
+    listing,
+    message::{
+        properties::routing_keys,
+        route::{Route, RoutePart},
+    },
+    services::announcer::Target,
+};
+
+const EXCHANGE: ShortStr = ShortStr::from_static("amq.rabbitmq.trace");
+
+/// A message as its client has published it.
+struct Traced<'a> {
+    exchange: &'a ShortStr,
+    routing_key: &'a ShortStr,
+    properties: &'a Bytes,
+}
+
+impl Shared {
+    /// Publishes a copy of a message that was published, if the virtual host is traced.
+    pub(crate) fn tap_in(&self, channel: u16, publish: &Publish, route: &Route) {
+        let (exchange, routing_key) = (&publish.exchange, &publish.routing_key);
+        let traced = Traced { exchange, routing_key, properties: &publish.properties };
+        self.tap("publish", exchange, &traced, publish.body.pieces(), |fields| {
+            fields.text("vhost", &self.client.vhost);
+            self.origin(fields, channel);
+            let queues = route.parts.iter().flat_map(RoutePart::destinations);
+            let names = queues.filter_map(|queue| self.queue_name(queue));
+            fields.push(
+                "routed_queues",
+                FieldValue::Array(names.map(|name| FieldValue::LongStr(name.bytes())).collect()),
+            );
+        });
+    }
+
+    /// Publishes a copy of a message that was delivered, if the virtual host is traced.
+    pub(crate) fn tap_out(&self, channel: u16, queue: QueueId, redelivered: bool, message: &MessageRecord) {
+        let Some(name) = self.queue_name(queue) else { return };
+        let MessageRecord { exchange, routing_key, properties, body } = message;
+        let traced = Traced { exchange, routing_key, properties };
+        self.tap("deliver", &name, &traced, std::slice::from_ref(body), |fields| {
+            fields.push("redelivered", FieldValue::I32(i32::from(redelivered)));
+            fields.text("vhost", &self.client.vhost);
+            self.origin(fields, channel);
+        });
+    }
+
+    fn tap(&self, verb: &str, of: &ShortStr, traced: &Traced<'_>, body: &[Bytes], more: impl FnOnce(&mut Fields)) {
+        // What is traced is not traced again.
+        if *traced.exchange == EXCHANGE || !self.client.services.traced_vhosts().has(&self.client.vhost) {
+            return;
+        }
+        let mut key = [verb.as_bytes(), b".", of.as_bytes()].concat();
+        // A key has at most 255 bytes; RabbitMQ would fail to encode a longer one.
+        key.truncate(NAME_BYTES_MAX);
+        let routing_key = &Bytes::from(key);
+        let target = Target { vhost: &self.client.vhost, exchange: &EXCHANGE, routing_key };
+        self.client.services.announcer().publish(self.client.services.backend(), target, body, || {
+            let mut fields = Fields::default();
+            describe(&mut fields, traced);
+            fields.text("node", &self.client.services.config().node_name);
+            more(&mut fields);
+            BasicProperties { headers: Some(fields.into_table()), ..BasicProperties::default() }.to_bytes()
+        });
+    }
+
+    fn origin(&self, fields: &mut Fields, channel: u16) {
+        fields.string("connection", &listing::connection_name(self.client.peer, self.client.local));
+        fields.push("channel", FieldValue::I32(i32::from(channel)));
+        fields.text("user", &self.client.user_name());
+    }
+
+    fn queue_name(&self, queue: QueueId) -> Option<ShortStr> {
+        self.client.services.metadata().read().queue_by_id(queue).map(|queue| queue.name.clone())
+    }
+}
+
+fn describe(fields: &mut Fields, traced: &Traced<'_>) {
+    let properties = BasicProperties::decode(traced.properties.clone()).unwrap_or_default();
+    let headers = properties.headers.as_ref();
+    let keys = std::iter::once(traced.routing_key.clone());
+    let keys = keys.chain(headers.into_iter().flat_map(|headers| routing_keys(headers, "CC")));
+    fields.text("exchange_name", traced.exchange);
+    fields.push("routing_keys", FieldValue::Array(keys.map(|key| FieldValue::LongStr(key.bytes())).collect()));
+    fields.push("properties", FieldValue::Table(table(properties)));
+}
+
+/// The properties that are there, as RabbitMQ names and types them.
+fn table(properties: BasicProperties) -> FieldTable {
+    let mut fields = Fields::default();
+    let text = |fields: &mut Fields, name: &'static str, value: &Option<ShortStr>| {
+        if let Some(value) = value {
+            fields.text(name, value);
+        }
+    };
+    text(&mut fields, "content_type", &properties.content_type);
+    text(&mut fields, "content_encoding", &properties.content_encoding);
+    if let Some(headers) = properties.headers {
+        fields.push("headers", FieldValue::Table(headers));
+    }
+    for (name, value) in [("delivery_mode", properties.delivery_mode), ("priority", properties.priority)] {
+        if let Some(value) = value {
+            fields.push(name, FieldValue::I32(i32::from(value)));
+        }
+    }
+    text(&mut fields, "correlation_id", &properties.correlation_id);
+    text(&mut fields, "reply_to", &properties.reply_to);
+    text(&mut fields, "expiration", &properties.expiration);
+    text(&mut fields, "message_id", &properties.message_id);
+    if let Some(seconds) = properties.timestamp {
+        let wide = i64::try_from(seconds).unwrap_or(i64::MAX);
+        fields.push("timestamp", i32::try_from(wide).map_or(FieldValue::I64(wide), FieldValue::I32));
+    }
+    text(&mut fields, "type", &properties.type_);
+    text(&mut fields, "user_id", &properties.user_id);
+    text(&mut fields, "app_id", &properties.app_id);
+    text(&mut fields, "cluster_id", &properties.cluster_id);
+    fields.into_table()
+}

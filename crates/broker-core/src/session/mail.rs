@@ -1,0 +1,109 @@
+//! The mail of a connection, each to the channel that it is for.
+
+use queue::CancelReason;
+use replication::SessionDelivery;
+use types::{ConsumerKey, GroupId};
+
+use super::{Connection, Protocol, caller::Caller, order::Session, shared::Context};
+use crate::{
+    failure::Failure,
+    services::mailbox::{Address, Mail},
+};
+
+impl Connection {
+    /// Acts on all mail that has come.
+    pub fn on_mail(&mut self, protocol: &mut impl Protocol) {
+        let mut mails = std::mem::take(&mut self.mails);
+        self.shared.client.mailbox.take(&mut mails);
+        for mail in mails.drain(..) {
+            self.on_one_mail(protocol, mail);
+        }
+        self.mails = mails;
+        // Here and not only in the flush: a channel that drains now has events, which the caller polls next.
+        self.use_room(protocol);
+        self.end_lingering();
+    }
+
+    fn on_one_mail(&mut self, protocol: &mut impl Protocol, mail: Mail) {
+        match mail {
+            Mail::Replied { to, token, replies } => {
+                self.with_channel(protocol, to, |channel, cx| channel.replied(cx, token, replies));
+            }
+            Mail::Delivery { to, delivery } => {
+                self.with_channel(protocol, to, |channel, cx| channel.deliver(cx, delivery));
+            }
+            Mail::Page { to, number, page } => self.with_channel(protocol, to, |channel, cx| {
+                channel.consuming.page_came(cx.shared, &mut channel.endpoint, number, &page);
+            }),
+            Mail::Cancelled { to, number, reason } => {
+                self.with_channel(protocol, to, |channel, cx| channel.cancelled(cx, number, reason));
+            }
+            Mail::Completed { to, operation, completion, is_applied_everywhere } => {
+                self.with_channel(protocol, to, |channel, cx| {
+                    channel.completed(cx, operation, completion, is_applied_everywhere);
+                });
+            }
+            Mail::AppliedEverywhere { to, operation } => {
+                self.with_channel(protocol, to, |channel, cx| channel.applied_everywhere(cx, operation));
+            }
+            Mail::SettleSent { to } => {
+                self.with_channel(protocol, to, |channel, cx| {
+                    channel.consuming.settle_all_sent(cx.shared, &mut channel.endpoint);
+                });
+            }
+            Mail::Resume { to } => self.with_channel(protocol, to, Session::unpause),
+            Mail::NextSlice => self.next_slice(protocol),
+            Mail::SessionsLost(group) => self.on_sessions_lost(protocol, group),
+            Mail::Released => protocol.released(),
+            Mail::LoginChecked(_) | Mail::Backend(_) | Mail::AlarmChanged | Mail::ForceClose(_) | Mail::Wake => {
+                self.shared.client.on_mail(mail);
+                self.on_client_events(protocol);
+            }
+        }
+    }
+
+    pub(super) fn with_channel<P: Protocol>(
+        &mut self,
+        protocol: &mut P,
+        to: Address,
+        act: impl FnOnce(&mut Session, &mut Context<'_, P>),
+    ) {
+        let open = self.channels.get_mut(&to.channel).filter(|channel| channel.endpoint.session == to.session);
+        let channel = open.or_else(|| self.lingering.iter_mut().find(|channel| channel.endpoint.session == to.session));
+        if let Some(channel) = channel {
+            channel.touch(&mut self.shared.touched);
+            let cx = &mut Context::new(&mut self.shared, protocol);
+            act(channel, cx);
+            channel.close_if_drained(cx);
+        }
+    }
+
+    /// Ends the channels whose consumers or unanswered chunks were lost with their group's sessions.
+    fn on_sessions_lost(&mut self, protocol: &mut impl Protocol, group: GroupId) {
+        let mut cx = Context::new(&mut self.shared, protocol);
+        for channel in self.channels.values_mut().chain(&mut self.lingering) {
+            if channel.endpoint.is_concerned_by(group) && !channel.endpoint.has_failed {
+                let text = "the cluster considered this node down and ended its sessions: reconnect and consume again";
+                channel.fail(&mut cx, &Failure::internal(text), Caller::default());
+            }
+        }
+    }
+}
+
+impl Session {
+    /// Takes messages for one of the channel's consumers, or those that a get has fetched.
+    fn deliver(&mut self, cx: &mut Context<'_, impl Protocol>, delivery: SessionDelivery) {
+        if delivery.consumer.number == ConsumerKey::GET {
+            let step = self.declaring.operations.first();
+            self.consuming.got_again(cx, &mut self.endpoint, step, delivery);
+        } else if let Err(failure) = self.consuming.deliver(cx, &mut self.endpoint, delivery) {
+            self.fail(cx, &failure, Caller::default());
+        }
+    }
+
+    /// Ends a consumer whose client did not ask for that.
+    fn cancelled(&mut self, cx: &mut Context<'_, impl Protocol>, number: u32, reason: CancelReason) {
+        let is_deleting = self.declaring.is_deleting();
+        self.consuming.cancelled(cx, &mut self.endpoint, number, reason, is_deleting);
+    }
+}

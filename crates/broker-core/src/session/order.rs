@@ -1,0 +1,285 @@
+//! One session: the order of its requests, and what it waits for.
+
+use std::collections::VecDeque;
+
+use telemetry::audit;
+use tracing::debug;
+use types::SessionId;
+
+use super::{
+    Protocol,
+    caller::Caller,
+    consuming::Consuming,
+    declaring::Declaring,
+    endpoint::Endpoint,
+    publishing::{Publishing, Taken, Until},
+    request::{Call, Publish, Request},
+    retry::{self, REQUEST_BYTES, Retry},
+    shared::{Context, Shared},
+};
+use crate::{
+    failure::Failure,
+    metrics,
+    services::mailbox::Mail,
+    statistics::{Activity, Count},
+};
+
+/// Most questions to a login back end for one request. A message needs two, and one more for each key in `CC` and `BCC`.
+const QUESTIONS_MAX: u8 = 64;
+
+/// A session, from the broker's side.
+///
+/// Its requests are acted on strictly in order. A call that needs others (a group, a majority) makes an
+/// [operation](super::declaring); until that is done, later requests wait in `backlog`, but for declarations behind
+/// declarations, which are [begun ahead](super::declaring::pipeline). Publishes and settlements need nobody: they are
+/// submitted and answered later.
+#[derive(Debug)]
+pub(crate) struct Session {
+    /// Its client, and the groups that do what the client asks.
+    pub(crate) endpoint: Endpoint,
+    /// What it knows of the messages that its client publishes.
+    pub(crate) publishing: Publishing,
+    /// What it knows of the messages that its client takes.
+    pub(crate) consuming: Consuming,
+    /// What it knows of what its client declares, and of what it waits for.
+    pub(crate) declaring: Declaring,
+    /// What its client has done.
+    pub(crate) activity: Activity,
+    /// Whether it is noted for operators after this batch.
+    pub(super) is_touched: bool,
+    /// Set while the backlog waits for the next time slice, for room in flight, or for a login back end.
+    is_paused: bool,
+    /// The number of questions that a login back end was asked for the current request.
+    questions: u8,
+    backlog: VecDeque<Request>,
+    backlog_bytes: usize,
+}
+
+impl Session {
+    /// Makes a channel that has just been opened.
+    pub(crate) fn new(number: u16, session: SessionId) -> Self {
+        Session {
+            endpoint: Endpoint::new(number, session),
+            publishing: Publishing::default(),
+            consuming: Consuming::default(),
+            declaring: Declaring::default(),
+            activity: Activity::default(),
+            is_touched: false,
+            is_paused: false,
+            questions: 0,
+            backlog: VecDeque::new(),
+            backlog_bytes: 0,
+        }
+    }
+
+    /// Returns whether its client has published.
+    pub(crate) fn has_published(&self) -> bool {
+        self.activity.get(Count::Publish) > 0
+    }
+
+    /// Acts on a request, now or when what the channel waits for is done.
+    pub(crate) fn accept(&mut self, cx: &mut Context<'_, impl Protocol>, request: Request) {
+        if self.endpoint.has_failed {
+            return;
+        }
+        if matches!(request, Request::Drain) {
+            self.endpoint.is_draining = true;
+            self.close_if_drained(cx);
+        } else if self.is_idle() {
+            self.act(cx, request);
+        } else if !self.backlog.is_empty() || !self.declaring.begin_ahead(cx, &mut self.endpoint, &request) {
+            self.wait_with(cx.shared, request_bytes(&request));
+            self.backlog.push_back(request);
+        }
+    }
+
+    /// Acts on the requests that have waited, as far as possible, until the connection's time slice is over.
+    pub(crate) fn resume(&mut self, cx: &mut Context<'_, impl Protocol>) {
+        if self.is_paused || self.backlog.is_empty() {
+            return;
+        }
+        while !self.is_paused
+            && let Some(request) = self.backlog.pop_front()
+        {
+            if cx.shared.time_slices.current.is_over() {
+                self.backlog.push_front(request);
+                self.yield_slice(cx.shared);
+                return;
+            }
+            let bytes = request_bytes(&request);
+            if self.declaring.operations.is_empty() {
+                self.waits_no_more(cx.shared, bytes);
+                self.act(cx, request);
+            } else if self.declaring.begin_ahead(cx, &mut self.endpoint, &request) {
+                self.waits_no_more(cx.shared, bytes);
+            } else {
+                self.backlog.push_front(request);
+                return;
+            }
+        }
+    }
+
+    /// Lets other tasks run before the session continues.
+    fn yield_slice(&mut self, shared: &mut Shared) {
+        if !std::mem::replace(&mut self.is_paused, true) {
+            shared.await_slice(self.endpoint.address());
+        }
+    }
+
+    /// Puts a message back that was not taken, until the reason for that is gone.
+    pub(super) fn go_on_later(&mut self, shared: &mut Shared, publish: Publish, until: Until) {
+        self.wait_with(shared, retry::publish_bytes(&publish));
+        self.backlog.push_front(Request::Publish(publish));
+        match until {
+            Until::NextSlice => self.yield_slice(shared),
+            Until::Room if std::mem::replace(&mut self.is_paused, true) => {}
+            Until::Room => shared.flow.waiting.push_back(self.endpoint.address()),
+        }
+    }
+
+    /// Continues after a pause.
+    pub(crate) fn unpause(&mut self, cx: &mut Context<'_, impl Protocol>) {
+        self.is_paused = false;
+        self.resume(cx);
+    }
+
+    /// Returns whether nothing that the client sent is left to be done.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.declaring.operations.is_empty() && self.backlog.is_empty()
+    }
+
+    /// Answers the operations that are done, in order, then acts on the requests that have waited for them.
+    pub(crate) fn advance(&mut self, cx: &mut Context<'_, impl Protocol>) {
+        if let Err((caller, failure)) = self.declaring.answer_in_order(cx, &mut self.endpoint) {
+            self.fail(cx, &failure, caller);
+        }
+        self.resume(cx);
+    }
+
+    /// Sends consumers what has waited for the client to read, and grants them credit.
+    pub(crate) fn serve_consumers(&mut self, cx: &mut Context<'_, impl Protocol>) {
+        if let Err(failure) = self.consuming.send_all_waiting(cx, &self.endpoint) {
+            self.fail(cx, &failure, Caller::default());
+        }
+        self.consuming.grant_credit(cx.shared, &mut self.endpoint);
+        self.endpoint.rest(cx.shared, self.consuming.has_waiting());
+    }
+
+    /// Ends the consumers of queues that the user may not read any more.
+    pub(crate) fn recheck_consumers(&mut self, cx: &mut Context<'_, impl Protocol>) {
+        let is_deleting = self.declaring.is_deleting();
+        self.consuming.recheck_consumers(cx, &mut self.endpoint, is_deleting);
+    }
+
+    /// Tells the client of an error, which ends the session.
+    pub(crate) fn fail(&mut self, cx: &mut Context<'_, impl Protocol>, failure: &Failure, caller: Caller) {
+        debug!(session = %self.endpoint.session, code = failure.kind.code(), text = failure.text, "client error");
+        metrics::client_error();
+        if failure.is_denial {
+            audit::access_refused(&cx.shared.client.who(), &failure.text);
+        }
+        self.forget_backlog(cx.shared);
+        self.declaring.operations.clear();
+        self.endpoint.has_failed = true;
+        if self.endpoint.is_open {
+            cx.protocol.fail(self.endpoint.number, failure, caller.request);
+        }
+    }
+
+    /// Counts something that waits. Unit: bytes.
+    pub(crate) fn wait_with(&mut self, shared: &mut Shared, bytes: usize) {
+        self.backlog_bytes += bytes;
+        shared.client.backlog_bytes += bytes;
+    }
+
+    /// Counts something no more that has waited. Unit: bytes.
+    pub(crate) fn waits_no_more(&mut self, shared: &mut Shared, bytes: usize) {
+        self.backlog_bytes -= bytes;
+        shared.client.backlog_bytes -= bytes;
+    }
+
+    /// Drops what has waited.
+    pub(crate) fn forget_backlog(&mut self, shared: &mut Shared) {
+        self.backlog = VecDeque::new();
+        shared.client.backlog_bytes -= std::mem::take(&mut self.backlog_bytes);
+    }
+
+    fn act(&mut self, cx: &mut Context<'_, impl Protocol>, request: Request) {
+        match request {
+            Request::Publish(publish) => self.publish(cx, publish),
+            Request::Settle { disposition, deliveries, transactional: true } => {
+                self.publishing.transaction.keep_settlement(disposition, deliveries);
+            }
+            Request::Settle { disposition, deliveries, .. } => {
+                self.consuming.settle(cx, &mut self.endpoint, disposition, &deliveries);
+            }
+            Request::Recover { deliveries, has_reply } => {
+                self.consuming.recover(cx, &mut self.endpoint, &deliveries, has_reply);
+            }
+            Request::Call(call) => self.call(cx, call),
+            Request::Drain => {}
+        }
+        if !self.is_paused {
+            self.questions = 0;
+        }
+    }
+
+    /// Puts a request back that has failed for want of a login back end's answer, until that is there.
+    ///
+    /// # Errors
+    /// The failure, if it has another reason.
+    pub(super) fn ask_backend(&mut self, shared: &mut Shared, retry: Retry, failure: Failure) -> Result<(), Failure> {
+        let to = self.endpoint.address();
+        let may_ask = failure.is_denial && self.questions < QUESTIONS_MAX;
+        if !may_ask || !shared.client.ask_unanswered(shared.client.vhost.clone(), Mail::Resume { to }) {
+            return Err(failure);
+        }
+        let request = match retry {
+            Retry::Call(call) => Request::Call(call),
+            Retry::Publish(publish) => Request::Publish(publish),
+        };
+        self.questions += 1;
+        self.is_paused = true;
+        self.wait_with(shared, request_bytes(&request));
+        self.backlog.push_front(request);
+        Ok(())
+    }
+
+    fn publish(&mut self, cx: &mut Context<'_, impl Protocol>, publish: Publish) {
+        let failure = match self.publishing.publish(cx, &mut self.endpoint, &publish) {
+            Ok(Taken::Whole) => return,
+            Ok(Taken::Paused(until)) => return self.go_on_later(cx.shared, publish, until),
+            Err(failure) => failure,
+        };
+        if retry::is_worth_it(&failure) {
+            let caller = Caller { operation: self.declaring.operations.next_id(), ..Caller::PUBLISH };
+            self.try_later(cx, caller, publish.into());
+        } else if let Err(failure) = self.ask_backend(cx.shared, publish.into(), failure) {
+            self.fail(cx, &failure, Caller::PUBLISH);
+        }
+    }
+
+    fn call(&mut self, cx: &mut Context<'_, impl Protocol>, call: Call) {
+        let caller = self.declaring.caller(&call);
+        let again = (retry::may_miss(&call) || cx.shared.client.external.is_some()).then(|| call.clone());
+        let Err(failure) = self.dispatch(cx, caller, call) else { return };
+        match again {
+            Some(call) if retry::may_miss(&call) && retry::is_worth_it(&failure) => {
+                self.try_later(cx, caller, call.into())
+            }
+            Some(call) => {
+                if let Err(failure) = self.ask_backend(cx.shared, call.into(), failure) {
+                    self.fail(cx, &failure, caller);
+                }
+            }
+            None => self.fail(cx, &failure, caller),
+        }
+    }
+}
+
+fn request_bytes(request: &Request) -> usize {
+    match request {
+        Request::Publish(publish) => retry::publish_bytes(publish),
+        Request::Settle { .. } | Request::Recover { .. } | Request::Call(_) | Request::Drain => REQUEST_BYTES,
+    }
+}

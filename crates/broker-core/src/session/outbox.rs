@@ -1,0 +1,209 @@
+//! What a channel has gathered since the last flush: for each group one chunk of commands.
+//!
+//! A batch of publishes becomes one `Enqueue` with a run per queue, a batch of acks one `Settle` per consumer, wherever
+//! in the batch they stand: enqueuing, settling and granting credit do not depend on each other's order. Nothing moves
+//! across any other command.
+
+use queue::{Command, Enqueue};
+use types::{BlobBuilder, GroupId, QueueId, RecordParts, SeqRange};
+
+use super::{pending::PendingChunk, request::Disposition};
+use crate::message::{
+    batch::body_size,
+    ranges,
+    route::{Asks, RoutePart},
+    runs::OpenRuns,
+};
+
+/// How many of the latest commands are searched for one that an acknowledgement can join. Without a limit, a batch of
+/// acknowledgements for many consumers would cost the square of their number.
+const JOIN_DISTANCE_MAX: usize = 64;
+
+/// The chunks in the making of one channel.
+#[derive(Debug, Default)]
+pub(crate) struct Outbox {
+    /// In the order in which the groups were first named. Few: linear search is fastest.
+    chunks: Vec<ChunkDraft>,
+    /// Empty builders with memory, for the next chunks of a busy channel.
+    spare: Vec<BlobBuilder>,
+}
+
+/// One chunk in the making.
+#[derive(Debug)]
+pub(crate) struct ChunkDraft {
+    /// The group that gets it.
+    pub(crate) group: GroupId,
+    /// What the group is to do.
+    pub(crate) commands: Vec<Command>,
+    /// The messages that go with the commands.
+    pub(crate) blob: BlobBuilder,
+    /// What is to happen when the answers come.
+    pub(crate) pending: PendingChunk,
+    /// Commands before this one are complete: nothing is added to them.
+    complete: usize,
+    /// Where the `Enqueue` after those is.
+    enqueue_at: Option<usize>,
+    /// The runs of that `Enqueue` that the next message can extend.
+    open_runs: OpenRuns,
+    /// What the messages [cost](Command::cost) in their queues. Unit: bytes.
+    pub(crate) publish_cost: usize,
+}
+
+impl Outbox {
+    /// Returns whether there is nothing to submit.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.chunks.is_empty()
+    }
+
+    /// Returns whether any chunk has messages.
+    pub(crate) fn has_publishes(&self) -> bool {
+        self.chunks.iter().any(|chunk| !chunk.blob.is_empty())
+    }
+
+    /// Returns whether a chunk has to be submitted before more messages are added.
+    pub(crate) fn is_full(&self) -> bool {
+        self.chunks.iter().any(|chunk| chunk.publish_cost >= Command::BATCH_COST_MAX)
+    }
+
+    /// Returns the group's chunk; makes it if there is none.
+    pub(crate) fn chunk(&mut self, group: GroupId) -> &mut ChunkDraft {
+        let at = match self.chunks.iter().position(|chunk| chunk.group == group) {
+            Some(at) => at,
+            None => {
+                let blob = self.spare.pop().unwrap_or_default();
+                self.chunks.push(ChunkDraft::new(group, blob));
+                self.chunks.len() - 1
+            }
+        };
+        &mut self.chunks[at]
+    }
+
+    /// Marks all that was gathered as part of a commit; returns how many chunks that is.
+    pub(crate) fn mark_commit(&mut self) -> usize {
+        for chunk in &mut self.chunks {
+            chunk.pending.is_commit = true;
+        }
+        self.chunks.len()
+    }
+
+    /// Takes all chunks.
+    pub(crate) fn take(&mut self) -> Vec<ChunkDraft> {
+        std::mem::take(&mut self.chunks)
+    }
+
+    /// Gives a chunk's builder back, emptied, for its memory.
+    pub(crate) fn recycle(&mut self, blob: BlobBuilder) {
+        debug_assert!(blob.is_empty(), "a builder is emptied before it is used again");
+        if self.spare.is_empty() {
+            self.spare.push(blob);
+        }
+    }
+
+    /// Gives memory back that only a busy channel needs.
+    pub(crate) fn trim(&mut self) {
+        self.spare = Vec::new();
+        if self.chunks.is_empty() {
+            self.chunks = Vec::new();
+        }
+    }
+}
+
+impl ChunkDraft {
+    fn new(group: GroupId, blob: BlobBuilder) -> Self {
+        ChunkDraft {
+            group,
+            commands: Vec::new(),
+            blob,
+            pending: PendingChunk::new(group),
+            complete: 0,
+            enqueue_at: None,
+            open_runs: OpenRuns::default(),
+            publish_cost: 0,
+        }
+    }
+
+    /// Adds a command that keeps its place; returns its position.
+    pub(crate) fn push(&mut self, command: Command) -> usize {
+        self.commands.push(command);
+        self.complete = self.commands.len();
+        self.enqueue_at = None;
+        self.open_runs.close();
+        self.complete - 1
+    }
+
+    /// Adds a message for the queues of one part of its route; returns its slot, and its record's size. What counts for
+    /// the limits of queues is its body, as in RabbitMQ. Unit: bytes.
+    pub(crate) fn publish(
+        &mut self,
+        part: &RoutePart,
+        record: &RecordParts<'_>,
+        stamp: &[u8],
+        asks: Asks,
+    ) -> (u32, u32) {
+        let slot = self.blob.push_stamped(record, stamp, false);
+        let size = self.blob.record_len(slot).expect("the slot was just written");
+        let at = match self.enqueue_at {
+            Some(at) => at,
+            None => {
+                self.commands.push(Command::Enqueue(Enqueue { first_slot: slot, ..Enqueue::default() }));
+                self.enqueue_at = Some(self.commands.len() - 1);
+                self.commands.len() - 1
+            }
+        };
+        let Command::Enqueue(enqueue) = &mut self.commands[at] else {
+            unreachable!("the position is that of an enqueue")
+        };
+        enqueue.sizes.push(body_size(record.body));
+        let runs_before = enqueue.runs.len();
+        self.publish_cost += self.open_runs.add(&mut enqueue.runs, slot, part, asks);
+        if enqueue.runs.len() > runs_before {
+            self.pending.note_queues(part.destinations());
+        }
+        (slot, size)
+    }
+
+    /// Adds deliveries that a client is done with.
+    pub(crate) fn settle(&mut self, disposition: Disposition, queue: QueueId, number: u32, range: SeqRange) {
+        let open = self.commands[self.complete..].iter_mut().rev().take(JOIN_DISTANCE_MAX);
+        match open.filter_map(|command| ranges_of(command, disposition, queue, number)).next() {
+            Some(ranges) => ranges::add(ranges, range),
+            None => self.commands.push(settle_command(disposition, queue, number, vec![range])),
+        }
+    }
+
+    /// Adds credit that a consumer is granted.
+    pub(crate) fn credit(&mut self, queue: QueueId, number: u32, up_to: u64) {
+        self.commands.push(Command::Credit { queue, number, up_to });
+    }
+
+    /// Returns what the chunk will weigh in flight, besides its blob. Unit: bytes.
+    pub(crate) fn command_bytes(&self) -> usize {
+        self.commands.iter().map(Command::cost).sum()
+    }
+}
+
+fn settle_command(disposition: Disposition, queue: QueueId, number: u32, ranges: Vec<SeqRange>) -> Command {
+    match disposition {
+        Disposition::Ack => Command::Settle { queue, number, ranges },
+        Disposition::Discard => Command::Discard { queue, number, ranges },
+        Disposition::Requeue { failed } => Command::Return { queue, number, ranges, failed },
+    }
+}
+
+/// The ranges of a command that says the same of the same consumer's deliveries.
+fn ranges_of(
+    command: &mut Command,
+    disposition: Disposition,
+    queue: QueueId,
+    number: u32,
+) -> Option<&mut Vec<SeqRange>> {
+    let (q, n, ranges) = match (command, disposition) {
+        (Command::Settle { queue, number, ranges }, Disposition::Ack)
+        | (Command::Discard { queue, number, ranges }, Disposition::Discard) => (queue, number, ranges),
+        (Command::Return { queue, number, ranges, failed }, Disposition::Requeue { failed: f }) if *failed == f => {
+            (queue, number, ranges)
+        }
+        _ => return None,
+    };
+    (*q == queue && *n == number).then_some(ranges)
+}

@@ -1,0 +1,200 @@
+//! Where a message goes: the cached route of its exchange and key, or a new one, and what its properties add to that.
+
+use std::sync::Arc;
+
+use auth::{Access, Kind};
+use bytes::Bytes;
+use routing::{ExchangeKind, Message, RouteOutcome, Routes};
+use types::{GroupId, ShortStr};
+
+use super::{
+    super::{request::Publish, shared::Shared},
+    Publishing,
+};
+use crate::{
+    client::TablesVersion,
+    failure::{self, Failure},
+    message::{
+        options::{self, MessageOptions},
+        properties::RawProperties,
+        route::{Asks, Route},
+    },
+    reply_to,
+};
+
+/// Where a message that was checked goes.
+#[derive(Debug, Default)]
+pub(crate) struct Routed {
+    /// Its queues.
+    pub(crate) route: Arc<Route>,
+    /// What it asks of its queues.
+    pub(crate) asks: Asks,
+    /// What is stored in place of the properties that came.
+    pub(crate) properties: Option<Bytes>,
+}
+
+/// The routing of a message that has taken the steps of one time slice.
+#[derive(Debug)]
+pub(super) struct Paused {
+    pub(super) routes: Routes,
+    /// Of the tables when it began.
+    pub(super) version: TablesVersion,
+    /// If set, the node asks for the newest metadata before it says that no queue takes the message.
+    pub(super) is_in_doubt: bool,
+}
+
+/// Where routing begins, and how far it may go.
+#[derive(Debug)]
+pub(super) struct Pace {
+    pub(super) steps: usize,
+    /// The version of the tables.
+    pub(super) now: TablesVersion,
+    pub(super) paused: Option<Box<Paused>>,
+}
+
+impl Publishing {
+    /// Checks a message, and finds out where it goes. `None`: routing has paused in the connection's routes.
+    pub(super) fn routed(
+        &mut self,
+        shared: &mut Shared,
+        publish: &Publish,
+        reply_name: Option<&ShortStr>,
+        pace: Pace,
+    ) -> Result<Option<Routed>, Failure> {
+        let cached = self.routes.get(pace.now, &publish.exchange, &publish.routing_key);
+        if options::are_any(&publish.properties) {
+            return self.with_options(shared, publish, cached, reply_name, pace);
+        }
+        let route = if cached.is_some() { cached } else { self.find_route(shared, publish, &[], pace)? };
+        Ok(route.map(|route| Routed { route, asks: Asks::default(), properties: None }))
+    }
+
+    /// The same for a message whose properties may add to its route.
+    fn with_options(
+        &mut self,
+        shared: &mut Shared,
+        publish: &Publish,
+        cached: Option<Arc<Route>>,
+        reply_name: Option<&ShortStr>,
+        pace: Pace,
+    ) -> Result<Option<Routed>, Failure> {
+        // What is wrong with the exchange is told before what is wrong with the properties.
+        let options = MessageOptions::read(&publish.properties, reply_name);
+        let more_keys = options.as_ref().map_or(&[][..], |options| &options.more_keys);
+        let cached = cached.filter(|_| more_keys.is_empty());
+        let route = if cached.is_some() { cached } else { self.find_route(shared, publish, more_keys, pace)? };
+        let Some(route) = route else { return Ok(None) };
+        let options = options?;
+        if let Some(user_id) = &options.user_id {
+            shared.client.check_user_id(user_id).map_err(Failure::into_denial)?;
+        }
+        let (asks, properties) = options.finish(&publish.properties, route.is_delayed());
+        Ok(Some(Routed { route, asks, properties }))
+    }
+
+    /// Looks a route up, with the checks that it stands for: permission to write, the exchange is there and not
+    /// internal.
+    fn find_route(
+        &mut self,
+        shared: &mut Shared,
+        publish: &Publish,
+        more_keys: &[Bytes],
+        Pace { steps, now, paused }: Pace,
+    ) -> Result<Option<Arc<Route>>, Failure> {
+        shared.client.check(Access::Write, Kind::Exchange, &publish.exchange)?;
+        let is_of_one_version = paused.as_ref().is_none_or(|paused| paused.version == now);
+        if let Some(paused) = paused {
+            shared.routes = paused.routes;
+        }
+        let groups = shared.client.services.groups();
+        let here = GroupId::local(shared.client.services.config().node);
+        let message = Message {
+            more_keys,
+            properties: &RawProperties(&publish.properties),
+            random: rand::random(),
+            is_local: &|queue| queue.group == here || groups.is_leader(queue.group),
+            ..Message::with_key(publish.routing_key.as_bytes())
+        };
+        let table = shared.client.services.tables().read();
+        let (vhost, exchange) = (shared.client.vhost.as_bytes(), publish.exchange.as_bytes());
+        let outcome = table.route_part(vhost, exchange, &message, &mut shared.routes, steps);
+        drop(table);
+        let Some(outcome) = outcome else { return Ok(None) };
+        let named = || failure::exchange(&publish.exchange, &shared.client.vhost);
+        let (is_topic, cacheable) = match outcome {
+            RouteOutcome::NoSuchExchange => return Err(Failure::not_found(named())),
+            RouteOutcome::Routed(routed) if routed.exchange.internal => {
+                return Err(Failure::access_refused(format!("cannot publish to internal {}", named())));
+            }
+            RouteOutcome::Routed(routed) => (
+                routed.exchange.kind == ExchangeKind::Topic,
+                routed.cacheable && more_keys.is_empty() && is_of_one_version,
+            ),
+        };
+        if is_topic {
+            shared.client.check_topic(Access::Write, &publish.exchange, &publish.routing_key)?;
+            for key in more_keys.iter().filter_map(|key| ShortStr::from_bytes(key.clone()).ok()) {
+                shared.client.check_topic(Access::Write, &publish.exchange, &key)?;
+            }
+        }
+        check_destinations(shared, publish, more_keys)?;
+        let mut route = Route::of(&shared.routes);
+        let has_replies = publish.exchange.is_empty() && add_replies(shared, &mut route, publish, more_keys);
+        let route = self.shared_with_last(route);
+        if cacheable && !has_replies {
+            self.routes.put(&publish.exchange, &publish.routing_key, &route);
+        }
+        Ok(Some(route))
+    }
+
+    /// Returns the route that was looked up last if it is equal, as it is for all keys of a fanout exchange. The messages
+    /// then share its memory, and one record of confirms.
+    fn shared_with_last(&mut self, route: Route) -> Arc<Route> {
+        match &self.last_route {
+            Some(last) if **last == route => Arc::clone(last),
+            _ => {
+                let route = Arc::new(route);
+                self.last_route = Some(Arc::clone(&route));
+                route
+            }
+        }
+    }
+}
+
+/// Checks that the exchanges and queues that routing has found take a message from this client.
+fn check_destinations(shared: &mut Shared, publish: &Publish, more_keys: &[Bytes]) -> Result<(), Failure> {
+    // The default exchange may be another's alternate.
+    if shared.client.services.security().checks_default_exchange
+        && (publish.exchange.is_empty() || shared.routes.further_exchanges().any(ShortStr::is_empty))
+    {
+        let more = more_keys.iter().filter_map(|key| ShortStr::from_bytes(key.clone()).ok());
+        for name in more.chain([publish.routing_key.clone()]).filter(|name| !reply_to::is_reserved(name.as_bytes())) {
+            shared.client.check(Access::Write, Kind::Queue, &name)?;
+        }
+    }
+    let senders = shared.client.services.senders();
+    if !senders.has_guards() {
+        return Ok(());
+    }
+    let keys: Vec<_> = more_keys.iter().map(|key| &key[..]).chain([publish.routing_key.as_bytes()]).collect();
+    let machine = shared.client.services.metadata().read();
+    senders.guard(&machine, shared.client.variables(), &keys).check(&publish.exchange, &shared.routes)
+}
+
+/// Adds the direct reply-to queues that routing keys name; returns whether any key is such a name. A reply whose asker
+/// is gone counts as routed.
+fn add_replies(shared: &Shared, route: &mut Route, publish: &Publish, more_keys: &[Bytes]) -> bool {
+    let keys = std::iter::once(publish.routing_key.as_bytes()).chain(more_keys.iter().map(|key| &key[..]));
+    let mut has_any = false;
+    for target in keys.filter_map(reply_to::target) {
+        has_any = true;
+        route.is_routed = true;
+        // To a node that is gone, or was made up, nothing is sent.
+        let is_up =
+            |group: GroupId| group.local_node().is_some_and(|node| shared.client.services.groups().is_node_up(node));
+        if let Some((queue, group)) = target.filter(|(_, group)| is_up(*group)) {
+            route.add(queue, group);
+        }
+    }
+    has_any
+}

@@ -1,0 +1,359 @@
+//! The requests of a session. A session acts on them in order.
+//!
+//! Names may be slices of a receive buffer. Where a request uses an existing queue, an empty name stands for the queue
+//! that the session has declared last. A request with `no_wait` gets no response unless it fails.
+
+use bytes::Bytes;
+pub use metadata::Target as Destination;
+use smallvec::SmallVec;
+use types::{FieldTable, QueueId, SeqRange, ShortStr};
+
+/// Something that a client asks of a session.
+#[derive(Clone, Debug)]
+pub enum Request {
+    /// Publishes a message.
+    Publish(Publish),
+    /// Settles deliveries.
+    Settle {
+        /// The fate of the messages.
+        disposition: Disposition,
+        /// The deliveries.
+        deliveries: SettledList,
+        /// Set if this takes effect only with the next [`Call::Commit`].
+        transactional: bool,
+    },
+    /// Returns all deliveries that the client holds to their queues.
+    Recover {
+        /// The deliveries.
+        deliveries: SettledList,
+        /// Set if the client waits for a response.
+        has_reply: bool,
+    },
+    /// A request that has a response.
+    Call(Call),
+    /// Stops deliveries, and asks for [`Protocol::drained`](super::Protocol::drained) when the earlier requests have
+    /// had their responses, errors and returned messages.
+    Drain,
+}
+
+/// A request that has a [`Response`](super::Response). Later requests wait for it, but for declarations that do not
+/// depend on it.
+#[derive(Clone, Debug)]
+pub enum Call {
+    /// Declares an exchange.
+    DeclareExchange(DeclareExchange),
+    /// Deletes an exchange, if it exists.
+    DeleteExchange(DeleteExchange),
+    /// Declares a queue.
+    DeclareQueue(DeclareQueue),
+    /// Deletes a queue, if it exists.
+    DeleteQueue(DeleteQueue),
+    /// Adds a binding.
+    Bind(Binding),
+    /// Removes a binding.
+    Unbind(Binding),
+    /// Drops the ready messages of a queue.
+    Purge(Purge),
+    /// Adds a consumer.
+    Subscribe(Subscribe),
+    /// Ends a consumer. The client keeps the deliveries that it holds.
+    Cancel(Cancel),
+    /// Fetches one message.
+    Get(Get),
+    /// Sets the credit of consumers.
+    SetPrefetch(Prefetch),
+    /// Carries out the transactional publishes and settlements since the last commit or rollback.
+    Commit,
+    /// Drops them.
+    Rollback,
+}
+
+/// The kind of a request, by which responses and failures refer to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the names are those of the requests")]
+pub enum RequestKind {
+    Publish,
+    Recover,
+    DeclareExchange,
+    DeleteExchange,
+    BindExchange,
+    UnbindExchange,
+    DeclareQueue,
+    DeleteQueue,
+    BindQueue,
+    UnbindQueue,
+    Purge,
+    Subscribe,
+    Cancel,
+    Get,
+    SetPrefetch,
+    Commit,
+    Rollback,
+}
+
+/// A published message. The protocol has checked its size and the layout of its properties.
+#[derive(Clone)]
+pub struct Publish {
+    /// The exchange; empty for the default exchange.
+    pub exchange: ShortStr,
+    /// The routing key.
+    pub routing_key: ShortStr,
+    /// Set if the client wants the message back when no queue takes it.
+    pub mandatory: bool,
+    /// The encoded properties.
+    pub properties: Bytes,
+    /// The body.
+    pub body: Body,
+    /// The number by which it is confirmed, if the client wants that. The numbers of a session ascend.
+    pub confirm_seq: Option<u64>,
+    /// Set if it goes to its queues only with the next [`Call::Commit`].
+    pub transactional: bool,
+}
+
+/// A message body in the pieces in which it was received.
+#[derive(Clone, Default)]
+pub struct Body(SmallVec<[Bytes; 1]>);
+
+/// The fate of messages that a client settles.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Disposition {
+    /// They leave their queue.
+    Ack,
+    /// They are dead-lettered or dropped.
+    Discard,
+    /// They go back to their queue.
+    Requeue {
+        /// Set if the delivery counts as failed.
+        failed: bool,
+    },
+}
+
+/// Consecutive deliveries of one consumer from one queue; see [`Delivery`](super::Delivery).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Settled {
+    /// The consumer's number in the session.
+    pub consumer: u32,
+    /// The queue.
+    pub queue: QueueId,
+    /// The delivery numbers.
+    pub range: SeqRange,
+}
+
+/// Deliveries that are settled together.
+pub type SettledList = SmallVec<[Settled; 1]>;
+
+/// See [`Call::DeclareExchange`].
+#[derive(Clone, Debug, Default)]
+pub struct DeclareExchange {
+    /// Its name.
+    pub exchange: ShortStr,
+    /// Its type, such as `topic`.
+    pub kind: ShortStr,
+    /// Set to check only that it exists.
+    pub passive: bool,
+    /// Set if it outlives restarts.
+    pub durable: bool,
+    /// Set if it is deleted with its last binding.
+    pub auto_delete: bool,
+    /// Set if clients may not publish to it.
+    pub internal: bool,
+    /// Its arguments.
+    pub arguments: FieldTable,
+    /// Set for no response.
+    pub no_wait: bool,
+}
+
+/// See [`Call::DeleteExchange`].
+#[derive(Clone, Debug, Default)]
+pub struct DeleteExchange {
+    /// Its name.
+    pub exchange: ShortStr,
+    /// Set to fail if it has bindings.
+    pub if_unused: bool,
+    /// Set for no response.
+    pub no_wait: bool,
+}
+
+/// See [`Call::DeclareQueue`].
+#[derive(Clone, Debug, Default)]
+pub struct DeclareQueue {
+    /// Its name; empty to have the broker choose one.
+    pub queue: ShortStr,
+    /// Set to check only that it exists.
+    pub passive: bool,
+    /// Set if it outlives restarts.
+    pub durable: bool,
+    /// Set if only this connection may use it, and it is deleted with the connection.
+    pub exclusive: bool,
+    /// Set if it is deleted with its last consumer.
+    pub auto_delete: bool,
+    /// Its arguments.
+    pub arguments: FieldTable,
+    /// Set for no response.
+    pub no_wait: bool,
+}
+
+/// See [`Call::DeleteQueue`].
+#[derive(Clone, Debug, Default)]
+pub struct DeleteQueue {
+    /// Its name.
+    pub queue: ShortStr,
+    /// Set to fail if it has consumers.
+    pub if_unused: bool,
+    /// Set to fail if it has messages.
+    pub if_empty: bool,
+    /// Set for no response.
+    pub no_wait: bool,
+}
+
+/// See [`Call::Bind`] and [`Call::Unbind`].
+#[derive(Clone, Debug)]
+pub struct Binding {
+    /// The exchange from which messages come.
+    pub source: ShortStr,
+    /// The queue or exchange to which they go.
+    pub destination: Destination,
+    /// The routing key. If both it and a queue's name are empty, it is the name of the queue declared last.
+    pub routing_key: ShortStr,
+    /// The binding's arguments.
+    pub arguments: FieldTable,
+    /// Set for no response.
+    pub no_wait: bool,
+}
+
+/// See [`Call::Purge`].
+#[derive(Clone, Debug, Default)]
+pub struct Purge {
+    /// The queue.
+    pub queue: ShortStr,
+    /// Set for no response.
+    pub no_wait: bool,
+}
+
+/// See [`Call::Subscribe`].
+#[derive(Clone, Debug, Default)]
+pub struct Subscribe {
+    /// The queue or stream.
+    pub queue: ShortStr,
+    /// The consumer's name, unique in the session; empty to have the broker choose one.
+    pub consumer_tag: ShortStr,
+    /// Set if deliveries are settled as they are sent.
+    pub no_ack: bool,
+    /// Set to be the queue's only consumer.
+    pub exclusive: bool,
+    /// The consumer's arguments, such as `x-priority` and `x-stream-offset`.
+    pub arguments: FieldTable,
+    /// Set for no response.
+    pub no_wait: bool,
+}
+
+/// See [`Call::Cancel`].
+#[derive(Clone, Debug, Default)]
+pub struct Cancel {
+    /// The consumer's name.
+    pub consumer_tag: ShortStr,
+    /// Set for no response.
+    pub no_wait: bool,
+}
+
+/// See [`Call::Get`].
+#[derive(Clone, Debug, Default)]
+pub struct Get {
+    /// The queue.
+    pub queue: ShortStr,
+    /// Set if the message is settled as it is sent.
+    pub no_ack: bool,
+}
+
+/// See [`Call::SetPrefetch`].
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Prefetch {
+    /// The most deliveries that the client may hold; zero means no limit.
+    pub count: u16,
+    /// Set if the session's consumers share the limit. Otherwise it holds for each later consumer by itself.
+    pub is_shared: bool,
+}
+
+impl Call {
+    /// Returns its kind.
+    pub fn kind(&self) -> RequestKind {
+        match self {
+            Call::DeclareExchange(_) => RequestKind::DeclareExchange,
+            Call::DeleteExchange(_) => RequestKind::DeleteExchange,
+            Call::DeclareQueue(_) => RequestKind::DeclareQueue,
+            Call::DeleteQueue(_) => RequestKind::DeleteQueue,
+            Call::Bind(binding) => binding.bind_kind(),
+            Call::Unbind(binding) => binding.unbind_kind(),
+            Call::Purge(_) => RequestKind::Purge,
+            Call::Subscribe(_) => RequestKind::Subscribe,
+            Call::Cancel(_) => RequestKind::Cancel,
+            Call::Get(_) => RequestKind::Get,
+            Call::SetPrefetch(_) => RequestKind::SetPrefetch,
+            Call::Commit => RequestKind::Commit,
+            Call::Rollback => RequestKind::Rollback,
+        }
+    }
+}
+
+impl Binding {
+    pub(super) fn bind_kind(&self) -> RequestKind {
+        match self.destination {
+            Destination::Queue(_) => RequestKind::BindQueue,
+            Destination::Exchange(_) => RequestKind::BindExchange,
+        }
+    }
+
+    pub(super) fn unbind_kind(&self) -> RequestKind {
+        match self.destination {
+            Destination::Queue(_) => RequestKind::UnbindQueue,
+            Destination::Exchange(_) => RequestKind::UnbindExchange,
+        }
+    }
+}
+
+impl Body {
+    /// Returns the pieces, in order.
+    #[inline]
+    pub fn pieces(&self) -> &[Bytes] {
+        &self.0
+    }
+
+    /// Returns the length of the whole body. Unit: bytes.
+    #[inline]
+    pub fn len(&self) -> usize {
+        self.0.iter().map(Bytes::len).sum()
+    }
+
+    /// Returns whether the body has no bytes.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+}
+
+impl From<Bytes> for Body {
+    #[inline]
+    fn from(piece: Bytes) -> Self {
+        Body(SmallVec::from_buf([piece]))
+    }
+}
+
+impl From<Vec<Bytes>> for Body {
+    fn from(pieces: Vec<Bytes>) -> Self {
+        Body(SmallVec::from_vec(pieces))
+    }
+}
+
+impl std::fmt::Debug for Body {
+    /// Shows only the size.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Body({} bytes)", self.len())
+    }
+}
+
+impl std::fmt::Debug for Publish {
+    /// Leaves out the properties, which may hold secrets.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Publish { exchange, routing_key, body, confirm_seq, .. } = self;
+        f.debug_tuple("Publish").field(exchange).field(routing_key).field(body).field(confirm_seq).finish()
+    }
+}

@@ -1,0 +1,223 @@
+//! Publishers: gathers their entries into chunks, and confirms them when a majority has synced.
+
+use std::sync::Arc;
+
+use auth::Access;
+use bytes::Bytes;
+use queue::{Command, Enqueue, EnqueueRun, Mark, Reply};
+use replication::{Answer, ChunkReplies};
+use types::BlobBuilder;
+
+use super::{
+    Stream, StreamEvent, StreamResponse, Streams,
+    dispatch::{Obstacle, Served},
+    gateway::Gateway,
+    tracking::NameKind,
+};
+use crate::{Client, StreamError, listing::LivePublisher, statistics::Count};
+
+/// The size at which a publisher's chunk takes no further entries, and the number of entries at which it does not.
+const DRAFT_BYTES: usize = 1024 * 1024;
+const DRAFT_ENTRIES: usize = 65_536;
+/// Most messages of a batch in the stream. Consumers give credit by the batch, and have no other way to bound their backlog.
+const BATCH_MAX: u32 = 128;
+
+#[derive(Debug)]
+pub(super) struct Publisher {
+    pub(super) number: u32,
+    pub(super) stream: Stream,
+    /// The key of its last publishing id, if it has a name.
+    mark: Option<Mark>,
+    /// The number of its chunks that are not answered.
+    in_flight: usize,
+    draft: Draft,
+    live: Arc<LivePublisher>,
+}
+
+/// A chunk that is not submitted yet.
+#[derive(Debug, Default)]
+struct Draft {
+    blob: BlobBuilder,
+    sizes: Vec<u32>,
+    /// The publishing id of each slot, if the publisher has a name.
+    numbers: Vec<u64>,
+    /// The publishing ids that its answer confirms.
+    ids: Vec<u64>,
+}
+
+/// Adds entries to a publisher's stream. The protocol bounds how much it adds through one appender.
+#[derive(Debug)]
+pub struct Appender<'a> {
+    publisher: &'a mut Publisher,
+    client: &'a mut Client,
+}
+
+/// The reason why a publisher takes no entries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum AppendError {
+    /// The client has no publisher with that id.
+    #[error("the publisher does not exist")]
+    NoSuchPublisher,
+    /// The publisher has as much in flight as it may, or an alarm blocks it. It may take entries after mail has come.
+    #[error("the publisher is blocked")]
+    Blocked,
+}
+
+impl Appender<'_> {
+    /// Adds an entry, which is confirmed by its id, with the messages that have these bodies. Unless the entry is a
+    /// duplicate, `write` adds a record for each of its offsets to the blob, with the [stamps](Client::next_stamp) of
+    /// the client, and the sizes of their bodies to the list.
+    #[inline]
+    pub fn push(
+        &mut self,
+        id: u64,
+        bodies: &[Bytes],
+        write: impl FnOnce(&mut BlobBuilder, &mut Vec<u32>, &mut Client),
+    ) {
+        let Draft { blob, sizes, numbers, ids } = &mut self.publisher.draft;
+        ids.push(id);
+        // The stream only compares ids with those of earlier chunks.
+        if numbers.last().is_some_and(|last| id <= *last) {
+            return;
+        }
+        write(blob, sizes, self.client);
+        bodies.iter().for_each(|body| self.client.tally.sizes.add(body.len()));
+        if self.publisher.mark.is_some() {
+            numbers.resize(sizes.len(), id);
+        }
+    }
+}
+
+impl Publisher {
+    fn is_full(&self) -> bool {
+        self.draft.blob.record_bytes() >= DRAFT_BYTES || self.draft.ids.len() >= DRAFT_ENTRIES
+    }
+
+    /// A publisher with a name has one chunk in flight. If one failed and the next raised the mark, the stream would take
+    /// the first one's messages for duplicates when they come again.
+    pub(super) fn submit(&mut self, client: &mut Client, gateway: &Arc<Gateway>) {
+        if self.draft.ids.is_empty() || (self.mark.is_some() && self.in_flight > 0) {
+            return;
+        }
+        let Draft { mut blob, sizes, numbers, mut ids } = std::mem::take(&mut self.draft);
+        if self.mark.is_some() {
+            // Clients keep their messages by id, and the one for Rust panics at a second confirm.
+            ids.sort_unstable();
+            ids.dedup();
+        }
+        let (count, bytes, back) = (blob.slot_count(), blob.record_bytes(), Arc::clone(gateway));
+        let run = |first_slot| EnqueueRun {
+            queue: self.stream.id,
+            first_slot,
+            count: BATCH_MAX.min(count - first_slot),
+            ..EnqueueRun::default()
+        };
+        let runs = (0..count.div_ceil(BATCH_MAX)).map(|batch| run(batch * BATCH_MAX)).collect();
+        let enqueue = Enqueue { first_slot: 0, sizes, runs, source: self.mark.map(|mark| mark.source(numbers)) };
+        self.in_flight += 1;
+        self.live.note_published(count.into());
+        client.in_flight_bytes += bytes;
+        client.tally.published += u64::from(count);
+        client.tally.published_bytes += u64::try_from(bytes).unwrap_or(u64::MAX);
+        for what in [Count::Publish, Count::PublishConfirm] {
+            client.tally.with_nothing(0).add(what, count.into());
+        }
+        let publisher = (self.live.id, self.number);
+        gateway.submit(self.stream.group, vec![Command::Enqueue(enqueue)], blob.finish(), move |replies| {
+            back.post(move |streams, client| {
+                client.in_flight_bytes -= bytes;
+                streams.published(client, publisher, ids, count, &replies);
+            });
+        });
+    }
+}
+
+impl Streams {
+    /// Returns an appender for a publisher. Its entries are submitted by the next [`Streams::flush`].
+    ///
+    /// # Errors
+    /// When there is no such publisher, or it has to wait.
+    pub fn appender<'a>(&'a mut self, client: &'a mut Client, id: u32) -> Result<Appender<'a>, AppendError> {
+        let publisher = self.publishers.get_mut(&id).ok_or(AppendError::NoSuchPublisher)?;
+        client.note_publisher();
+        if publisher.is_full() {
+            publisher.submit(client, &self.gateway);
+        }
+        if publisher.is_full() || client.is_blocked {
+            return Err(AppendError::Blocked);
+        }
+        Ok(Appender { publisher, client })
+    }
+
+    /// Returns whether all entries and offsets of the client are answered.
+    pub fn is_settled(&self, client: &Client) -> bool {
+        client.in_flight_bytes == 0 && self.publishers.values().all(|publisher| publisher.draft.ids.is_empty())
+    }
+
+    /// Holds a request back until all entries and offsets before it are answered.
+    pub(super) fn check_settled(&self, client: &Client) -> Result<(), Obstacle> {
+        if self.is_settled(client) { Ok(()) } else { Err(Obstacle::Unsettled) }
+    }
+
+    pub(super) fn add_publisher(&mut self, client: &mut Client, id: u32, stream: &Bytes, name: &Bytes) -> Served {
+        let stream = Stream::find(client, Access::Write, stream)?;
+        stream.check_origin(client)?;
+        let mark = (!name.is_empty()).then(|| NameKind::Publisher.mark(&stream, name)).transpose()?;
+        if self.publishers.iter().any(|(there, other)| *there == id || (mark.is_some() && other.mark == mark)) {
+            return Err(StreamError::PublisherExists.into());
+        }
+        let (number, gateway) = (self.watch(&stream), Arc::clone(&self.gateway));
+        let live = Arc::new(LivePublisher::new(id, name, stream.name.clone(), stream.id));
+        client.listing.note_publisher(&live);
+        client.services.activities().stream_publisher_added();
+        let publisher = Publisher { number, stream: stream.clone(), mark, in_flight: 0, draft: Draft::default(), live };
+        self.publishers.insert(id, publisher);
+        let register = async move {
+            // Metadata has a new stream before its group has.
+            Arc::clone(&gateway).ask(stream.group, Command::Inspect { queue: stream.id }).await?;
+            if let Some(mark) = mark {
+                gateway.reserve(stream, mark).await?;
+            }
+            Ok(StreamResponse::Done)
+        };
+        Ok(self.finish_after(register, move |streams, _, outcome| {
+            let outcome = if streams.publishers.contains_key(&id) { outcome } else { Err(StreamError::Unavailable) };
+            outcome.inspect_err(|_| _ = streams.remove_publisher(id))
+        }))
+    }
+
+    pub(super) fn remove_publisher(&mut self, id: u32) -> Option<()> {
+        let Publisher { number, stream, .. } = self.publishers.remove(&id)?;
+        self.unwatch(number, &stream);
+        self.gateway.listing.forget_publisher(id);
+        self.gateway.services.activities().stream_publisher_removed();
+        Some(())
+    }
+
+    /// Confirms a chunk, or closes its publisher: clients then send again what is not confirmed.
+    fn published(
+        &mut self,
+        client: &mut Client,
+        (id, number): (u32, u32),
+        publishing_ids: Vec<u64>,
+        count: u32,
+        replies: &ChunkReplies,
+    ) {
+        let Some(publisher) = self.publishers.get_mut(&id).filter(|publisher| publisher.number == number) else {
+            return;
+        };
+        publisher.in_flight -= 1;
+        let is_stored = match replies {
+            ChunkReplies::Applied(answers) => *answers == [Answer::Reply(Reply::Done)],
+            ChunkReplies::AppliedUnanswered => true,
+            ChunkReplies::Unavailable => false,
+        };
+        if !is_stored {
+            return self.close_streams(|there, _| there == number);
+        }
+        publisher.live.note_confirmed(count.into());
+        self.events.push_back(StreamEvent::Confirmed { publisher: id, publishing_ids });
+        client.tally.confirmed += u64::from(count);
+        client.tally.with_nothing(0).add(Count::Confirm, count.into());
+    }
+}
