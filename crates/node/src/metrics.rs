@@ -13,9 +13,10 @@ const METRICS: &[Metric] =
     &[Metric::gauge(CONNECTIONS_MAX, Unit::Count, "Maximum number of AMQP client connections that the node accepts")];
 
 /// The crates' tables under their headings, in the order of the reference.
-pub(crate) const TABLES: [(&str, &[Metric]); 9] = [
+pub(crate) const TABLES: [(&str, &[Metric]); 10] = [
     ("Messages and clients", broker::metrics::METRICS),
     ("Sockets of clients", amqp_server::metrics::METRICS),
+    ("Errors of stream clients", protocol_stream::metrics::METRICS),
     ("Replication", replication::metrics::METRICS),
     ("Disk", storage::metrics::METRICS),
     ("HTTP", management::metrics::METRICS),
@@ -28,6 +29,7 @@ pub(crate) const TABLES: [(&str, &[Metric]); 9] = [
 /// Tells the recorder, which has to be installed, what each metric is.
 pub(crate) fn describe() {
     TABLES.into_iter().for_each(|(_, metrics)| describe_all(metrics));
+    protocol_stream::metrics::register();
 }
 
 /// Tells how many clients can connect: as many as the node may have open, and no more than it is told to take.

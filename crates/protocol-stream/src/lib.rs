@@ -9,6 +9,8 @@ mod config;
 mod connection;
 mod ending;
 mod handshake;
+pub mod metrics;
+mod output;
 mod requests;
 mod results;
 mod session;

@@ -4,13 +4,13 @@ use std::{io, sync::Arc};
 
 use broker_core::{Broker, Client, LoginProtocol, ProtocolLabel, TimeSlice, UNREAD_MAX, streams::Streams};
 use bytes::{Bytes, BytesMut};
-use stream_codec::{Call, Code, FrameError, Output, Request};
+use stream_codec::{Call, Code, FrameError, Request};
 use types::{
     Timestamp,
     timers::{Due, Timers},
 };
 
-use crate::{Config, ending::Ending, handshake::Handshake};
+use crate::{Config, ending::Ending, handshake::Handshake, output::CountedOutput};
 
 /// The label of the protocol's clients.
 pub const PROTOCOL: ProtocolLabel = ProtocolLabel { name: "stream", counted_as: LoginProtocol::Stream };
@@ -25,7 +25,7 @@ pub struct Session {
     pub(crate) config: Config,
     pub(crate) streams: Streams,
     pub(crate) handshake: Handshake,
-    pub(crate) output: Output,
+    pub(crate) output: CountedOutput,
     pub(crate) timers: Timers,
     /// The last time that was known.
     pub(crate) now: Timestamp,
@@ -47,7 +47,7 @@ impl Session {
         Session {
             streams: Streams::new(broker, client),
             handshake: Handshake::new(),
-            output: Output::default(),
+            output: CountedOutput::default(),
             timers: Timers::new(now, config.handshake_timeout_ms),
             config,
             now,
