@@ -40,6 +40,7 @@ mod rights;
 pub(crate) mod senders;
 mod session;
 pub(crate) mod stored;
+mod streams;
 mod trace;
 mod upkeep;
 mod users;
@@ -87,6 +88,7 @@ pub(crate) fn routes() -> Routes {
         replicas::routes(),
         messages::routes(),
         clients::routes(),
+        streams::routes(),
         trace::routes(),
         may::routes(),
         policy_preview::routes(),

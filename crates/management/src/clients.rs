@@ -6,9 +6,11 @@ mod channel;
 mod connection;
 mod consumer;
 mod item;
+pub(crate) mod lag;
 pub(crate) mod older;
 pub(crate) mod question;
 pub(crate) mod share;
+mod stream;
 
 use broker::{
     Secured,
@@ -19,10 +21,18 @@ use serde_json::{Value, json};
 use self::question::Id;
 use crate::{ClientsOf, fields};
 
+/// The `protocol` of a stream connection.
+pub(crate) const STREAM_PROTOCOL: &str = "stream";
+
 /// Returns the connections of one node, or their channels or consumers, as JSON. `node` is the node's name.
 pub fn clients(what: ClientsOf, node: &str, connections: &[Connection]) -> Vec<Value> {
     match what {
         ClientsOf::Connections => connections.iter().map(|one| connection(node, one)).collect(),
+        ClientsOf::StreamConnections => {
+            connections.iter().filter(|one| one.protocol == STREAM_PROTOCOL).map(|one| connection(node, one)).collect()
+        }
+        // A `Connection` does not have them.
+        ClientsOf::StreamPublishers | ClientsOf::StreamConsumers => Vec::new(),
         ClientsOf::Channels => {
             let channels = connections.iter().flat_map(|one| one.channels.iter().map(move |channel| (one, channel)));
             channels.map(|(one, channel)| self::channel(node, one, channel)).collect()

@@ -18,7 +18,10 @@ use crate::{
         events,
         stored::{self, StoredQuestion},
     },
-    clients::{add_tls, share},
+    clients::{
+        add_tls,
+        share::{self, Host},
+    },
     definitions::turn::{Stage, Turn},
     logins,
 };
@@ -75,6 +78,10 @@ impl PeerAnswer for Informed {
                 self.statistics.forget_past();
                 return Box::pin(async { encode(&Value::Bool(true)) });
             }
+            Ok(Question::Clients(asked)) => {
+                let (Answers { name, broker, .. }, statistics) = (&self.answers, Arc::clone(&self.statistics));
+                return Box::pin(answer_clients(name.clone(), Arc::clone(broker), Some(statistics), asked));
+            }
             _ => return self.answers.answer(from, question),
         };
         let (statistics, node) = (Arc::clone(&self.statistics), self.answers.broker.config().node);
@@ -100,10 +107,7 @@ impl PeerAnswer for Answers {
                     let Ok(user) = ShortStr::copy_from(&user) else { return Bytes::new() };
                     return encode(&broker.close_connections_of_user(&user, &reason).into());
                 }
-                Ok(Question::Clients(question)) => {
-                    let answering = tokio::task::spawn_blocking(move || share::answer(&broker, &name, &question));
-                    return answering.await.unwrap_or_default();
-                }
+                Ok(Question::Clients(question)) => return answer_clients(name, broker, None, question).await,
                 Ok(Question::Definitions) => return encode(&Value::String(stage.as_str().to_owned())),
                 Ok(Question::Events(question)) => {
                     return encode(&events::of_this_node(broker.config().node.0, &question));
@@ -129,6 +133,17 @@ impl PeerAnswer for Answers {
             encode(&Value::Array(clients))
         })
     }
+}
+
+async fn answer_clients(
+    name: String,
+    broker: Arc<Broker>,
+    statistics: Option<Arc<Statistics>>,
+    question: ClientsQuestion,
+) -> Bytes {
+    let answer =
+        move || share::answer(Host { name: &name, broker: &broker, statistics: statistics.as_deref() }, &question);
+    tokio::task::spawn_blocking(answer).await.unwrap_or_default()
 }
 
 /// Asks the other nodes that understand it what their clients do.

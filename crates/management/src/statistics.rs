@@ -17,6 +17,7 @@ mod utilisation;
 
 use std::{
     collections::{BTreeSet, HashMap},
+    ops::Range,
     sync::Arc,
 };
 
@@ -102,6 +103,16 @@ impl Statistics {
         self.state.read().queues.get(&queue).map(|entry| entry.levels)
     }
 
+    /// Returns the offsets that a stream retained at the last count; `None` if it has never had a message or consumer.
+    pub(crate) fn offsets_of_stream(&self, stream: QueueId) -> Option<Range<u64>> {
+        self.levels_of_queue(stream).map(|levels| levels.enqueued.saturating_sub(levels.ready)..levels.enqueued)
+    }
+
+    /// Returns the largest lag of this node's consumers of streams at the last count.
+    pub(crate) fn largest_lag(&self) -> Option<u64> {
+        self.state.read().largest_lag
+    }
+
     /// Returns the fraction of the last minute in which a queue's consumers could take a new message at once. The present,
     /// given by `consumers` and the `waiting` messages, counts as the newest sample.
     pub(crate) fn utilisation_of_queue(&self, queue: QueueId, consumers: u32, waiting: u64) -> f64 {
@@ -126,14 +137,13 @@ impl Statistics {
     /// there is no such figure.
     pub(crate) fn queue_figures(&self, field: &[String]) -> Option<HashMap<QueueId, f64>> {
         let state = self.state.read();
+        let (is_backlog, field) = match field {
+            [first, rest @ ..] if first == "backlog" => (true, rest),
+            _ => (false, field),
+        };
         let figure = show::figure(field)?;
-        Some(
-            state
-                .queues
-                .iter()
-                .map(|(queue, entry)| (*queue, figure(&state.at(&entry.tracked), &entry.levels)))
-                .collect(),
-        )
+        let queues = state.queues.iter().filter(|(_, entry)| !(is_backlog && entry.is_stream));
+        Some(queues.map(|(queue, entry)| (*queue, figure(&state.at(&entry.tracked), &entry.levels))).collect())
     }
 
     /// Adds `message_stats` to an exchange's view.
@@ -151,16 +161,21 @@ impl Statistics {
         put(view, "message_stats", counter(&at, ranges.msg_rates, VHOST));
         show::add_depths(&at, ranges.lengths, view);
         show::add_traffic(&at, ranges.data_rates, view);
+        let ready = at.tracked.now[tracked::READY].saturating_sub(state.retained.get(vhost).copied().unwrap_or(0));
+        view["backlog"] = backlog(ready, at.tracked.now[tracked::UNACKED]);
     }
 
-    /// Returns what the overview says of messages: `message_stats`, `queue_totals` and `churn_rates`.
+    /// Returns what the overview says of messages: `message_stats`, `queue_totals`, `backlog` and `churn_rates`.
     pub(crate) fn overview(&self, ranges: &Ranges) -> Value {
         let state = self.state.read();
         let at = state.at(&state.cluster);
         let mut totals = Value::Object(Map::new());
         show::add_depths(&at, ranges.lengths, &mut totals);
+        let mut backlog = Value::Object(Map::new());
+        show::add_depths(&state.at(&state.backlog), ranges.lengths, &mut backlog);
         json!({
             "message_stats": counter(&at, ranges.msg_rates, CLUSTER),
+            "backlog": backlog,
             "queue_totals": totals,
             "churn_rates": counter(&state.at(&state.churn), ranges.msg_rates, CHURN),
         })
@@ -210,6 +225,11 @@ impl Statistics {
         let state = self.state.read();
         state.sources.document_of(node, state.tick)
     }
+}
+
+/// Returns the field `backlog` of a queue or vhost: its messages without those that streams retain.
+pub(crate) fn backlog(ready: u64, unacked: u64) -> Value {
+    json!({"messages": ready + unacked, "messages_ready": ready})
 }
 
 fn put(view: &mut Value, field: &str, value: Map<String, Value>) {

@@ -123,6 +123,12 @@ pub enum ClientsOf {
     Channels,
     /// Consumers.
     Consumers,
+    /// Connections that use the stream protocol.
+    StreamConnections,
+    /// Publishers of the stream protocol.
+    StreamPublishers,
+    /// Subscriptions of the stream protocol.
+    StreamConsumers,
 }
 
 /// The names and the version that the node shows to clients.

@@ -24,6 +24,8 @@ mod queues;
 mod rights;
 #[path = "http/scaling.rs"]
 mod scaling;
+#[path = "http/streams.rs"]
+mod streams;
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 

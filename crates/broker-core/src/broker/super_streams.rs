@@ -12,8 +12,6 @@ use types::{FieldTable, FieldValue, QueueId, ShortStr};
 use super::{AdminError, Broker, NewQueue};
 use crate::{StreamError, names};
 
-/// Most partitions of a super stream, as in RabbitMQ.
-const PARTITIONS_MAX: usize = 1000;
 /// The argument of a binding that orders partitions.
 const ORDER: &str = "x-stream-partition-order";
 
@@ -39,6 +37,9 @@ impl NewQueue {
 }
 
 impl NewSuperStream {
+    /// Most partitions of a super stream, as in RabbitMQ.
+    pub const PARTITIONS_MAX: usize = 1000;
+
     /// Describes a super stream by the names and binding keys of its partitions, which all get these arguments.
     ///
     /// # Errors
@@ -50,9 +51,10 @@ impl NewSuperStream {
         arguments: &FieldTable,
     ) -> Result<Self, StreamError> {
         let distinct = partitions.iter().map(|(name, _)| name).collect::<BTreeSet<_>>().len();
-        if !(1..=PARTITIONS_MAX).contains(&distinct) || distinct != partitions.len() {
+        if !(1..=Self::PARTITIONS_MAX).contains(&distinct) || distinct != partitions.len() {
             return Err(StreamError::Invalid(format!(
-                "a super stream needs 1 to {PARTITIONS_MAX} different partitions"
+                "a super stream needs 1 to {} different partitions",
+                Self::PARTITIONS_MAX
             )));
         }
         let partition = |(name, key): &(Bytes, Bytes)| {

@@ -87,15 +87,7 @@ pub(super) fn act(client: &Client, command: &Streams, format: Format) -> Result<
             return show(&queues, &paths);
         }
         Streams::Publishers(within) => {
-            let paths = [
-                "queue.vhost",
-                "queue.name",
-                "reference",
-                "published",
-                "confirmed",
-                "errored",
-                "connection_details.name",
-            ];
+            let paths = ["queue.vhost", "queue.name", "reference", "published", "confirmed", "connection_details.name"];
             return show(&within.list(client, "stream/publishers")?, &paths);
         }
         Streams::Consumers(within) => {
@@ -155,7 +147,7 @@ fn consumers(over_amqp: &[Value], subscriptions: &[Value]) -> Vec<Value> {
             "connection": connection,
         })
     };
-    let over_amqp = over_amqp.iter().filter(|one| one["offset_lag"].is_number() || one["offset"].is_number());
+    let over_amqp = over_amqp.iter().filter(|one| one.get("offset").is_some());
     let over_amqp =
         over_amqp.map(|one| row(one, "AMQP 0-9-1", &one["consumer_tag"], &one["channel_details"]["connection_name"]));
     let subscriptions = subscriptions
@@ -201,7 +193,8 @@ mod tests {
 
     #[test]
     fn consumers_of_queues_are_not_listed_with_those_of_streams() {
-        let over_amqp = [json!({"consumer_tag": "of a queue"}), json!({"consumer_tag": "tag", "offset_lag": 7})];
+        let over_amqp =
+            [json!({"consumer_tag": "of a queue"}), json!({"consumer_tag": "tag", "offset": null, "offset_lag": 7})];
         let all = consumers(&over_amqp, &[json!({"properties": {"name": "billing"}, "offset_lag": 0})]);
         let shown = output::list(&all, &columns(&["name", "protocol", "offset_lag"]), Format::Csv);
         assert_eq!(shown, "name,protocol,offset_lag\ntag,AMQP 0-9-1,7\nbilling,stream,0\n");

@@ -1,9 +1,10 @@
-//! `/api/connections`, `/api/channels`, `/api/consumers`: what clients of all nodes have open.
+//! `/api/connections`, `/api/channels`, `/api/consumers`, and their like under `/api/stream`: what clients of all nodes have open.
 
 mod channels;
 mod connections;
 pub(super) mod consumers;
 mod listing;
+mod streams;
 
 use axum::http::HeaderMap;
 use serde_json::Value;
@@ -22,7 +23,7 @@ const HEADING: &str = "Exchanges, queues and clients";
 
 /// Returns the routes of this folder.
 pub(super) fn routes() -> Routes {
-    connections::routes().merge(channels::routes()).merge(consumers::routes())
+    connections::routes().merge(channels::routes()).merge(consumers::routes()).merge(streams::routes())
 }
 
 /// Returns the user whose clients the caller may see; `None`: everybody's.

@@ -2,6 +2,7 @@
 
 mod order;
 mod places;
+mod stream;
 mod view;
 
 use std::sync::Arc;

@@ -4,7 +4,10 @@ use broker::listing::Activeness;
 use serde_json::json;
 use types::FieldValue;
 
-use super::item::{Field, OfConsumer};
+use super::{
+    item::{Field, OfConsumer},
+    lag,
+};
 use crate::fields;
 
 type Of = OfConsumer;
@@ -35,6 +38,9 @@ pub(super) const FIELDS: &[Field<Of>] = &[
     ("priority", |of, _| {
         Some(of.consumer.arguments().get("x-priority").and_then(FieldValue::as_i64).unwrap_or(0).into())
     }),
+    // Only consumers of streams have these two.
+    ("offset", |of, _| of.consumer.stream_offset().map(lag::last_offset)),
+    ("offset_lag", |of, site| Some(site.lag(of.consumer.queue, of.consumer.stream_offset()?)?.into())),
     ("arguments", |of, _| Some(fields::to_json(&of.consumer.arguments()))),
     ("channel_details", |of, site| {
         let connection = of.client.name();

@@ -5,16 +5,16 @@ use std::sync::Arc;
 
 use broker::{
     Broker,
-    listing::{Client, LiveChannel, LiveConsumer},
+    listing::{Client, LiveChannel, LiveConsumer, LivePublisher, LiveSubscription},
 };
 use serde_json::{Map, Value, json};
-use types::Timestamp;
+use types::{QueueId, Timestamp};
 
-use super::{Id, channel, connection, consumer, question::Place};
+use super::{Id, channel, connection, consumer, lag, question::Place, stream};
 use crate::{
     api::list::{ListQuery, SortKey},
     json::merge,
-    statistics::Ranges,
+    statistics::{Ranges, Statistics},
 };
 
 /// A field's name, and what makes it; `None`: the thing has no such field now.
@@ -31,6 +31,8 @@ const KEY_MAX: usize = 256;
 pub(crate) struct Site<'a> {
     pub(crate) node: &'a str,
     pub(crate) broker: &'a Broker,
+    /// For the ends of streams of which the node has no replica.
+    pub(crate) statistics: Option<&'a Statistics>,
     pub(crate) is_alarmed: bool,
     /// Whether only names are shown.
     pub(crate) is_brief: bool,
@@ -40,12 +42,33 @@ pub(crate) struct Site<'a> {
     pub(crate) ranges: Ranges,
 }
 
-/// A connection, channel or consumer.
+impl Site<'_> {
+    /// Returns the lag of a consumer whose next offset is `next`.
+    pub(super) fn lag(&self, stream: QueueId, next: u64) -> Option<u64> {
+        Some(lag::behind(&lag::retained(self.broker, self.statistics, stream)?, next))
+    }
+}
+
+/// A connection, channel or consumer, or a publisher or subscription of the stream protocol.
 #[derive(Clone, Debug)]
 pub(super) enum Item {
     Connection(Arc<Client>),
     Channel(OfChannel),
     Consumer(OfConsumer),
+    Publisher(OfPublisher),
+    Subscription(OfSubscription),
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct OfPublisher {
+    pub(super) client: Arc<Client>,
+    pub(super) publisher: Arc<LivePublisher>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct OfSubscription {
+    pub(super) client: Arc<Client>,
+    pub(super) subscription: Arc<LiveSubscription>,
 }
 
 #[derive(Clone, Debug)]
@@ -70,15 +93,19 @@ impl Item {
             Item::Consumer(OfConsumer { client, channel, consumer }) => {
                 (client.serial(), *channel, consumer.key.number)
             }
+            Item::Publisher(OfPublisher { client, publisher }) => (client.serial(), 0, publisher.id),
+            Item::Subscription(OfSubscription { client, subscription }) => (client.serial(), 0, subscription.id),
         }
     }
 
-    /// Returns its name; a consumer has its tag.
+    /// Returns its name; a consumer has its tag, and a publisher or subscription that of its stream.
     pub(super) fn name(&self) -> String {
         match self {
             Item::Connection(client) => client.name(),
             Item::Channel(OfChannel { client, channel }) => format!("{} ({})", client.name(), channel.number),
             Item::Consumer(OfConsumer { consumer, .. }) => consumer.tag.to_string(),
+            Item::Publisher(OfPublisher { publisher, .. }) => publisher.stream.to_string(),
+            Item::Subscription(OfSubscription { subscription, .. }) => subscription.stream.to_string(),
         }
     }
 
@@ -87,7 +114,9 @@ impl Item {
         let vhost = match self {
             Item::Connection(client)
             | Item::Channel(OfChannel { client, .. })
-            | Item::Consumer(OfConsumer { client, .. }) => client.vhost().to_string(),
+            | Item::Consumer(OfConsumer { client, .. })
+            | Item::Publisher(OfPublisher { client, .. })
+            | Item::Subscription(OfSubscription { client, .. }) => client.vhost().to_string(),
         };
         let asked = query.sort.as_deref().and_then(|path| path.split_first()).map(|(field, inner)| {
             match self.field(field, site).map_or(SortKey::Number(0.0), |value| SortKey::of(&value, inner)) {
@@ -110,6 +139,8 @@ impl Item {
             }
             Item::Channel(channel) => show(channel::FIELDS, channel, query, site),
             Item::Consumer(consumer) => show(consumer::FIELDS, consumer, query, site),
+            Item::Publisher(publisher) => show(stream::PUBLISHER, publisher, query, site),
+            Item::Subscription(subscription) => show(stream::SUBSCRIPTION, subscription, query, site),
         }
     }
 
@@ -118,6 +149,8 @@ impl Item {
             Item::Connection(client) => field(connection::FIELDS, name, client, site),
             Item::Channel(channel) => field(channel::FIELDS, name, channel, site),
             Item::Consumer(consumer) => field(consumer::FIELDS, name, consumer, site),
+            Item::Publisher(publisher) => field(stream::PUBLISHER, name, publisher, site),
+            Item::Subscription(subscription) => field(stream::SUBSCRIPTION, name, subscription, site),
         }
     }
 }

@@ -2,7 +2,10 @@
 
 use serde_json::Value;
 
-use super::question::{ClientsQuestion, Place, Places};
+use super::{
+    STREAM_PROTOCOL,
+    question::{ClientsQuestion, Place, Places},
+};
 use crate::{
     ClientsOf,
     api::list::{ListQuery, Names, SortKey},
@@ -31,7 +34,9 @@ pub(crate) fn places(question: &ClientsQuestion, query: &ListQuery, items: Vec<V
 fn is_meant(question: &ClientsQuestion, item: &Value) -> bool {
     let is_of = |wanted: &Option<String>, value: &str| wanted.as_ref().is_none_or(|name| name == value);
     let (connection, number) = match question.what {
-        ClientsOf::Connections => (&item["name"], &Value::Null),
+        ClientsOf::StreamConnections if item["protocol"] != STREAM_PROTOCOL => return false,
+        ClientsOf::StreamPublishers | ClientsOf::StreamConsumers => return false,
+        ClientsOf::Connections | ClientsOf::StreamConnections => (&item["name"], &Value::Null),
         ClientsOf::Channels => (&item["connection_details"]["name"], &item["number"]),
         ClientsOf::Consumers => (&item["channel_details"]["connection_name"], &item["channel_details"]["number"]),
     };

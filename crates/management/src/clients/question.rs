@@ -19,7 +19,7 @@ pub struct ClientsQuestion {
     pub connection: Option<String>,
     /// Only the channel with this number.
     pub channel: Option<u16>,
-    /// Only the consumers of the queue with this id.
+    /// Only the consumers, or stream publishers, of the queue with this id.
     #[serde(default)]
     pub queue: Option<u64>,
     /// The query of the HTTP request, which says in which order, and which fields.

@@ -5,26 +5,36 @@ use std::sync::Arc;
 use broker::{Broker, listing::Client};
 use bytes::Bytes;
 use serde_json::Value;
+use types::QueueId;
 
 use super::{
-    item::{Item, OfChannel, OfConsumer, Site},
+    STREAM_PROTOCOL,
+    item::{Item, OfChannel, OfConsumer, OfPublisher, OfSubscription, Site},
     question::{ClientsQuestion, Id, Place, Places, Wanted},
 };
 use crate::{
-    ClientsOf,
+    ClientsOf, Statistics,
     api::list::{ListQuery, Names},
 };
 
 /// Most that one answer holds, but for the item that exceeds it: clients choose the size of arguments. Unit: bytes.
 const ANSWER_BYTES: usize = 4 * 1024 * 1024;
 
+/// The node whose clients are listed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Host<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) broker: &'a Broker,
+    pub(crate) statistics: Option<&'a Statistics>,
+}
+
 /// Answers a question between nodes. Takes time in the number of connections, on the blocking pool.
-pub(crate) fn answer(broker: &Broker, node: &str, question: &ClientsQuestion) -> Bytes {
+pub(crate) fn answer(host: Host<'_>, question: &ClientsQuestion) -> Bytes {
     let encoded = match &question.wanted {
-        Wanted::Places(first) => serde_json::to_vec(&places(broker, node, question, *first)),
+        Wanted::Places(first) => serde_json::to_vec(&places(host, question, *first)),
         Wanted::Items(ids) => {
             let mut answer = vec![b'['];
-            for item in items(broker, node, question, ids) {
+            for item in items(host, question, ids) {
                 if answer.len() > 1 {
                     answer.push(b',');
                 }
@@ -41,12 +51,12 @@ pub(crate) fn answer(broker: &Broker, node: &str, question: &ClientsQuestion) ->
 }
 
 /// Returns how many clients there are, and the places of the first so many.
-pub(crate) fn places(broker: &Broker, node: &str, question: &ClientsQuestion, first: usize) -> Places {
+pub(crate) fn places(host: Host<'_>, question: &ClientsQuestion, first: usize) -> Places {
     let Ok(query) = ListQuery::parse(&question.query) else { return Places::default() };
-    let site = site(broker, node, question, &query);
+    let site = site(host, question, &query);
     let names = query.page.as_ref().filter(|_| question.is_cut).map_or(&Names::All, |page| page.names());
     let (mut total, mut places) = (0, Vec::new());
-    for_each(broker, question, |item| {
+    for_each(host.broker, question, |item| {
         total += 1;
         let name = item.name();
         if names.have(name.as_bytes()) {
@@ -65,19 +75,19 @@ pub(crate) fn places(broker: &Broker, node: &str, question: &ClientsQuestion, fi
 
 /// Returns all about some clients, in the order of the question. What is gone meanwhile is null.
 pub(crate) fn items<'a>(
-    broker: &'a Broker,
-    node: &'a str,
+    host: Host<'a>,
     question: &'a ClientsQuestion,
     ids: &'a [Id],
 ) -> impl Iterator<Item = Value> + 'a {
     let query = ListQuery::parse(&question.query).unwrap_or_default();
-    let site = site(broker, node, question, &query);
-    ids.iter().map(move |id| find(broker, question.what, *id).map_or(Value::Null, |item| item.show(&query, &site)))
+    let site = site(host, question, &query);
+    ids.iter().map(move |id| find(host.broker, question.what, *id).map_or(Value::Null, |item| item.show(&query, &site)))
 }
 
-fn site<'a>(broker: &'a Broker, node: &'a str, question: &ClientsQuestion, query: &ListQuery) -> Site<'a> {
+fn site<'a>(host: Host<'a>, question: &ClientsQuestion, query: &ListQuery) -> Site<'a> {
     let ClientsQuestion { is_brief, is_detailed, .. } = *question;
-    Site { node, broker, is_alarmed: broker.is_alarmed(), is_brief, is_detailed, ranges: query.ranges }
+    let Host { name: node, broker, statistics } = host;
+    Site { node, broker, statistics, is_alarmed: broker.is_alarmed(), is_brief, is_detailed, ranges: query.ranges }
 }
 
 /// Calls `visit` with each thing that is meant.
@@ -91,19 +101,35 @@ fn for_each(broker: &Broker, question: &ClientsQuestion, mut visit: impl FnMut(I
         if !is_of(&question.user, client.user().as_bytes()) || !is_of(&question.vhost, client.vhost().as_bytes()) {
             continue;
         }
-        if question.what == ClientsOf::Connections {
-            visit(Item::Connection(client));
+        let is_of_queue = |queue: QueueId| question.queue.is_none_or(|wanted| wanted == queue.0);
+        match question.what {
+            ClientsOf::StreamConnections if client.protocol() != STREAM_PROTOCOL => {}
+            ClientsOf::Connections | ClientsOf::StreamConnections => visit(Item::Connection(client)),
+            ClientsOf::StreamPublishers => {
+                for publisher in client.stream_publishers().into_iter().filter(|one| is_of_queue(one.queue)) {
+                    visit(Item::Publisher(OfPublisher { client: Arc::clone(&client), publisher }));
+                }
+            }
+            ClientsOf::StreamConsumers => {
+                for subscription in client.stream_consumers().into_iter().filter(|one| is_of_queue(one.queue)) {
+                    visit(Item::Subscription(OfSubscription { client: Arc::clone(&client), subscription }));
+                }
+            }
+            ClientsOf::Channels | ClientsOf::Consumers => for_each_channel(&client, question, &mut visit),
+        }
+    }
+}
+
+/// Calls `visit` with a connection's channels or consumers.
+fn for_each_channel(client: &Arc<Client>, question: &ClientsQuestion, mut visit: impl FnMut(Item)) {
+    for channel in client.channels() {
+        if question.channel.is_some_and(|number| number != channel.number) {
             continue;
         }
-        for channel in client.channels() {
-            if question.channel.is_some_and(|number| number != channel.number) {
-                continue;
-            }
-            if question.what == ClientsOf::Channels {
-                visit(Item::Channel(OfChannel { client: Arc::clone(&client), channel }));
-            } else {
-                of_channel(&client, channel.number, &channel.consumers, question.queue).for_each(&mut visit);
-            }
+        if question.what == ClientsOf::Channels {
+            visit(Item::Channel(OfChannel { client: Arc::clone(client), channel }));
+        } else {
+            of_channel(client, channel.number, &channel.consumers, question.queue).for_each(&mut visit);
         }
     }
 }
@@ -120,8 +146,17 @@ fn of_channel(
 
 fn find(broker: &Broker, what: ClientsOf, (serial, number, consumer): Id) -> Option<Item> {
     let client = broker.client(serial)?;
-    if what == ClientsOf::Connections {
-        return Some(Item::Connection(client));
+    match what {
+        ClientsOf::Connections | ClientsOf::StreamConnections => return Some(Item::Connection(client)),
+        ClientsOf::StreamPublishers => {
+            let publisher = client.stream_publishers().into_iter().find(|one| one.id == consumer)?;
+            return Some(Item::Publisher(OfPublisher { client, publisher }));
+        }
+        ClientsOf::StreamConsumers => {
+            let subscription = client.stream_consumers().into_iter().find(|one| one.id == consumer)?;
+            return Some(Item::Subscription(OfSubscription { client, subscription }));
+        }
+        ClientsOf::Channels | ClientsOf::Consumers => {}
     }
     let channel = client.channel(number)?;
     if what == ClientsOf::Channels {

@@ -62,7 +62,10 @@ pub(crate) fn exchange_types() -> Vec<Value> {
 fn plugins(process: &ProcessView) -> Vec<&'static str> {
     let has_streams = process.listeners.iter().any(|(protocol, _)| protocol.starts_with("stream"));
     let always = ["rabbitmq_management", "rabbitmq_management_agent", "rabbitmq_prometheus"];
-    always.into_iter().chain(has_streams.then_some("rabbitmq_stream")).collect()
+    always
+        .into_iter()
+        .chain(["rabbitmq_stream", "rabbitmq_stream_management"].into_iter().filter(|_| has_streams))
+        .collect()
 }
 
 /// The counts of the operating system. Those that it does not report are zero.

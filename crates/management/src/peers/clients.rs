@@ -7,17 +7,19 @@ use serde_json::Value;
 use types::NodeId;
 
 use super::{Question, encode_question};
-use crate::{ClientsAnswer, ClientsOf, ClientsQuestion};
+use crate::{ClientsAnswer, ClientsOf, ClientsQuestion, clients::STREAM_PROTOCOL};
 
 /// How long another node may take to answer.
 pub(super) const LIMIT: Duration = Duration::from_secs(5);
 
 impl Question {
-    fn of(what: ClientsOf) -> Self {
+    /// Returns the question for everything of a kind, which all versions understand; `None` if there is none.
+    fn of(what: ClientsOf) -> Option<Self> {
         match what {
-            ClientsOf::Connections => Question::Connections,
-            ClientsOf::Channels => Question::Channels,
-            ClientsOf::Consumers => Question::Consumers,
+            ClientsOf::Connections | ClientsOf::StreamConnections => Some(Question::Connections),
+            ClientsOf::Channels => Some(Question::Channels),
+            ClientsOf::Consumers => Some(Question::Consumers),
+            ClientsOf::StreamPublishers | ClientsOf::StreamConsumers => None,
         }
     }
 }
@@ -29,12 +31,19 @@ pub(crate) async fn ask(
     node: Option<u64>,
     question: ClientsQuestion,
 ) -> Vec<(u64, ClientsAnswer)> {
-    let (all, some) = (encode_question(&Question::of(question.what)), encode_question(&Question::Clients(question)));
+    let what = question.what;
+    let (all, some) = (Question::of(what).as_ref().map(encode_question), encode_question(&Question::Clients(question)));
     let asked = others(peers).filter(|other| node.is_none_or(|node| node == other.0)).map(|node| {
-        let is_new = peers.tells_statistics(node);
-        let answer = peers.ask(node, if is_new { some.clone() } else { all.clone() }, LIMIT);
+        let is_new = match what {
+            ClientsOf::Connections | ClientsOf::Channels | ClientsOf::Consumers => peers.tells_statistics(node),
+            ClientsOf::StreamConnections | ClientsOf::StreamPublishers | ClientsOf::StreamConsumers => {
+                peers.lists_stream_clients(node)
+            }
+        };
+        let question = if is_new { Some(some.clone()) } else { all.clone() };
+        let answer = question.map(|question| peers.ask(node, question, LIMIT));
         async move {
-            let answer = usable(peers, node, answer.await)?;
+            let answer = usable(peers, node, answer?.await)?;
             Some((node.0, if is_new { ClientsAnswer::Told(answer) } else { ClientsAnswer::All(decoded(&answer)) }))
         }
     });
@@ -43,7 +52,9 @@ pub(crate) async fn ask(
 
 /// Returns all clients of all nodes that answer, in the form of older versions.
 pub(crate) async fn list(peers: &Replication, what: ClientsOf) -> Vec<Value> {
-    ask_all(peers, peers.nodes(), &Question::of(what)).await.iter().flat_map(|answer| decoded(answer)).collect()
+    let Some(question) = Question::of(what) else { return Vec::new() };
+    let all = ask_all(peers, peers.nodes(), &question).await.into_iter().flat_map(|answer| decoded(&answer));
+    all.filter(|item| what != ClientsOf::StreamConnections || item["protocol"] == STREAM_PROTOCOL).collect()
 }
 
 /// Closes a connection, at whichever node it is. Returns whether there was one.

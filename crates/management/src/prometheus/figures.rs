@@ -28,6 +28,8 @@ pub(crate) struct Node {
     pub(crate) depth: Option<Depth>,
     /// The memory of its replicas; `None` until it was measured for the first time.
     pub(crate) queue_memory: Option<QueueMemory>,
+    /// The largest lag of its consumers of streams; `None` until it was measured for the first time.
+    pub(crate) largest_lag: Option<u64>,
     pub(crate) totals: Totals,
     pub(crate) amqp_logins: LoginCounts,
     pub(crate) stream_logins: LoginCounts,
@@ -60,6 +62,7 @@ impl Node {
             queues: queues(broker, &led),
             depth: statistics.depths(&led),
             queue_memory: statistics.queue_memory(),
+            largest_lag: statistics.largest_lag(),
             totals: broker.totals(),
             amqp_logins,
             stream_logins: broker.stream_login_counts(),

@@ -13,11 +13,11 @@ use super::{
     depths::Depth,
     family::Row,
     figures::{self, wide},
-    tables::{clients, objects},
+    tables::{clients, objects, streams},
     text::{Text, labels},
     wanted::Wanted,
 };
-use crate::{LostMajorityView, routes::App};
+use crate::{LostMajorityView, clients::lag, routes::App};
 
 /// Names of so many queues are looked up at once. Meanwhile nobody can declare anything.
 const LOOKED_UP_AT_ONCE: usize = 500;
@@ -35,6 +35,9 @@ pub(crate) fn write(app: &App, text: &mut Text, prefix: &str, wanted: &Wanted, c
     }
     if wanted.has_any(&["queue_delivery_metrics", "exchange_metrics"]) {
         write_activity(app, text, prefix, wanted);
+    }
+    if wanted.has_any(&[streams::LARGEST_LAG.name, streams::LAG.name]) {
+        write_lag(app, text, prefix, wanted);
     }
     if wanted.has_any(&OF_CLIENTS) {
         write_clients(text, prefix, wanted, connections);
@@ -101,6 +104,32 @@ fn write_activity(app: &App, text: &mut Text, prefix: &str, wanted: &Wanted) {
             of,
         };
         objects::EXCHANGES.write(text, prefix, &exchanges.map(row).collect::<Vec<_>>());
+    }
+}
+
+fn write_lag(app: &App, text: &mut Text, prefix: &str, wanted: &Wanted) {
+    let (mut largest, mut each) = (BTreeMap::<String, u64>::new(), Vec::new());
+    lag::visit(&app.broker, &app.statistics, |consumer| {
+        let Some(stream) = named(&app.broker.read_metadata(), consumer.stream, wanted).map(queue_labels) else {
+            return;
+        };
+        let (connection, channel) = (consumer.client.name(), consumer.channel.to_string());
+        let own = [
+            ("connection", &*connection),
+            ("channel", &*channel),
+            ("consumer", &*consumer.id),
+            ("name", &*consumer.name),
+        ];
+        each.push(Row { labels: format!("{stream},{}", labels(&own)), of: consumer.lag });
+        let most = largest.entry(stream).or_default();
+        *most = consumer.lag.max(*most);
+    });
+    if wanted.has(streams::LARGEST_LAG.name) {
+        let rows: Vec<_> = largest.into_iter().map(|(labels, of)| Row { labels, of }).collect();
+        streams::LARGEST_LAG.write(text, prefix, &rows);
+    }
+    if wanted.has(streams::LAG.name) {
+        streams::LAG.write(text, "", &each);
     }
 }
 

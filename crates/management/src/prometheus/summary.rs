@@ -6,7 +6,7 @@ use replication::LogFigures;
 use super::{
     family::{Family, Row},
     figures::{self, Node},
-    tables::{BUILD, IDENTITY, MESSAGE_SIZES, clients, logs, messages, node, objects},
+    tables::{BUILD, IDENTITY, MESSAGE_SIZES, clients, logs, messages, node, objects, streams},
     text::{Figure, Text, labels},
     wanted::Wanted,
 };
@@ -85,6 +85,9 @@ pub(crate) fn write_sums(text: &mut Text, node: &Node) {
         for family in [&objects::QUEUE_DEPTHS, &objects::QUEUE_CONSUMERS, &objects::QUEUES] {
             family.write(text, prefix, &Row::only(depth));
         }
+    }
+    if let Some(lag) = node.largest_lag {
+        streams::LARGEST_LAG.write(text, prefix, &Row::only(lag));
     }
     write_activity(text, prefix, &Wanted::default(), &[&objects::QUEUE_DELIVERIES, &objects::EXCHANGES], done);
     let bytes = (done.get(Count::ReceivedBytes), done.get(Count::SentBytes));

@@ -5,6 +5,7 @@ pub(crate) mod logs;
 pub(crate) mod messages;
 pub(crate) mod node;
 pub(crate) mod objects;
+pub(crate) mod streams;
 
 use metrics::Unit;
 use telemetry::metrics::Metric;
@@ -46,6 +47,7 @@ pub fn all() -> Vec<(&'static str, Vec<Metric>)> {
     let objects = objects.chain(objects::QUEUE_INFO.metrics()).chain(deliveries.into_iter().flat_map(|f| f.metrics()));
     vec![
         ("Node resources and queues", node::OWN.metrics().chain(node::OWN_ALARMS.metrics()).collect()),
+        ("Consumers of streams", streams::LARGEST_LAG.metrics().chain(streams::LAG.metrics()).collect()),
         ("RabbitMQ metrics: node", always.chain(node).collect()),
         ("RabbitMQ metrics: messages", global.collect()),
         ("RabbitMQ metrics: queues and exchanges", objects.collect()),

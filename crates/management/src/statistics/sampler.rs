@@ -14,6 +14,7 @@ use super::{
 };
 use crate::{
     NodeAccess,
+    clients::lag,
     prometheus::{depths::Depths, memory::QueueMemory},
     routes::App,
     view::StatisticsQuestion,
@@ -60,6 +61,8 @@ impl Statistics {
             // In the order in which requests take them.
             let machine = app.broker.read_metadata();
             this.state.write().update(&machine, tick, node, own, others);
+            drop(machine);
+            this.measure_lag(&app.broker);
         });
         counted.await.ok();
     }
@@ -68,6 +71,16 @@ impl Statistics {
     fn measure(&self, app: &App, queues: QueueMemory) {
         let usage = self.meter.lock().read(app, queues);
         self.state.write().usage = usage;
+    }
+
+    /// Finds the largest lag of this node's consumers. They are not visited while no stream has a message. Blocks.
+    fn measure_lag(&self, broker: &Broker) {
+        let mut largest = 0;
+        let has_messages = self.state.read().retained.values().any(|messages| *messages > 0);
+        if has_messages {
+            lag::visit(broker, self, |consumer| largest = consumer.lag.max(largest));
+        }
+        self.state.write().largest_lag = Some(largest);
     }
 
     /// Answers the question of another node.

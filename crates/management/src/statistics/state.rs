@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use broker::statistics::Report;
+use broker::statistics::{Activity, Count, Report};
 use metadata::Machine;
 use serde_json::{Value, json};
 use types::{GroupId, QueueId};
@@ -42,6 +42,10 @@ pub(crate) struct State {
     /// Ticks between the last two counts; more than one after a stall.
     ticks_between: u64,
     pub(crate) cluster: Tracked,
+    /// The cluster's messages without those that streams retain.
+    pub(crate) backlog: Tracked,
+    /// The messages that streams retain, by vhost.
+    pub(crate) retained: HashMap<Arc<str>, u64>,
     pub(crate) churn: Tracked,
     pub(crate) vhosts: HashMap<String, Tracked>,
     /// Memory, disk and files of each node, in the order of [`NODE`].
@@ -59,6 +63,8 @@ pub(crate) struct State {
     partitions: Partitions,
     /// How full the queues of this node's replicas are together; `None` before the first tick.
     pub(crate) own_depths: Option<Depths>,
+    /// The largest lag of this node's consumers of streams; `None` before the first tick.
+    pub(crate) largest_lag: Option<u64>,
 }
 
 /// The figures of a queue that has been used since this node started, or is not empty.
@@ -66,7 +72,7 @@ pub(crate) struct State {
 pub(crate) struct QueueEntry {
     group: GroupId,
     vhost: Arc<str>,
-    is_stream: bool,
+    pub(crate) is_stream: bool,
     pub(crate) levels: Levels,
     pub(crate) utilisation: Utilisation,
     /// The tick at which the levels last changed.
@@ -148,10 +154,10 @@ impl State {
 
     /// Forgets all samples. Those of what is kept come again with the next ticks.
     pub(crate) fn forget_past(&mut self) {
-        let State { cluster, churn, vhosts, exchanges, queues, .. } = self;
+        let State { cluster, backlog, churn, vhosts, exchanges, queues, .. } = self;
         let queues = queues.values_mut().map(|entry| &mut entry.tracked);
         for tracked in
-            [cluster, churn].into_iter().chain(vhosts.values_mut()).chain(exchanges.values_mut()).chain(queues)
+            [cluster, backlog, churn].into_iter().chain(vhosts.values_mut()).chain(exchanges.values_mut()).chain(queues)
         {
             tracked.history = None;
         }
@@ -251,7 +257,7 @@ impl State {
             let Some(group) = machine.queue_by_id(*queue).map(|queue| queue.group) else { continue };
             let Some(entry) = self.entry(machine, group, *queue) else { continue };
             // The queue itself counts what comes in, whoever published it.
-            done.add(broker::statistics::Count::Publish, entry.levels.enqueued);
+            done.add(Count::Publish, entry.levels.enqueued);
             entry.tracked.update(tick, values(&done, entry.levels.ready, entry.levels.unacked));
         }
     }
@@ -261,7 +267,7 @@ impl State {
         let done = self.sources.vhosts();
         let names = done.keys().copied().chain(self.depths.keys().map(|name| &**name));
         let names: BTreeSet<&str> = names.collect();
-        let (mut ready, mut unacked) = (0, 0);
+        let (mut ready, mut unacked) = (0_u64, 0);
         for name in names {
             let (here, held) = self.depths.get(name).copied().unwrap_or_default();
             (ready, unacked) = (ready + here, unacked + held);
@@ -269,11 +275,17 @@ impl State {
             tracked.update(tick, values(&done.get(name).copied().unwrap_or_default(), here, held));
         }
         self.cluster.update(tick, values(&self.sources.total(), ready, unacked));
+        self.retained.clear();
+        for stream in self.queues.values().filter(|entry| entry.is_stream) {
+            *self.retained.entry(Arc::clone(&stream.vhost)).or_default() += stream.levels.ready;
+        }
+        let waiting = ready.saturating_sub(self.retained.values().sum());
+        self.backlog.update(tick, values(&Activity::default(), waiting, unacked));
         self.churn.update(tick, self.sources.churn());
     }
 
     fn end_tick(&mut self, tick: u64) {
-        for tracked in self.nodes.values_mut().chain([&mut self.cluster, &mut self.churn]) {
+        for tracked in self.nodes.values_mut().chain([&mut self.cluster, &mut self.backlog, &mut self.churn]) {
             tracked.remember(DAY);
             tracked.end_tick(tick);
         }
@@ -327,4 +339,44 @@ fn remember(tracked: &mut Tracked, tick: u64, has_room: bool, is_looked_at: bool
         tracked.history = None;
     }
     tracked.end_tick(tick);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::statistics::{Statistics, tracked::READY};
+
+    #[test]
+    fn messages_that_streams_retain_are_not_in_the_backlog() {
+        let statistics = Statistics::new();
+        let mut state = statistics.state.write();
+        let vhost: Arc<str> = "/".into();
+        for (id, is_stream, ready) in [(1, false, 3), (2, true, 100)] {
+            let mut tracked = Tracked::default();
+            tracked.now[READY] = ready;
+            let entry = QueueEntry {
+                group: GroupId(1),
+                vhost: Arc::clone(&vhost),
+                is_stream,
+                levels: Levels { ready, ..Levels::default() },
+                utilisation: Utilisation::default(),
+                levels_changed_at: 0,
+                tracked,
+                seen_at: 0,
+                is_looked_at: AtomicBool::new(false),
+            };
+            state.queues.insert(QueueId(id), entry);
+        }
+        state.depths.insert(vhost, (103, 2));
+        state.add_up(1);
+        drop(state);
+
+        let overview = statistics.overview(&Ranges::default());
+        assert_eq!([&overview["queue_totals"]["messages"], &overview["backlog"]["messages"]], [105, 5]);
+        let mut vhost = json!({});
+        statistics.add_to_vhost("/", &Ranges::default(), &mut vhost);
+        assert_eq!(vhost["backlog"], json!({"messages": 5, "messages_ready": 3}));
+        let order = statistics.queue_figures(&["backlog".to_owned(), "messages_ready".to_owned()]);
+        assert_eq!(order, Some(HashMap::from([(QueueId(1), 3.0)])));
+    }
 }

@@ -2,7 +2,7 @@
 
 #[expect(dead_code, reason = "the broker's own tests use the rest")]
 #[path = "../../../broker/tests/broker/client.rs"]
-mod client;
+pub(crate) mod client;
 
 use std::{
     net::{IpAddr, Ipv4Addr},

@@ -50,6 +50,7 @@ const BUILT_IN: &[Plugin] = &[
     always("rabbitmq_random_exchange"),
     always("rabbitmq_recent_history_exchange"),
     listening("rabbitmq_stream", &["stream", "stream/ssl"], "listen.stream"),
+    listening("rabbitmq_stream_management", &["stream", "stream/ssl"], "listen.stream"),
     always("rabbitmq_web_dispatch"),
 ];
 

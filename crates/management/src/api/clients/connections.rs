@@ -25,7 +25,7 @@ use crate::{
 pub(super) fn routes() -> Routes {
     Routes::new(HEADING)
         .at("/connections")
-        .get(User, "Lists the AMQP connections to all nodes", list)
+        .get(User, "Lists the connections to all nodes", list)
         .at("/connections/{name}")
         .get(User, "Shows a connection; other users' connections require the `monitoring` tag", one)
         .delete(User, "Closes a connection; only administrators can close those of other users", close)
@@ -79,9 +79,13 @@ async fn sessions(State(app): State<App>, caller: Caller, Path(name): Path<Strin
 
 async fn close(State(app): State<App>, caller: Caller, Path(name): Path<String>, headers: HeaderMap) -> Outcome {
     closes(&caller, user_of(&find(&app, name.clone(), None).await?))?;
-    let reason = reason(&headers);
-    let is_closed =
-        app.broker.close_connection_named(&name, &reason) || app.view.close_connection(&name, &reason).await;
+    close_named(&app, &name, &headers).await
+}
+
+/// Closes a connection, at whichever node it is.
+pub(super) async fn close_named(app: &App, name: &str, headers: &HeaderMap) -> Outcome {
+    let reason = reason(headers);
+    let is_closed = app.broker.close_connection_named(name, &reason) || app.view.close_connection(name, &reason).await;
     if is_closed { no_content() } else { Err(Failure::not_found()) }
 }
 

@@ -22,7 +22,7 @@ use crate::{
     clients::{
         older,
         question::{ClientsAnswer, ClientsQuestion, Id, Place, Places, Wanted},
-        share,
+        share::{self, Host},
     },
     routes::App,
 };
@@ -76,9 +76,7 @@ impl Listing {
     async fn ask(app: &App, query: &ListQuery, question: ClientsQuestion, first: usize) -> Self {
         let question = ClientsQuestion { wanted: Wanted::Places(first), ..question };
         let (here, others) = tokio::join!(
-            on_this_node(app, question.clone(), move |app, node, question| {
-                share::places(&app.broker, node, question, first)
-            }),
+            on_this_node(app, question.clone(), move |host, question| share::places(host, question, first)),
             app.view.ask_clients(None, question.clone())
         );
         let mut listing =
@@ -135,8 +133,8 @@ impl Listing {
     /// Returns items of one node, in that order; less when it stops answering.
     async fn ask_for(&self, source: Source, ids: Vec<Id>) -> Vec<Value> {
         let Source::Node(node) = source else {
-            let found = on_this_node(&self.app, self.question.clone(), move |app, node, question| {
-                share::items(&app.broker, node, question, &ids).collect()
+            let found = on_this_node(&self.app, self.question.clone(), move |host, question| {
+                share::items(host, question, &ids).collect()
             });
             return found.await.unwrap_or_default();
         };
@@ -207,10 +205,13 @@ impl Sending {
 async fn on_this_node<T: Send + 'static>(
     app: &App,
     question: ClientsQuestion,
-    work: impl FnOnce(&App, &str, &ClientsQuestion) -> T + Send + 'static,
+    work: impl FnOnce(Host<'_>, &ClientsQuestion) -> T + Send + 'static,
 ) -> Option<T> {
     let (threads, app) = (&app.budgets.searches, app.clone());
-    let working = threads.run(move || work(&app, &app.view.cluster().node, &question));
+    let working = threads.run(move || {
+        let name = app.view.cluster().node;
+        work(Host { name: &name, broker: &app.broker, statistics: Some(&app.statistics) }, &question)
+    });
     // Its only failure is a panic, which the runtime has reported.
     working.await.ok()
 }

@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 use time::{OffsetDateTime, format_description::well_known::Rfc3339};
 use types::{GroupId, QueueId};
 
-use super::places::Places;
+use super::{places::Places, stream};
 use crate::{
     api::{clients::consumers, list::ListQuery, messages::properties},
     definitions, fields,
     routes::App,
-    statistics::{EMPTY_QUEUE_BYTES, TICK_S},
+    statistics::{EMPTY_QUEUE_BYTES, TICK_S, backlog},
 };
 
 /// How many queues of a list are read from the metadata at once.
@@ -75,9 +75,13 @@ pub(super) async fn alone(app: &App, queue: QueueId, query: &ListQuery) -> Optio
         // Only the leader knows it to the moment.
         asked = Some((*ready, *consumers));
     }
+    let is_stream_elsewhere = draft.is_stream && asked.is_some();
     let mut view = finish(app, draft, asked, query);
     (view["incoming"], view["deliveries"]) = (json!([]), json!([]));
     if !query.has_no_stats {
+        if is_stream_elsewhere && let Ok(state) = app.broker.stream_state(queue).await {
+            stream::add(&state, &mut view);
+        }
         if is_running {
             add_head(app, queue, &mut view).await;
         }
@@ -125,6 +129,10 @@ fn finish(app: &App, draft: Draft, asked: Option<(u64, u32)>, query: &ListQuery)
     if !query.has_no_stats {
         figures.add(group, &mut view);
         let waiting = if is_stream { 0 } else { figures.ready };
+        view["backlog"] = backlog(waiting, figures.unacked);
+        if is_stream {
+            stream::add_known(app, group, queue, &mut view);
+        }
         let utilisation = app.statistics.utilisation_of_queue(queue, figures.consumers, waiting);
         (view["consumer_utilisation"], view["consumer_capacity"]) = (json!(utilisation), json!(utilisation));
         view["memory"] = json!(memory(app, group, queue));

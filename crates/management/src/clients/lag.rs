@@ -1,0 +1,76 @@
+//! How far the consumers of streams are behind.
+
+use std::{borrow::Cow, ops::Range};
+
+use broker::{Broker, listing::Client};
+use serde_json::Value;
+use types::QueueId;
+
+use crate::Statistics;
+
+/// A consumer of a stream, of any protocol.
+#[derive(Debug)]
+pub(crate) struct Reader<'a> {
+    pub(crate) client: &'a Client,
+    pub(crate) stream: QueueId,
+    /// Zero for the stream protocol.
+    pub(crate) channel: u16,
+    /// Its consumer tag or subscription id.
+    pub(crate) id: String,
+    /// The property `name` of a subscription; may be empty.
+    pub(crate) name: Cow<'a, str>,
+    pub(crate) lag: u64,
+}
+
+/// Returns the offsets that a stream retains: from this node's replica, or else as other nodes have last reported them.
+pub(crate) fn retained(broker: &Broker, statistics: Option<&Statistics>, stream: QueueId) -> Option<Range<u64>> {
+    let group = broker.read_metadata().queue_by_id(stream)?.group;
+    match broker.local_stream_state(group, stream) {
+        Some(state) => Some(state.first_offset..state.next_offset),
+        None => statistics?.offsets_of_stream(stream),
+    }
+}
+
+/// Returns the number of retained messages from the offset `next` on.
+pub(crate) fn behind(retained: &Range<u64>, next: u64) -> u64 {
+    retained.end.saturating_sub(next.max(retained.start))
+}
+
+/// Returns RabbitMQ's field `offset` for a consumer whose next offset is `next`; null at the stream's first message.
+pub(super) fn last_offset(next: u64) -> Value {
+    next.checked_sub(1).into()
+}
+
+/// Calls `look` with each consumer on this node whose lag is known. Takes time in the number of all consumers.
+pub(crate) fn visit(broker: &Broker, statistics: &Statistics, mut look: impl FnMut(Reader<'_>)) {
+    let lag_of = |stream: QueueId, next: Option<u64>| {
+        let next = next?;
+        Some(behind(&retained(broker, Some(statistics), stream)?, next))
+    };
+    for client in broker.clients() {
+        for subscription in client.stream_consumers() {
+            let stream = subscription.queue;
+            let Some(lag) = lag_of(stream, subscription.next_offset()) else { continue };
+            let name = subscription.properties.iter().find(|(key, _)| key == "name");
+            let name = name.map(|(_, name)| String::from_utf8_lossy(name)).unwrap_or_default();
+            look(Reader { client: &client, stream, channel: 0, id: subscription.id.to_string(), name, lag });
+        }
+        for channel in client.channels() {
+            for consumer in channel.consumers.iter() {
+                let Some(lag) = lag_of(consumer.queue, consumer.stream_offset()) else { continue };
+                let (stream, id, name) = (consumer.queue, consumer.tag.to_string(), Cow::Borrowed(""));
+                look(Reader { client: &client, stream, channel: channel.number, id, name, lag });
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lag_counts_only_retained_messages_and_is_never_negative() {
+        assert_eq!([0, 10, 14, 15, u64::MAX].map(|next| behind(&(10..15), next)), [5, 5, 1, 0, 0]);
+    }
+}
