@@ -184,6 +184,13 @@ def measurements(prometheus: Prometheus, cluster: Cluster) -> Iterator[tuple[str
     yield "the backlog that QuorateBacklogGrows watches has no streams", partial(holds, f"{backlog} and {total}")
     yield "/api/nodes reports measured values", nodes
 
+    def overview() -> None:
+        found = cluster.api("overview")
+        waiting, everything = found["backlog"]["messages_ready"], found["queue_totals"]["messages_ready"]
+        require(BACKLOG["quorum"] <= waiting <= everything - BACKLOG["stream"], f"{waiting} of {everything} messages")
+
+    yield "the backlog of /api/overview has no streams", overview
+
 
 def eventually(check: Check, deadline: float) -> str | None:
     """Repeats a check until it holds. Returns its last error after the deadline."""
