@@ -6,6 +6,7 @@
 mod announce;
 mod event;
 mod external;
+mod layout;
 mod limits;
 mod log;
 mod login;
@@ -19,6 +20,7 @@ use std::{collections::VecDeque, net::SocketAddr, sync::Arc};
 
 use auth::{Fingerprint, Grants};
 use bytes::Bytes;
+use message::Layout;
 use metadata::ConnectionId;
 use types::{ShortStr, Timestamp};
 
@@ -82,6 +84,8 @@ pub struct Client {
     pub(crate) external: Option<Box<External>>,
     /// Numbers and stamps its messages.
     pub(crate) stamps: Stamps,
+    /// The layout of its records in streams, as it was last looked up.
+    record_layout: Layout,
     protocol: ProtocolLabel,
     events: VecDeque<ClientEvent>,
     connected_at: Timestamp,
@@ -135,6 +139,7 @@ impl Client {
             tally: Tally::default(),
             external: None,
             stamps: Stamps::default(),
+            record_layout: Layout::ReservedExchange,
             protocol,
             events: VecDeque::new(),
             secured: None,

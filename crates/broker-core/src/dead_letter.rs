@@ -2,13 +2,12 @@
 //!
 //! One task per node, started by the first dead letter. Its inbox is filled by replication, which it never holds up;
 //! what it holds is bounded by the machines, which tell no more than a window of each queue's dead letters until some
-//! are settled. The task [rewrites](death) and [routes](forward) them [in turns](waiting), submits them to the groups of their targets in
+//! are settled. The task [rewrites](message::Stored::dead_letter) and [routes](forward) them [in turns](waiting), submits them to the groups of their targets in
 //! the order in which they died, and [settles](pending) them in their source when all targets have answered.
 //!
 //! Nothing here survives the node, and nothing has to: a new leader tells the window again, and a group passes over the
 //! numbers that it has.
 
-mod death;
 mod forward;
 mod pending;
 mod retry;

@@ -7,8 +7,8 @@ mod fields;
 
 use std::collections::BTreeMap;
 
-use amqp_codec::{BasicProperties, properties::PERSISTENT};
 use bytes::Bytes;
+use message::{BasicProperties, PERSISTENT};
 use metadata::{Machine, PasswordHash};
 use parking_lot::Mutex;
 use replication::clock;

@@ -47,6 +47,7 @@ pub mod streams;
 mod time_slice;
 mod vhost_templates;
 
+pub use self::message::way::{Fate, Fullness, Inquiry, Leg, LegKind, NearBinding, Note, Place, PlaceKind, Way, Weight};
 pub use broker::{
     AdminError, Broker, ClientError, Feature, Fetched, LocalClient, LoginRefused, Moved, NewQueue, NewSuperStream,
     Principal, Seen, Settlement,
@@ -54,7 +55,6 @@ pub use broker::{
 pub use client::{Client, ClientEvent, ProtocolConnection, ProtocolLabel, UNREAD_MAX};
 pub use config::Config;
 pub use failure::{Failure, FailureKind};
-pub use message::way::{Fate, Fullness, Inquiry, Leg, LegKind, NearBinding, Note, Place, PlaceKind, Way, Weight};
 pub use secured::{ClientCertificate, Secured};
 pub use security::Security;
 pub use services::{

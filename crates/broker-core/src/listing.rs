@@ -7,8 +7,8 @@ mod streams;
 
 use std::net::SocketAddr;
 
-use amqp_codec::table;
 use bytes::Bytes;
+use message::field_table;
 use types::{FieldTable, NodeId, QueueId, ShortStr, Timestamp};
 
 pub(crate) use self::{channel::Held, client::Login, streams::Position};
@@ -165,11 +165,15 @@ pub(crate) fn encoded(fields: &FieldTable) -> Bytes {
         return Bytes::new();
     }
     let mut buf = bytes::BytesMut::new();
-    table::encode(fields, &mut buf);
+    field_table::encode(fields, &mut buf);
     Bytes::copy_from_slice(&buf)
 }
 
 /// Decodes a table that was [kept](encoded).
 pub(crate) fn decoded(encoded: &Bytes) -> FieldTable {
-    if encoded.is_empty() { FieldTable::default() } else { table::decode(&mut encoded.clone()).unwrap_or_default() }
+    if encoded.is_empty() {
+        FieldTable::default()
+    } else {
+        field_table::decode(&mut encoded.clone()).unwrap_or_default()
+    }
 }

@@ -3,10 +3,8 @@
 //! Nothing here knows sessions, groups or connections.
 
 pub(crate) mod batch;
-pub(crate) mod expiration;
 pub(crate) mod guard;
 pub(crate) mod options;
-pub(crate) mod properties;
 pub(crate) mod ranges;
 pub(crate) mod route;
 pub(crate) mod runs;

@@ -29,10 +29,13 @@ pub struct Edits {
 
 impl Edits {
     /// Returns the properties to store with the message's body; `None` if they stay as they are.
+    #[inline]
     pub fn apply(&self, message: View<'_>) -> Option<Bytes> {
-        if !self.strips_bcc && self.passed_delay_ms.is_none() && self.reply_to.is_none() {
-            return None;
-        }
+        let are_any = self.strips_bcc || self.passed_delay_ms.is_some() || self.reply_to.is_some();
+        if are_any { self.rewrite(message) } else { None }
+    }
+
+    fn rewrite(&self, message: View<'_>) -> Option<Bytes> {
         let delay = self.passed_delay_ms.map(|ms| -i64::from(ms));
         match message.format {
             Format::Amqp091 => {

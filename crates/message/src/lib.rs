@@ -20,7 +20,15 @@ mod stored;
 mod stream_records;
 mod view;
 
-pub use amqp_codec::{BasicProperties, properties::PERSISTENT};
+/// The encoding of field tables, in which the broker also keeps the arguments and properties of clients.
+pub mod field_table {
+    pub use amqp_codec::table::{decode, encode};
+}
+
+pub use amqp_codec::{
+    BasicProperties,
+    properties::{PERSISTENT, validate as validate_amqp091},
+};
 pub use death::{DeadLetter, Death};
 pub use edit::{Edits, set_stream_offset};
 pub use expiration::InvalidExpiration;

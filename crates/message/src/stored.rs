@@ -4,7 +4,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use origin::{Sender, Stamped};
 use types::{MessageRecord, RecordError, RecordMeta, RecordParts, ShortStr};
 
-use crate::{Edits, Format, View, convert, legacy};
+use crate::{Edits, Format, View, amqp10, convert, legacy};
 
 /// The header that has the value by which the consumers of a stream filter, in AMQP 0-9-1.
 pub const FILTER_HEADER: &str = "x-stream-filter-value";
@@ -83,6 +83,26 @@ impl Stored {
         let delay_ms = self.view().delay_ms()?;
         self.message.properties = Edits { passed_delay_ms: Some(delay_ms), ..Edits::default() }.apply(self.view())?;
         Some(delay_ms)
+    }
+
+    /// Returns the message in the format of a consumer's protocol, as it gets it from that queue or stream.
+    ///
+    /// # Errors
+    /// When its properties are damaged, or no protocol has that format.
+    pub fn into_format(self, format: Format, queue: &ShortStr) -> Result<Stamped, RecordError> {
+        match (format, self.format) {
+            (Format::Amqp091, _) => Ok(self.into_amqp091(queue)),
+            (Format::Amqp10, Format::Amqp10) => Ok(Stamped { message: self.message, stamp: self.stamp }),
+            (Format::Amqp10, _) => {
+                let (is_dead_letter, mut sections) = (self.is_dead_letter, BytesMut::new());
+                let Stamped { message, stamp } = self.into_amqp091(queue);
+                convert::put_amqp10(&mut sections, &message, is_dead_letter)?;
+                let mut body = sections.freeze();
+                let properties = body.split_to(amqp10::head_len(&body));
+                Ok(Stamped { message: MessageRecord { properties, body, ..message }, stamp })
+            }
+            (Format::CompressedSubEntry | Format::Placeholder, _) => Err(RecordError),
+        }
     }
 
     /// Returns the message in AMQP 0-9-1, as a consumer of that queue or stream gets it.

@@ -6,12 +6,14 @@ use broker_core::request::{
     Binding, Body, Call, Cancel, DeclareExchange, DeclareQueue, DeleteExchange, DeleteQueue, Destination, Disposition,
     Get, Prefetch, Publish, Purge, Request, Settled, SettledList, Subscribe,
 };
+use message::Format;
 
 pub(crate) fn publish(publish: amqp_connection::Publish) -> Request {
     let amqp_connection::Publish { exchange, routing_key, mandatory, properties, body, confirm_seq, transactional } =
         publish;
     let body = body.try_into_bytes().map_or_else(Body::from, Body::from);
-    Request::Publish(Publish { exchange, routing_key, mandatory, properties, body, confirm_seq, transactional })
+    let format = Format::Amqp091;
+    Request::Publish(Publish { exchange, routing_key, mandatory, format, properties, body, confirm_seq, transactional })
 }
 
 pub(crate) fn disposition(verb: Verb) -> Disposition {

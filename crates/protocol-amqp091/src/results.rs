@@ -10,6 +10,7 @@ use broker_core::{
     request::{Publish, RequestKind},
 };
 use bytes::Bytes;
+use message::Format;
 use types::{SeqRange, ShortStr};
 
 /// Writes the core's results to a connection.
@@ -25,6 +26,8 @@ impl Results<'_> {
 }
 
 impl Protocol for Results<'_> {
+    const FORMAT: Format = Format::Amqp091;
+
     fn client_event(&mut self, event: ClientEvent) {
         match event {
             ClientEvent::Challenge(challenge) => self.0.challenge(challenge),
@@ -77,7 +80,7 @@ impl Protocol for Results<'_> {
     }
 
     fn return_message(&mut self, channel: u16, publish: &Publish) {
-        let Publish { exchange, routing_key, mandatory, properties, body, confirm_seq, transactional } =
+        let Publish { exchange, routing_key, mandatory, properties, body, confirm_seq, transactional, .. } =
             publish.clone();
         let body = body.pieces().iter().cloned().collect();
         let publish =

@@ -76,11 +76,12 @@ impl Session {
         if entries.iter().map(overhead).sum::<usize>() > OVERHEAD_MAX {
             return self.fail(client, Code::FRAME_TOO_LARGE, "frame too large: its sub-entries have too many messages");
         }
+        let layout = client.record_layout();
         match self.streams.appender(client, publisher.into()) {
             Ok(mut appender) => {
                 for published in &entries {
                     appender.push(published.id, published.entry.bodies(), |blob, sizes, client| {
-                        record::store(published, blob, sizes, |push| push(client.next_stamp()));
+                        record::store_as(layout, published, blob, sizes, |push| push(client.next_stamp()));
                     });
                 }
             }

@@ -5,9 +5,9 @@ mod results;
 
 use std::{collections::VecDeque, net::SocketAddr, sync::Arc, time::Duration};
 
-use amqp_codec::BasicProperties;
 use bytes::Bytes;
 use identity::Identity;
+use message::{BasicProperties, Format};
 use tokio::time::Instant;
 use types::{FieldTable, FieldValue, SeqRange, ShortStr, limits::MESSAGE_BYTES_MAX_DEFAULT};
 
@@ -171,7 +171,7 @@ impl LocalClient {
         }
         let properties = properties.to_bytes();
         // Tables may be nested more deeply than a consumer's client would read.
-        amqp_codec::properties::validate(&properties).map_err(|error| {
+        message::validate_amqp091(&properties).map_err(|error| {
             ClientError::from(&Failure::precondition(format!("malformed content properties: {error}")))
         })?;
         self.last_publish += 1;
@@ -179,6 +179,7 @@ impl LocalClient {
             exchange,
             routing_key,
             mandatory: true,
+            format: Format::Amqp091,
             properties,
             body: body.into(),
             confirm_seq: Some(self.last_publish),

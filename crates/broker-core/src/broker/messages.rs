@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
+use message::{Format, Stored};
 use metadata::ConnectionId;
 use origin::Stamped;
 use queue::{Command, Got, Refusal, Reply, SlotRange};
 use replication::{Answer, ChunkReplies, PeekedRecords, StoredEntries};
 use routing::QueueRef;
-use stream_codec::record::Form;
 use tokio::sync::mpsc;
-use types::{Blob, ConsumerKey, GroupId, MessageRecord, QueueId, RecordParts, SessionId, ShortStr};
+use types::{Blob, ConsumerKey, GroupId, MessageRecord, QueueId, SessionId, ShortStr};
 
 use super::{
     Broker,
@@ -19,10 +19,8 @@ use super::{
 use crate::{
     message::{
         batch::Batch,
-        options::MessageOptions,
-        ranges,
+        options, ranges,
         route::{Asks, Route, RoutePart},
-        streamed,
     },
     services::{Backend, registry::Listener},
 };
@@ -74,7 +72,7 @@ struct Mover {
 struct Answers(mpsc::Sender<ChunkReplies>);
 
 /// A message that the mover holds.
-type Held = (Got, Stamped, bool);
+type Held = (Got, Stored);
 
 impl Listener for Answers {
     fn replied(&self, _token: u64, replies: ChunkReplies) {
@@ -199,9 +197,9 @@ impl Broker {
                 return Ok(Page::default());
             };
             // A record that is damaged on this disk cannot be shown.
-            let records = records.into_iter().filter(|record| Form::of(record) != Form::Placeholder);
-            let mut messages: Vec<_> = records.filter_map(|record| Stamped::decode(record).ok()).collect();
-            messages.iter_mut().for_each(|message| streamed::as_amqp(message, &name));
+            let stored = records.into_iter().filter_map(|record| Stored::decode(record).ok());
+            let stored = stored.filter(|stored| stored.format != Format::Placeholder);
+            let messages = stored.map(|stored| stored.into_amqp091(&name)).collect();
             return Ok(Page { messages, next });
         }
         Err(AdminError::Unavailable)
@@ -229,7 +227,7 @@ impl Mover {
         }
         let refused = self.give(&held).await;
         let (mut given, mut kept) = (Vec::new(), Vec::new());
-        for (slot, (got, ..)) in (0_u32..).zip(&held) {
+        for (slot, (got, _)) in (0_u32..).zip(&held) {
             let is_refused = match &refused {
                 Ok(slots) => slots.iter().any(|range| (range.first..range.first + range.count).contains(&slot)),
                 Err(_) => true,
@@ -259,9 +257,7 @@ impl Mover {
         for answer in answers {
             match answer {
                 Answer::Got(got, record) => {
-                    let is_dead_letter = MessageRecord::is_dead_letter(&record);
-                    let message = Stamped::decode(record).map_err(|_| ClientError::Unavailable)?;
-                    held.push((got, message, is_dead_letter));
+                    held.push((got, Stored::decode(record).map_err(|_| ClientError::Unavailable)?));
                 }
                 Answer::Reply(Reply::Refused(Refusal::SingleActiveConsumer)) => {
                     let text = "RESOURCE_LOCKED - only the single active consumer of the queue gets its messages";
@@ -279,18 +275,11 @@ impl Mover {
         let mut batch = Batch::new(self.target.group);
         let source = self.backend.metadata.read().queue_by_id(self.source.1).map(|queue| queue.name.clone());
         let source = source.unwrap_or_default();
-        for (_, Stamped { message, stamp }, is_dead_letter) in held {
-            let stamp = self.backend.senders.passed_on(stamp, "moved", source.as_bytes());
-            let parts = RecordParts {
-                exchange: message.exchange.as_bytes(),
-                routing_key: message.routing_key.as_bytes(),
-                properties: &message.properties,
-                body: std::slice::from_ref(&message.body),
-            };
-            // What cannot be read was refused when the message was published.
-            let options = MessageOptions::read(&message.properties, None).ok();
-            let asks = options.map_or_else(Asks::default, |options| options.finish(&message.properties, false).0);
-            batch.push(&self.target, &parts, &stamp, *is_dead_letter, asks);
+        for (_, stored) in held {
+            let stamp = self.backend.senders.passed_on(&stored.stamp, "moved", source.as_bytes());
+            // Invalid options were refused when the message was published.
+            let options = options::for_queues(&stored.view().options().unwrap_or_default());
+            batch.push(&self.target, &stored.parts(), &stored.meta(&stamp), Asks { options, ..Asks::default() });
         }
         let (enqueue, blob) = batch.finish();
         // Without an answer they may have been refused.

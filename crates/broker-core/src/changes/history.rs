@@ -7,21 +7,20 @@
 
 use std::collections::BTreeMap;
 
-use amqp_codec::properties::PropertiesView;
 use bytes::Bytes;
+use message::Stored;
 use metadata::{Change, Command as Declare, ExchangeKind, LeaderLocator, Reply as Declared, Target};
-use queue::{Command, Delay, EnqueueOptions};
+use queue::Command;
 use replication::{Answer, MetadataUnavailable, PeekedRecords, queue_config};
 use routing::{Message, RouteOutcome, Routes};
 use tracing::warn;
-use types::{Blob, GroupId, MessageRecord, QueueId, RecordParts, ShortStr};
+use types::{Blob, GroupId, QueueId, ShortStr};
 
 use super::placement::choose_group;
 use crate::{
     message::{
         batch::Batch,
-        expiration, options,
-        properties::{RawProperties, routing_keys},
+        options,
         route::{Asks, Route},
     },
     services::Backend,
@@ -148,45 +147,33 @@ async fn give(
     let mut batches: BTreeMap<GroupId, Batch> = BTreeMap::new();
     let (mut routes, mut slice) = (Routes::new(), TimeSlice::default());
     for record in records {
-        let is_dead_letter = MessageRecord::is_dead_letter(&record);
-        let Ok((message, stamp)) = MessageRecord::decode_stamped(record) else {
+        let Ok(mut stored) = Stored::decode(record) else {
             warn!(%vhost, "a stored message cannot be read");
             continue;
         };
-        let stamp = backend.senders.passed_on(&stamp, "replayed", b"");
+        let stamp = backend.senders.passed_on(&stored.stamp, "replayed", b"");
+        // Invalid options were refused when the message was published.
+        let asked = stored.view().options().unwrap_or_default();
         let mut route = loop {
             if slice.is_over() {
                 slice.pass().await;
             }
-            if let Some(route) = route_kept(backend, vhost, destination, &message, &mut routes) {
+            if let Some(route) = route_kept(backend, vhost, destination, &stored, &asked.more_keys, &mut routes) {
                 break route;
             }
         };
         if backend.senders.has_guards() {
-            let headers = routing::Properties::headers(&RawProperties(&message.properties)).unwrap_or_default();
-            let copies = routing_keys(&headers, "CC");
-            let keys: Vec<_> = copies.iter().chain([&message.routing_key]).map(ShortStr::as_bytes).collect();
+            let copies = asked.more_keys.iter().map(|key| &key[..]);
+            let keys: Vec<_> = copies.chain([stored.message.routing_key.as_bytes()]).collect();
             let way = if let Target::Exchange(name) = destination { Some((name, &routes)) } else { None };
             let machine = backend.metadata.read();
             backend.senders.guard_of_stored(&machine, vhost.as_bytes(), &stamp, &keys).restrict(way, &mut route);
         }
-        let mut asks = Asks { options: options_of(&message.properties), delay: Delay::None };
-        let mut properties = message.properties.clone();
-        if route.is_delayed()
-            && let Some((delay_ms, passed)) = options::take_delay(&properties)
-        {
-            asks.delay = Delay::For(delay_ms);
-            properties = passed;
-        }
-        let parts = RecordParts {
-            exchange: message.exchange.as_bytes(),
-            routing_key: message.routing_key.as_bytes(),
-            properties: &properties,
-            body: std::slice::from_ref(&message.body),
-        };
+        let delay_ms = if route.is_delayed() { stored.take_delay_ms() } else { None };
+        let asks = Asks { options: options::for_queues(&asked), delay: options::delay(delay_ms) };
         for part in &route.parts {
             let batch = batches.entry(part.group).or_insert_with(|| Batch::new(part.group));
-            batch.push(part, &parts, &stamp, is_dead_letter, asks);
+            batch.push(part, &stored.parts(), &stored.meta(&stamp), asks);
         }
         if batches.values().any(Batch::is_full) {
             submit(backend, std::mem::take(&mut batches)).await?;
@@ -209,7 +196,8 @@ fn route_kept(
     backend: &Backend,
     vhost: &ShortStr,
     to: &Target,
-    message: &MessageRecord,
+    stored: &Stored,
+    more_keys: &[Bytes],
     routes: &mut Routes,
 ) -> Option<Route> {
     let table = backend.tables.read();
@@ -217,27 +205,14 @@ fn route_kept(
         Target::Queue(name) => return Some(Route::to(table.queue(vhost.as_bytes(), name.as_bytes()))),
         Target::Exchange(name) => name,
     };
-    let properties = RawProperties(&message.properties);
-    let headers = routing::Properties::headers(&properties).unwrap_or_default();
-    let more_keys: Vec<Bytes> = routing_keys(&headers, "CC").iter().map(ShortStr::bytes).collect();
     let message = Message {
-        more_keys: &more_keys,
-        properties: &properties,
+        more_keys,
+        properties: &stored.view(),
         random: rand::random(),
-        ..Message::with_key(message.routing_key.as_bytes())
+        ..Message::with_key(stored.message.routing_key.as_bytes())
     };
     match table.route_part(vhost.as_bytes(), exchange.as_bytes(), &message, routes, ROUTING_STEPS)? {
         RouteOutcome::Routed(_) => Some(Route::of(routes)),
         RouteOutcome::NoSuchExchange => Some(Route::default()),
-    }
-}
-
-/// What a message asks of its queues, as it lies in the history.
-fn options_of(properties: &Bytes) -> EnqueueOptions {
-    let Ok(view) = PropertiesView::new(properties) else { return EnqueueOptions::default() };
-    EnqueueOptions {
-        priority: view.priority(),
-        ttl_ms: view.expiration().and_then(|expiration| expiration::parse(&expiration).ok()),
-        delay: options::delivery_time(&view).map_or(Delay::None, Delay::Until),
     }
 }

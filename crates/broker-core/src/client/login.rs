@@ -230,15 +230,15 @@ impl Client {
 }
 
 fn amqplain(response: &Bytes) -> Result<Credentials, LoginError> {
-    let fields = table_without_length(response).map_err(LoginError::malformed)?;
+    let fields = table_without_length(response)?;
     auth::amqplain_credentials(&fields).map_err(LoginError::malformed)
 }
 
 /// AMQPLAIN's response is a field table without the length in front.
-fn table_without_length(fields: &Bytes) -> Result<FieldTable, amqp_codec::DecodeError> {
+fn table_without_length(fields: &Bytes) -> Result<FieldTable, LoginError> {
     let mut table = BytesMut::with_capacity(4 + fields.len());
     // A frame holds it, so it is far below 4 GiB.
     table.put_u32(u32::try_from(fields.len()).unwrap_or(u32::MAX));
     table.put_slice(fields);
-    amqp_codec::table::decode(&mut table.freeze())
+    message::field_table::decode(&mut table.freeze()).map_err(LoginError::malformed)
 }

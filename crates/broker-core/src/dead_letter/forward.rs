@@ -4,15 +4,16 @@ mod answers;
 
 use std::sync::Arc;
 
-use queue::{Command, DeadLetterSource, Delay, EnqueueOptions};
+use message::{Death, Stored};
+use queue::{Command, DeadLetterSource, EnqueueOptions};
 use replication::DeadLetterBatch;
 use routing::Routes;
 use tokio::time::Instant;
 use tracing::error;
-use types::{GroupId, MessageRecord, QueueId, RecordParts, SessionId, ShortStr};
+use types::{GroupId, QueueId, RecordMeta, RecordParts, SessionId, ShortStr};
 
 use super::{
-    Input, death,
+    Input,
     pending::{Chunk, Finished, Pending, Source, Targets},
     retry::Retries,
     router::{self, Router},
@@ -22,6 +23,7 @@ use super::{
 use crate::{
     message::{
         batch::Batch,
+        options,
         route::{Asks, Route},
     },
     services::Backend,
@@ -115,15 +117,19 @@ impl Worker {
             {
                 taken += 1;
                 let paused = letters.paused.take();
-                let is_dead_letter = MessageRecord::is_dead_letter(&record);
-                let (Some(settings), Ok((message, stamp))) = (&settings, MessageRecord::decode_stamped(record.clone()))
-                else {
+                let (Some(settings), Ok(stored)) = (&settings, Stored::decode(record.clone())) else {
                     finished.extend(self.pending.unrouted(id));
                     continue;
                 };
-                let key = settings.routing_key.as_ref();
-                let Some(mut rewritten) = death::rewrite(&message, is_dead_letter, &settings.queue, &letter, key)
-                else {
+                let death = Death {
+                    queue: &settings.queue,
+                    reason: letter.reason.as_str(),
+                    time: letter.died_at,
+                    delivery_count: letter.delivery_count,
+                    exchange: &settings.exchange,
+                    routing_key: settings.routing_key.as_ref(),
+                };
+                let Ok(mut rewritten) = stored.dead_letter(&death) else {
                     error!(queue_id = %queue, number = letter.number, "a stored message cannot be read");
                     finished.extend(self.pending.unrouted(id));
                     continue;
@@ -136,22 +142,16 @@ impl Worker {
                     letters.left.push_front((id, letter, record));
                     break;
                 };
-                let stamp = backend.senders.passed_on(&stamp, letter.reason.as_str(), settings.queue.as_bytes());
+                let stamp = backend.senders.passed_on(&stored.stamp, death.reason, settings.queue.as_bytes());
                 if has_guards {
                     let keys: Vec<_> = rewritten.routing_keys.iter().map(ShortStr::as_bytes).collect();
                     let guard = backend.senders.guard_of_stored(&machine, settings.vhost.as_bytes(), &stamp, &keys);
                     guard.restrict(Some((&settings.exchange, &self.routes)), Arc::make_mut(&mut route));
                 }
-                let delay = if route.is_delayed() { rewritten.take_delay_ms() } else { None };
+                let delay = options::delay(if route.is_delayed() { rewritten.stored.take_delay_ms() } else { None });
                 let options = EnqueueOptions { priority: rewritten.priority, ..EnqueueOptions::default() };
-                let asks = Asks { options, delay: delay.map_or(Delay::None, Delay::For) };
-                let parts = RecordParts {
-                    exchange: settings.exchange.as_bytes(),
-                    routing_key: rewritten.routing_keys.first().map(ShortStr::as_bytes).unwrap_or_default(),
-                    properties: &rewritten.properties,
-                    body: std::slice::from_ref(&message.body),
-                };
-                finished.extend(self.gather(&mut drafts, id, route, (&parts, &stamp), asks));
+                let (parts, meta) = (rewritten.stored.parts(), rewritten.stored.meta(&stamp));
+                finished.extend(self.gather(&mut drafts, id, route, (&parts, &meta), Asks { options, delay }));
             }
         }
         for draft in drafts {
@@ -166,7 +166,7 @@ impl Worker {
         drafts: &mut Vec<Draft>,
         id: u64,
         route: Arc<Route>,
-        (parts, stamp): (&RecordParts<'_>, &[u8]),
+        (parts, meta): (&RecordParts<'_>, &RecordMeta<&[u8]>),
         asks: Asks,
     ) -> Option<Finished> {
         if route.parts.is_empty() {
@@ -176,7 +176,7 @@ impl Worker {
         for (at, part) in route.parts.iter().enumerate() {
             self.pending.expect(id);
             let draft = draft_of(drafts, part.group);
-            draft.batch.push(part, parts, stamp, true, asks);
+            draft.batch.push(part, parts, meta, asks);
             draft.letters.push((id, Targets { route: Arc::clone(&route), part: at }));
         }
         if route.parts.is_empty() { self.pending.finish(id) } else { None }

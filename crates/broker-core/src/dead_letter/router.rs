@@ -7,16 +7,14 @@ use std::{
 };
 
 use bytes::Bytes;
+use message::DeadLetter;
 use metadata::Machine;
 use routing::{Message, RouteOutcome, Routes, Table};
 use tracing::debug;
 use types::{QueueId, ShortStr};
 
-use super::{death::Rewritten, settings::Settings};
-use crate::{
-    message::{properties::RawProperties, route::Route},
-    time_slice::ROUTING_STEPS,
-};
+use super::settings::Settings;
+use crate::{message::route::Route, time_slice::ROUTING_STEPS};
 
 /// Routes the dead letters of one queue, while metadata and routing table do not change.
 pub(super) struct Router<'a> {
@@ -34,7 +32,12 @@ impl<'a> Router<'a> {
 
     /// Returns where a letter goes, without queues that it would only come back from. `None`: routing has paused in
     /// `routes`.
-    pub(super) fn route(&mut self, settings: &Settings, letter: &Rewritten, routes: &mut Routes) -> Option<Arc<Route>> {
+    pub(super) fn route(
+        &mut self,
+        settings: &Settings,
+        letter: &DeadLetter,
+        routes: &mut Routes,
+    ) -> Option<Arc<Route>> {
         let mut route = self.find(settings, letter, routes)?;
         let queues = letter.cycle_queues().filter_map(|name| self.machine.queue(settings.vhost.as_bytes(), name));
         let cycle: Vec<QueueId> = queues.map(|queue| queue.id).filter(|queue| route.has(*queue)).collect();
@@ -46,7 +49,7 @@ impl<'a> Router<'a> {
         Some(route)
     }
 
-    fn find(&mut self, settings: &Settings, letter: &Rewritten, routes: &mut Routes) -> Option<Arc<Route>> {
+    fn find(&mut self, settings: &Settings, letter: &DeadLetter, routes: &mut Routes) -> Option<Arc<Route>> {
         let Some((key, more_keys)) = letter.routing_keys.split_first() else { return Some(Arc::default()) };
         let known = self.known.as_mut().filter(|_| more_keys.is_empty());
         if let Some(route) = known.as_ref().and_then(|known| known.get(key)) {
@@ -55,7 +58,7 @@ impl<'a> Router<'a> {
         let more_keys: Vec<Bytes> = more_keys.iter().map(ShortStr::bytes).collect();
         let message = Message {
             more_keys: &more_keys,
-            properties: &RawProperties(&letter.properties),
+            properties: &letter.stored.view(),
             random: rand::random(),
             ..Message::with_key(key.as_bytes())
         };

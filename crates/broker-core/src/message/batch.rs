@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use queue::{Command, Enqueue};
-use types::{Blob, BlobBuilder, GroupId, RecordParts};
+use types::{Blob, BlobBuilder, GroupId, RecordMeta, RecordParts};
 
 use super::{
     route::{Asks, RoutePart},
@@ -50,16 +50,9 @@ impl Batch {
         self.blob.record_bytes() >= BYTES_MAX || self.cost >= Command::BATCH_COST_MAX
     }
 
-    /// Adds a message for these queues. `is_dead_letter`: its `x-death` is the broker's own.
-    pub(crate) fn push(
-        &mut self,
-        part: &RoutePart,
-        parts: &RecordParts<'_>,
-        stamp: &[u8],
-        is_dead_letter: bool,
-        asks: Asks,
-    ) {
-        let slot = self.blob.push_stamped(parts, stamp, is_dead_letter);
+    /// Adds a message for these queues.
+    pub(crate) fn push(&mut self, part: &RoutePart, parts: &RecordParts<'_>, meta: &RecordMeta<&[u8]>, asks: Asks) {
+        let slot = self.blob.push_with_meta(parts, meta);
         self.enqueue.sizes.push(body_size(parts.body));
         self.cost += self.open_runs.add(&mut self.enqueue.runs, slot, part, asks);
     }

@@ -9,8 +9,8 @@ mod refusal;
 
 use std::fmt;
 
-use amqp_codec::properties::BasicProperties;
 use bytes::Bytes;
+use message::{BasicProperties, View};
 use metadata::{ExchangeKind, Machine, Queue, QueueType};
 use routing::{QueueRef, Table};
 use types::{FieldTable, ShortStr};
@@ -269,7 +269,7 @@ impl Place {
 pub(crate) fn find(machine: &Machine, table: &Table, inquiry: &Inquiry, here: Here<'_>) -> Option<Way> {
     machine.vhost(inquiry.vhost.as_bytes())?;
     let properties = inquiry.properties();
-    let options = MessageOptions::read(&properties, None);
+    let options = MessageOptions::read(View::amqp091(&properties), None);
     let mut graph = Graph::new(machine, table, &inquiry.vhost, &properties, here);
     let first = graph.start(&inquiry.exchange);
     let guarded = |options| refusal::of_origin(machine, table, inquiry, &properties, options);

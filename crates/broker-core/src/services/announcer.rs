@@ -7,6 +7,7 @@ use std::sync::{
 };
 
 use bytes::Bytes;
+use message::Format;
 use queue::Command;
 use replication::ChunkReplies;
 use routing::{Message, RouteOutcome, Routes};
@@ -80,7 +81,7 @@ impl Announcer {
         let parts = RecordParts { exchange: exchange.as_bytes(), routing_key, properties: &properties, body };
         for part in &Route::of(&routes).parts {
             let mut batch = Batch::new(part.group);
-            batch.push(part, &parts, &backend.senders.own_stamp(), false, Asks::default());
+            batch.push(part, &parts, &Format::Amqp091.meta(&backend.senders.own_stamp()), Asks::default());
             let token = u64::try_from(batch.bytes()).unwrap_or(u64::MAX);
             let (enqueue, blob) = batch.finish();
             self.in_flight.0.fetch_add(token, Ordering::Relaxed);

@@ -1,18 +1,16 @@
 //! The firehose: in virtual hosts with tracing, each message that is published or delivered goes to
-//! `amq.rabbitmq.trace`, too, with headers that tell what happened, as in RabbitMQ.
+//! `amq.rabbitmq.trace`, too, with headers that tell what happened, as in RabbitMQ. The copy is always a message of
+//! AMQP 0-9-1, since its headers have a table.
 
-use amqp_codec::BasicProperties;
 use bytes::Bytes;
-use types::{FieldTable, FieldValue, MessageRecord, QueueId, ShortStr, limits::NAME_BYTES_MAX};
+use message::{BasicProperties, Format, View};
+use types::{FieldValue, MessageRecord, QueueId, ShortStr, limits::NAME_BYTES_MAX};
 
 use super::{request::Publish, shared::Shared};
 use crate::{
     events::Fields,
     listing,
-    message::{
-        properties::routing_keys,
-        route::{Route, RoutePart},
-    },
+    message::route::{Route, RoutePart},
     services::announcer::Target,
 };
 
@@ -22,15 +20,15 @@ const EXCHANGE: ShortStr = ShortStr::from_static("amq.rabbitmq.trace");
 struct Traced<'a> {
     exchange: &'a ShortStr,
     routing_key: &'a ShortStr,
-    properties: &'a Bytes,
+    message: View<'a>,
 }
 
 impl Shared {
     /// Publishes a copy of a message that was published, if the virtual host is traced.
     pub(crate) fn tap_in(&self, channel: u16, publish: &Publish, route: &Route) {
         let (exchange, routing_key) = (&publish.exchange, &publish.routing_key);
-        let traced = Traced { exchange, routing_key, properties: &publish.properties };
-        self.tap("publish", exchange, &traced, publish.body.pieces(), |fields| {
+        let traced = Traced { exchange, routing_key, message: publish.view() };
+        self.tap("publish", exchange, &traced, |fields| {
             fields.text("vhost", &self.client.vhost);
             self.origin(fields, channel);
             let queues = route.parts.iter().flat_map(RoutePart::destinations);
@@ -43,18 +41,26 @@ impl Shared {
     }
 
     /// Publishes a copy of a message that was delivered, if the virtual host is traced.
-    pub(crate) fn tap_out(&self, channel: u16, queue: QueueId, redelivered: bool, message: &MessageRecord) {
+    pub(crate) fn tap_out(
+        &self,
+        channel: u16,
+        queue: QueueId,
+        redelivered: bool,
+        format: Format,
+        message: &MessageRecord,
+    ) {
         let Some(name) = self.queue_name(queue) else { return };
         let MessageRecord { exchange, routing_key, properties, body } = message;
-        let traced = Traced { exchange, routing_key, properties };
-        self.tap("deliver", &name, &traced, std::slice::from_ref(body), |fields| {
+        let traced =
+            Traced { exchange, routing_key, message: View::new(format, properties, std::slice::from_ref(body)) };
+        self.tap("deliver", &name, &traced, |fields| {
             fields.push("redelivered", FieldValue::I32(i32::from(redelivered)));
             fields.text("vhost", &self.client.vhost);
             self.origin(fields, channel);
         });
     }
 
-    fn tap(&self, verb: &str, of: &ShortStr, traced: &Traced<'_>, body: &[Bytes], more: impl FnOnce(&mut Fields)) {
+    fn tap(&self, verb: &str, of: &ShortStr, traced: &Traced<'_>, more: impl FnOnce(&mut Fields)) {
         // What is traced is not traced again.
         if *traced.exchange == EXCHANGE || !self.client.services.traced_vhosts().has(&self.client.vhost) {
             return;
@@ -64,13 +70,18 @@ impl Shared {
         key.truncate(NAME_BYTES_MAX);
         let routing_key = &Bytes::from(key);
         let target = Target { vhost: &self.client.vhost, exchange: &EXCHANGE, routing_key };
-        self.client.services.announcer().publish(self.client.services.backend(), target, body, || {
-            let mut fields = Fields::default();
-            describe(&mut fields, traced);
-            fields.text("node", &self.client.services.config().node_name);
-            more(&mut fields);
-            BasicProperties { headers: Some(fields.into_table()), ..BasicProperties::default() }.to_bytes()
-        });
+        self.client.services.announcer().publish(
+            self.client.services.backend(),
+            target,
+            &traced.message.payload(),
+            || {
+                let mut fields = Fields::default();
+                describe(&mut fields, traced);
+                fields.text("node", &self.client.services.config().node_name);
+                more(&mut fields);
+                BasicProperties { headers: Some(fields.into_table()), ..BasicProperties::default() }.to_bytes()
+            },
+        );
     }
 
     fn origin(&self, fields: &mut Fields, channel: u16) {
@@ -85,44 +96,8 @@ impl Shared {
 }
 
 fn describe(fields: &mut Fields, traced: &Traced<'_>) {
-    let properties = BasicProperties::decode(traced.properties.clone()).unwrap_or_default();
-    let headers = properties.headers.as_ref();
-    let keys = std::iter::once(traced.routing_key.clone());
-    let keys = keys.chain(headers.into_iter().flat_map(|headers| routing_keys(headers, "CC")));
+    let keys = std::iter::once(traced.routing_key.clone()).chain(traced.message.cc_keys());
     fields.text("exchange_name", traced.exchange);
     fields.push("routing_keys", FieldValue::Array(keys.map(|key| FieldValue::LongStr(key.bytes())).collect()));
-    fields.push("properties", FieldValue::Table(table(properties)));
-}
-
-/// The properties that are there, as RabbitMQ names and types them.
-fn table(properties: BasicProperties) -> FieldTable {
-    let mut fields = Fields::default();
-    let text = |fields: &mut Fields, name: &'static str, value: &Option<ShortStr>| {
-        if let Some(value) = value {
-            fields.text(name, value);
-        }
-    };
-    text(&mut fields, "content_type", &properties.content_type);
-    text(&mut fields, "content_encoding", &properties.content_encoding);
-    if let Some(headers) = properties.headers {
-        fields.push("headers", FieldValue::Table(headers));
-    }
-    for (name, value) in [("delivery_mode", properties.delivery_mode), ("priority", properties.priority)] {
-        if let Some(value) = value {
-            fields.push(name, FieldValue::I32(i32::from(value)));
-        }
-    }
-    text(&mut fields, "correlation_id", &properties.correlation_id);
-    text(&mut fields, "reply_to", &properties.reply_to);
-    text(&mut fields, "expiration", &properties.expiration);
-    text(&mut fields, "message_id", &properties.message_id);
-    if let Some(seconds) = properties.timestamp {
-        let wide = i64::try_from(seconds).unwrap_or(i64::MAX);
-        fields.push("timestamp", i32::try_from(wide).map_or(FieldValue::I64(wide), FieldValue::I32));
-    }
-    text(&mut fields, "type", &properties.type_);
-    text(&mut fields, "user_id", &properties.user_id);
-    text(&mut fields, "app_id", &properties.app_id);
-    text(&mut fields, "cluster_id", &properties.cluster_id);
-    fields.into_table()
+    fields.push("properties", FieldValue::Table(traced.message.to_table()));
 }

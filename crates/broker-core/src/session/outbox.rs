@@ -5,7 +5,7 @@
 //! across any other command.
 
 use queue::{Command, Enqueue};
-use types::{BlobBuilder, GroupId, QueueId, RecordParts, SeqRange};
+use types::{BlobBuilder, GroupId, QueueId, RecordMeta, RecordParts, SeqRange};
 
 use super::{pending::PendingChunk, request::Disposition};
 use crate::message::{
@@ -137,10 +137,10 @@ impl ChunkDraft {
         &mut self,
         part: &RoutePart,
         record: &RecordParts<'_>,
-        stamp: &[u8],
+        meta: &RecordMeta<&[u8]>,
         asks: Asks,
     ) -> (u32, u32) {
-        let slot = self.blob.push_stamped(record, stamp, false);
+        let slot = self.blob.push_with_meta(record, meta);
         let size = self.blob.record_len(slot).expect("the slot was just written");
         let at = match self.enqueue_at {
             Some(at) => at,

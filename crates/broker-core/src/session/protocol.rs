@@ -1,6 +1,7 @@
 //! The results of sessions, and the trait through which a protocol gets them.
 
 use bytes::Bytes;
+use message::Format;
 use types::{MessageRecord, QueueId, SeqRange, ShortStr};
 
 use super::request::{Publish, RequestKind};
@@ -11,6 +12,9 @@ use crate::{client::ClientEvent, failure::Failure};
 ///
 /// The sessions are generic over this trait, so that no call per message is dynamic.
 pub trait Protocol {
+    /// The format in which it takes messages. Those that are stored in another are converted for it.
+    const FORMAT: Format;
+
     /// Takes an event of the client itself.
     fn client_event(&mut self, event: ClientEvent);
 
@@ -96,7 +100,7 @@ pub struct Delivery {
     pub redelivered: bool,
     /// The number of its deliveries that have failed.
     pub delivery_count: u32,
-    /// The message.
+    /// The message, in the [format of the protocol](Protocol::FORMAT).
     pub message: MessageRecord,
 }
 

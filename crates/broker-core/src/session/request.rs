@@ -4,6 +4,7 @@
 //! that the session has declared last. A request with `no_wait` gets no response unless it fails.
 
 use bytes::Bytes;
+use message::{Format, View};
 pub use metadata::Target as Destination;
 use smallvec::SmallVec;
 use types::{FieldTable, QueueId, SeqRange, ShortStr};
@@ -100,6 +101,8 @@ pub struct Publish {
     pub routing_key: ShortStr,
     /// Set if the client wants the message back when no queue takes it.
     pub mandatory: bool,
+    /// The encoding of the properties and the body, in which the message is stored.
+    pub format: Format,
     /// The encoded properties.
     pub properties: Bytes,
     /// The body.
@@ -347,6 +350,13 @@ impl std::fmt::Debug for Body {
     /// Shows only the size.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Body({} bytes)", self.len())
+    }
+}
+
+impl Publish {
+    #[inline]
+    pub(crate) fn view(&self) -> View<'_> {
+        View::new(self.format, &self.properties, self.body.pieces())
     }
 }
 

@@ -18,6 +18,7 @@ mod failover;
 mod fake;
 mod fan_out;
 mod firehose;
+mod formats;
 mod get;
 mod history;
 mod lifetimes;

@@ -1,16 +1,16 @@
 //! The view and the edits give the same results in both formats.
 
 use bytes::{Bytes, BytesMut};
-use message::{BasicProperties, Edits, Format, Options, Stored, amqp10::head_len, set_stream_offset};
+use message::{BasicProperties, Edits, Format, Options, Stored, set_stream_offset};
 use routing::Properties;
-use types::{FieldValue, Timestamp};
+use types::{FieldValue, ShortStr, Timestamp};
 
 use crate::{published, short, text, to_amqp10, with_headers};
 
 fn in_both_formats(properties: &BasicProperties) -> [Stored; 2] {
-    let sections = to_amqp10(properties, b"body");
-    let (head, bare) = sections.split_at(head_len(&sections));
-    [published(Format::Amqp091, &properties.to_bytes(), b"body"), published(Format::Amqp10, head, bare)]
+    let amqp091 = published(Format::Amqp091, &properties.to_bytes(), b"body");
+    let amqp10 = amqp091.clone().into_format(Format::Amqp10, &ShortStr::EMPTY).unwrap().message;
+    [amqp091, published(Format::Amqp10, &amqp10.properties, &amqp10.body)]
 }
 
 fn asking() -> BasicProperties {

@@ -1,6 +1,7 @@
 //! Collects the results of a client without a socket, which has one request in flight at a time.
 
 use bytes::Bytes;
+use message::Format;
 use types::{SeqRange, ShortStr};
 
 use super::ClientError;
@@ -40,6 +41,8 @@ impl Results {
 }
 
 impl Protocol for Results {
+    const FORMAT: Format = Format::Amqp091;
+
     fn client_event(&mut self, event: ClientEvent) {
         match event {
             ClientEvent::LoggedIn | ClientEvent::Opened => self.outcome = Some(Ok(Outcome::Done)),

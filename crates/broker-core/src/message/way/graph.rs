@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
+use message::View;
 use metadata::{Destination, Machine, Queue};
 use routing::{Explainer, Message, QueueRef, Rule, Stop, Table};
 use types::{QueueId, ShortStr};
 
 use super::{Here, Inquiry, Leg, LegKind, Note, Place, PlaceKind, STEPS_MAX, Way, Weight, near::Near, notes};
-use crate::message::{options::MessageOptions, properties::RawProperties};
+use crate::message::options::MessageOptions;
 
 /// Most places that are shown.
 const PLACES_MAX: usize = 500;
@@ -145,7 +146,7 @@ impl<'a> Graph<'a> {
             self.way.is_cut = true;
             return BTreeSet::new();
         }
-        let properties = RawProperties(self.properties);
+        let properties = View::amqp091(self.properties);
         let message = Message {
             more_keys: &keys.more,
             properties: &properties,

@@ -2,6 +2,7 @@
 
 use auth::{Access, Grants, Kind, PatternCache, TopicContext, TopicGrants, Variables, text};
 use bytes::Bytes;
+use message::View;
 use metadata::{ExchangeKind, Machine};
 use routing::{Message, RouteOutcome, Routes, Table};
 use types::ShortStr;
@@ -9,7 +10,7 @@ use types::ShortStr;
 use super::{Inquiry, Note, STEPS_MAX, Weight};
 use crate::{
     failure::{self, Failure},
-    message::{guard::Guard, options::MessageOptions, properties::RawProperties},
+    message::{guard::Guard, options::MessageOptions},
 };
 
 /// The reason, and what the client is told.
@@ -65,7 +66,7 @@ pub(super) fn of_origin(
     let Some(user) = &inquiry.user else { return Ok(options) };
     let (key, more_keys, mut routes) = (inquiry.routing_key.as_bytes(), &options.more_keys[..], Routes::new());
     let who = Variables { username: user.as_bytes(), vhost: inquiry.vhost.as_bytes(), hosts: &[] };
-    let message = Message { more_keys, properties: &RawProperties(properties), ..Message::with_key(key) };
+    let message = Message { more_keys, properties: &View::amqp091(properties), ..Message::with_key(key) };
     // A way that takes more steps is shown as cut. What was found until then is checked.
     let outcome = table.route_part(who.vhost, inquiry.exchange.as_bytes(), &message, &mut routes, STEPS_MAX);
     if outcome != Some(RouteOutcome::NoSuchExchange) {

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use auth::{Access, Kind};
 use bytes::Bytes;
+use message::Stored;
 use origin::Stamped;
 use queue::Got;
 use replication::{DeliveredRecord, Pace, SessionDelivery};
@@ -62,9 +63,9 @@ pub(crate) fn purge(
 
 impl Consuming {
     /// Sends the client a message that was fetched.
-    pub(crate) fn got(
+    pub(crate) fn got<P: Protocol>(
         &mut self,
-        cx: &mut Context<'_, impl Protocol>,
+        cx: &mut Context<'_, P>,
         endpoint: &mut Endpoint,
         place: Place,
         no_ack: bool,
@@ -76,10 +77,12 @@ impl Consuming {
             let lost = SeqRange { first: last + 1, last: got.seq - 1 };
             give_back(cx, endpoint, place, lost);
         }
-        let mut fetched = [Stamped::decode(record).map_err(|_| Failure::unreadable())?];
         let mut view = SenderView::default();
         view.refresh(cx.shared, place.queue);
-        view.show(cx.shared, &mut fetched)?;
+        let format = view.input_format(P::FORMAT);
+        let stamped = Stored::decode(record).and_then(|stored| stored.into_format(format, &view.queue));
+        let mut fetched = [stamped.map_err(|_| Failure::unreadable())?];
+        view.show(cx.shared, &mut fetched, P::FORMAT)?;
         let [Stamped { message, stamp }] = fetched;
 
         let delivery = Delivery {
@@ -98,7 +101,7 @@ impl Consuming {
             counts.add(what, 1);
             counts.add(Count::Redeliver, u64::from(got.redelivered));
             if cx.shared.client.services.traced_vhosts().are_any() {
-                cx.shared.tap_out(endpoint.number, place.queue, got.redelivered, &delivery.message);
+                cx.shared.tap_out(endpoint.number, place.queue, got.redelivered, P::FORMAT, &delivery.message);
             }
             cx.protocol.fetched(endpoint.number, delivery, stamp, got.remaining);
             if no_ack {

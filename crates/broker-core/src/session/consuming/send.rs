@@ -1,10 +1,9 @@
 //! Hands a consumer's messages to the connection: each at once, or gathered when they share the work of a view.
 
-use amqp_codec::properties::PropertiesView;
 use bytes::BytesMut;
+use message::{Format, Stored, set_stream_offset};
 use origin::Stamped;
 use replication::DeliveredRecord;
-use stream_codec::record::Form;
 use tracing::error;
 use types::MessageRecord;
 
@@ -15,7 +14,7 @@ use super::{
     },
     consumer::{Consumer, Waiting},
 };
-use crate::{failure::Failure, message::streamed, statistics::Count};
+use crate::{failure::Failure, statistics::Count};
 
 /// The most that a view adds to a message, as a rule. Unit: bytes.
 const VIEW_BYTES: usize = 800;
@@ -55,9 +54,9 @@ impl Sending {
     }
 
     /// Sends a message, now or with [`Sending::finish`].
-    pub(super) fn push(
+    pub(super) fn push<P: Protocol>(
         &mut self,
-        cx: &mut Context<'_, impl Protocol>,
+        cx: &mut Context<'_, P>,
         consumer: &Consumer,
         waiting: Waiting,
     ) -> Result<(), Failure> {
@@ -67,29 +66,28 @@ impl Sending {
             error!(queue_id = %consumer.queue, seq, "a stored message cannot be read");
             Failure::unreadable()
         };
-        let is_streamed = consumer.reader.is_some() && Form::of(&record) != Form::Amqp;
+        let is_plain = P::FORMAT == Format::Amqp091 && Format::of(&record) == Ok(Format::Amqp091);
         // Behind a gathered message the others are gathered, too, and so keep their order.
-        if self.has_view || !self.messages.is_empty() || is_streamed {
+        if self.has_view || !self.messages.is_empty() || !is_plain {
             self.bytes += record.len() + VIEW_BYTES;
-            let mut stamped = Stamped::decode(record).map_err(unreadable)?;
-            if is_streamed {
-                streamed::as_amqp(&mut stamped, &consumer.view.queue);
-            }
-            self.add_offset(consumer, seq, &mut stamped.message)?;
+            let format = consumer.view.input_format(P::FORMAT);
+            let stamped = Stored::decode(record).and_then(|stored| stored.into_format(format, &consumer.view.queue));
+            let mut stamped = stamped.map_err(unreadable)?;
+            self.add_offset(consumer, seq, format, &mut stamped.message)?;
             self.messages.push(stamped);
             self.envelopes.push(envelope);
         } else {
             let mut message = MessageRecord::decode(record).map_err(unreadable)?;
-            self.add_offset(consumer, seq, &mut message)?;
+            self.add_offset(consumer, seq, Format::Amqp091, &mut message)?;
             self.send(cx, consumer, &envelope, message);
         }
         Ok(())
     }
 
     /// Sends what was gathered.
-    pub(super) fn finish(mut self, cx: &mut Context<'_, impl Protocol>, consumer: &Consumer) -> Result<(), Failure> {
+    pub(super) fn finish<P: Protocol>(mut self, cx: &mut Context<'_, P>, consumer: &Consumer) -> Result<(), Failure> {
         let mut messages = std::mem::take(&mut self.messages);
-        consumer.view.show(cx.shared, &mut messages)?;
+        consumer.view.show(cx.shared, &mut messages, P::FORMAT)?;
         for (envelope, stamped) in self.envelopes.iter().zip(messages) {
             self.send(cx, consumer, envelope, stamped.message);
         }
@@ -97,31 +95,29 @@ impl Sending {
     }
 
     /// Tells a consumer of a stream the offset. A signature covers it, too.
-    fn add_offset(&mut self, consumer: &Consumer, seq: u64, message: &mut MessageRecord) -> Result<(), Failure> {
+    fn add_offset(
+        &mut self,
+        consumer: &Consumer,
+        seq: u64,
+        format: Format,
+        message: &mut MessageRecord,
+    ) -> Result<(), Failure> {
         if consumer.reader.is_none() {
             return Ok(());
         }
-        // An entry of a field table: the name's length, the name, the type, eight bytes.
-        let mut entry = *b"\x0fx-stream-offsetl........";
-        entry[17..].copy_from_slice(&(seq - 1).to_be_bytes());
-        self.room.reserve(message.properties.len() + 2 * entry.len());
-        PropertiesView::new(&message.properties)
-            .and_then(|view| view.replace_headers(|name| name == b"x-stream-offset", &entry, &mut self.room))
-            .map_err(|_| Failure::unreadable())?;
-        message.properties = self.room.split().freeze();
-        Ok(())
+        set_stream_offset(format, message, seq - 1, &mut self.room).map_err(|_| Failure::unreadable())
     }
 
-    fn send(
+    fn send<P: Protocol>(
         &self,
-        cx: &mut Context<'_, impl Protocol>,
+        cx: &mut Context<'_, P>,
         consumer: &Consumer,
         envelope: &Envelope,
         message: MessageRecord,
     ) {
         let Envelope { seq, redelivered, delivery_count } = *envelope;
         if cx.shared.client.services.traced_vhosts().are_any() {
-            cx.shared.tap_out(self.channel, consumer.queue, redelivered, &message);
+            cx.shared.tap_out(self.channel, consumer.queue, redelivered, P::FORMAT, &message);
         }
         let delivery = Delivery {
             consumer: self.number,

@@ -1,5 +1,6 @@
 //! Chooses the form in which a consumer gets the senders of messages: by its argument, else by its queue's policy.
 
+use message::{Format, Stored};
 use metadata::senders;
 use origin::{Seal, Stamped, View};
 use replication::clock;
@@ -53,12 +54,25 @@ impl SenderView {
         self.view() != View::Off
     }
 
-    /// Puts the senders into the properties of these messages.
-    pub(crate) fn show(&self, shared: &Shared, messages: &mut [Stamped]) -> Result<(), Failure> {
+    /// Returns the format in which [`show`](Self::show) takes the messages for a protocol. Senders are written and
+    /// signed in AMQP 0-9-1.
+    pub(crate) fn input_format(&self, of_protocol: Format) -> Format {
+        if self.view() == View::Off { of_protocol } else { Format::Amqp091 }
+    }
+
+    /// Puts the senders into the properties of these messages, and leaves them in the format of the protocol.
+    pub(crate) fn show(&self, shared: &Shared, messages: &mut [Stamped], of_protocol: Format) -> Result<(), Failure> {
         let signer = (self.view() == View::Signed).then(|| shared.client.services.senders().signer()).flatten();
         let (vhost, queue) = (shared.client.vhost.as_bytes(), self.queue.as_bytes());
         let seal = signer.as_deref().map(|signer| Seal { signer, vhost, queue, now_s: clock::now().0 / 1000 });
-        self.view().show(messages, seal).map_err(|_| Failure::unreadable())
+        self.view().show(messages, seal).map_err(|_| Failure::unreadable())?;
+        if self.input_format(of_protocol) != of_protocol {
+            for Stamped { message, .. } in messages {
+                let converted = Stored::without_format_byte(message.clone()).into_format(of_protocol, &self.queue);
+                *message = converted.map_err(|_| Failure::unreadable())?.message;
+            }
+        }
+        Ok(())
     }
 
     fn view(&self) -> View {

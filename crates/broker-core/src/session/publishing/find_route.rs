@@ -15,8 +15,7 @@ use crate::{
     client::TablesVersion,
     failure::{self, Failure},
     message::{
-        options::{self, MessageOptions},
-        properties::RawProperties,
+        options::MessageOptions,
         route::{Asks, Route},
     },
     reply_to,
@@ -62,7 +61,7 @@ impl Publishing {
         pace: Pace,
     ) -> Result<Option<Routed>, Failure> {
         let cached = self.routes.get(pace.now, &publish.exchange, &publish.routing_key);
-        if options::are_any(&publish.properties) {
+        if publish.view().may_have_options() {
             return self.with_options(shared, publish, cached, reply_name, pace);
         }
         let route = if cached.is_some() { cached } else { self.find_route(shared, publish, &[], pace)? };
@@ -79,7 +78,7 @@ impl Publishing {
         pace: Pace,
     ) -> Result<Option<Routed>, Failure> {
         // What is wrong with the exchange is told before what is wrong with the properties.
-        let options = MessageOptions::read(&publish.properties, reply_name);
+        let options = MessageOptions::read(publish.view(), reply_name);
         let more_keys = options.as_ref().map_or(&[][..], |options| &options.more_keys);
         let cached = cached.filter(|_| more_keys.is_empty());
         let route = if cached.is_some() { cached } else { self.find_route(shared, publish, more_keys, pace)? };
@@ -88,7 +87,7 @@ impl Publishing {
         if let Some(user_id) = &options.user_id {
             shared.client.check_user_id(user_id).map_err(Failure::into_denial)?;
         }
-        let (asks, properties) = options.finish(&publish.properties, route.is_delayed());
+        let (asks, properties) = options.finish(publish.view(), route.is_delayed());
         Ok(Some(Routed { route, asks, properties }))
     }
 
@@ -110,7 +109,7 @@ impl Publishing {
         let here = GroupId::local(shared.client.services.config().node);
         let message = Message {
             more_keys,
-            properties: &RawProperties(&publish.properties),
+            properties: &publish.view(),
             random: rand::random(),
             is_local: &|queue| queue.group == here || groups.is_leader(queue.group),
             ..Message::with_key(publish.routing_key.as_bytes())

@@ -11,6 +11,7 @@
 //! and of the others those are refused that there is a queue for: their publisher knows in which order to publish them
 //! again.
 
+use message::Stored;
 use metadata::Machine;
 use queue::{Command, Reply, SlotRange};
 use replication::{Answer, queue_config};
@@ -170,12 +171,13 @@ fn slots_of(ranges: &[SlotRange]) -> impl Iterator<Item = u32> {
 
 /// The message in a slot as it was published, but for what is not kept.
 fn publish_in(chunk: &PendingChunk, slot: u32) -> Option<Publish> {
-    let MessageRecord { exchange, routing_key, properties, body } =
-        MessageRecord::decode(chunk.blob.record(slot).ok()?).ok()?;
+    let Stored { format, message, .. } = Stored::decode(chunk.blob.record(slot).ok()?).ok()?;
+    let MessageRecord { exchange, routing_key, properties, body } = message;
     Some(Publish {
         exchange,
         routing_key,
         mandatory: chunk.is_mandatory(slot),
+        format,
         properties,
         body: Body::from(body),
         confirm_seq: chunk.number_of(slot),

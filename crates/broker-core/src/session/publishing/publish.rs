@@ -89,7 +89,7 @@ impl Publishing {
             .backends
             .listens_at(cx.shared.client.vhost.as_bytes(), publish.exchange.as_bytes())
         {
-            cx.shared.client.services.notified(publish.body.pieces());
+            cx.shared.client.services.notified(&publish.view().payload());
         }
         self.give(cx, endpoint, publish, routed);
     }
@@ -155,7 +155,8 @@ impl Publishing {
         for part in &route.parts {
             let chunk = endpoint.chunk(cx.shared, part.group);
             let cost_before = chunk.publish_cost;
-            let (slot, bytes) = chunk.publish(part, &record, &cx.shared.client.stamps.bytes, *asks);
+            let meta = publish.format.meta(&cx.shared.client.stamps.bytes);
+            let (slot, bytes) = chunk.publish(part, &record, &meta, *asks);
             cx.shared.flow.gathered_cost += chunk.publish_cost - cost_before;
             match (publish.confirm_seq, shared) {
                 (Some(number), Some(id)) => chunk.pending.number_shared(id, slot, number),

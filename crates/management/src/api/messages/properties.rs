@@ -1,7 +1,7 @@
 //! The properties of messages as JSON and back.
 
-use amqp_codec::BasicProperties;
 use bytes::Bytes;
+use message::BasicProperties;
 use serde_json::{Map, Value};
 use types::ShortStr;
 
