@@ -5,6 +5,7 @@ mod consumer;
 mod declarer;
 mod fanout;
 mod publisher;
+mod streams;
 
 use std::{sync::Arc, time::Duration};
 
@@ -58,6 +59,9 @@ pub(crate) fn start(world: &Arc<World>, plan: &Arc<Plan>, at: usize, broker: &Ar
             tokio::task::spawn_local(bystander::run(agent()));
         }
     }
+    if let Some(plan) = plan.streams {
+        streams::start(plan, agent);
+    }
 }
 
 impl Agent {
@@ -99,11 +103,11 @@ impl Agent {
         }
     }
 
-    /// Returns the names of all queues that this node knows.
+    /// Returns the names of all queues that this node knows, without the streams.
     fn all_queues(&self) -> Vec<String> {
         let Some(running) = self.world.running(self.at) else { return Vec::new() };
         let metadata = running.replication.read();
-        metadata.queues().map(|queue| queue.name.to_string()).collect()
+        metadata.queues().filter(|queue| !queue.is_stream()).map(|queue| queue.name.to_string()).collect()
     }
 
     /// Declares the queues that are there all the time.

@@ -20,15 +20,17 @@ use tokio::time::Instant;
 use types::{FieldTable, FieldValue, ShortStr, Timestamp};
 
 /// How long an answer may take. Longer than any single fault.
-const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 /// The class of `basic`, in content headers.
 const BASIC: u16 = 60;
 const FRAME_END: u8 = 0xCE;
 
-/// A method from the server, with the body of its content if it has one.
+/// A method from the server, with its content if it has any.
 #[derive(Clone, Debug)]
 pub(crate) struct Heard {
     pub(crate) method: Method,
+    /// The encoded properties.
+    pub(crate) properties: Bytes,
     pub(crate) body: Bytes,
 }
 
@@ -164,7 +166,7 @@ impl Client {
     }
 
     async fn wait_for(&mut self, is_answer: impl Fn(&Method) -> bool) -> Result<Heard, Gone> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + ANSWER_TIMEOUT;
         let mut seen = 0;
         loop {
             self.take_mail();
@@ -212,10 +214,11 @@ impl Client {
             match raw.kind {
                 FrameKind::Method => {
                     let method = Method::decode(raw.payload).expect("the server sends methods");
-                    self.heard.push_back(Heard { method, body: Bytes::new() });
+                    self.heard.push_back(Heard { method, properties: Bytes::new(), body: Bytes::new() });
                 }
                 FrameKind::Header => {
-                    ContentHeader::decode(raw.payload).expect("the server sends content headers");
+                    let header = ContentHeader::decode(raw.payload).expect("the server sends content headers");
+                    self.heard.back_mut().expect("a header has a method before it").properties = header.properties;
                 }
                 FrameKind::Body => {
                     let heard = self.heard.back_mut().expect("a body has a method before it");
@@ -232,11 +235,11 @@ fn checked(heard: Heard) -> Result<Heard, Gone> {
     match heard.method {
         Method::ChannelClose(close) => Err(Gone::Closed(close.reply_code, close.reply_text.to_string())),
         Method::ConnectionClose(close) => Err(Gone::Closed(close.reply_code, close.reply_text.to_string())),
-        method => Ok(Heard { method, body: heard.body }),
+        method => Ok(Heard { method, properties: heard.properties, body: heard.body }),
     }
 }
 
 /// Returns the time that connections are told. It is zero when the node starts.
-fn now() -> Timestamp {
+pub(crate) fn now() -> Timestamp {
     Timestamp(u64::try_from(turmoil::elapsed().as_millis()).unwrap_or(u64::MAX))
 }

@@ -1,6 +1,9 @@
 //! The deliberate bugs. Each must be found by some seed (`docs/dev/TESTING.md` lists which).
 
+use std::sync::atomic::Ordering;
+
 use clap::ValueEnum;
+use replication::injected_bugs;
 
 /// A bug that is put into the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -19,9 +22,27 @@ pub(crate) enum InjectedBug {
     GcAheadOfAck,
     /// A batch of messages for many queues does not reach the last of them.
     FanoutTargetDropped,
+    /// A stream appends messages whose publishing ids it has seen.
+    SkipDeduplication,
+    /// Every member of a consumer group is told that it is active.
+    TwoActiveMembers,
+    /// A checkpoint leaves out each stream's first stored offset.
+    LoseOffsetInCheckpoint,
 }
 
 impl InjectedBug {
+    /// Switches the bug on for the whole process, if it lies in the product's own code.
+    pub(crate) fn switch_on(self) {
+        let switch = match self {
+            InjectedBug::AckOfOldTerm => &injected_bugs::ACK_OF_OLD_TERM,
+            InjectedBug::SkipDeduplication => &injected_bugs::SKIP_DEDUPLICATION,
+            InjectedBug::TwoActiveMembers => &injected_bugs::TWO_ACTIVE_MEMBERS,
+            InjectedBug::LoseOffsetInCheckpoint => &injected_bugs::LOSE_OFFSET_IN_CHECKPOINT,
+            _ => return,
+        };
+        switch.store(true, Ordering::Relaxed);
+    }
+
     /// Returns the bug's name on the command line.
     pub(crate) fn name(self) -> String {
         self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())

@@ -22,6 +22,8 @@ mod node;
 mod oracle;
 mod plan;
 mod run;
+mod stream_connection;
+mod streams;
 mod trace;
 mod witness;
 mod world;
@@ -86,9 +88,12 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
     // On a thread of its own, whose hash maps begin with the seed: those of this one depend on whether there is a log.
     let simulation = thread::Builder::new().stack_size(STACK_BYTES).spawn(move || run::run(seed, bug, trace))?;
     let outcome = simulation.join().map_err(|_| anyhow!("the simulation panicked"))??;
-    let run::Outcome { violations, digest, events, simulated, counts: (sent, confirmed, heard) } = outcome;
+    let run::Outcome { violations, digest, events, simulated, counts: (sent, confirmed, heard), streams } = outcome;
     for violation in &violations {
         println!("seed {seed}: VIOLATION {violation}");
+    }
+    for (name, progress) in streams {
+        println!("seed {seed}: stream {name}: {progress:?}");
     }
     let verdict = if violations.is_empty() { "ok" } else { "failed" };
     println!(

@@ -3,13 +3,17 @@
 
 mod disks;
 mod fanout;
+mod streams;
 
 use std::time::Duration;
 
 use rand::{Rng, SeedableRng, rngs::SmallRng, seq::IndexedRandom};
 use types::{FieldTable, FieldValue, ShortStr};
 
-pub(crate) use self::fanout::FanoutPlan;
+pub(crate) use self::{
+    fanout::FanoutPlan,
+    streams::{Retention, StreamsPlan},
+};
 use crate::expectations::Expectation;
 
 /// Makes the random numbers for changes of members differ from the others of the same seed.
@@ -28,6 +32,7 @@ pub(crate) struct Plan {
     pub(crate) publishers: usize,
     pub(crate) consumers: usize,
     pub(crate) fanout: Option<FanoutPlan>,
+    pub(crate) streams: Option<StreamsPlan>,
     /// How long clients work before everything is repaired.
     pub(crate) work: Duration,
     /// The longest time that a message between nodes takes when nothing is wrong.
@@ -127,6 +132,7 @@ impl Plan {
             publishers: random.random_range(1..=2),
             consumers: random.random_range(1..=2),
             fanout: FanoutPlan::draw(seed),
+            streams: StreamsPlan::draw(seed, work),
             work,
             latency_max: Duration::from_millis(*[1, 2, 5, 20].choose(random).unwrap_or(&1)),
             sync_max_ms: *[0, 1, 3, 15].choose(random).unwrap_or(&0),

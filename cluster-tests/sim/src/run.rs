@@ -11,6 +11,7 @@ use std::{
 use anyhow::{Result, anyhow};
 use replication::Metadata;
 use storage::sim::SimStore;
+use test_streams::Progress;
 use turmoil::Sim;
 
 use crate::{
@@ -47,6 +48,8 @@ pub(crate) struct Outcome {
     pub(crate) simulated: Duration,
     /// The number of messages sent, of those confirmed, and of deliveries heard.
     pub(crate) counts: (usize, usize, u64),
+    /// The name and the counts of each stream.
+    pub(crate) streams: Vec<(String, Progress)>,
 }
 
 /// Runs a seed. A process can do this once, since the seed takes the place of its randomness and its clocks.
@@ -56,10 +59,11 @@ pub(crate) fn run(seed: u64, bug: Option<InjectedBug>, is_printed: bool) -> Resu
         PANICKED.store(true, Ordering::SeqCst);
         eprintln!("{panic}");
     }));
-    let ack_of_old_term = bug == Some(InjectedBug::AckOfOldTerm);
-    replication::injected_bugs::ACK_OF_OLD_TERM.store(ack_of_old_term, Ordering::Relaxed);
+    if let Some(bug) = bug {
+        bug.switch_on();
+    }
     let plan = Arc::new(Plan::draw(seed));
-    let world = World::new(plan.nodes, is_printed, bug);
+    let world = World::new(&plan, is_printed, bug);
     if is_printed {
         println!("{plan:#?}");
     }
@@ -70,7 +74,8 @@ pub(crate) fn run(seed: u64, bug: Option<InjectedBug>, is_printed: bool) -> Resu
     }
     let (digest, events) = world.trace.digest();
     let counts = world.oracle.lock().counts();
-    Ok(Outcome { violations: world.violations(), digest, events, simulated: run.sim.elapsed(), counts })
+    let streams = world.streams.all.iter().map(|stream| (stream.name.clone(), stream.oracle.progress())).collect();
+    Ok(Outcome { violations: world.violations(), digest, events, simulated: run.sim.elapsed(), counts, streams })
 }
 
 struct Run {
@@ -220,6 +225,7 @@ impl Run {
             witness::look(&self.world, &self.stores);
             self.expectations.look(&self.world, &self.plan);
         }
+        self.world.streams.take_violations().into_iter().for_each(|what| self.world.violation(what));
         if PANICKED.load(Ordering::SeqCst) {
             self.world.violation("a task panicked".to_owned());
         }
@@ -339,7 +345,11 @@ impl Run {
                     ));
                 }
             }
-            for queue in replication.read().queues() {
+            let has_to_audit = self.plan.streams.is_some() && replication.own_state().serves_clients();
+            if has_to_audit && !self.world.streams.audited.lock().contains(&at) {
+                what.push(format!("{} has not read its streams, stored an offset and joined their groups", name(at)));
+            }
+            for queue in replication.read().queues().filter(|queue| !queue.is_stream()) {
                 let stats = replication.queue_stats(queue.group, queue.id);
                 let left = stats.map_or(0, |stats| stats.ready + stats.unacked + stats.delayed);
                 if left > 0 {

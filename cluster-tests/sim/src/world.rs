@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use replication::{Metadata as _, Replication};
 use types::NodeId;
 
-use crate::{injected_bug::InjectedBug, invariants::Raft, oracle::Oracle, trace::Trace};
+use crate::{injected_bug::InjectedBug, invariants::Raft, oracle::Oracle, plan::Plan, streams::Streams, trace::Trace};
 
 /// The parts of a node's process that runs.
 #[derive(Clone)]
@@ -52,6 +52,7 @@ struct Leaving {
 pub(crate) struct World {
     pub(crate) trace: Trace,
     pub(crate) oracle: Mutex<Oracle>,
+    pub(crate) streams: Streams,
     pub(crate) raft: Mutex<Raft>,
     pub(crate) bug: Option<InjectedBug>,
     hosts: Mutex<Vec<Host>>,
@@ -93,13 +94,14 @@ pub(crate) fn name(at: usize) -> String {
 }
 
 impl World {
-    pub(crate) fn new(nodes: usize, is_printed: bool, bug: Option<InjectedBug>) -> Arc<Self> {
+    pub(crate) fn new(plan: &Plan, is_printed: bool, bug: Option<InjectedBug>) -> Arc<Self> {
         Arc::new(World {
             trace: Trace::new(is_printed),
             oracle: Mutex::default(),
+            streams: Streams::new(plan),
             raft: Mutex::default(),
             bug,
-            hosts: Mutex::new((0..nodes).map(|_| Host::default()).collect()),
+            hosts: Mutex::new((0..plan.nodes).map(|_| Host::default()).collect()),
             violations: Mutex::default(),
             phase: Mutex::new(Phase::Work),
             leaving: Mutex::default(),
@@ -231,6 +233,7 @@ impl World {
     /// Notes that something of the node is cut off, slow or down now.
     pub(crate) fn trouble(&self, at: usize) {
         self.hosts.lock()[at].troubled_at = Some(self.trace.elapsed());
+        self.streams.all.iter().for_each(|stream| stream.oracle.disturb(at));
     }
 
     /// Whether the node was undisturbed since a point in time.

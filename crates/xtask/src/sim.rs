@@ -18,6 +18,8 @@ const TEST_SEEDS: &str = "16";
 const FULL_SEEDS: &str = "512";
 /// Number of seeds that a step of the tests runs twice, to compare the traces.
 const TWICE: &str = "2";
+/// The first of them. Seed 10 has streams, and switches their data format.
+const TWICE_FROM: &str = "9";
 
 /// What to run.
 #[derive(Debug, Args)]
@@ -78,7 +80,7 @@ pub fn run(args: &SimArgs) -> Result<()> {
 /// # Errors
 /// When the simulation is not built, or a run breaks an invariant.
 pub fn bounded(root: &Path) -> Result<()> {
-    shell::run(sim()?.args(["batch", "--twice", "--seeds", TWICE, "--jobs", "1"]))?;
+    shell::run(sim()?.args(["batch", "--twice", "--from", TWICE_FROM, "--seeds", TWICE, "--jobs", "1"]))?;
     shell::run(sim()?.args(["batch", "--seeds", TEST_SEEDS, "--jobs", "1"]))?;
     mutations(root)
 }
