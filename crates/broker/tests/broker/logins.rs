@@ -211,7 +211,7 @@ async fn the_settings_choose_how_new_passwords_are_stored() {
 }
 
 /// The client's side of SCRAM-SHA-256: returns the answer to a challenge, and the signature that the server has to show.
-fn prove(first: &str, challenge: &str, password: &str) -> (String, String) {
+pub(crate) fn prove(first: &str, challenge: &str, password: &str) -> (String, String) {
     let mac = |key: &[u8], text: &[u8]| -> [u8; 32] {
         Hmac::<Sha256>::new_from_slice(key).unwrap().chain_update(text).finalize().into_bytes().into()
     };
