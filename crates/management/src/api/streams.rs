@@ -31,6 +31,7 @@ impl From<StreamAdminError> for Failure {
     fn from(error: StreamAdminError) -> Self {
         match error {
             StreamAdminError::NoSuchStream => Failure::not_found(),
+            StreamAdminError::TooManyNames => Failure::bad_request(error.to_string()),
             StreamAdminError::Unavailable => Failure::unavailable(error.to_string()),
         }
     }

@@ -8,7 +8,6 @@ use types::{GroupId, NodeId, QueueId};
 
 use crate::{
     api::PeerAsk,
-    features::Features,
     machine::Machine,
     node::{Inner, Replication},
     raft::group::Group,
@@ -43,11 +42,6 @@ pub struct LogFigures {
 }
 
 impl Replication {
-    /// Returns whether another node can be asked for its stream connections, publishers and subscriptions.
-    pub fn lists_stream_clients(&self, node: NodeId) -> bool {
-        self.0.liveness.understands(node, Features::STREAM_FORMAT)
-    }
-
     /// Returns the id that the cluster got when it was founded.
     pub fn cluster_id(&self) -> &[u8] {
         &self.0.identity.cluster_id
