@@ -11,6 +11,7 @@ mod logins;
 mod messages;
 mod queue_warnings;
 mod rights;
+mod streams;
 pub(crate) mod super_streams;
 mod way;
 

@@ -8,6 +8,7 @@ mod deliver;
 mod dispatch;
 mod gateway;
 mod group;
+mod legacy;
 mod publish;
 mod request;
 mod subscribe;
@@ -50,8 +51,8 @@ pub struct Streams {
     last_served: u32,
     /// Numbers publishers and subscriptions, whose ids the client uses again.
     last_number: u32,
-    /// Marks that their streams are known to have room for.
-    marks: BTreeSet<Mark>,
+    /// The offsets of data format 2 that this client has reserved in their streams.
+    legacy_marks: BTreeSet<Mark>,
     /// The version of the rights at which publishers and subscriptions were checked.
     access_version: u64,
 }
@@ -70,7 +71,7 @@ impl Streams {
             subscriptions: BTreeMap::new(),
             last_served: 0,
             last_number: 0,
-            marks: BTreeSet::new(),
+            legacy_marks: BTreeSet::new(),
             access_version: 0,
         }
     }

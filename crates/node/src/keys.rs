@@ -186,7 +186,7 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "senders.record",
-        "Whether to store the sender with each message, once all nodes support it; after that, nodes cannot be downgraded to a version without this feature",
+        "Whether to store the sender with each message, once all nodes support it; false also holds back a new data format, so that nodes can be downgraded",
     ),
     key(
         "senders.key_days",

@@ -400,6 +400,11 @@ impl Replication {
         self.0.liveness.understands(node, Features::STATISTICS)
     }
 
+    /// Returns whether another node can be asked for its publishers and consumers of streams.
+    pub fn lists_stream_clients(&self, node: NodeId) -> bool {
+        self.0.liveness.understands(node, Features::STREAM_FORMAT)
+    }
+
     /// Calls `visit` with the figures of each queue of which this node has a replica, and of those in its memory. The
     /// groups go on meanwhile: their machines are locked for some hundred queues at a time.
     pub fn visit_queues(&self, visit: &mut dyn FnMut(GroupId, QueueId, &queue::QueueStats)) {

@@ -113,8 +113,8 @@ impl Broker {
         place_queue(self.services.groups(), &self.read_metadata(), &mut declare);
         let reply = self.change(metadata::Command::DeclareQueue(declare)).await?;
         let MetadataReply::Queue { queue, group, created } = reply else { return Err(AdminError::Unavailable) };
-        let config = replication::queue_config(&self.read_metadata(), queue);
-        self.ask(group, vec![Command::CreateQueue { queue, config }]).await?;
+        let create = replication::create_command(&self.read_metadata(), queue);
+        self.ask(group, vec![create]).await?;
         Ok(created)
     }
 

@@ -1,8 +1,9 @@
 //! Serves a client's requests one at a time, and keeps the one that has to wait.
 
+use stream::EntryKind;
 use telemetry::audit;
 
-use super::{StreamEvent, StreamRequest, StreamResponse, Streams, gateway::Task, tracking::NameKind};
+use super::{StreamEvent, StreamRequest, StreamResponse, Streams, gateway::Task};
 use crate::{Client, StreamError, failure::Failure, metrics, services::mailbox::Mail};
 
 /// The state of the request that has no response yet.
@@ -140,8 +141,10 @@ impl Streams {
             }
             StreamRequest::Activated { token, start } => self.activated(*token, *start),
             StreamRequest::StoreOffset { stream, name, offset } => self.store_offset(client, stream, name, *offset),
-            StreamRequest::QueryOffset { stream, name } => self.query(client, NameKind::Offset, stream, name),
-            StreamRequest::QueryPublishingId { stream, name } => self.query(client, NameKind::Publisher, stream, name),
+            StreamRequest::QueryOffset { stream, name } => self.query(client, EntryKind::Offset, stream, name),
+            StreamRequest::QueryPublishingId { stream, name } => {
+                self.query(client, EntryKind::PublishingId, stream, name)
+            }
             StreamRequest::Extent { stream } => self.extent(client, stream),
             StreamRequest::Resolve { stream, start } => self.resolve(client, stream, *start),
             StreamRequest::Find { streams } => Self::find(client, streams, is_current),

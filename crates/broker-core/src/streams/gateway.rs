@@ -8,8 +8,9 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use queue::{Command, Reply, StreamFacts, StreamQuestion};
+use queue::{Command, Reply};
 use replication::{Answer, ChunkReplies};
+use stream::Query;
 use telemetry::TaskKind;
 use tokio::{sync::oneshot, task::JoinHandle, time::timeout};
 use types::{Blob, GroupId, SessionId};
@@ -102,7 +103,9 @@ impl Gateway {
         then: impl FnOnce(ChunkReplies) + Send + 'static,
     ) {
         let Some(holding) = &mut *self.holding.lock() else { return };
-        holding.extend(matches!(commands[..], [Command::Attach { .. }]).then_some(group));
+        let subscribes =
+            matches!(commands[..], [Command::Attach { .. } | Command::Stream(stream::Command::Subscribe { .. })]);
+        holding.extend(subscribes.then_some(group));
         let token = {
             let (token, waiting) = &mut *self.waiters.0.lock();
             *token += 1;
@@ -133,24 +136,31 @@ impl Gateway {
         }
     }
 
-    /// Asks the stream's leader, which may have been replaced a moment ago.
-    pub(super) async fn look(
-        self: Arc<Self>,
-        stream: Stream,
-        question: StreamQuestion,
-    ) -> Result<StreamFacts, StreamError> {
-        let facts = self.services.groups().ask_stream(stream.group, stream.id, question);
-        timeout(LEADER_TIMEOUT, facts).await.map_err(|_| StreamError::Unavailable)
+    /// Returns whether this node has heard that the cluster has data format 3. Until then it uses the commands of format 2.
+    pub(super) fn has_stream_format(&self) -> bool {
+        self.services.metadata().read().has_stream_format()
     }
 
-    /// Asks behind an entry of the log, so that the answer has all that was confirmed before, through whichever node.
-    pub(super) async fn read(
+    /// Asks the stream's leader, which may have been replaced a moment ago.
+    pub(super) async fn query(&self, stream: &Stream, query: Query) -> Result<stream::Answer, StreamError> {
+        let answer = async {
+            if self.has_stream_format() {
+                Ok(self.services.groups().query_stream(stream.group, stream.id, query).await)
+            } else {
+                self.legacy_query(stream, query).await
+            }
+        };
+        timeout(LEADER_TIMEOUT, answer).await.map_err(|_| StreamError::Unavailable)?
+    }
+
+    /// Asks after an entry of the log, so that the answer has all that was confirmed before, through whichever node.
+    pub(super) async fn query_committed(
         self: Arc<Self>,
         stream: Stream,
-        question: StreamQuestion,
-    ) -> Result<StreamFacts, StreamError> {
+        query: Query,
+    ) -> Result<stream::Answer, StreamError> {
         Arc::clone(&self).ask(stream.group, Command::Touch { queue: stream.id }).await?;
-        self.look(stream, question).await
+        self.query(&stream, query).await
     }
 }
 

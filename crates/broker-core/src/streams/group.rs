@@ -1,35 +1,35 @@
 //! Single active consumers: of the subscriptions with one name on a stream, one at a time gets messages.
 //!
-//! The oldest member is to be active, or in partition N of a super stream the Nth. That member claims the role through
-//! the log, and begins once it sees its own claim and no other. So two are never active, on whichever nodes they are.
+//! The stream machine grants the role to a member, and revokes it. The member tells its client, and releases the role
+//! only when the client has stopped. So two are never active, on whichever nodes they are.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
-use queue::{Command, GroupMember, StreamQuestion};
+use queue::{Command, GroupMember};
+use replication::BoxFuture;
+use stream::{Answer, Query, Role};
 use types::ConsumerKey;
 
 use super::{
     GroupName, Start, Stream, StreamEvent, StreamResponse, Streams,
     dispatch::{DONE, Served},
-    gateway::Task,
+    gateway::{Gateway, Task},
+    legacy,
     subscribe::Subscription,
-    tracking::NameKind,
+    tracking::checked_name,
 };
 use crate::{Broker, Client, StreamError};
 
 /// The time in which a client has to answer an activation, as in RabbitMQ. Its group waits meanwhile.
 pub const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
+/// The pause before a release is submitted again that the group has not answered.
+const RELEASE_RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// One subscription's part in its group.
 #[derive(Debug)]
 pub(super) struct Membership {
-    key: i64,
-    partition: usize,
-    /// Odd from a claim until the role is given up.
-    claims: u64,
+    election: Election,
     phase: Phase,
-    /// The group as it was seen last.
-    members: Vec<GroupMember>,
     watching: Option<Task>,
     /// Closes the connection unless the client answers.
     deadline: Option<Task>,
@@ -38,10 +38,45 @@ pub(super) struct Membership {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     Idle,
-    Claimed,
     Beginning,
     Active,
     Ending,
+}
+
+/// The protocol by which a member gets the role. It is that of the data format at the time of joining.
+#[derive(Debug)]
+enum Election {
+    Grants(Grants),
+    Legacy(legacy::Claims),
+}
+
+#[derive(Debug)]
+struct Grants {
+    group: stream::Membership,
+    /// The role that the leader has reported last.
+    role: Option<Role>,
+    /// The epoch of the last grant that the member has acted on. A leader that was replaced may report an older one.
+    epoch: u64,
+    releasing: Option<Task>,
+}
+
+/// The leader's report on a group.
+enum Report {
+    Role(Role),
+    Legacy(Vec<GroupMember>),
+}
+
+/// Identifies a member, with its way to the stream's group.
+pub(super) struct Member<'a> {
+    pub(super) gateway: &'a Arc<Gateway>,
+    pub(super) stream: &'a Stream,
+    pub(super) number: u32,
+}
+
+impl Member<'_> {
+    pub(super) fn key(&self) -> ConsumerKey {
+        ConsumerKey { session: self.gateway.session, number: self.number }
+    }
 }
 
 impl Membership {
@@ -51,56 +86,127 @@ impl Membership {
         stream: &Stream,
         group: &GroupName,
     ) -> Result<Self, StreamError> {
-        let key = NameKind::Group.mark(stream, &group.name)?.bits().cast_signed();
+        let name = checked_name(&group.name)?;
         let partitions = group.super_stream.as_ref().and_then(|name| broker.partitions(&client.vhost, name));
         let partition = partitions.iter().flatten().position(|(id, _)| *id == stream.id).unwrap_or(0);
-        Ok(Membership {
-            key,
-            partition,
-            claims: 0,
-            phase: Phase::Idle,
-            members: Vec::new(),
-            watching: None,
-            deadline: None,
-        })
+        let has_stream_format = broker.read_metadata().has_stream_format();
+        let election = if has_stream_format {
+            let group = stream::Membership { name, partition: u32::try_from(partition).unwrap_or(u32::MAX) };
+            Election::Grants(Grants { group, role: None, epoch: 0, releasing: None })
+        } else {
+            Election::Legacy(legacy::Claims::new(stream, &name, partition))
+        };
+        Ok(Membership { election, phase: Phase::Idle, watching: None, deadline: None })
     }
 
-    /// Returns the number that names the group in its stream.
-    pub(super) fn key(&self) -> i64 {
-        self.key
+    /// Returns the command that subscribes the member, unless it is subscribed.
+    pub(super) fn join(&self, stream: &Stream, number: u32) -> Command {
+        match &self.election {
+            Election::Grants(grants) => {
+                let group = Some(grants.group.clone());
+                Command::Stream(stream::Command::Subscribe { stream: stream.id, number, exclusive: false, group })
+            }
+            Election::Legacy(claims) => legacy::attach(stream, number, Some(claims)),
+        }
     }
 
-    /// Returns the phase that follows from the group, if that was seen after the member's last change.
-    fn next_phase(&self, consumer: ConsumerKey) -> Option<Phase> {
-        let at = self.members.iter().position(|member| *member == GroupMember { consumer, claims: self.claims })?;
-        let is_due = at == self.partition % self.members.len();
-        let is_free = self.members.iter().all(|other| other.consumer == consumer || other.claims.is_multiple_of(2));
-        match (self.phase, is_due) {
-            (Phase::Idle, true) => Some(Phase::Claimed),
-            (Phase::Claimed, true) => is_free.then_some(Phase::Beginning),
-            (Phase::Claimed, false) => Some(Phase::Idle),
-            (Phase::Active, false) => Some(Phase::Ending),
-            _ => None,
+    /// Returns the phase that follows from the last report. A member whose client has yet to answer stays in its phase.
+    fn next_phase(&mut self, member: &Member<'_>) -> Option<Phase> {
+        let (is_active, next) = match self.phase {
+            Phase::Idle => (false, Phase::Beginning),
+            Phase::Active => (true, Phase::Ending),
+            Phase::Beginning | Phase::Ending => return None,
+        };
+        let has_to_change = match &mut self.election {
+            Election::Grants(grants) => grants.advance(member, is_active),
+            Election::Legacy(claims) => claims.advance(member, is_active),
+        };
+        has_to_change.then_some(next)
+    }
+}
+
+impl Election {
+    /// Returns the next report that differs from the last.
+    fn watch(&self, member: &Member<'_>) -> BoxFuture<Report> {
+        match self {
+            Election::Grants(grants) => {
+                let (stream, query) = (member.stream, Query::Role { consumer: member.key(), known: grants.role });
+                let answer = member.gateway.services.groups().query_stream(stream.group, stream.id, query);
+                Box::pin(async {
+                    Report::Role(if let Answer::Role(role) = answer.await { role } else { Role::Absent })
+                })
+            }
+            Election::Legacy(claims) => {
+                let members = claims.watch(member);
+                Box::pin(async { Report::Legacy(members.await) })
+            }
+        }
+    }
+
+    fn note(&mut self, report: Report) {
+        match (self, report) {
+            (Election::Grants(grants), Report::Role(role)) => grants.role = Some(role),
+            (Election::Legacy(claims), Report::Legacy(members)) => claims.members = members,
+            _ => {}
+        }
+    }
+
+    /// Gives the role up, after the client has stopped.
+    fn release(&mut self, member: &Member<'_>) {
+        match self {
+            Election::Grants(grants) => grants.release(member),
+            Election::Legacy(claims) => claims.count_up(member),
         }
     }
 }
 
+impl Grants {
+    /// Returns whether the member has to start or to stop. A grant that is revoked before it was seen is released at once.
+    fn advance(&mut self, member: &Member<'_>, is_active: bool) -> bool {
+        match self.role {
+            Some(Role::Revoked { epoch }) if is_active => epoch == self.epoch,
+            Some(Role::Active { epoch }) if !is_active && epoch > self.epoch => {
+                self.epoch = epoch;
+                true
+            }
+            Some(Role::Revoked { epoch }) if epoch > self.epoch => {
+                self.epoch = epoch;
+                self.release(member);
+                false
+            }
+            _ => false,
+        }
+    }
+
+    /// The group has no active member until this is applied, so it is repeated for as long as the member exists.
+    fn release(&mut self, member: &Member<'_>) {
+        let (gateway, group) = (Arc::clone(member.gateway), member.stream.group);
+        let release = stream::Command::Release { stream: member.stream.id, number: member.number, epoch: self.epoch };
+        let released = async move {
+            while Arc::clone(&gateway).ask(group, Command::Stream(release.clone())).await.is_err() {
+                tokio::time::sleep(RELEASE_RETRY_PAUSE).await;
+            }
+        };
+        self.releasing = Some(member.gateway.later(released, |_, _, ()| ()));
+    }
+}
+
 impl Streams {
-    /// Acts on the members of a subscription's group, and waits for their next change.
-    pub(super) fn follow_group(&mut self, id: u32, members: Vec<GroupMember>) {
+    /// Waits for the next report on a subscription's group, and then acts on it.
+    pub(super) fn follow_group(&mut self, id: u32) {
         let Some(Subscription { number, stream, membership: Some(membership), .. }) = self.subscriptions.get_mut(&id)
         else {
             return;
         };
-        let (number, question) = (*number, StreamQuestion::Group(membership.key, members.clone()));
-        let changed = self.gateway.services.groups().ask_stream(stream.group, stream.id, question);
-        membership.members = members;
-        membership.watching = Some(self.gateway.later(changed, move |streams, _, facts| {
-            if streams.subscription(id, number).is_some() {
-                streams.follow_group(id, facts.members);
+        let number = *number;
+        let report = membership.election.watch(&Member { gateway: &self.gateway, stream, number });
+        membership.watching = Some(self.gateway.later(report, move |streams, _, report| {
+            if let Some(Subscription { membership: Some(membership), .. }) = streams.subscription(id, number) {
+                membership.election.note(report);
+                streams.follow_group(id);
+                streams.enter(id, None);
             }
         }));
-        self.enter(id, None);
     }
 
     /// Takes a client's answer to an activation, whose token is the subscription's number.
@@ -127,24 +233,18 @@ impl Streams {
         DONE
     }
 
-    /// Enters that phase, and then those that follow from the group.
+    /// Enters that phase, and then those that follow from the last report.
     fn enter(&mut self, id: u32, mut phase: Option<Phase>) {
         let Some(Subscription { number, stream, cursor, membership: Some(membership), .. }) =
             self.subscriptions.get_mut(&id)
         else {
             return;
         };
-        let consumer = ConsumerKey { session: self.gateway.session, number: *number };
-        while let Some(phase) = phase.take().or_else(|| membership.next_phase(consumer)) {
+        let member = Member { gateway: &self.gateway, stream, number: *number };
+        while let Some(phase) = phase.take().or_else(|| membership.next_phase(&member)) {
             (membership.phase, membership.deadline) = (phase, None);
             match phase {
-                Phase::Idle | Phase::Claimed => {
-                    membership.claims += 1;
-                    self.gateway.tell(
-                        stream.group,
-                        Command::Credit { queue: stream.id, number: *number, up_to: membership.claims },
-                    );
-                }
+                Phase::Idle => membership.election.release(&member),
                 Phase::Beginning | Phase::Ending => {
                     *cursor = None;
                     let is_active = phase == Phase::Beginning;

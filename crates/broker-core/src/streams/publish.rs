@@ -4,15 +4,17 @@ use std::sync::Arc;
 
 use auth::Access;
 use bytes::Bytes;
-use queue::{Command, Enqueue, EnqueueRun, Mark, Reply};
+use queue::{Command, Enqueue, EnqueueRun, Reply};
 use replication::{Answer, ChunkReplies};
+use stream::{Append, EntryKind, Messages, Name};
 use types::BlobBuilder;
 
 use super::{
     Stream, StreamEvent, StreamResponse, Streams,
     dispatch::{Obstacle, Served},
-    gateway::Gateway,
-    tracking::NameKind,
+    gateway::{Gateway, Task},
+    legacy,
+    tracking::{checked_name, too_many_names},
 };
 use crate::{Client, StreamError, listing::LivePublisher, statistics::Count};
 
@@ -26,10 +28,12 @@ const BATCH_MAX: u32 = 128;
 pub(super) struct Publisher {
     pub(super) number: u32,
     pub(super) stream: Stream,
-    /// The key of its last publishing id, if it has a name.
-    mark: Option<Mark>,
-    /// The number of its chunks that are not answered.
+    /// The name under which the stream keeps its last publishing id.
+    name: Option<Name>,
+    /// The number of its chunks that are not confirmed.
     in_flight: usize,
+    /// Finds out whether a chunk was stored whose answer is lost.
+    verifying: Option<Task>,
     draft: Draft,
     live: Arc<LivePublisher>,
 }
@@ -43,6 +47,16 @@ struct Draft {
     numbers: Vec<u64>,
     /// The publishing ids that its answer confirms.
     ids: Vec<u64>,
+}
+
+/// A chunk that is submitted.
+#[derive(Debug)]
+struct InFlight {
+    /// The publisher's id and number.
+    publisher: (u32, u32),
+    /// The publishing ids that its answer confirms.
+    publishing_ids: Vec<u64>,
+    messages: u32,
 }
 
 /// Adds entries to a publisher's stream. The protocol bounds how much it adds through one appender.
@@ -82,7 +96,7 @@ impl Appender<'_> {
         }
         write(blob, sizes, self.client);
         bodies.iter().for_each(|body| self.client.tally.sizes.add(body.len()));
-        if self.publisher.mark.is_some() {
+        if self.publisher.name.is_some() {
             numbers.resize(sizes.len(), id);
         }
     }
@@ -93,27 +107,21 @@ impl Publisher {
         self.draft.blob.record_bytes() >= DRAFT_BYTES || self.draft.ids.len() >= DRAFT_ENTRIES
     }
 
-    /// A publisher with a name has one chunk in flight. If one failed and the next raised the mark, the stream would take
-    /// the first one's messages for duplicates when they come again.
+    /// A publisher with a name has one chunk in flight. If one failed and the next raised the stored id, the stream
+    /// would take the first one's messages for duplicates when they come again.
     pub(super) fn submit(&mut self, client: &mut Client, gateway: &Arc<Gateway>) {
-        if self.draft.ids.is_empty() || (self.mark.is_some() && self.in_flight > 0) {
+        if self.draft.ids.is_empty() || (self.name.is_some() && self.in_flight > 0) {
             return;
         }
         let Draft { mut blob, sizes, numbers, mut ids } = std::mem::take(&mut self.draft);
-        if self.mark.is_some() {
+        if self.name.is_some() {
             // Clients keep their messages by id, and the one for Rust panics at a second confirm.
             ids.sort_unstable();
             ids.dedup();
         }
         let (count, bytes, back) = (blob.slot_count(), blob.record_bytes(), Arc::clone(gateway));
-        let run = |first_slot| EnqueueRun {
-            queue: self.stream.id,
-            first_slot,
-            count: BATCH_MAX.min(count - first_slot),
-            ..EnqueueRun::default()
-        };
-        let runs = (0..count.div_ceil(BATCH_MAX)).map(|batch| run(batch * BATCH_MAX)).collect();
-        let enqueue = Enqueue { first_slot: 0, sizes, runs, source: self.mark.map(|mark| mark.source(numbers)) };
+        let last_id = numbers.last().copied();
+        let command = self.command(gateway, count, sizes, numbers);
         self.in_flight += 1;
         self.live.note_published(count.into());
         client.in_flight_bytes += bytes;
@@ -122,13 +130,42 @@ impl Publisher {
         for what in [Count::Publish, Count::PublishConfirm] {
             client.tally.with_nothing(0).add(what, count.into());
         }
-        let publisher = (self.live.id, self.number);
-        gateway.submit(self.stream.group, vec![Command::Enqueue(enqueue)], blob.finish(), move |replies| {
+        let chunk = InFlight { publisher: (self.live.id, self.number), publishing_ids: ids, messages: count };
+        gateway.submit(self.stream.group, vec![command], blob.finish(), move |replies| {
             back.post(move |streams, client| {
                 client.in_flight_bytes -= bytes;
-                streams.published(client, publisher, ids, count, &replies);
+                match replies {
+                    ChunkReplies::Applied(answers) => {
+                        streams.published(client, chunk, answers == [Answer::Reply(Reply::Done)]);
+                    }
+                    ChunkReplies::AppliedUnanswered => streams.verify(client, chunk, last_id),
+                    ChunkReplies::Unavailable => streams.published(client, chunk, false),
+                }
             });
         });
+    }
+
+    /// Returns the command that appends `count` messages with these sizes and, if the publisher has a name, these ids.
+    fn command(&self, gateway: &Gateway, count: u32, sizes: Vec<u32>, ids: Vec<u64>) -> Command {
+        if let Some(name) = &self.name
+            && gateway.has_stream_format()
+        {
+            let messages = Messages { first_slot: 0, sizes, ids, batch_max: BATCH_MAX };
+            let append = Append { stream: self.stream.id, publisher: name.clone(), messages };
+            return Command::Stream(stream::Command::Append(append));
+        }
+        let run = |first_slot| EnqueueRun {
+            queue: self.stream.id,
+            first_slot,
+            count: BATCH_MAX.min(count - first_slot),
+            ..EnqueueRun::default()
+        };
+        let runs = (0..count.div_ceil(BATCH_MAX)).map(|batch| run(batch * BATCH_MAX)).collect();
+        let enqueue = Enqueue { first_slot: 0, sizes, runs, source: None };
+        match &self.name {
+            Some(name) => legacy::append(&self.stream, name, enqueue, ids),
+            None => Command::Enqueue(enqueue),
+        }
     }
 }
 
@@ -151,7 +188,8 @@ impl Streams {
 
     /// Returns whether all entries and offsets of the client are answered.
     pub fn is_settled(&self, client: &Client) -> bool {
-        client.in_flight_bytes == 0 && self.publishers.values().all(|publisher| publisher.draft.ids.is_empty())
+        client.in_flight_bytes == 0
+            && self.publishers.values().all(|publisher| publisher.draft.ids.is_empty() && publisher.in_flight == 0)
     }
 
     /// Holds a request back until all entries and offsets before it are answered.
@@ -162,21 +200,34 @@ impl Streams {
     pub(super) fn add_publisher(&mut self, client: &mut Client, id: u32, stream: &Bytes, name: &Bytes) -> Served {
         let stream = Stream::find(client, Access::Write, stream)?;
         stream.check_origin(client)?;
-        let mark = (!name.is_empty()).then(|| NameKind::Publisher.mark(&stream, name)).transpose()?;
-        if self.publishers.iter().any(|(there, other)| *there == id || (mark.is_some() && other.mark == mark)) {
+        let checked = (!name.is_empty()).then(|| checked_name(name)).transpose()?;
+        let has_same_name =
+            |other: &Publisher| checked.is_some() && other.name == checked && other.stream.id == stream.id;
+        if self.publishers.contains_key(&id) || self.publishers.values().any(has_same_name) {
             return Err(StreamError::PublisherExists.into());
         }
         let (number, gateway) = (self.watch(&stream), Arc::clone(&self.gateway));
         let live = Arc::new(LivePublisher::new(id, name, stream.name.clone(), stream.id));
         client.listing.note_publisher(&live);
         client.services.activities().stream_publisher_added();
-        let publisher = Publisher { number, stream: stream.clone(), mark, in_flight: 0, draft: Draft::default(), live };
+        let publisher = Publisher {
+            number,
+            stream: stream.clone(),
+            name: checked.clone(),
+            in_flight: 0,
+            verifying: None,
+            draft: Draft::default(),
+            live,
+        };
         self.publishers.insert(id, publisher);
         let register = async move {
             // Metadata has a new stream before its group has.
             Arc::clone(&gateway).ask(stream.group, Command::Inspect { queue: stream.id }).await?;
-            if let Some(mark) = mark {
-                gateway.reserve(stream, mark).await?;
+            if let Some(name) = checked {
+                if !Arc::clone(&gateway).has_room(stream.clone(), EntryKind::PublishingId, name.clone()).await? {
+                    return Err(too_many_names(&stream));
+                }
+                gateway.reserve(&stream, EntryKind::PublishingId, &name);
             }
             Ok(StreamResponse::Done)
         };
@@ -194,24 +245,29 @@ impl Streams {
         Some(())
     }
 
+    /// Concludes a chunk whose answer is lost. A stream may have refused a named publisher's chunk for lack of room for
+    /// the name, so that one counts as stored only if the stream has its last id.
+    fn verify(&mut self, client: &mut Client, chunk: InFlight, last_id: Option<u64>) {
+        let (id, number) = chunk.publisher;
+        let Some(publisher) = self.publishers.get_mut(&id).filter(|publisher| publisher.number == number) else {
+            return;
+        };
+        let Some(name) = publisher.name.clone().filter(|_| self.gateway.has_stream_format()) else {
+            return self.published(client, chunk, true);
+        };
+        let stored = Arc::clone(&self.gateway).entry(publisher.stream.clone(), EntryKind::PublishingId, name);
+        publisher.verifying = Some(self.gateway.later(stored, move |streams, client, stored| {
+            streams.published(client, chunk, stored.is_ok_and(|stored| stored >= last_id));
+        }));
+    }
+
     /// Confirms a chunk, or closes its publisher: clients then send again what is not confirmed.
-    fn published(
-        &mut self,
-        client: &mut Client,
-        (id, number): (u32, u32),
-        publishing_ids: Vec<u64>,
-        count: u32,
-        replies: &ChunkReplies,
-    ) {
+    fn published(&mut self, client: &mut Client, chunk: InFlight, is_stored: bool) {
+        let InFlight { publisher: (id, number), publishing_ids, messages: count } = chunk;
         let Some(publisher) = self.publishers.get_mut(&id).filter(|publisher| publisher.number == number) else {
             return;
         };
         publisher.in_flight -= 1;
-        let is_stored = match replies {
-            ChunkReplies::Applied(answers) => *answers == [Answer::Reply(Reply::Done)],
-            ChunkReplies::AppliedUnanswered => true,
-            ChunkReplies::Unavailable => false,
-        };
         if !is_stored {
             return self.close_streams(|there, _| there == number);
         }

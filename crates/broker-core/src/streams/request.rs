@@ -155,7 +155,7 @@ pub enum StreamEvent {
     /// The client has not answered an activation within [`ACTIVATION_TIMEOUT`](super::ACTIVATION_TIMEOUT). The
     /// connection has to end.
     ActivationTimedOut,
-    /// The stream cannot take the offset of the pending request.
+    /// The stream could not take an offset.
     OffsetNotStored(StreamError),
 }
 

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use auth::Access;
-use queue::{Command, ConsumerOptions, Reply};
+use queue::{Command, Reply};
 
 use super::{
     Start, Stream, StreamResponse, Streams, Subscribe, deliver::Cursor, dispatch::Served, gateway::Gateway,
-    group::Membership,
+    group::Membership, legacy,
 };
 use crate::{Client, StreamError, listing::LiveSubscription, message::streamed::Filter, metrics};
 
@@ -34,12 +34,20 @@ impl Subscription {
         gateway: &Arc<Gateway>,
         start: Start,
     ) -> impl Future<Output = Result<Cursor, StreamError>> + use<> {
-        let priority = self.membership.as_ref().map_or(0, Membership::key);
-        let options = ConsumerOptions { priority, ..ConsumerOptions::default() };
-        let attach = Command::Attach { queue: self.stream.id, number: self.number, options };
-        let reply = Arc::clone(gateway).ask(self.stream.group, attach);
+        let (stream, number) = (&self.stream, self.number);
+        let subscribe = match &self.membership {
+            Some(membership) => membership.join(stream, number),
+            None if gateway.has_stream_format() => {
+                Command::Stream(stream::Command::Subscribe { stream: stream.id, number, exclusive: false, group: None })
+            }
+            None => legacy::attach(stream, number, None),
+        };
+        let reply = Arc::clone(gateway).ask(stream.group, subscribe);
         async move {
-            let Reply::Depth { messages: end, .. } = reply.await? else { return Err(StreamError::Unavailable) };
+            let end = match reply.await? {
+                Reply::Subscribed { next_offset } => next_offset,
+                other => legacy::attached_at(&other).ok_or(StreamError::Unavailable)?,
+            };
             Ok(Cursor::at(start.unresolved().before(end)))
         }
     }
@@ -98,7 +106,7 @@ impl Streams {
     fn subscribed(&mut self, id: u32, cursor: Cursor) -> Result<StreamResponse, StreamError> {
         let subscription = self.subscriptions.get_mut(&id).ok_or(StreamError::Unavailable)?;
         if subscription.membership.is_some() {
-            self.follow_group(id, Vec::new());
+            self.follow_group(id);
         } else {
             subscription.cursor = Some(cursor);
         }

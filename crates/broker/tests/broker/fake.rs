@@ -10,16 +10,19 @@ use broker_core::{Broker, Config};
 use bytes::Bytes;
 use metadata::{Bootstrap, HashAlgorithm, Machine as MetadataMachine, PasswordHash, VhostDefaults};
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
-use queue::{At, Chunk, ChunkResult, Command, Outcome, Producer, Reply, SlotRange};
+use queue::{At, Chunk, ChunkResult, Command, Outcome, Producer, Reply, SlotRange, StreamFacts, StreamQuestion};
 use replication::{
     Answer, AppliedChange, BoxFuture, ChunkReplies, Counts, DeadLetterBatch, DeliveredRecord, Groups, Metadata,
-    MetadataObserver, MetadataUnavailable, Pace, PeekedRecords, SessionDelivery, Sessions,
+    MetadataObserver, MetadataUnavailable, Pace, PeekedRecords, SessionDelivery, Sessions, StreamBatches, StreamPage,
 };
-use tokio::sync::oneshot;
+use stream::{Query, StreamStart, StreamState};
+use tokio::sync::{oneshot, watch};
 use types::{Blob, ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SessionId, ShortStr, Timestamp};
 
 pub(crate) const NODE: NodeId = NodeId(1);
 pub(crate) const SHARDS: [GroupId; 2] = [GroupId(1), GroupId(2)];
+/// The most batches in a page of a stream: few, so that tests read more than one page.
+const PAGE_BATCHES: usize = 4;
 
 /// A chunk that a broker has submitted.
 #[derive(Clone, Debug)]
@@ -73,7 +76,10 @@ struct Proposal {
 /// The fake, shared by all brokers of a test.
 #[derive(Debug)]
 pub(crate) struct Fake {
-    state: Mutex<State>,
+    /// Shared with those that wait for a stream.
+    state: Arc<Mutex<State>>,
+    /// Wakes them after each entry.
+    applied: watch::Sender<()>,
     metadata: RwLock<MetadataMachine>,
     broker: OnceLock<Weak<Broker>>,
     counts: Mutex<BTreeMap<Vec<u8>, u64>>,
@@ -87,7 +93,8 @@ impl Fake {
 
     pub(crate) fn start_with(configure: impl FnOnce(&mut Config)) -> (Arc<Fake>, Arc<Broker>) {
         let fake = Arc::new(Fake {
-            state: Mutex::default(),
+            state: Arc::default(),
+            applied: watch::Sender::new(()),
             metadata: RwLock::new(MetadataMachine::default()),
             broker: OnceLock::new(),
             counts: Mutex::default(),
@@ -107,8 +114,12 @@ impl Fake {
         (fake, broker)
     }
 
-    /// Applies a change of metadata at once.
+    /// Applies a change of metadata at once. As in a cluster, the first stream switches data format 1 to format 3.
     pub(crate) fn change(&self, command: metadata::Command) -> metadata::Reply {
+        let needs_format = command.declares_stream() && !self.metadata.read().takes_streams();
+        if needs_format && self.without_stream_format().is_none() {
+            self.change(metadata::Command::adopt_stream_format());
+        }
         let mut machine = self.metadata.write();
         let (reply, events) = machine.apply(&command, Timestamp(1));
         self.broker().changed(&machine, &events);
@@ -338,6 +349,7 @@ impl Fake {
         let at = At { index: group.last_index, proposed_at: Timestamp(1 + time) };
         group.machine.apply_entry(at, &[chunk], &mut outcome);
         group.machine.check().unwrap();
+        self.applied.send_replace(());
         (outcome, submitted.group)
     }
 
@@ -409,6 +421,42 @@ impl Fake {
     fn broker(&self) -> Arc<Broker> {
         self.broker.get().unwrap().upgrade().unwrap()
     }
+
+    /// Waits until `look` finds something in a group.
+    fn wait_for<T: Send + 'static>(
+        &self,
+        group: GroupId,
+        look: impl Fn(&Group) -> Option<T> + Send + 'static,
+    ) -> BoxFuture<T> {
+        let (state, mut applied) = (Arc::clone(&self.state), self.applied.subscribe());
+        Box::pin(async move {
+            loop {
+                let found = look(state.lock().groups.entry(group).or_default());
+                if let Some(found) = found {
+                    return found;
+                }
+                if applied.changed().await.is_err() {
+                    // The fake is gone, and its groups with it.
+                    std::future::pending::<()>().await;
+                }
+            }
+        })
+    }
+}
+
+impl Group {
+    /// Returns `None` while the stream has no message at that place.
+    fn page(&self, id: QueueId, start: StreamStart) -> Option<StreamBatches> {
+        let parts: Vec<_> = self.machine.read_stream(id, start).take(PAGE_BATCHES).collect();
+        let (offset, mut records, mut ends) = (parts.first()?.offset, Vec::new(), Vec::new());
+        for part in parts {
+            ends.push((part.offset + u64::from(part.slots.end - part.slots.start), part.time));
+            let blob = &self.blobs[&part.index];
+            records.extend(part.slots.map(|slot| blob.record(slot).unwrap()));
+        }
+        let last_batch = self.machine.stream_state(id)?.last_batch;
+        Some(StreamBatches { page: StreamPage { offset, records: records.into() }, ends: ends.into(), last_batch })
+    }
 }
 
 impl Groups for Fake {
@@ -444,6 +492,32 @@ impl Groups for Fake {
         let state = self.state.lock();
         let mut consumers = state.groups.get(&group)?.machine.consumers(queue);
         consumers.find(|consumer| consumer.active).map(|consumer| consumer.key)
+    }
+
+    fn read_stream(&self, group: GroupId, id: QueueId, start: StreamStart) -> BoxFuture<StreamPage> {
+        self.wait_for(group, move |group| Some(group.page(id, start)?.page))
+    }
+
+    fn read_stream_batches(&self, group: GroupId, id: QueueId, start: StreamStart) -> BoxFuture<StreamBatches> {
+        self.wait_for(group, move |group| group.page(id, start))
+    }
+
+    fn ask_stream(&self, group: GroupId, id: QueueId, question: StreamQuestion) -> BoxFuture<StreamFacts> {
+        self.wait_for(group, move |group| {
+            let facts = group.machine.stream_facts(id, &question);
+            let is_known = matches!(&question, StreamQuestion::Group(_, seen) if *seen == facts.members);
+            (!is_known).then_some(facts)
+        })
+    }
+
+    fn query_stream(&self, group: GroupId, id: QueueId, query: Query) -> BoxFuture<stream::Answer> {
+        self.wait_for(group, move |group| {
+            Some(group.machine.query_stream(id, &query)).filter(|answer| !query.is_known(answer))
+        })
+    }
+
+    fn local_stream_state(&self, group: GroupId, id: QueueId) -> Option<StreamState> {
+        self.state.lock().groups.get(&group)?.machine.stream_state(id)
     }
 
     fn pace(&self, group: GroupId, consumer: ConsumerKey, queue: QueueId, pace: Pace) {
@@ -497,6 +571,10 @@ impl Metadata for Fake {
     }
 
     fn without_look_around(&self) -> Option<String> {
+        self.state.lock().old_member.clone()
+    }
+
+    fn without_stream_format(&self) -> Option<String> {
         self.state.lock().old_member.clone()
     }
 

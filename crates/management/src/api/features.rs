@@ -45,7 +45,7 @@ pub(super) fn routes() -> Routes {
         .at("/feature-flags")
         .get(Monitoring, "Lists the feature flags and their states", flags)
         .at("/feature-flags/{name}/enable")
-        .put(Administrator, "Returns 204 if a flag is enabled, which happens once all nodes support it", enable)
+        .put(Administrator, "Enables a flag that all nodes support; most are enabled automatically then", enable)
         .at("/deprecated-features")
         .get(Monitoring, "Lists features that RabbitMQ has deprecated; Quorate permits them", deprecated)
         .at("/deprecated-features/used")
@@ -55,7 +55,7 @@ pub(super) fn routes() -> Routes {
 async fn flags(State(app): State<App>, query: ListQuery) -> Outcome {
     let always = ALWAYS.iter().map(|(name, what)| flag(name, what, true, "RabbitMQ"));
     let own = app.broker.features().into_iter();
-    let own = own.map(|one| flag(one.name, one.description, one.awaits.is_none(), "Quorate"));
+    let own = own.map(|one| flag(one.name, one.description, one.is_enabled, "Quorate"));
     query.answer_whole(always.chain(own).collect())
 }
 
@@ -63,9 +63,13 @@ async fn enable(State(app): State<App>, Path(name): Path<String>) -> Outcome {
     if ALWAYS.iter().any(|(always, _)| *always == name) {
         return no_content();
     }
-    match app.broker.features().into_iter().find(|one| one.name == name) {
-        Some(one) => match one.awaits {
-            None => no_content(),
+    let feature = app.broker.features().into_iter().find(|one| one.name == name);
+    match feature {
+        Some(one) => match &one.awaits {
+            None => {
+                app.broker.enable_feature(&one).await?;
+                no_content()
+            }
             Some(old) => Err(Failure::bad_request(format!("{old} runs an older version: upgrade it first"))),
         },
         None => Err(Failure::bad_request("unsupported")),

@@ -381,10 +381,13 @@ async fn tools_learn_what_they_ask_first() {
     assert_eq!(used, json!([{"name": "transient_nonexcl_queues"}]));
     let (_, flags) = admin(&server, "GET /api/feature-flags", "").await;
     for flag in flags.as_array().unwrap() {
-        assert_eq!(flag["state"], "enabled", "{flag}");
+        // Only a node's own start switches the data format by itself.
+        assert_eq!(flag["state"] == "enabled", flag["name"] != "named_stream_state", "{flag}");
         let route = format!("PUT /api/feature-flags/{}/enable", flag["name"].as_str().unwrap());
         check(&server, &[(&route, "{}", 204)]).await;
     }
+    let (_, flags) = admin(&server, "GET /api/feature-flags", "").await;
+    assert!(flags.as_array().unwrap().iter().all(|flag| flag["state"] == "enabled"), "{flags}");
     check(
         &server,
         &[

@@ -3,7 +3,7 @@
 
 use metadata::Reply as MetadataReply;
 use queue::{Command, Reply};
-use replication::queue_config;
+use replication::create_command;
 use types::{GroupId, ShortStr};
 
 use super::{
@@ -85,15 +85,12 @@ impl Declaring {
         declaring: DeclaringQueue,
         place: Place,
     ) {
-        let config = {
+        let command = {
             let machine = cx.shared.client.services.metadata().read();
-            machine.queue_by_id(place.queue).map(|queue| queue_config(&machine, queue.id))
+            machine.queue_by_id(place.queue).map(|queue| create_command(&machine, queue.id))
         };
-        match config {
-            Some(config) => {
-                let command = Command::CreateQueue { queue: place.queue, config };
-                self.ask(cx, endpoint, caller, (place.group, command), Step::Create(declaring, place));
-            }
+        match command {
+            Some(command) => self.ask(cx, endpoint, caller, (place.group, command), Step::Create(declaring, place)),
             None => self.is_gone(cx, endpoint, caller, declaring, place),
         }
     }
