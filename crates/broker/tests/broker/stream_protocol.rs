@@ -7,6 +7,7 @@ mod bad_frames;
 mod groups;
 mod handshake;
 mod listing;
+mod lost_answers;
 mod offsets;
 mod publish;
 mod released;
