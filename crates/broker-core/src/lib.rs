@@ -42,6 +42,7 @@ mod security;
 mod services;
 mod session;
 pub mod statistics;
+pub mod stream_admin;
 mod stream_error;
 pub mod streams;
 mod time_slice;

@@ -41,6 +41,7 @@ mod rights;
 mod scaling;
 mod secrets;
 mod settle;
+mod stream_protocol;
 mod topics;
 mod transactions;
 mod turns;

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 38] = [
+const LAYERS: [(&str, u8); 39] = [
     ("types", 0),
     ("patterns", 0),
     ("page", 0),
@@ -39,6 +39,7 @@ const LAYERS: [(&str, u8); 38] = [
     ("broker", 8),
     ("quorate", 9),
     ("test-support", DEVELOPMENT),
+    ("test-streams", DEVELOPMENT),
     ("xtask", DEVELOPMENT),
     ("chart", DEVELOPMENT + 1),
     ("conformance", DEVELOPMENT + 1),

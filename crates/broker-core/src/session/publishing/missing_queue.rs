@@ -13,8 +13,8 @@
 
 use message::Stored;
 use metadata::Machine;
-use queue::{Command, Reply, SlotRange};
-use replication::{Answer, queue_config};
+use queue::{Reply, SlotRange};
+use replication::{Answer, create_command};
 use types::{GroupId, MessageRecord, QueueId};
 
 use super::{
@@ -105,7 +105,7 @@ impl Publishing {
         }
         let listed = missing.chunk.only_queue().and_then(|queue| {
             let machine = cx.shared.client.services.metadata().read();
-            machine.queue_by_id(queue).map(|_| Command::CreateQueue { queue, config: queue_config(&machine, queue) })
+            machine.queue_by_id(queue).map(|_| create_command(&machine, queue))
         });
         let Some(create) = listed else { return self.conclude(cx, endpoint, missing, Found::Ended) };
         // It is on its way into its group, or out of metadata. Its group knows: what has ended is not made again.
