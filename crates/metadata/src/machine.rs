@@ -8,8 +8,8 @@ use std::{
 use types::{FieldTable, GroupId, QueueId, ShortStr, Timestamp};
 
 use crate::{
-    AppliedPolicies, Cluster, Command, ConnectionId, Event, Exchange, Home, Permissions, Queue, Refusal, Reply,
-    TopicPermissions, User, Vhost, Zones,
+    AppliedPolicies, Cluster, Command, ConnectionId, DeclareQueue, Event, Exchange, Home, Permissions, Queue, Refusal,
+    Reply, TopicPermissions, User, Vhost, Zones,
     binding::{BindingKey, ReverseKey},
     commands,
     policy::Policies,
@@ -176,11 +176,11 @@ impl Machine {
     ///
     /// Only declares, binds, unbinds and policies are looked at; `None` means that the command can be proposed. Call
     /// this before a policy is proposed: [`Machine::apply`] does not check whether the policy's pattern is a regular
-    /// expression. A stream is judged as if the cluster took streams, since its first one makes it do so.
+    /// expression.
     pub fn refusal_now(&self, command: &Command) -> Option<Refusal> {
         match command {
             Command::DeclareExchange(c) => commands::declare_exchange::check(self, c).err(),
-            Command::DeclareQueue(c) => commands::declare_queue::check(self, c, true).err(),
+            Command::DeclareQueue(c) => commands::declare_queue::check(self, c, self.takes_streams()).err(),
             Command::Bind(c) => commands::bind::check(self, c).err(),
             Command::Unbind(c) => commands::unbind::check(self, c).err(),
             Command::PutPolicy(c) => commands::put_policy::check(self, c).err(),
@@ -208,6 +208,12 @@ impl Machine {
             | Command::DeleteGlobalParameter { .. }
             | Command::Cluster(_) => None,
         }
+    }
+
+    /// Returns the refusal that a declaration would get in a cluster that takes streams. A proposer asks this, since
+    /// the cluster adopts the format of streams before its first stream is declared.
+    pub fn refusal_with_streams(&self, command: &DeclareQueue) -> Option<Refusal> {
+        commands::declare_queue::check(self, command, true).err()
     }
 }
 

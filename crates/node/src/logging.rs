@@ -31,7 +31,7 @@ const LEVELS: [(&str, &str); 8] = [
     ("none", "off"),
 ];
 /// What logs: our parts, and the libraries that may have something to say.
-const TARGETS: [&str; 43] = [
+const TARGETS: [&str; 44] = [
     "amqp_codec",
     "amqp_connection",
     "amqp_server",
@@ -68,6 +68,7 @@ const TARGETS: [&str; 43] = [
     "stream",
     "stream_codec",
     "telemetry",
+    "test_streams",
     "test_support",
     "tls",
     "tokio",

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use replication::fuzzing;
-use types::{Blob, MessageRecord};
+use types::{Blob, MessageRecord, RecordMeta};
 
 use crate::{input::Input, memory};
 
@@ -46,10 +46,25 @@ fn blob(input: Input<'_>) {
         let record = blob.record(slot).expect("there is such a slot");
         assert_eq!(twice.record(blob.slot_count() + slot).as_ref(), Ok(&record));
         MessageRecord::is_dead_letter(&record);
-        if let Ok(message) = MessageRecord::decode(record.clone()) {
+        if let Ok((message, meta)) = MessageRecord::decode_with_meta(record.clone()) {
+            assert_eq!(MessageRecord::decode(record.clone()).as_ref(), Ok(&message));
+            assert_eq!(MessageRecord::format_of(&record), Ok(meta.format));
+            let names = 2 + message.exchange.len() + message.routing_key.len();
             let rest = message.properties.len() + message.body.len();
-            assert_eq!(message.exchange.len() + message.routing_key.len() + rest + 6, record.len());
+            assert_eq!(names + meta_len(&record[names..], &meta) + rest, record.len());
         }
     }
     blob.record(blob.slot_count()).expect_err("there are no more");
+}
+
+/// Returns how many bytes lie between a record's names and its properties. `rest` starts behind the names.
+fn meta_len(rest: &[u8], meta: &RecordMeta<Bytes>) -> usize {
+    let (has_stamp, has_format) = (rest[3] & 0x40 != 0, rest[3] & 0x20 != 0);
+    let stamp_at = 4 + usize::from(has_format) + meta.filter.as_ref().map_or(0, |filter| 2 + filter.len());
+    let stamp_head = match has_stamp.then(|| rest[stamp_at]) {
+        None => 0,
+        Some(u8::MAX) => 3,
+        Some(_) => 1,
+    };
+    stamp_at + stamp_head + meta.stamp.len()
 }

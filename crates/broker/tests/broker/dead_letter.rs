@@ -249,7 +249,7 @@ async fn at_least_once_tries_again_when_the_only_target_was_just_deleted() {
 }
 
 /// Declares a durable queue with arguments.
-async fn declare_with(client: &mut Client, name: &str, arguments: Vec<(&str, FieldValue)>) {
+pub(crate) async fn declare_with(client: &mut Client, name: &str, arguments: Vec<(&str, FieldValue)>) {
     let arguments = FieldTable(arguments.into_iter().map(|(name, value)| (short(name), value)).collect());
     client.send(1, queue_methods::Declare { queue: short(name), durable: true, arguments, ..Default::default() });
     client.expect::<queue_methods::DeclareOk>().await;

@@ -12,11 +12,11 @@ use bytes::Bytes;
 use message::{BasicProperties, Format, Layout, View};
 use queue::DeathReason;
 use routing::Properties;
-use types::{FieldTable, FieldValue, MessageRecord, SeqRange, ShortStr};
+use types::{FieldTable, FieldValue, MessageRecord, QueueId, SeqRange, ShortStr};
 
 use crate::{
     client::{Client, short},
-    dead_letter::{declare, died, tell},
+    dead_letter::{declare_with, died, tell},
     fake::Fake,
 };
 
@@ -149,10 +149,17 @@ fn view(message: &MessageRecord) -> View<'_> {
     View::new(Format::Amqp10, &message.properties, std::slice::from_ref(&message.body))
 }
 
+async fn declare(broker: &Broker, name: &str, arguments: &[(&str, &'static str)]) -> QueueId {
+    let arguments = arguments.iter().map(|(name, value)| (*name, FieldValue::LongStr((*value).into()))).collect();
+    declare_with(&mut Client::connect(broker).await, name, arguments).await;
+    broker.read_metadata().queue_for(&short("/"), &short(name), Default::default()).unwrap().id
+}
+
 #[tokio::test]
 async fn a_message_is_routed_by_its_annotations_and_only_converted_for_another_protocol() {
-    let (fake, broker) = Fake::start();
-    let [_, copy] = ["q", "copy"].map(|name| declare(&fake, name, &[]));
+    let (_fake, broker) = Fake::start();
+    declare(&broker, "q", &[]).await;
+    let copy = declare(&broker, "copy", &[]).await;
     let mut client = Amqp10Client::connect(&broker).await;
     assert_eq!(client.publish("q", HEAD, BARE).await, Outcome::Done);
     let message = client.message_of(subscribe("q", FieldTable::default())).await;
@@ -167,8 +174,8 @@ async fn a_message_is_routed_by_its_annotations_and_only_converted_for_another_p
 
 #[tokio::test]
 async fn a_message_of_amqp_091_is_converted_when_it_is_fetched_or_delivered_with_its_sender() {
-    let (fake, broker) = Fake::start();
-    declare(&fake, "q", &[]);
+    let (_fake, broker) = Fake::start();
+    declare(&broker, "q", &[]).await;
     let mut other = Client::connect(&broker).await;
     let forged = FieldTable(vec![(short("x-sender"), FieldValue::LongStr("admin".into()))]);
     let properties = BasicProperties { headers: Some(forged), ..BasicProperties::default() };
@@ -188,8 +195,9 @@ async fn a_message_of_amqp_091_is_converted_when_it_is_fetched_or_delivered_with
 
 #[tokio::test]
 async fn a_moved_message_keeps_its_bytes() {
-    let (fake, broker) = Fake::start();
-    let [from, to] = ["from", "to"].map(|name| declare(&fake, name, &[]));
+    let (_fake, broker) = Fake::start();
+    let from = declare(&broker, "from", &[]).await;
+    let to = declare(&broker, "to", &[]).await;
     let mut client = Amqp10Client::connect(&broker).await;
     assert_eq!(client.publish("from", HEAD, BARE).await, Outcome::Done);
     assert_eq!(broker.move_messages(from, to, None).await.unwrap().messages, 1);
@@ -200,8 +208,8 @@ async fn a_moved_message_keeps_its_bytes() {
 #[tokio::test]
 async fn a_dead_letter_keeps_its_bare_message() {
     let (fake, broker) = Fake::start();
-    declare(&fake, "dead", &[]);
-    let source = declare(&fake, "q", &[("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "dead")]);
+    declare(&broker, "dead", &[]).await;
+    let source = declare(&broker, "q", &[("x-dead-letter-exchange", ""), ("x-dead-letter-routing-key", "dead")]).await;
     let mut client = Amqp10Client::connect(&broker).await;
     assert_eq!(client.publish("q", HEAD, BARE).await, Outcome::Done);
     let record = fake.log().into_iter().find_map(|chunk| chunk.blob.record(0).ok()).unwrap();
@@ -213,8 +221,8 @@ async fn a_dead_letter_keeps_its_bare_message() {
 
 #[tokio::test]
 async fn the_user_id_of_another_is_refused() {
-    let (fake, broker) = Fake::start();
-    declare(&fake, "q", &[]);
+    let (_fake, broker) = Fake::start();
+    declare(&broker, "q", &[]).await;
     let mut client = Amqp10Client::connect(&broker).await;
     let outcome = client.publish("q", b"", b"\0\x53\x73\xc0\x07\x02\x40\xa0\x03ann\0\x53\x75\xa0\x02hi").await;
     assert!(matches!(&outcome, Outcome::Failed(text) if text.contains("'ann'")), "{outcome:?}");

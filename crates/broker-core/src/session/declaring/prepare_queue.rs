@@ -72,14 +72,13 @@ fn look_up(cx: &Context<'_, impl Protocol>, command: &mut DeclareQueue) -> Resul
     let machine = cx.shared.client.services.metadata().read();
     // Without shards yet, the local group stands: the metadata machine decides whether that can be.
     place_queue(groups, &machine, command);
-    let proposed = metadata::Command::DeclareQueue(command.clone());
-    match machine.refusal_now(&proposed) {
+    match machine.refusal_with_streams(command) {
         // A node that is cut off may not know yet that what differs is gone: a majority decides.
         Some(Refusal::Inequivalent(_)) => return Ok(There::Differs),
         Some(refusal) => return Err(Failure::from_metadata(&refusal)),
         None => {}
     }
-    Ok(match machine.answer_if_unchanged(&proposed) {
+    Ok(match machine.answer_if_unchanged(&metadata::Command::DeclareQueue(command.clone())) {
         Some(MetadataReply::Queue { queue, group, .. }) => There::Same(Place { queue, group }),
         _ => There::Nothing,
     })
