@@ -9,7 +9,7 @@ mod streams;
 
 use std::{sync::Arc, time::Duration};
 
-use broker::Broker;
+use broker_core::Broker;
 use rand::{SeedableRng, rngs::SmallRng};
 use replication::Metadata;
 

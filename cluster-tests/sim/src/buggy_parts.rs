@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
-use broker::Broker;
+use broker_core::Broker;
 use bytes::Bytes;
 use queue::{Command, Reply};
 use replication::{

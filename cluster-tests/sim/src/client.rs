@@ -14,8 +14,9 @@ use amqp_codec::{
     methods::{Method, basic, channel, confirm, connection, queue, tx},
 };
 use amqp_connection::Connection;
-use broker::{Broker, ConnectionHandler};
+use broker_core::Broker;
 use bytes::{Bytes, BytesMut};
+use protocol_amqp091::ConnectionHandler;
 use tokio::time::Instant;
 use types::{FieldTable, FieldValue, ShortStr, Timestamp};
 

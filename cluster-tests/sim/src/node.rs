@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use broker::Broker;
+use broker_core::Broker;
 use metadata::{Bootstrap, Command, HashAlgorithm, PasswordHash, VhostDefaults};
 use replication::{
     Checkpoints, Clock, Config, Counts, Environment, Founder, Groups, Joined, Metadata, MetadataObserver, OwnState,
@@ -85,7 +85,7 @@ async fn start(
     let store: Arc<dyn LogStore> = buggy_parts::store(world.bug, &disk.store);
     let listen = SocketAddr::from(([0, 0, 0, 0], PORT));
     let joined = Joined::join(config(world, plan, disk, at), listen, store, shutdown.clone()).await?;
-    let settings = broker::Config::new(joined.identity().node, joined.boot(), joined.first_session_serial());
+    let settings = broker_core::Config::new(joined.identity().node, joined.boot(), joined.first_session_serial());
     let broker = Broker::new(settings);
     let sessions: Arc<dyn Sessions> = buggy_parts::sessions(world.bug, &broker);
     let observer: Arc<dyn MetadataObserver> = broker.clone();

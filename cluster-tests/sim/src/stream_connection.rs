@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use broker::{Broker, ProtocolConnection};
+use broker_core::{Broker, ProtocolConnection};
 use bytes::{Bytes, BytesMut};
 use stream_codec::Advertised;
 use test_streams::{Error, Frame, Request, Transport};

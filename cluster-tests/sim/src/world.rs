@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use broker::Broker;
+use broker_core::Broker;
 use parking_lot::Mutex;
 use replication::{Metadata as _, Replication};
 use types::NodeId;

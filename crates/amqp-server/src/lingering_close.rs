@@ -13,7 +13,7 @@ use tokio::{io::Interest, net::TcpStream, task::yield_now};
 /// How much is read at a time. It is read to the thread's stack, so that a connection that ends holds no buffer. Unit:
 /// bytes.
 const SCRAP_BYTES: usize = 16 * 1024;
-/// How many reads are made before other tasks have a turn.
+/// How many reads are made before the task yields.
 const READS_MAX: usize = 16;
 
 /// Whether the client has sent more.
@@ -27,15 +27,15 @@ enum Rest {
     End,
 }
 
-/// Closes the sending side of the socket, and the whole socket when the client has closed its side or `patience` is
+/// Closes the sending side of the socket, and the whole socket when the client has closed its side or `limit` is
 /// over. A node that stops does not wait.
-pub(crate) async fn close(stream: TcpStream, patience: Duration, shutdown: &Shutdown) {
+pub(crate) async fn close(stream: TcpStream, limit: Duration, shutdown: &Shutdown) {
     if SockRef::from(&stream).shutdown(net::Shutdown::Write).is_err() {
         return;
     }
     tokio::select! {
         () = ignore(&stream) => {}
-        () = tokio::time::sleep(patience) => {}
+        () = tokio::time::sleep(limit) => {}
         () = shutdown.triggered() => {
             drop_unread(&stream);
         }
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_client_that_does_not_close_is_left_when_patience_ends() {
+    async fn a_client_that_does_not_close_is_left_after_the_timeout() {
         let (mut client, server) = connected().await;
         timeout(LONG, close(server, Duration::from_millis(1), &Shutdown::new())).await.unwrap();
         assert_eq!(client.read(&mut [0]).await.unwrap(), 0);

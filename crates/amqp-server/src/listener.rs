@@ -186,11 +186,11 @@ async fn client_behind(
     if !config.is_proxy(peer.ip()) {
         return Some(peer);
     }
-    let patience = Duration::from_millis(config.connection.handshake_timeout_ms);
+    let limit = Duration::from_millis(config.connection.handshake_timeout_ms);
     let header = tokio::select! {
         () = shutdown.triggered() => return None,
         // Cancel safety: the connection is dropped when the other branch is taken.
-        header = proxy::read_header(stream, patience) => header,
+        header = proxy::read_header(stream, limit) => header,
     };
     match header {
         Ok(client) => Some(client.unwrap_or(peer)),

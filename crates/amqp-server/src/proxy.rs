@@ -34,9 +34,9 @@ pub(crate) enum ProxyError {
 
 /// Reads the header at the front of a stream and returns the client's address. `None` means that the header names no
 /// client: the proxy connects for itself (as a health check), or does not know the address.
-pub(crate) async fn read_header(stream: &mut TcpStream, patience: Duration) -> Result<Option<SocketAddr>, ProxyError> {
+pub(crate) async fn read_header(stream: &mut TcpStream, limit: Duration) -> Result<Option<SocketAddr>, ProxyError> {
     // Cancel safety: a header in part is lost with the connection, which is closed then.
-    timeout(patience, read(stream)).await.map_err(|_| ProxyError::TimedOut)?
+    timeout(limit, read(stream)).await.map_err(|_| ProxyError::TimedOut)?
 }
 
 async fn read(stream: &mut TcpStream) -> Result<Option<SocketAddr>, ProxyError> {

@@ -136,7 +136,7 @@ impl Broker {
                 }
                 Event::VhostDeleted { vhost } => self.services.senders().forget_policies(vhost),
                 Event::GlobalParameterChanged { name } if name.as_bytes() == senders::DOUBTS => {
-                    self.services.follow_doubts(machine);
+                    self.services.follow_suspects(machine);
                 }
                 Event::GlobalParameterChanged { .. } => self.services.senders().follow_keys(machine),
                 _ => {}

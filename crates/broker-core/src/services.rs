@@ -60,8 +60,8 @@ pub(crate) struct Services {
     config: Config,
     security: Security,
     senders: Arc<Senders>,
-    /// Doubts about logins that the other nodes are still to hear of; `None`: no task tells them.
-    untold_doubts: Mutex<Option<identity::Doubts>>,
+    /// Suspect logins that the other nodes are still to hear of; `None`: no task announces them.
+    unannounced_suspects: Mutex<Option<identity::SuspectLogins>>,
     registry: Arc<Registry>,
     tables: Arc<Tables>,
     access: AccessTable,
@@ -93,7 +93,7 @@ impl Services {
             config,
             senders: Arc::new(Senders::new(security.records_senders)),
             security,
-            untold_doubts: Mutex::default(),
+            unannounced_suspects: Mutex::default(),
             registry,
             tables: Arc::default(),
             access: AccessTable::default(),

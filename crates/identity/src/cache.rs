@@ -28,7 +28,7 @@ const UNDER_WAY_MAX: usize = 2048;
 /// The time for which a refusal counts, and after which a back end that has failed is asked the same again.
 const RETRY: Duration = Duration::from_secs(2);
 /// The longest wait of somebody for whom there is an earlier yes.
-const PATIENCE: Duration = Duration::from_secs(1);
+const CACHED_LOGIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 type Outcome<V> = Option<Result<V, Error>>;
 
@@ -118,7 +118,7 @@ impl<V: Clone + Send + Sync + 'static> Cache<V> {
             (true, _) => Duration::ZERO,
             // A back end that is slow to store a change is likely to be slow to answer, too.
             (false, true) => self.times.timeout,
-            (false, false) => PATIENCE,
+            (false, false) => CACHED_LOGIN_TIMEOUT,
         };
         match timeout(patience, &mut answer).await {
             Ok(Err(failed @ Error::Unavailable(_))) => self.earlier(key).ok_or(failed),

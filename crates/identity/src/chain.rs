@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use types::ShortStr;
 
 use crate::{
-    Doubts, Identity, Login,
+    Identity, Login, SuspectLogins,
     cache::Cache,
     client::Client,
     http::Http,
@@ -130,7 +130,7 @@ impl Chain {
     }
 
     /// Has Keystone asked again about these logins, now.
-    pub fn doubt(&self, doubts: &Doubts) {
+    pub fn doubt(&self, doubts: &SuspectLogins) {
         for backend in self.backends.iter().filter(|backend| backend.verifier.authority() == Authority::Keystone) {
             let doubts = doubts.clone();
             backend.logins.forget(move |identity| doubts.concern(&identity.depends_on));

@@ -24,7 +24,9 @@ mod token;
 mod values;
 
 pub use chain::Chain;
-pub use keystone::notifications::Doubts;
+pub use keystone::notifications::SuspectLogins;
+#[doc(no_inline)]
+pub use keystone::notifications::SuspectLogins as Doubts;
 pub use login::{Change, Identity, Login};
 pub use rights::Question;
 

@@ -12,7 +12,7 @@ pub(crate) mod question;
 pub(crate) mod share;
 mod stream;
 
-use broker::{
+use broker_core::{
     Secured,
     listing::{Channel, Connection, Consumer},
 };
@@ -109,7 +109,7 @@ fn details(one: &Connection) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use broker::ClientCertificate;
+    use broker_core::ClientCertificate;
 
     use super::*;
 

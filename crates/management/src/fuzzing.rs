@@ -4,7 +4,7 @@
 mod ports;
 
 use auth::{Algorithm, Credentials};
-use broker::passwords;
+use broker_core::passwords;
 use metadata::{Command, ConnectionId, DeclareQueue, Home, Machine, PutUser};
 use serde_json::Value;
 use types::{GroupId, NodeId};

@@ -43,14 +43,14 @@ pub use api::certificates::SecureListener;
 pub use api::stored::StoredQuestion;
 pub use clients::{
     clients,
-    question::{ClientsAnswer, ClientsQuestion, Wanted},
+    question::{ClientSelection, ClientsAnswer, ClientsQuestion},
 };
 pub use definitions::{
     HASH as DEFINITIONS_HASH,
     file::{Definitions, DefinitionsError, DefinitionsFile},
     read_definitions,
     run::{ImportError, Imported, Refused, check as check_definitions, import, import_items},
-    turn::Turn,
+    turn::ImportProgress,
 };
 pub use metrics_exporter_prometheus::PrometheusHandle;
 pub use node::{Node, Process};
@@ -65,6 +65,11 @@ pub use view::{
     LocalProcess, LocalReplicas, LoginsOf, LostMajorityView, NodeAccess, NodeView, OrderError, Peers, ProcessView,
     ProductView, QueueView, ReplicaView, StatisticsQuestion, Topology, View,
 };
+
+/// The earlier name of [`ClientSelection`].
+pub type Wanted = ClientSelection;
+/// The earlier name of [`ImportProgress`].
+pub type Turn = ImportProgress;
 
 /// Returns all routes that a node serves over HTTP once it is up, in the order of the reference.
 pub fn routes() -> Vec<Route> {

@@ -70,7 +70,7 @@ impl Listener for BoundedListener {
         if let Err(error) = stream.set_nodelay(true) {
             debug!(%peer, %error, "cannot set TCP_NODELAY on an http connection");
         }
-        let lasts = Arc::new(Lasts { since: Instant::now(), until_ms: AtomicU64::new(0) });
+        let lasts = Arc::new(Lifetime { since: Instant::now(), until_ms: AtomicU64::new(0) });
         lasts.allow(self.time_max);
         let stream = match &self.identity {
             Some(identity) => Lazy::handshake(stream, identity.server(), peer),
@@ -99,19 +99,19 @@ pub(crate) struct BoundedStream {
 pub(crate) struct Peer {
     /// The client's address.
     pub(crate) address: SocketAddr,
-    lasts: Arc<Lasts>,
+    lasts: Arc<Lifetime>,
     permits: Arc<Semaphore>,
     reserved: usize,
 }
 
 /// How long a connection may last.
 #[derive(Debug)]
-struct Lasts {
+struct Lifetime {
     since: Instant,
     until_ms: AtomicU64,
 }
 
-impl Lasts {
+impl Lifetime {
     /// Lets the connection last for so long from now.
     fn allow(&self, time: Duration) {
         let until = (self.since.elapsed() + time).as_millis();
@@ -127,7 +127,7 @@ impl Peer {
     /// Returns a client at that address that has no connection.
     #[cfg(any(test, feature = "fuzzing"))]
     pub(crate) fn detached(address: SocketAddr) -> Self {
-        let lasts = Arc::new(Lasts { since: Instant::now(), until_ms: AtomicU64::new(0) });
+        let lasts = Arc::new(Lifetime { since: Instant::now(), until_ms: AtomicU64::new(0) });
         Peer { address, lasts, permits: Arc::new(Semaphore::new(1)), reserved: 0 }
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use broker::{Broker, LoginCounts, LoginProtocol};
+use broker_core::{Broker, LoginCounts, LoginProtocol};
 use serde_json::{Value, json};
 
 use crate::LoginsOf;

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use broker::Broker;
+use broker_core::Broker;
 use types::{QueueId, ShortStr};
 
 /// Longest expression in a path or in the query of a scrape. Unit: bytes.

@@ -5,7 +5,7 @@ pub(crate) mod clients;
 
 use std::{sync::Arc, time::Duration};
 
-use broker::Broker;
+use broker_core::Broker;
 use bytes::Bytes;
 use replication::{AskError, BoxFuture, PeerAnswer, PeerAsk, Replication};
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ use crate::{
         add_tls,
         share::{self, Host},
     },
-    definitions::turn::{Stage, Turn},
+    definitions::turn::{ImportProgress, Stage},
     logins,
 };
 
@@ -58,7 +58,7 @@ pub struct Answers {
     /// The broker of this node.
     pub broker: Arc<Broker>,
     /// Where this node is with its definitions.
-    pub turn: Arc<Turn>,
+    pub turn: Arc<ImportProgress>,
 }
 
 /// Answers the questions of other nodes for this one, those for its statistics included.

@@ -3,7 +3,7 @@
 use std::{convert::Infallible, future::IntoFuture, io, pin::Pin, sync::Arc, time::Duration};
 
 use axum::Router;
-use broker::Broker;
+use broker_core::Broker;
 use metrics_exporter_prometheus::PrometheusHandle;
 use telemetry::task::TaskKind;
 use tls::Identity;

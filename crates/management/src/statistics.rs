@@ -21,7 +21,7 @@ use std::{
     sync::Arc,
 };
 
-use broker::Fullness;
+use broker_core::Fullness;
 use parking_lot::{Mutex, RwLock};
 use serde_json::{Map, Value, json};
 use types::{GroupId, QueueId};

@@ -29,7 +29,7 @@ mod streams;
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
-use broker::Broker;
+use broker_core::Broker;
 use management::{
     AlarmView, BoxFuture, ClientsAnswer, ClientsOf, ClientsQuestion, ClusterOrder, ClusterView, CriticalGroup,
     GroupView, LostMajorityView, NodeView, OrderError, ProcessView, ProductView, QueueView, ReplicaView,
@@ -191,7 +191,7 @@ struct Server {
 
 /// Not attached to anything: who is not authenticated never gets there.
 fn broker() -> Arc<Broker> {
-    Broker::new(broker::Config::new(NodeId(1), 1, 1))
+    Broker::new(broker_core::Config::new(NodeId(1), 1, 1))
 }
 
 async fn start(reasons: &[&str]) -> Server {

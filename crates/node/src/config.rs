@@ -27,7 +27,7 @@ use std::{
 use amqp_server::IpNet;
 use anyhow::{Context, bail};
 use auth::{Algorithm, Mechanism};
-use broker::VhostTemplates;
+use broker_core::VhostTemplates;
 use management::DefinitionsFile;
 use metadata::QueueType;
 use replication::{Amount, ResourceLimits};

@@ -14,7 +14,7 @@ const METRICS: &[Metric] =
 
 /// The crates' tables under their headings, in the order of the reference.
 pub(crate) const TABLES: [(&str, &[Metric]); 10] = [
-    ("Messages and clients", broker::metrics::METRICS),
+    ("Messages and clients", broker_core::metrics::METRICS),
     ("Sockets of clients", amqp_server::metrics::METRICS),
     ("Errors of stream clients", protocol_stream::metrics::METRICS),
     ("Replication", replication::metrics::METRICS),

@@ -21,7 +21,7 @@ use storage::damage;
 use tokio::net::TcpSocket;
 
 /// How long to wait: longer than the system needs to clear a process away, and than one needs that stops in good order.
-const PATIENCE: Duration = Duration::from_secs(20);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often to look.
 const ROUND: Duration = Duration::from_millis(100);
 
@@ -72,7 +72,7 @@ impl Display for Held {
 /// # Errors
 /// When another process still has one of them after twenty seconds.
 pub(crate) fn wait(held: &[Held], tell: impl FnOnce(String)) -> anyhow::Result<()> {
-    wait_for(held, PATIENCE, tell)
+    wait_for(held, EXIT_TIMEOUT, tell)
 }
 
 fn wait_for(held: &[Held], patience: Duration, tell: impl FnOnce(String)) -> anyhow::Result<()> {

@@ -20,7 +20,7 @@ use crate::{
 /// The setting that names the address.
 const SETTING: &str = "listen.prometheus";
 /// How long to wait for a process that ends, and still has the address.
-const PATIENCE: Duration = Duration::from_secs(30);
+const BIND_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often to look.
 const ROUND: Duration = Duration::from_secs(1);
 
@@ -48,7 +48,7 @@ pub(crate) fn serve(server: &Server, config: &Config, root: &Shutdown) -> Vec<So
 /// Waits until the address is free. `None` when it does not get free, or cannot be listened on for another reason.
 async fn wait(setting: &str, mut error: anyhow::Error, root: &Shutdown) -> Option<Vec<TcpListener>> {
     let since = Instant::now();
-    while is_taken(&error) && since.elapsed() < PATIENCE {
+    while is_taken(&error) && since.elapsed() < BIND_TIMEOUT {
         tokio::select! {
             () = tokio::time::sleep(ROUND) => {}
             () = root.triggered() => return None,

@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use broker::Broker;
+use broker_core::Broker;
 use replication::{Metadata, Replication};
 use storage::RocksStore;
 use telemetry::{Shutdown, task::TaskKind};

@@ -11,8 +11,8 @@ use std::{
 
 use anyhow::Context;
 use auth::{LoopbackUsers, Mechanism};
-use broker::Broker;
-use management::{Answers, Definitions, Informed, Node, Process, ProductView, Server, Statistics, Turn};
+use broker_core::Broker;
+use management::{Answers, Definitions, ImportProgress, Informed, Node, Process, ProductView, Server, Statistics};
 use replication::{
     Checkpoints, Counts, Environment, Founder, Groups, Hints, Joined, Metadata, OwnState, PeerTls, Replication,
     Resources, StartError, Tcp, Timers,
@@ -67,7 +67,7 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
 async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCode> {
     let definitions = config.definitions.to_import().map(Definitions::read).transpose()?;
     let security = config.security()?;
-    let turn = Arc::new(Turn::new(definitions.is_some()));
+    let turn = Arc::new(ImportProgress::new(definitions.is_some()));
     let root = Shutdown::new();
     let files = OpenFiles::claim(config.listen.connections_max);
     config.listen.connections_max = files.clients;
@@ -246,8 +246,8 @@ fn product(config: &Config) -> ProductView {
     ProductView { name, version, cluster: config.cluster.name.clone() }
 }
 
-fn broker_config(config: &Config, joined: &Joined) -> anyhow::Result<broker::Config> {
-    let mut settings = broker::Config::new(joined.identity().node, joined.boot(), joined.first_session_serial());
+fn broker_config(config: &Config, joined: &Joined) -> anyhow::Result<broker_core::Config> {
+    let mut settings = broker_core::Config::new(joined.identity().node, joined.boot(), joined.first_session_serial());
     let users = config.defaults.loopback_users.iter();
     settings.loopback_users = LoopbackUsers(users.map(|name| ShortStr::truncated(name)).collect());
     let anonymous = &config.auth.anonymous_user;

@@ -11,7 +11,7 @@ use std::{
 
 use amqp_server::SecureClients;
 use auth::Mechanism;
-use broker::Broker;
+use broker_core::Broker;
 use replication::Replication;
 use telemetry::{Shutdown, task::TaskKind};
 use tokio::net::TcpListener;

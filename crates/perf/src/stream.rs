@@ -21,7 +21,7 @@ use types::{FieldValue, ShortStr};
 use self::{
     connection::Connection,
     quota::Quota,
-    turns::{Tally, Turns},
+    turns::{Phases, Tally},
 };
 use crate::{
     args::{QueueType, URI_DEFAULT},
@@ -138,7 +138,7 @@ async fn read_all(args: &StreamArgs, name: &str, rate: Option<u32>) -> Result<se
         clients.push(connect(args, &args.uri.only(number), number).await?);
     }
     let (begin, cpu_before) = (Instant::now(), cpu::cpu_seconds_of(&args.broker_pids));
-    let turns = args.turns.filter(|_| rate != Some(0)).map(|s| Turns::from_now(Duration::from_secs(s.into())));
+    let turns = args.turns.filter(|_| rate != Some(0)).map(|s| Phases::from_now(Duration::from_secs(s.into())));
     let (mut readers, count) = (JoinSet::new(), args.messages.into());
     for client in clients {
         match client {

@@ -22,7 +22,7 @@ pub(crate) struct Headers(BTreeMap<Key, Entry>);
 
 /// What the arguments of a binding ask of a message's headers.
 #[derive(Clone, Debug)]
-pub(crate) struct Wanted {
+pub(crate) struct HeaderConditions {
     /// Whether all wanted headers must match; otherwise one is enough.
     pub(crate) all: bool,
     pub(crate) headers: Vec<(ShortStr, FieldValue)>,
@@ -39,7 +39,7 @@ struct Key {
 #[derive(Clone, Debug)]
 struct Entry {
     /// Follows from the arguments.
-    wanted: Wanted,
+    wanted: HeaderConditions,
     /// How often the binding was added.
     count: usize,
 }
@@ -50,7 +50,7 @@ impl Key {
     }
 }
 
-impl Wanted {
+impl HeaderConditions {
     pub(crate) fn of(arguments: &FieldTable) -> Self {
         let (all, with_x) = match arguments.get(MATCH).and_then(FieldValue::as_str) {
             Some("any") => (false, false),
@@ -59,13 +59,13 @@ impl Wanted {
             _ => (true, false),
         };
         let counts = |name: &ShortStr| name != MATCH && (with_x || !name.as_bytes().starts_with(b"x-"));
-        Wanted { all, headers: arguments.0.iter().filter(|(name, _)| counts(name)).cloned().collect() }
+        HeaderConditions { all, headers: arguments.0.iter().filter(|(name, _)| counts(name)).cloned().collect() }
     }
 }
 
 impl Headers {
     pub(crate) fn bind(&mut self, key: &ShortStr, arguments: &FieldTable, target: &Target) {
-        let new = || Entry { wanted: Wanted::of(arguments), count: 0 };
+        let new = || Entry { wanted: HeaderConditions::of(arguments), count: 0 };
         self.0.entry(Key::new(key, arguments, target)).or_insert_with(new).count += 1;
     }
 

@@ -30,7 +30,7 @@ use crate::{
     time_slice::TimeSlice,
 };
 
-/// So many letters of a queue are forwarded together even if the turn is over: each chunk costs an entry.
+/// So many letters of a queue are forwarded together even if the time slice is over: each chunk costs an entry.
 const LETTERS_MIN: usize = 8;
 
 /// The state of the task.
@@ -77,7 +77,7 @@ impl Worker {
         !self.waiting.is_empty() && self.pending.has_room(0)
     }
 
-    /// Routes and submits the letters that wait, until the turn is over or too much is in flight.
+    /// Routes and submits the letters that wait, until the time slice is over or too much is in flight.
     pub(crate) fn forward(&mut self, backend: &Backend, slice: &mut TimeSlice) {
         while !slice.is_over()
             && self.pending.has_room(0)
@@ -101,7 +101,7 @@ impl Worker {
         self.waiting.push(queue, Letters { left, paused: None });
     }
 
-    /// Forwards letters of one queue, until the turn is over, routing pauses or too much is in flight.
+    /// Forwards letters of one queue, until the time slice is over, routing pauses or too much is in flight.
     fn forward_of(&mut self, backend: &Backend, queue: QueueId, letters: &mut Letters, slice: &mut TimeSlice) {
         let (mut drafts, mut finished) = (Vec::<Draft>::new(), Vec::new());
         {

@@ -4,7 +4,7 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use auth::Credentials;
 use bytes::Bytes;
-use identity::{Doubts, Identity, Login};
+use identity::{Identity, Login, SuspectLogins};
 use metadata::{Command, Machine, PutGlobalParameter, senders::DOUBTS};
 use origin::Authority;
 use telemetry::TaskKind;
@@ -84,39 +84,41 @@ impl Services {
 
     /// Has all nodes check the logins again that a notification of Keystone may concern.
     pub(crate) fn notified(self: &Arc<Self>, body: &[Bytes]) {
-        let is_small = body.iter().map(Bytes::len).sum::<usize>() <= Doubts::BODY_BYTES_MAX;
-        let Some(doubts) = is_small.then(|| Doubts::of_notification(&body.concat())).flatten() else { return };
-        let mut untold = self.untold_doubts.lock();
-        if let Some(untold) = &mut *untold {
-            return untold.merge(doubts);
+        let is_small = body.iter().map(Bytes::len).sum::<usize>() <= SuspectLogins::BODY_BYTES_MAX;
+        let Some(suspects) = is_small.then(|| SuspectLogins::of_notification(&body.concat())).flatten() else { return };
+        let mut unannounced = self.unannounced_suspects.lock();
+        if let Some(unannounced) = &mut *unannounced {
+            return unannounced.merge(suspects);
         }
-        *untold = Some(doubts);
-        telemetry::spawn(TaskKind::Background, "doubts", Arc::clone(self).tell_doubts());
+        *unannounced = Some(suspects);
+        telemetry::spawn(TaskKind::Background, "suspect-logins", Arc::clone(self).announce_suspects());
     }
 
-    /// Acts on the doubts that a node has told of.
-    pub(crate) fn follow_doubts(&self, machine: &Machine) {
-        if let Some(Ok((_, doubts))) = machine.global_parameter(DOUBTS).map(serde_json::from_str::<(u64, Doubts)>) {
-            self.security().backends.doubt(&doubts);
+    /// Checks the logins again that a node has announced as suspect.
+    pub(crate) fn follow_suspects(&self, machine: &Machine) {
+        if let Some(Ok((_, suspects))) =
+            machine.global_parameter(DOUBTS).map(serde_json::from_str::<(u64, SuspectLogins)>)
+        {
+            self.security().backends.doubt(&suspects);
         }
     }
 
-    async fn tell_doubts(self: Arc<Self>) {
-        while let Some(doubts) = self.take_doubts() {
-            // With the number, the same doubts are a change the second time, too.
-            let value = serde_json::json!([rand::random::<u64>(), doubts]).to_string();
+    async fn announce_suspects(self: Arc<Self>) {
+        while let Some(suspects) = self.take_suspects() {
+            // With the number, the same suspects are a change the second time, too.
+            let value = serde_json::json!([rand::random::<u64>(), suspects]).to_string();
             let name = ShortStr::from_bytes(DOUBTS.into()).expect("the name is short");
             if self.metadata().propose(Command::PutGlobalParameter(PutGlobalParameter { name, value })).await.is_err() {
-                self.security().backends.doubt(&doubts);
+                self.security().backends.doubt(&suspects);
             }
             tokio::time::sleep(TELL_EACH).await;
         }
     }
 
-    fn take_doubts(&self) -> Option<Doubts> {
-        let mut untold = self.untold_doubts.lock();
-        untold.take_if(|doubts| *doubts == Doubts::default());
-        untold.as_mut().map(std::mem::take)
+    fn take_suspects(&self) -> Option<SuspectLogins> {
+        let mut unannounced = self.unannounced_suspects.lock();
+        unannounced.take_if(|suspects| *suspects == SuspectLogins::default());
+        unannounced.as_mut().map(std::mem::take)
     }
 }
 

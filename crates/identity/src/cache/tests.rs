@@ -58,7 +58,7 @@ async fn a_slow_answer_holds_up_nobody_who_is_known_and_does_not_undo_a_revocati
     advance(FRESH).await;
     let (answer, awaited) = mpsc::channel();
     let slow = cache.get(key, move || Ok(awaited.recv().unwrap()));
-    assert_eq!(tokio::join!(biased; slow, advance(2 * PATIENCE)).0, Ok(1));
+    assert_eq!(tokio::join!(biased; slow, advance(2 * CACHED_LOGIN_TIMEOUT)).0, Ok(1));
     cache.forget(|_| true);
     answer.send(2).unwrap();
     assert_eq!(cache.get(key, down).await, Ok(2));

@@ -11,12 +11,12 @@ const ID_BYTES_MAX: usize = 64;
 
 /// The logins that a change in Keystone may have ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Doubts {
+pub struct SuspectLogins {
     all: bool,
     ids: BTreeSet<String>,
 }
 
-impl Doubts {
+impl SuspectLogins {
     /// Largest notification that is worth reading. Keystone's have about 1 KiB. Unit: bytes.
     pub const BODY_BYTES_MAX: usize = 64 * 1024;
 
@@ -35,14 +35,14 @@ impl Doubts {
             _ => return None,
         };
         let id = message["payload"][field].as_str().filter(|id| id.len() <= ID_BYTES_MAX);
-        Some(Doubts { all: id.is_none(), ids: id.map(str::to_owned).into_iter().collect() })
+        Some(SuspectLogins { all: id.is_none(), ids: id.map(str::to_owned).into_iter().collect() })
     }
 
     /// Adds other doubts.
-    pub fn merge(&mut self, others: Doubts) {
+    pub fn merge(&mut self, others: SuspectLogins) {
         self.ids.extend(others.ids);
         if self.all || others.all || self.ids.len() > IDS_MAX {
-            *self = Doubts { all: true, ids: BTreeSet::new() };
+            *self = SuspectLogins { all: true, ids: BTreeSet::new() };
         }
     }
 
@@ -70,7 +70,7 @@ mod tests {
         ] {
             let bare = json!({"event_type": event, "payload": payload}).to_string();
             for body in [json!({"oslo.message": bare}).to_string(), bare] {
-                let doubts = Doubts::of_notification(body.as_bytes());
+                let doubts = SuspectLogins::of_notification(body.as_bytes());
                 assert_eq!(doubts.map(|doubts| ["a", "b"].map(|id| doubts.concern(&[id.into()]))), concerned, "{body}");
             }
         }

@@ -26,7 +26,7 @@ pub(crate) struct Json<T>(pub(crate) T);
 
 /// A truth value, or a text that says one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Truth(pub(crate) bool);
+pub(crate) struct LenientBool(pub(crate) bool);
 
 /// A whole number, or a text that says one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -136,12 +136,12 @@ fn object(bytes: &[u8]) -> Result<Value, String> {
     }
 }
 
-impl<'de> Deserialize<'de> for Truth {
+impl<'de> Deserialize<'de> for LenientBool {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         match Value::deserialize(deserializer)? {
-            Value::Bool(truth) => Ok(Truth(truth)),
-            Value::String(text) if text == "true" => Ok(Truth(true)),
-            Value::String(text) if text == "false" => Ok(Truth(false)),
+            Value::Bool(truth) => Ok(LenientBool(truth)),
+            Value::String(text) if text == "true" => Ok(LenientBool(true)),
+            Value::String(text) if text == "false" => Ok(LenientBool(false)),
             other => Err(D::Error::custom(format!("{other} is neither true nor false"))),
         }
     }
@@ -166,22 +166,25 @@ mod tests {
     use super::*;
 
     #[derive(Debug, Deserialize, PartialEq)]
-    struct Wanted {
+    struct Sample {
         name: String,
-        durable: Option<Truth>,
+        durable: Option<LenientBool>,
         priority: Option<Whole>,
     }
 
     #[test]
     fn truths_and_numbers_may_be_text() {
-        let wanted = |durable, priority| Wanted { name: "n".to_owned(), durable, priority };
+        let wanted = |durable, priority| Sample { name: "n".to_owned(), durable, priority };
         for (body, expected) in [
             (r#"{"name":"n"}"#, wanted(None, None)),
-            (r#"{"name":"n","durable":"true","priority":"7","more":1}"#, wanted(Some(Truth(true)), Some(Whole(7)))),
-            (r#"{"name":"n","durable":false,"priority":-7}"#, wanted(Some(Truth(false)), Some(Whole(-7)))),
+            (
+                r#"{"name":"n","durable":"true","priority":"7","more":1}"#,
+                wanted(Some(LenientBool(true)), Some(Whole(7))),
+            ),
+            (r#"{"name":"n","durable":false,"priority":-7}"#, wanted(Some(LenientBool(false)), Some(Whole(-7)))),
             (r#"{"name":"n","durable":null}"#, wanted(None, None)),
         ] {
-            assert_eq!(read::<Wanted>(body.as_bytes()), Ok(expected), "{body}");
+            assert_eq!(read::<Sample>(body.as_bytes()), Ok(expected), "{body}");
         }
     }
 
@@ -194,8 +197,8 @@ mod tests {
             ("[1]", "not_json"),
             (r#"{"name":"n","durable":"yes"}"#, r#""yes" is neither true nor false"#),
         ] {
-            assert_eq!(read::<Wanted>(body.as_bytes()), Err(why.to_owned()), "{body}");
+            assert_eq!(read::<Sample>(body.as_bytes()), Err(why.to_owned()), "{body}");
         }
-        assert!(read::<Wanted>(br#""{}""#).unwrap_err().contains("doubly-JSON-encoded"));
+        assert!(read::<Sample>(br#""{}""#).unwrap_err().contains("doubly-JSON-encoded"));
     }
 }

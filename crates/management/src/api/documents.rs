@@ -30,7 +30,7 @@ const PARTS_MAX: usize = 16;
 
 /// How an export is wanted.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Wanted {
+pub(crate) struct ExportOptions {
     /// The name under which a browser is to save it.
     download: Option<String>,
 }
@@ -54,14 +54,14 @@ pub(super) fn routes() -> Routes {
     all(routes, "/all-configuration").with_bodies_of(super::DEFINITIONS_BYTES_MAX)
 }
 
-pub(crate) async fn export_all(State(app): State<App>, Query(wanted): Query<Wanted>) -> Outcome {
+pub(crate) async fn export_all(State(app): State<App>, Query(wanted): Query<ExportOptions>) -> Outcome {
     as_file(export(&app, None), &wanted)
 }
 
 pub(crate) async fn export_vhost(
     State(app): State<App>,
     Path(vhost): Path<String>,
-    Query(wanted): Query<Wanted>,
+    Query(wanted): Query<ExportOptions>,
 ) -> Outcome {
     if app.broker.read_metadata().vhost(vhost.as_bytes()).is_none() {
         return Err(Failure::bad_request("vhost_not_found"));
@@ -95,7 +95,7 @@ fn export(app: &App, only: Option<&str>) -> Outcome {
 }
 
 /// Lets a browser save the answer as a file, if that is wanted.
-fn as_file(outcome: Outcome, wanted: &Wanted) -> Outcome {
+fn as_file(outcome: Outcome, wanted: &ExportOptions) -> Outcome {
     let Some(name) = &wanted.download else { return outcome };
     let mut response = outcome?;
     // Other characters would need quoting, which browsers read in different ways.
@@ -220,7 +220,7 @@ mod tests {
 
     #[test]
     fn a_file_is_named_without_what_could_mislead() {
-        let wanted = Wanted { download: Some("a b\"/..\r\nx: ü.json".to_owned()) };
+        let wanted = ExportOptions { download: Some("a b\"/..\r\nx: ü.json".to_owned()) };
         let response = as_file(no_content(), &wanted).unwrap();
         assert_eq!(response.headers()[header::CONTENT_DISPOSITION], "attachment; filename=\"a b__..__x: _.json\"");
     }

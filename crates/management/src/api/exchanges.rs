@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use types::ShortStr;
 
 use super::{
-    body::{Body, Truth},
+    body::{Body, LenientBool},
     caller::Caller,
     list::{ListQuery, names_of},
     outcome::{Failure, Outcome, found, gone, put as answer_put, short},
@@ -29,9 +29,9 @@ use crate::{
 pub(crate) struct New {
     #[serde(rename = "type")]
     kind: Option<String>,
-    durable: Option<Truth>,
-    auto_delete: Option<Truth>,
-    internal: Option<Truth>,
+    durable: Option<LenientBool>,
+    auto_delete: Option<LenientBool>,
+    internal: Option<LenientBool>,
     arguments: Value,
 }
 
@@ -86,7 +86,7 @@ async fn one(State(app): State<App>, Names([vhost, name]): Names<2>, query: List
 }
 
 async fn put(State(app): State<App>, caller: Caller, Names([vhost, name]): Names<2>, Body(new): Body<New>) -> Outcome {
-    let is_set = |truth: Option<Truth>| truth.is_some_and(|Truth(is_set)| is_set);
+    let is_set = |truth: Option<LenientBool>| truth.is_some_and(|LenientBool(is_set)| is_set);
     let declare = DeclareExchange {
         vhost,
         name: named(name),

@@ -8,7 +8,7 @@ use axum::{
     http::StatusCode,
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
-use broker::{ClientError, Fetched, LocalClient, Moved, Settlement};
+use broker_core::{ClientError, Fetched, LocalClient, Moved, Settlement};
 use bytes::Bytes;
 use origin::Stamped;
 use serde::Deserialize;

@@ -4,7 +4,7 @@ use axum::{
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use broker::AdminError;
+use broker_core::AdminError;
 use bytes::Bytes;
 use metadata::{Change, Reply};
 use serde::Serialize;

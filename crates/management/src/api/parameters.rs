@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use axum::extract::{Path, State};
-use broker::SCRAM_SECRET;
+use broker_core::SCRAM_SECRET;
 use metadata::{
     Change, ClusterLimit, Command, DeleteParameter, PutGlobalParameter, PutParameter, Reply, SetVhostLimit, VhostLimit,
 };
@@ -34,7 +34,7 @@ const CLUSTER_ID: &str = "internal_cluster_id";
 
 /// The body of a request that sets a parameter.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Wanted {
+pub(crate) struct ParameterBody {
     value: Value,
 }
 
@@ -106,7 +106,7 @@ pub(crate) async fn put(
     State(app): State<App>,
     caller: Caller,
     Path((component, vhost, name)): Named,
-    Body(Wanted { value }): Body<Wanted>,
+    Body(ParameterBody { value }): Body<ParameterBody>,
 ) -> Outcome {
     let vhost = short("the vhost's name", &vhost)?;
     if component == listed::VHOST_LIMITS {
@@ -203,7 +203,7 @@ pub(crate) async fn global_put(
     State(app): State<App>,
     caller: Caller,
     Path(name): Path<String>,
-    Body(Wanted { value }): Body<Wanted>,
+    Body(ParameterBody { value }): Body<ParameterBody>,
 ) -> Outcome {
     may_change(&caller, &name)?;
     let put = PutGlobalParameter { name: short("the parameter's name", &name)?, value: value.to_string() };

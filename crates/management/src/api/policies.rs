@@ -28,7 +28,7 @@ use crate::{
 
 /// The body of a request that creates or replaces a policy.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Wanted {
+pub(crate) struct PolicyBody {
     pattern: String,
     definition: Value,
     priority: Option<Whole>,
@@ -83,11 +83,11 @@ pub(crate) async fn operator_one(State(app): State<App>, path: Named) -> Outcome
     of_name(&app, &path, true)
 }
 
-pub(crate) async fn put(State(app): State<App>, path: Named, Body(body): Body<Wanted>) -> Outcome {
+pub(crate) async fn put(State(app): State<App>, path: Named, Body(body): Body<PolicyBody>) -> Outcome {
     set(&app, path, body, false).await
 }
 
-pub(crate) async fn operator_put(State(app): State<App>, path: Named, Body(body): Body<Wanted>) -> Outcome {
+pub(crate) async fn operator_put(State(app): State<App>, path: Named, Body(body): Body<PolicyBody>) -> Outcome {
     set(&app, path, body, true).await
 }
 
@@ -122,7 +122,7 @@ fn of_name(app: &App, Path((vhost, name)): &Named, operator: bool) -> Outcome {
     found_or_not(machine.policy(vhost.as_bytes(), name.as_bytes(), operator).map(definitions::policy))
 }
 
-async fn set(app: &App, Path((vhost, name)): Named, body: Wanted, operator: bool) -> Outcome {
+async fn set(app: &App, Path((vhost, name)): Named, body: PolicyBody, operator: bool) -> Outcome {
     let definition = fields::from_json(&body.definition).map_err(|why| Failure::bad_request(why.to_string()))?;
     let put = PutPolicy {
         vhost: short("the vhost's name", &vhost)?,

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use types::ShortStr;
 
 use super::{
-    body::{Body, Truth, Whole},
+    body::{Body, LenientBool, Whole},
     caller::Caller,
     outcome::{Failure, Outcome, found, short},
     policies::check_matching_time,
@@ -37,7 +37,7 @@ pub(crate) struct Asked {
     #[serde(default, rename = "apply-to")]
     apply_to: String,
     #[serde(default)]
-    operator: Truth,
+    operator: LenientBool,
 }
 
 /// Returns the routes of this file.
@@ -50,7 +50,7 @@ pub(super) fn routes() -> Routes {
 }
 
 pub(crate) async fn preview(State(app): State<App>, caller: Caller, Body(asked): Body<Asked>) -> Outcome {
-    let Truth(operator) = asked.operator;
+    let LenientBool(operator) = asked.operator;
     if operator {
         caller.administrates()?;
     }

@@ -13,14 +13,14 @@ use axum::{
     http::StatusCode,
     response::IntoResponse,
 };
-use broker::NewQueue;
+use broker_core::NewQueue;
 use serde::Deserialize;
 use serde_json::Value;
 use types::{QueueId, ShortStr};
 
-use self::order::Wanted;
+use self::order::QueueSelection;
 use super::{
-    body::{Body, Truth},
+    body::{Body, LenientBool},
     caller::Caller,
     list::ListQuery,
     outcome::{Failure, Outcome, found, no_content},
@@ -40,8 +40,8 @@ use crate::{
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct New {
-    durable: Option<Truth>,
-    auto_delete: Option<Truth>,
+    durable: Option<LenientBool>,
+    auto_delete: Option<LenientBool>,
     arguments: Value,
     /// A node that has to be up. Where the queue is, the cluster decides.
     node: Option<String>,
@@ -107,7 +107,7 @@ async fn answer(app: App, peer: &Peer, vhosts: Vec<ShortStr>, query: ListQuery) 
     // With a hundred thousand queues this takes tens of milliseconds, in which clients are to be served.
     let budgets = Arc::clone(&app.budgets);
     let finding = budgets.searches.run(move || {
-        let Wanted { total, queues } = order::find(&app, &vhosts, &query)?;
+        let QueueSelection { total, queues } = order::find(&app, &vhosts, &query)?;
         let Some(page) = &query.page else { return Ok(query.answer_in_order(view::several(app, queues, &query))) };
         let views = view::several(app, queues[page.cut(queues.len())?].to_vec(), &query);
         Ok(query.answer_page(page, total, queues.len(), views))
@@ -123,7 +123,7 @@ async fn one(State(app): State<App>, Names([vhost, name]): Names<2>, query: List
 
 async fn put(State(app): State<App>, caller: Caller, Names([vhost, name]): Names<2>, Body(new): Body<New>) -> Outcome {
     let node = new.node;
-    let is_set = |truth: Option<Truth>| truth.is_some_and(|Truth(is_set)| is_set);
+    let is_set = |truth: Option<LenientBool>| truth.is_some_and(|LenientBool(is_set)| is_set);
     let new = NewQueue {
         vhost,
         name,

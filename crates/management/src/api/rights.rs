@@ -1,7 +1,7 @@
 //! What callers may do with exchanges and queues: what their permissions allow, as through AMQP. Administrators may do everything.
 
 use auth::{Access, Kind, text};
-use broker::AdminError;
+use broker_core::AdminError;
 use identity::Question;
 use metadata::{ExchangeKind, Target, senders};
 use types::{FieldTable, FieldValue, ShortStr};

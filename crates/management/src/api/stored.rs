@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::{Query, State};
-use broker::Broker;
+use broker_core::Broker;
 use bytes::Bytes;
 use origin::Stamped;
 use serde::{Deserialize, Serialize};

@@ -4,7 +4,7 @@
 mod super_streams;
 mod tracking;
 
-use broker::stream_admin::StreamAdminError;
+use broker_core::stream_admin::StreamAdminError;
 use types::{QueueId, ShortStr};
 
 use super::outcome::Failure;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::extract::State;
-use broker::{Fate, Fullness, Inquiry, LegKind, NearBinding, Note, Place, PlaceKind, Way, Weight};
+use broker_core::{Fate, Fullness, Inquiry, LegKind, NearBinding, Note, Place, PlaceKind, Way, Weight};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use types::{FieldTable, ShortStr};

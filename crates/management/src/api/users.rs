@@ -11,7 +11,7 @@ use types::ShortStr;
 
 use super::{
     audit::with_detail,
-    body::{Body, Truth, Whole},
+    body::{Body, LenientBool, Whole},
     limits::unrecognised,
     list::ListQuery,
     outcome::{Failure, Outcome, found_or_not, gone, no_content, put as answer_put, short},
@@ -28,13 +28,13 @@ use crate::{
 /// The body of a request that creates or changes a user.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Wanted {
+pub(crate) struct UserBody {
     password: Option<String>,
     password_hash: Option<String>,
     hashing_algorithm: Option<String>,
     tags: Option<Value>,
     /// What there was before tags.
-    administrator: Option<Truth>,
+    administrator: Option<LenientBool>,
     limits: BTreeMap<String, Whole>,
     /// By vhost. Only a new user gets them.
     permissions: Option<BTreeMap<String, Rights>>,
@@ -79,12 +79,12 @@ pub(crate) async fn one(State(app): State<App>, Path(user): Path<String>) -> Out
     found_or_not(app.broker.read_metadata().user(user.as_bytes()).map(definitions::user))
 }
 
-pub(crate) async fn put(State(app): State<App>, Path(user): Path<String>, Body(wanted): Body<Wanted>) -> Outcome {
+pub(crate) async fn put(State(app): State<App>, Path(user): Path<String>, Body(wanted): Body<UserBody>) -> Outcome {
     let user = short("the user's name", &user)?;
     let tags = match (&wanted.tags, wanted.administrator) {
         (Some(value), _) => tags(value)?,
-        (None, Some(Truth(true))) => vec![ShortStr::from_static("administrator")],
-        (None, Some(Truth(false))) => Vec::new(),
+        (None, Some(LenientBool(true))) => vec![ShortStr::from_static("administrator")],
+        (None, Some(LenientBool(false))) => Vec::new(),
         (None, None) => return Err(Failure::bad_request("tags_not_present")),
     };
     // Everything is checked before anything is changed.
@@ -145,7 +145,11 @@ fn permissions(app: &App, user: &ShortStr, wanted: Option<&BTreeMap<String, Righ
 }
 
 /// Returns the hash of the user's password (`None`: the user has none, and only a certificate lets it in), and warnings.
-async fn password(app: &App, user: &ShortStr, wanted: &Wanted) -> Result<(Option<PasswordHash>, Vec<String>), Failure> {
+async fn password(
+    app: &App,
+    user: &ShortStr,
+    wanted: &UserBody,
+) -> Result<(Option<PasswordHash>, Vec<String>), Failure> {
     let text = match (&wanted.password, &wanted.password_hash) {
         (Some(_), Some(_)) => return Err(Failure::bad_request("both_password_and_password_hash_are_provided")),
         (Some(password), None) => return Ok((app.broker.hash_password(user, password.as_bytes()).await, Vec::new())),

@@ -1,7 +1,7 @@
 //! `/api/vhosts`
 
 use axum::extract::{Path, State};
-use broker::AdminError;
+use broker_core::AdminError;
 use metadata::{
     Change, Command, Machine, Permissions, PutVhost, QueueType, Reply, SetPermissions, Vhost, VhostDefaults,
 };
@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 use types::ShortStr;
 
 use super::{
-    body::{Body, Truth},
+    body::{Body, LenientBool},
     caller::Caller,
     list::{ListQuery, names_of},
     outcome::{Failure, Outcome, found, gone, no_content, put as answer_put, short},
@@ -27,14 +27,14 @@ const PRECONDITION_FAILED: u16 = 406;
 /// The body of a request that creates or changes a vhost.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Wanted {
+pub(crate) struct VhostBody {
     description: Option<String>,
     tags: Option<Value>,
     // The older name is that of RabbitMQ 3.11.
     #[serde(alias = "defaultqueuetype")]
     default_queue_type: Option<String>,
-    tracing: Option<Truth>,
-    protected_from_deletion: Option<Truth>,
+    tracing: Option<LenientBool>,
+    protected_from_deletion: Option<LenientBool>,
 }
 
 /// Returns the routes of this file.
@@ -87,7 +87,7 @@ pub(crate) async fn put(
     State(app): State<App>,
     caller: Caller,
     Path(vhost): Path<String>,
-    Body(wanted): Body<Wanted>,
+    Body(wanted): Body<VhostBody>,
 ) -> Outcome {
     let vhost = short("the vhost's name", &vhost)?;
     let put = PutVhost {
@@ -95,8 +95,8 @@ pub(crate) async fn put(
         description: wanted.description,
         tags: wanted.tags.as_ref().map(tags).transpose()?,
         default_queue_type: queue_type(wanted.default_queue_type.as_deref())?,
-        tracing: wanted.tracing.map(|Truth(is)| is),
-        protected: wanted.protected_from_deletion.map(|Truth(is)| is),
+        tracing: wanted.tracing.map(|LenientBool(is)| is),
+        protected: wanted.protected_from_deletion.map(|LenientBool(is)| is),
         defaults: VhostDefaults::default(),
     };
     let reply = app.broker.change(Command::PutVhost(put)).await?;

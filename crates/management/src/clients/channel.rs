@@ -1,6 +1,6 @@
 //! The fields of a channel, in RabbitMQ's words.
 
-use broker::{
+use broker_core::{
     listing::{Client, ConnectionState},
     statistics::Activity,
 };

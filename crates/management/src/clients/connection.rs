@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker::{
+use broker_core::{
     ClientCertificate, Secured,
     listing::{Client, Traffic},
 };

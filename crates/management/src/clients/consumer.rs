@@ -1,6 +1,6 @@
 //! The fields of a consumer, in RabbitMQ's words.
 
-use broker::listing::Activeness;
+use broker_core::listing::Activeness;
 use serde_json::json;
 use types::FieldValue;
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use broker::{
+use broker_core::{
     Broker,
     listing::{Client, LiveChannel, LiveConsumer, LivePublisher, LiveSubscription},
 };

@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, ops::Range};
 
-use broker::{Broker, listing::Client};
+use broker_core::{Broker, listing::Client};
 use serde_json::Value;
 use types::QueueId;
 

@@ -31,13 +31,13 @@ pub struct ClientsQuestion {
     /// Whether all is wanted that is known of one.
     pub is_detailed: bool,
     /// What is to be told of them.
-    pub wanted: Wanted,
+    pub wanted: ClientSelection,
 }
 
 /// What is to be told of a node's clients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Wanted {
+pub enum ClientSelection {
     /// How many there are, and the places of the first so many in the order.
     Places(usize),
     /// All about these.
@@ -85,7 +85,7 @@ impl ClientsQuestion {
             is_cut: false,
             is_brief: false,
             is_detailed: false,
-            wanted: Wanted::Places(usize::MAX),
+            wanted: ClientSelection::Places(usize::MAX),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker::{Broker, listing::Client};
+use broker_core::{Broker, listing::Client};
 use bytes::Bytes;
 use serde_json::Value;
 use types::QueueId;
@@ -10,7 +10,7 @@ use types::QueueId;
 use super::{
     STREAM_PROTOCOL,
     item::{Item, OfChannel, OfConsumer, OfPublisher, OfSubscription, Site},
-    question::{ClientsQuestion, Id, Place, Places, Wanted},
+    question::{ClientSelection, ClientsQuestion, Id, Place, Places},
 };
 use crate::{
     ClientsOf, Statistics,
@@ -31,8 +31,8 @@ pub(crate) struct Host<'a> {
 /// Answers a question between nodes. Takes time in the number of connections, on the blocking pool.
 pub(crate) fn answer(host: Host<'_>, question: &ClientsQuestion) -> Bytes {
     let encoded = match &question.wanted {
-        Wanted::Places(first) => serde_json::to_vec(&places(host, question, *first)),
-        Wanted::Items(ids) => {
+        ClientSelection::Places(first) => serde_json::to_vec(&places(host, question, *first)),
+        ClientSelection::Items(ids) => {
             let mut answer = vec![b'['];
             for item in items(host, question, ids) {
                 if answer.len() > 1 {
@@ -137,7 +137,7 @@ fn for_each_channel(client: &Arc<Client>, question: &ClientsQuestion, mut visit:
 fn of_channel(
     client: &Arc<Client>,
     channel: u16,
-    consumers: &[broker::listing::LiveConsumer],
+    consumers: &[broker_core::listing::LiveConsumer],
     queue: Option<u64>,
 ) -> impl Iterator<Item = Item> {
     let all = consumers.iter().filter(move |one| queue.is_none_or(|queue| queue == one.queue.0)).cloned();

@@ -1,6 +1,6 @@
 //! The fields of the stream protocol's publishers and subscriptions, in RabbitMQ's words.
 
-use broker::listing::Client;
+use broker_core::listing::Client;
 use bytes::Bytes;
 use serde_json::{Value, json};
 use types::ShortStr;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use auth::Algorithm;
-use broker::{SCRAM_SECRET, passwords};
+use broker_core::{SCRAM_SECRET, passwords};
 use metadata::{
     BindingRef, Destination, Exchange, Machine, PasswordHash, Policy, Queue, QueueType, User, UserLimit, Vhost,
     senders::{REQUIRED, VIEW},

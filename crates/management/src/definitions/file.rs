@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use broker::{AdminError, Broker};
+use broker_core::{AdminError, Broker};
 use metadata::{Command, PutGlobalParameter};
 use replication::{Metadata, Replication};
 use serde_json::Value;
@@ -23,12 +23,12 @@ use telemetry::audit::{self, Who};
 use tokio::time::Instant;
 use types::ShortStr;
 
-use super::{HASH, ImportError, import_text, read_text, run::check_text, source, to_utf8, turn::Turn};
+use super::{HASH, ImportError, import_text, read_text, run::check_text, source, to_utf8, turn::ImportProgress};
 
 /// Pause between two looks at what other nodes do, and between two tries.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
 /// How long the others may take, and how long there may be no majority. An import makes a few thousand changes a second.
-pub(super) const PATIENCE: Duration = Duration::from_secs(600);
+pub(super) const IMPORT_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The file that a node imports when it starts, and how.
 #[derive(Clone, Debug)]
@@ -112,7 +112,7 @@ impl Definitions {
         &self,
         broker: &Broker,
         replication: &Replication,
-        turn: &Turn,
+        turn: &ImportProgress,
     ) -> Result<(), DefinitionsError> {
         if !self.is_known(broker) {
             turn.take(replication).await;
@@ -153,7 +153,7 @@ impl Document {
     /// Imports the file, and returns the number of refused items.
     async fn import(&self, broker: &Broker, strict: bool) -> Result<usize, Cause> {
         let file = self.path.display();
-        let give_up = Instant::now() + PATIENCE;
+        let give_up = Instant::now() + IMPORT_TIMEOUT;
         let document = read_text(&self.content).map_err(Cause::Wrong)?;
         let imported = loop {
             match import_text(broker, document, None).await {

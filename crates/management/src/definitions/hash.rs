@@ -2,7 +2,7 @@
 
 use auth::{Algorithm, HashError};
 use base64::{Engine, engine::general_purpose::STANDARD};
-use broker::passwords;
+use broker_core::passwords;
 use metadata::PasswordHash;
 
 /// Longest hash that no password fits. Unit: bytes.

@@ -3,7 +3,7 @@
 use std::mem;
 
 use auth::Credentials;
-use broker::{AdminError, Broker, NewQueue};
+use broker_core::{AdminError, Broker, NewQueue};
 use metadata::{Change, Command, Machine, PutUser, Reply};
 use serde::Serialize;
 use serde_json::Value;

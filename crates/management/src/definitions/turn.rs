@@ -9,7 +9,7 @@ use std::{
 use replication::Replication;
 use tokio::time::Instant;
 
-use super::file::{PATIENCE, PAUSE};
+use super::file::{IMPORT_TIMEOUT, PAUSE};
 use crate::peers;
 
 /// How long nodes that are not there are waited for: when a cluster starts, the links between its nodes come up one by
@@ -29,7 +29,7 @@ pub(crate) enum Stage {
 
 /// Where this node is with its definitions, as other nodes ask for it.
 #[derive(Debug)]
-pub struct Turn(AtomicU8);
+pub struct ImportProgress(AtomicU8);
 
 impl Stage {
     const ALL: [Stage; 3] = [Stage::Waiting, Stage::Importing, Stage::Done];
@@ -58,10 +58,10 @@ impl Stage {
     }
 }
 
-impl Turn {
+impl ImportProgress {
     /// Returns the turn of a node that starts: one that has a file has yet to import it.
     pub fn new(has_file: bool) -> Self {
-        let turn = Turn(AtomicU8::new(0));
+        let turn = ImportProgress(AtomicU8::new(0));
         turn.set(if has_file { Stage::Waiting } else { Stage::Done });
         turn
     }
@@ -74,7 +74,7 @@ impl Turn {
     /// goes back.
     pub(super) async fn take(&self, replication: &Replication) {
         let begin = Instant::now();
-        while begin.elapsed() < PATIENCE {
+        while begin.elapsed() < IMPORT_TIMEOUT {
             let is_link_awaited = begin.elapsed() < LINKS;
             let waits = |stage: Option<Stage>, comes_before| match stage {
                 Some(stage) => stage.is_waited_for(comes_before),
@@ -109,7 +109,10 @@ mod tests {
 
     #[test]
     fn a_node_without_a_file_has_nothing_to_wait_for() {
-        assert_eq!((Turn::new(false).stage(), Turn::new(true).stage()), (Stage::Done, Stage::Waiting));
+        assert_eq!(
+            (ImportProgress::new(false).stage(), ImportProgress::new(true).stage()),
+            (Stage::Done, Stage::Waiting)
+        );
     }
 
     #[test]

@@ -11,7 +11,7 @@ use axum::{
     extract::{ConnectInfo, Request},
     http::header::CONTENT_TYPE,
 };
-use broker::Broker;
+use broker_core::Broker;
 use metrics_exporter_prometheus::PrometheusBuilder;
 use tower::ServiceExt;
 

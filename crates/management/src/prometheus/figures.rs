@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use broker::{Broker, LoginCounts, statistics::Totals};
+use broker_core::{Broker, LoginCounts, statistics::Totals};
 use metadata::Machine;
 use replication::LogFigures;
 use serde_json::Value;

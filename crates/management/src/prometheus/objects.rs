@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use broker::{
+use broker_core::{
     listing::{Channel, Connection},
     statistics::Activity,
 };
@@ -15,7 +15,7 @@ use super::{
     figures::{self, wide},
     tables::{clients, objects, streams},
     text::{Text, labels},
-    wanted::Wanted,
+    wanted::MetricSelection,
 };
 use crate::{LostMajorityView, clients::lag, routes::App};
 
@@ -29,7 +29,7 @@ pub(crate) const OF_CLIENTS: [&str; 3] = ["connection_coarse_metrics", "connecti
 const OF_DEPTHS: [&str; 3] = ["queue_coarse_metrics", "queue_consumer_count", "queue_metrics"];
 
 /// Writes the metrics of all objects that are wanted. `connections` are those of the node.
-pub(crate) fn write(app: &App, text: &mut Text, prefix: &str, wanted: &Wanted, connections: Vec<Connection>) {
+pub(crate) fn write(app: &App, text: &mut Text, prefix: &str, wanted: &MetricSelection, connections: Vec<Connection>) {
     if wanted.has_any(&OF_DEPTHS) {
         write_queues(app, text, prefix, wanted);
     }
@@ -45,7 +45,7 @@ pub(crate) fn write(app: &App, text: &mut Text, prefix: &str, wanted: &Wanted, c
 }
 
 /// Writes what only `/metrics/detailed` has: what is the same on all nodes.
-pub(crate) fn write_cluster(app: &App, text: &mut Text, wanted: &Wanted) {
+pub(crate) fn write_cluster(app: &App, text: &mut Text, wanted: &MetricSelection) {
     for family in &objects::CLUSTER {
         if wanted.has(family.name) {
             let lost = app.view.lost_majority();
@@ -55,7 +55,7 @@ pub(crate) fn write_cluster(app: &App, text: &mut Text, wanted: &Wanted) {
     }
 }
 
-fn write_queues(app: &App, text: &mut Text, prefix: &str, wanted: &Wanted) {
+fn write_queues(app: &App, text: &mut Text, prefix: &str, wanted: &MetricSelection) {
     let led = figures::led(&*app.view);
     let mut found: Vec<(GroupId, QueueId, Depth)> = Vec::new();
     app.view.visit_queues(&mut |group, queue, stats| found.push((group, queue, Depth::of(group, stats))));
@@ -84,7 +84,7 @@ fn write_queues(app: &App, text: &mut Text, prefix: &str, wanted: &Wanted) {
     objects::QUEUE_INFO.write(text, prefix, &infos);
 }
 
-fn write_activity(app: &App, text: &mut Text, prefix: &str, wanted: &Wanted) {
+fn write_activity(app: &App, text: &mut Text, prefix: &str, wanted: &MetricSelection) {
     let report = app.broker.activity();
     if wanted.has("queue_delivery_metrics") {
         let (found, mut rows): (Vec<(QueueId, Activity)>, _) = (report.queues.into_iter().collect(), Vec::new());
@@ -107,7 +107,7 @@ fn write_activity(app: &App, text: &mut Text, prefix: &str, wanted: &Wanted) {
     }
 }
 
-fn write_lag(app: &App, text: &mut Text, prefix: &str, wanted: &Wanted) {
+fn write_lag(app: &App, text: &mut Text, prefix: &str, wanted: &MetricSelection) {
     let (mut largest, mut each) = (BTreeMap::<String, u64>::new(), Vec::new());
     lag::visit(&app.broker, &app.statistics, |consumer| {
         let Some(stream) = named(&app.broker.read_metadata(), consumer.stream, wanted).map(queue_labels) else {
@@ -133,7 +133,7 @@ fn write_lag(app: &App, text: &mut Text, prefix: &str, wanted: &Wanted) {
     }
 }
 
-fn write_clients(text: &mut Text, prefix: &str, wanted: &Wanted, connections: Vec<Connection>) {
+fn write_clients(text: &mut Text, prefix: &str, wanted: &MetricSelection, connections: Vec<Connection>) {
     let connections = connections.into_iter().filter(|connection| wanted.has_vhost(connection.vhost.as_bytes()));
     let row = |of: Connection| Row { labels: labels(&[("connection", &of.name)]), of };
     let connections: Vec<Row<Connection>> = connections.map(row).collect();
@@ -159,7 +159,7 @@ fn write_clients(text: &mut Text, prefix: &str, wanted: &Wanted, connections: Ve
 }
 
 /// The queue of that id, if clients can name it and it is wanted.
-fn named<'a>(machine: &'a Machine, queue: QueueId, wanted: &Wanted) -> Option<&'a Queue> {
+fn named<'a>(machine: &'a Machine, queue: QueueId, wanted: &MetricSelection) -> Option<&'a Queue> {
     let queue = machine.queue_by_id(queue).filter(|queue| !queue.is_history)?;
     wanted.has_queue(queue).then_some(queue)
 }
@@ -174,7 +174,12 @@ fn info_labels(queue: &Queue, is_led: bool) -> String {
     format!("{},{}", queue_labels(queue), labels(&[("queue_type", &queue_type), ("membership", membership)]))
 }
 
-fn cluster_rows(machine: &Machine, family: &str, wanted: &Wanted, lost: Option<&LostMajorityView>) -> Vec<Row<u64>> {
+fn cluster_rows(
+    machine: &Machine,
+    family: &str,
+    wanted: &MetricSelection,
+    lost: Option<&LostMajorityView>,
+) -> Vec<Row<u64>> {
     let mut rows = Vec::new();
     let unavailable = lost.map(|lost| lost.vhosts(machine)).unwrap_or_default();
     for vhost in machine.vhosts().filter(|vhost| wanted.has_vhost(vhost.name.as_bytes())) {

@@ -23,7 +23,7 @@ use super::{
     objects::{self, OF_CLIENTS},
     recorded, summary,
     text::Text,
-    wanted::Wanted,
+    wanted::MetricSelection,
 };
 use crate::{
     budgets::Threads,
@@ -37,7 +37,7 @@ const PROMETHEUS_TEXT: HeaderValue = HeaderValue::from_static("text/plain; versi
 static LARGE_PAGES: Semaphore = Semaphore::const_new(2);
 
 /// How long a request waits for its turn. Prometheus gives up after 10 s by default.
-const PATIENCE: Duration = Duration::from_secs(5);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Pieces of a page that wait for a slow client.
 const PIECES_MAX: usize = 4;
@@ -59,7 +59,7 @@ pub(crate) async fn metrics(State(app): State<App>) -> Response {
             summary::write_identity(&app, &mut text, "aggregated");
             summary::write_own(&mut text, &node);
             summary::write_global(&mut text, &node);
-            summary::write_node(&mut text, "rabbitmq_", &Wanted::default(), &node);
+            summary::write_node(&mut text, "rabbitmq_", &MetricSelection::default(), &node);
             summary::write_sums(&mut text, &node);
         }
         text.finish()
@@ -69,7 +69,7 @@ pub(crate) async fn metrics(State(app): State<App>) -> Response {
 
 /// Answers with the metrics of each queue, exchange, connection and channel, and those of the node.
 pub(crate) async fn per_object(State(app): State<App>) -> Response {
-    sent(app, Wanted::default(), |app, wanted, connections, text| {
+    sent(app, MetricSelection::default(), |app, wanted, connections, text| {
         let recorded = app.prometheus.render();
         let node = Node::gather(app, &recorded);
         summary::write_identity(app, text, "per-object");
@@ -89,7 +89,7 @@ pub(crate) async fn detailed(
     let broker = Arc::clone(&app.broker);
     let read = move || {
         let Query(query) = query.map_err(|why| why.body_text())?;
-        Wanted::read(query)?.find_queues(&broker).map_err(|why| format!("queue: {why}"))
+        MetricSelection::read(query)?.find_queues(&broker).map_err(|why| format!("queue: {why}"))
     };
     let wanted = match app.budgets.filters.run(read).await {
         Ok(Ok(wanted)) => wanted,
@@ -136,10 +136,10 @@ fn not_rendered(error: &JoinError) -> Response {
 /// Answers with a page that is sent while it is written.
 async fn sent(
     app: App,
-    wanted: Wanted,
-    write: impl FnOnce(&App, &Wanted, Vec<broker::listing::Connection>, &mut Text) + Send + 'static,
+    wanted: MetricSelection,
+    write: impl FnOnce(&App, &MetricSelection, Vec<broker_core::listing::Connection>, &mut Text) + Send + 'static,
 ) -> Response {
-    let Ok(Ok(turn)) = tokio::time::timeout(PATIENCE, LARGE_PAGES.acquire()).await else {
+    let Ok(Ok(turn)) = tokio::time::timeout(QUEUE_TIMEOUT, LARGE_PAGES.acquire()).await else {
         return failure(StatusCode::SERVICE_UNAVAILABLE, "too many per-object scrapes are in flight: try again later");
     };
     let is_attached = app.broker.is_attached();

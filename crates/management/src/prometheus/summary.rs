@@ -1,6 +1,6 @@
 //! Metrics of the node as a whole: as many lines, whatever the number of queues and clients.
 
-use broker::statistics::{Activity, Count, MessageSizes, Totals};
+use broker_core::statistics::{Activity, Count, MessageSizes, Totals};
 use replication::LogFigures;
 
 use super::{
@@ -8,7 +8,7 @@ use super::{
     figures::{self, Node},
     tables::{BUILD, IDENTITY, MESSAGE_SIZES, clients, logs, messages, node, objects, streams},
     text::{Figure, Text, labels},
-    wanted::Wanted,
+    wanted::MetricSelection,
 };
 use crate::routes::App;
 
@@ -51,7 +51,7 @@ pub(crate) fn write_global(text: &mut Text, node: &Node) {
 }
 
 /// Writes the wanted families that tell of the node, and those of its replicas.
-pub(crate) fn write_node(text: &mut Text, prefix: &str, wanted: &Wanted, node: &Node) {
+pub(crate) fn write_node(text: &mut Text, prefix: &str, wanted: &MetricSelection, node: &Node) {
     let rows = Row::only(node.clone());
     for family in [&node::CHURN, &node::COARSE, &node::LIMITS, &node::DISK] {
         if wanted.has(family.name) {
@@ -89,7 +89,7 @@ pub(crate) fn write_sums(text: &mut Text, node: &Node) {
     if let Some(lag) = node.largest_lag {
         streams::LARGEST_LAG.write(text, prefix, &Row::only(lag));
     }
-    write_activity(text, prefix, &Wanted::default(), &[&objects::QUEUE_DELIVERIES, &objects::EXCHANGES], done);
+    write_activity(text, prefix, &MetricSelection::default(), &[&objects::QUEUE_DELIVERIES, &objects::EXCHANGES], done);
     let bytes = (done.get(Count::ReceivedBytes), done.get(Count::SentBytes));
     clients::CONNECTION_BYTES.write(text, prefix, &Row::only(bytes));
     clients::CHANNEL_CONSUMERS.write(text, prefix, &Row::only(node.clients[2]));
@@ -100,7 +100,13 @@ pub(crate) fn write_memory(text: &mut Text, node: &Node) {
     node::MEMORY.write(text, "rabbitmq_", &Row::only(node.clone()));
 }
 
-fn write_activity(text: &mut Text, prefix: &str, wanted: &Wanted, families: &[&Family<Activity>], done: &Activity) {
+fn write_activity(
+    text: &mut Text,
+    prefix: &str,
+    wanted: &MetricSelection,
+    families: &[&Family<Activity>],
+    done: &Activity,
+) {
     for family in families.iter().filter(|family| wanted.has(family.name)) {
         family.write(text, prefix, &Row::only(*done));
     }
@@ -177,7 +183,7 @@ mod tests {
         let (node, mut text) = (node(), Text::default());
         write_own(&mut text, &node);
         write_global(&mut text, &node);
-        write_node(&mut text, "rabbitmq_", &Wanted::default(), &node);
+        write_node(&mut text, "rabbitmq_", &MetricSelection::default(), &node);
         write_sums(&mut text, &node);
         write_memory(&mut text, &node);
         let page = text.finish();

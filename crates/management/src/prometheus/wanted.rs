@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use broker::Broker;
+use broker_core::Broker;
 use metadata::Queue;
 use patterns::Expression;
 use types::QueueId;
@@ -11,25 +11,25 @@ use crate::name_filter::{EXPRESSION_BYTES_MAX, NameFilter, TooSlow};
 
 /// The families, vhosts and queues that are wanted.
 #[derive(Debug, Default)]
-pub(crate) struct Wanted {
+pub(crate) struct MetricSelection {
     /// `None`: all.
     families: Option<HashSet<String>>,
     /// Empty: all.
     vhosts: HashSet<Vec<u8>>,
     /// `None`: all.
     queue_names: Option<Expression>,
-    /// The queues whose names match, once they have been [found](Wanted::find_queues).
+    /// The queues whose names match, once they have been [found](MetricSelection::find_queues).
     queues: HashSet<QueueId>,
 }
 
-impl Wanted {
+impl MetricSelection {
     /// Reads what a request names: `family` and `vhost`, each once or several times, and an expression that the names of
     /// queues match. Families that do not exist have no metrics, and neither has a request without families.
     ///
     /// # Errors
     /// When the expression is none, in words.
     pub(crate) fn read(query: Vec<(String, String)>) -> Result<Self, String> {
-        let mut wanted = Wanted { families: Some(HashSet::new()), ..Wanted::default() };
+        let mut wanted = MetricSelection { families: Some(HashSet::new()), ..MetricSelection::default() };
         let mut queue_names = None;
         for (name, value) in query {
             match name.as_str() {
@@ -89,13 +89,13 @@ fn expression(text: &str) -> Result<Expression, String> {
 mod tests {
     use super::*;
 
-    fn read(query: &[(&str, &str)]) -> Result<Wanted, String> {
-        Wanted::read(query.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect())
+    fn read(query: &[(&str, &str)]) -> Result<MetricSelection, String> {
+        MetricSelection::read(query.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect())
     }
 
     #[test]
     fn a_request_names_families_vhosts_and_queues() {
-        let all = Wanted::default();
+        let all = MetricSelection::default();
         assert!(all.has("queue_metrics") && all.has_vhost(b"/") && all.queue_names.is_none());
         let nothing = read(&[]).unwrap();
         assert!(!nothing.has("queue_metrics"));

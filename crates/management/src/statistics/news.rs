@@ -1,7 +1,7 @@
 //! What nodes tell each other every five seconds: what their clients have done, and how full the queues are of which
 //! others have no replica.
 
-use broker::statistics::{Activity, Churn};
+use broker_core::statistics::{Activity, Churn};
 use queue::QueueStats;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -104,7 +104,7 @@ pub(crate) fn churn(churn: &Churn) -> Vec<u64> {
 
 #[cfg(test)]
 mod tests {
-    use broker::statistics::Count;
+    use broker_core::statistics::Count;
 
     use super::*;
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use broker::Broker;
+use broker_core::Broker;
 use metadata::Queue;
 use replication::clock;
 use types::{GroupId, QueueId};

@@ -1,6 +1,6 @@
 //! Figures as RabbitMQ's API shows them: a number, and beside it its rate and, where asked, how it was.
 
-use broker::statistics::{
+use broker_core::statistics::{
     Activity,
     Count::{
         Ack, Confirm, Deliver, DeliverNoAck, DropUnroutable, Get, GetEmpty, GetNoAck, Publish, PublishIn, PublishOut,

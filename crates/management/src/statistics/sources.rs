@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use broker::statistics::{Activity, Report};
+use broker_core::statistics::{Activity, Report};
 use serde_json::Value;
 use types::QueueId;
 

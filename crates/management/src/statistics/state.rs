@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use broker::statistics::{Activity, Count, Report};
+use broker_core::statistics::{Activity, Count, Report};
 use metadata::Machine;
 use serde_json::{Value, json};
 use types::{GroupId, QueueId};

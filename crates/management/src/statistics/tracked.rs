@@ -1,6 +1,6 @@
 //! The figures of one thing, now and before.
 
-use broker::statistics::{Activity, Count};
+use broker_core::statistics::{Activity, Count};
 
 use super::series::{Depth, Series};
 

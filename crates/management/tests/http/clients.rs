@@ -11,8 +11,8 @@ use std::{
 
 use amqp_codec::{ReplyCode, methods::basic};
 use base64::{Engine, engine::general_purpose::STANDARD};
-use broker::Broker;
-use management::{Answers, ClientsAnswer, ClientsQuestion, Turn};
+use broker_core::Broker;
+use management::{Answers, ClientsAnswer, ClientsQuestion, ImportProgress};
 use replication::PeerAnswer;
 use serde_json::{Value, json};
 use types::NodeId;
@@ -222,7 +222,7 @@ async fn a_page_is_made_of_what_all_nodes_have() {
     for channel in [2, 3] {
         clients[3].open_channel(channel).await;
     }
-    let new = Answers { name: "node2".to_owned(), broker: there, turn: Arc::new(Turn::new(false)) };
+    let new = Answers { name: "node2".to_owned(), broker: there, turn: Arc::new(ImportProgress::new(false)) };
     let old = json!({"name": name(7), "user": "owner", "vhost": "/", "node": "node3", "channels": 2, "ssl": false});
     let server = start(&here, vec![Neighbour::New(new), Neighbour::Old(vec![old])]).await;
     let all: Vec<String> = (2..=7).map(name).collect();

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker::{Broker, NewQueue};
+use broker_core::{Broker, NewQueue};
 use bytes::Bytes;
 use serde_json::{Value, json};
 use tokio::{

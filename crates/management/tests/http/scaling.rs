@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use broker::Broker;
+use broker_core::Broker;
 use management::{Definitions, DefinitionsFile};
 use metadata::{Command, PutGlobalParameter, PutVhost};
 use serde_json::{Value, json};

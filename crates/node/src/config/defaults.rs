@@ -95,7 +95,7 @@ impl Default for LimitsSection {
             heartbeat_s: 60,
             connections_per_node_max: 0,
             channels_per_node_max: 0,
-            consumers_per_channel_max: broker::Config::CONSUMERS_PER_CHANNEL_MAX_DEFAULT,
+            consumers_per_channel_max: broker_core::Config::CONSUMERS_PER_CHANNEL_MAX_DEFAULT,
             consumer_timeout_ms: 0,
         }
     }

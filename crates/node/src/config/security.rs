@@ -1,7 +1,7 @@
 //! The settings of senders, and the file of login back ends.
 
 use anyhow::Context;
-use broker::Security;
+use broker_core::Security;
 use identity::Chain;
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,7 @@
 //! `[default_limits]` and `[default_policies]`: what every new virtual host gets whose name fits.
 
 use anyhow::{Context, bail};
-use broker::VhostTemplates;
+use broker_core::VhostTemplates;
 use metadata::{Pattern, PutPolicy, VhostLimits};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};

@@ -14,7 +14,7 @@ use types::ShortStr;
 
 use super::{
     quota::{BATCH_MAX, Quota},
-    turns::Turns,
+    turns::Phases,
 };
 use crate::{
     burst::{Burst, Template},
@@ -57,7 +57,7 @@ pub(super) async fn read(
     queue: ShortStr,
     count: u64,
     prefetch: u16,
-    turns: Option<Turns>,
+    turns: Option<Phases>,
 ) -> Result<()> {
     client.call(CHANNEL, &basic::Qos { prefetch_size: 0, prefetch_count: prefetch, global: false }).await?;
     client.call(CHANNEL, &consume(queue, table("x-stream-offset", "first"))).await?;

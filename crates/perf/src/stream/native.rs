@@ -6,7 +6,7 @@ use bytes::{Buf, BufMut};
 use super::{
     connection::{Connection, string},
     quota::{BATCH_MAX, Quota},
-    turns::Turns,
+    turns::Phases,
 };
 use crate::burst::Noise;
 
@@ -56,7 +56,7 @@ pub(super) async fn publish(mut connection: Connection, stream: &str, size: u16,
 }
 
 /// Reads so many messages from the first on, and checks their offsets and checksums.
-pub(super) async fn read(mut connection: Connection, stream: String, count: u64, turns: Option<Turns>) -> Result<()> {
+pub(super) async fn read(mut connection: Connection, stream: String, count: u64, turns: Option<Phases>) -> Result<()> {
     const FIRST: [u8; 2] = [0, 1];
     let subscribe = [&[ID][..], &string(&stream)?, &FIRST, &CHUNKS.to_be_bytes(), &[0; 4]].concat();
     connection.call(SUBSCRIBE, "the subscription", &subscribe).await?;

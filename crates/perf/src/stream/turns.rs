@@ -1,4 +1,4 @@
-//! Lets readers read and pause in turns, and compares what a publisher gets done in each. Turns that follow each other
+//! Lets readers read and pause in turns, and compares what a publisher gets done in each. Phases that follow each other
 //! meet the same disk and the same neighbours, which two runs do not.
 
 use std::{cell::Cell, fmt, time::Duration};
@@ -7,9 +7,9 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::units::{count, float};
 
-/// Turns of equal length. Readers read in one of each pair, and pause in the other.
+/// Phases of equal length. Readers read in one of each pair, and pause in the other.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Turns {
+pub(super) struct Phases {
     begin: Instant,
     length: Duration,
 }
@@ -37,9 +37,9 @@ impl fmt::Display for Comparison {
     }
 }
 
-impl Turns {
+impl Phases {
     pub(super) fn from_now(length: Duration) -> Self {
-        Turns { begin: Instant::now(), length }
+        Phases { begin: Instant::now(), length }
     }
 
     /// Waits until readers may read.
@@ -106,14 +106,14 @@ mod tests {
 
     #[test]
     fn pauses_do_not_count_as_time_read() {
-        let turns = Turns::from_now(Duration::from_secs(2));
+        let turns = Phases::from_now(Duration::from_secs(2));
         let read = [0, 1, 2, 3, 4, 5, 7].map(|s| turns.time_read(Duration::from_secs(s)).as_secs());
         assert_eq!(read, [0, 1, 2, 2, 2, 2, 3]);
     }
 
     #[test]
     fn whole_pairs_of_turns_are_compared() {
-        let turns = Turns::from_now(Duration::from_secs(2));
+        let turns = Phases::from_now(Duration::from_secs(2));
         let expected =
             Comparison { pairs: 2, per_second_beside_readers: 96.0, per_second_alone: 128.0, ratio: 0.75, margin: 0.5 };
         assert_eq!(turns.compare(&Tally(vec![256, 256, 256, 128, 9])), Some(expected));

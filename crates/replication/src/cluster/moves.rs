@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use types::{GroupId, NodeId};
 
 /// How long a move may take. A snapshot of a hundred gigabytes over a slow link fits into this.
-const PATIENCE: Duration = Duration::from_secs(30 * 60);
+const MOVE_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// How long a node gets no new replicas after it did not complete one.
 const AVOIDED_FOR: Duration = Duration::from_secs(30 * 60);
 
@@ -32,7 +32,7 @@ impl Moves {
         self.since.retain(|group, (round, _)| moving.get(group) == Some(round));
         for (group, round) in moving {
             let (_, since) = *self.since.entry(group).or_insert((round, now));
-            if now - since < PATIENCE {
+            if now - since < MOVE_TIMEOUT {
                 continue;
             }
             observed.stalled.insert(group);
@@ -83,10 +83,10 @@ mod tests {
             (observed.stalled.len(), observed.avoided)
         };
         assert_eq!(look(&cluster, Duration::ZERO), (0, nodes(&[])));
-        assert_eq!(look(&cluster, PATIENCE), (1, nodes(&[4])));
+        assert_eq!(look(&cluster, MOVE_TIMEOUT), (1, nodes(&[4])));
         let back = Placement { round: 2, ..Placement::of(nodes(&[1, 2, 3])) };
         cluster.placements.insert(GroupId(1), back);
-        assert_eq!(look(&cluster, PATIENCE), (0, nodes(&[4])));
-        assert_eq!(look(&cluster, PATIENCE + AVOIDED_FOR), (0, nodes(&[])));
+        assert_eq!(look(&cluster, MOVE_TIMEOUT), (0, nodes(&[4])));
+        assert_eq!(look(&cluster, MOVE_TIMEOUT + AVOIDED_FOR), (0, nodes(&[])));
     }
 }

@@ -23,7 +23,7 @@ use crate::{
 const ROUND: Duration = rounds::SHORT;
 /// How long a session waits for the metadata to drop the queues. After that, no majority can have changed it, and the
 /// session is told that the outcome is unknown, as for any group that does not answer.
-const PATIENCE: Duration = Duration::from_secs(15);
+const METADATA_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Unanswered chunks for earlier incarnations of nodes that are up again.
 #[derive(Debug, Default)]
@@ -87,8 +87,9 @@ impl Inner {
     }
 
     fn answer_for_earlier_incarnations(&self) {
-        let is_due =
-            |waiting: &mut Waiting| !self.has_queues(waiting.node, waiting.boot) || waiting.since.elapsed() > PATIENCE;
+        let is_due = |waiting: &mut Waiting| {
+            !self.has_queues(waiting.node, waiting.boot) || waiting.since.elapsed() > METADATA_TIMEOUT
+        };
         let due: Vec<Waiting> = self.memories.waiting.lock().extract_if(.., is_due).collect();
         for Waiting { node, boot, orphans, .. } in due {
             let group = GroupId::local(node);

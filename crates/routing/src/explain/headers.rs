@@ -3,13 +3,13 @@
 use types::{FieldTable, FieldValue, ShortStr};
 
 use super::quoted;
-use crate::{headers::Wanted, same::header_matches};
+use crate::{headers::HeaderConditions, same::header_matches};
 
 /// Most headers that are told of one binding.
 const TOLD_MAX: usize = 5;
 
 pub(super) fn distance(headers: &FieldTable, arguments: &FieldTable) -> usize {
-    let Wanted { all, headers: wanted } = Wanted::of(arguments);
+    let HeaderConditions { all, headers: wanted } = HeaderConditions::of(arguments);
     let missing = wanted.iter().filter(|wanted| !has(headers, wanted)).count();
     match all {
         true => missing,
@@ -19,7 +19,7 @@ pub(super) fn distance(headers: &FieldTable, arguments: &FieldTable) -> usize {
 }
 
 pub(super) fn reason(headers: &FieldTable, arguments: &FieldTable) -> String {
-    let Wanted { all, headers: wanted } = Wanted::of(arguments);
+    let HeaderConditions { all, headers: wanted } = HeaderConditions::of(arguments);
     let (there, missing): (Vec<_>, Vec<_>) = wanted.iter().partition(|wanted| has(headers, wanted));
     match (all, there.is_empty(), missing.is_empty()) {
         (true, true, true) => "the binding requires no headers".to_owned(),

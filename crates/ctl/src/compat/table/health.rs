@@ -4,7 +4,7 @@ use super::{Action::Run, Command, Opt, Program, Reach, Scope, command};
 use crate::compat::act::{checks, health, status, upgrade};
 
 /// How long the commands that wait before a node stops do so by default.
-const PATIENCE: &[Opt] = &[Opt::value("timeout").short('t').default("120")];
+const TIMEOUT_OPTION: &[Opt] = &[Opt::value("timeout").short('t').default("120")];
 
 pub(super) const COMMANDS: &[Command] = &[
     check("check_running", "Checking if RabbitMQ is running on node {node} ...", Run(checks::running))
@@ -104,14 +104,14 @@ pub(super) const COMMANDS: &[Command] = &[
         Run(upgrade::await_quorum),
     )
     .reach(Reach::OwnApi)
-    .options(PATIENCE),
+    .options(TIMEOUT_OPTION),
     upgrade(
         "await_online_synchronized_mirror",
         "Will wait for a synchronised mirror be online for all classic mirrored queues for {timeout} seconds...",
         Run(upgrade::await_mirror),
     )
     .reach(Reach::OwnHealth)
-    .options(PATIENCE),
+    .options(TIMEOUT_OPTION),
     upgrade(
         "drain",
         "Will put node {node} into maintenance mode. The node will no longer serve any client traffic!",

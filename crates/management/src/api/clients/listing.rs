@@ -21,7 +21,7 @@ use super::super::{
 use crate::{
     clients::{
         older,
-        question::{ClientsAnswer, ClientsQuestion, Id, Place, Places, Wanted},
+        question::{ClientSelection, ClientsAnswer, ClientsQuestion, Id, Place, Places},
         share::{self, Host},
     },
     routes::App,
@@ -74,7 +74,7 @@ pub(super) async fn one(app: &App, question: ClientsQuestion) -> Option<Value> {
 
 impl Listing {
     async fn ask(app: &App, query: &ListQuery, question: ClientsQuestion, first: usize) -> Self {
-        let question = ClientsQuestion { wanted: Wanted::Places(first), ..question };
+        let question = ClientsQuestion { wanted: ClientSelection::Places(first), ..question };
         let (here, others) = tokio::join!(
             on_this_node(app, question.clone(), move |host, question| share::places(host, question, first)),
             app.view.ask_clients(None, question.clone())
@@ -141,8 +141,10 @@ impl Listing {
         let mut found = Vec::new();
         // An answer ends early when it has become large.
         while found.len() < ids.len() {
-            let question =
-                ClientsQuestion { wanted: Wanted::Items(ids[found.len()..].to_vec()), ..self.question.clone() };
+            let question = ClientsQuestion {
+                wanted: ClientSelection::Items(ids[found.len()..].to_vec()),
+                ..self.question.clone()
+            };
             let answer = self.app.view.ask_clients(Some(node), question).await.pop();
             let Some((_, ClientsAnswer::Told(answer))) = answer else { break };
             match serde_json::from_slice::<Vec<Value>>(&answer) {

@@ -18,7 +18,7 @@ const TURN: usize = 2048;
 
 /// The queues of a list.
 #[derive(Debug, Default)]
-pub(super) struct Wanted {
+pub(super) struct QueueSelection {
     /// How many there are, whatever their names.
     pub(super) total: usize,
     /// Those whose names match, in order.
@@ -26,7 +26,7 @@ pub(super) struct Wanted {
 }
 
 /// Finds the queues of these vhosts that a request asks for. Takes time in their number.
-pub(super) fn find(app: &App, vhosts: &[ShortStr], query: &ListQuery) -> Result<Wanted, TooSlow> {
+pub(super) fn find(app: &App, vhosts: &[ShortStr], query: &ListQuery) -> Result<QueueSelection, TooSlow> {
     let all = Names::All;
     let names = query.page.as_ref().map_or(&all, Page::names);
     let matching = match names {
@@ -73,7 +73,7 @@ pub(super) fn find(app: &App, vhosts: &[ShortStr], query: &ListQuery) -> Result<
             sorted(keyed, SortKey::cmp)
         }
     };
-    let mut wanted = Wanted { total, queues };
+    let mut wanted = QueueSelection { total, queues };
     if query.is_reversed {
         wanted.queues.reverse();
     }

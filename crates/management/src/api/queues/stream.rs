@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use broker::stream_admin::StreamState;
+use broker_core::stream_admin::StreamState;
 use serde_json::{Value, json};
 use types::{GroupId, QueueId};
 

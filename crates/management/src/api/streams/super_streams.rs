@@ -2,7 +2,7 @@
 
 use auth::{Access, Kind};
 use axum::extract::State;
-use broker::{NewSuperStream, StreamError};
+use broker_core::{NewSuperStream, StreamError};
 use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -6,7 +6,7 @@ use axum::{
     http::request::Parts,
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use broker::stream_admin::{Entry, EntryKind, Key, Name, NameHash};
+use broker_core::stream_admin::{Entry, EntryKind, Key, Name, NameHash};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use types::QueueId;

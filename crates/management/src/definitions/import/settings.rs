@@ -1,6 +1,6 @@
 //! Reads the parameters and policies of a document.
 
-use broker::SCRAM_SECRET;
+use broker_core::SCRAM_SECRET;
 use metadata::{ClusterLimit, Command, PutGlobalParameter, PutParameter, PutPolicy};
 use serde_json::Value;
 use types::ShortStr;

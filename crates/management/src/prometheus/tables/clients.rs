@@ -1,6 +1,6 @@
 //! Metrics of connections and channels.
 
-use broker::{
+use broker_core::{
     listing::{Channel, Connection},
     statistics::{Activity, Count},
 };

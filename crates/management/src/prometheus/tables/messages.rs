@@ -1,6 +1,6 @@
 //! What clients do with messages, by protocol and by the type of the queue.
 
-use broker::statistics::{Activity, Count, ProtocolTotals};
+use broker_core::statistics::{Activity, Count, ProtocolTotals};
 
 use super::super::{
     family::{Family, counter, gauge},

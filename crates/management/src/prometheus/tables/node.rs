@@ -1,6 +1,6 @@
 //! Metrics of the node as a whole.
 
-use broker::LoginCounts;
+use broker_core::LoginCounts;
 
 use super::super::{
     family::{Column, Family, counter, gauge},

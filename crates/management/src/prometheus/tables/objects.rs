@@ -1,6 +1,6 @@
 //! Metrics of queues, exchanges and vhosts. Without labels they are the sums over the node.
 
-use broker::statistics::{Activity, Count};
+use broker_core::statistics::{Activity, Count};
 
 use super::super::{
     depths::Depth,

@@ -13,7 +13,7 @@ use crate::{config::Founder, peers::found_at};
 pub(crate) const NAME: &str = "cluster_name";
 /// How long configured nodes that are not members are asked whether they belong to another cluster. Nodes that are
 /// started together can answer within some seconds.
-const PATIENCE: Duration = Duration::from_secs(5);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Pause between two rounds of asking them.
 const PAUSE: Duration = Duration::from_millis(250);
 
@@ -40,7 +40,7 @@ impl Founding {
         if !strangers.is_empty() {
             if record.members.len() == 1 && identity.members.len() == 1 {
                 let asking = self.of_other_cluster(record, &strangers);
-                if let Ok(Some(founder)) = tokio::time::timeout(PATIENCE, asking).await {
+                if let Ok(Some(founder)) = tokio::time::timeout(QUERY_TIMEOUT, asking).await {
                     let Founder { name, address } = founder.clone();
                     return Err(FoundingError::Alone { other: name, address });
                 }
