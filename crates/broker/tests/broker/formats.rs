@@ -149,7 +149,7 @@ fn view(message: &MessageRecord) -> View<'_> {
     View::new(Format::Amqp10, &message.properties, std::slice::from_ref(&message.body))
 }
 
-async fn declare(broker: &Broker, name: &str, arguments: &[(&str, &'static str)]) -> QueueId {
+async fn declare(broker: &Arc<Broker>, name: &str, arguments: &[(&str, &'static str)]) -> QueueId {
     let arguments = arguments.iter().map(|(name, value)| (*name, FieldValue::LongStr((*value).into()))).collect();
     declare_with(&mut Client::connect(broker).await, name, arguments).await;
     broker.read_metadata().queue_for(&short("/"), &short(name), Default::default()).unwrap().id

@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn a_crate_may_not_depend_on_its_own_layer_or_a_higher_one() {
-        assert_eq!(findings_of("queue", &[("routing", true)]), 1);
+        assert_eq!(findings_of("stream", &[("routing", true)]), 1);
         assert_eq!(findings_of("storage", &[("broker", true)]), 1);
         assert_eq!(findings_of("quorate", &[("test-support", true)]), 1);
     }

@@ -95,10 +95,10 @@ mod tests {
 
     #[test]
     fn each_crate_has_modules_of_its_own() {
-        let text = "use crate::{connection::ConnectionHandler, node::Replication};".to_owned();
+        let text = "use crate::{session::Connection, node::Replication};".to_owned();
         let findings = |path: &str| check(&Source { path: path.to_owned(), text: text.clone() }).len();
-        assert_eq!(findings("crates/broker/src/events.rs"), 1);
-        assert_eq!(findings("crates/broker/src/broker/admin.rs"), 0);
+        assert_eq!(findings("crates/broker-core/src/events.rs"), 1);
+        assert_eq!(findings("crates/broker-core/src/broker/admin.rs"), 0);
         assert_eq!(findings("crates/queue/src/machine.rs"), 0);
     }
 
