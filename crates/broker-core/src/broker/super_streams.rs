@@ -14,6 +14,8 @@ use crate::{StreamError, names};
 
 /// The argument of a binding that orders partitions.
 const ORDER: &str = "x-stream-partition-order";
+/// The argument of an exchange that marks a super stream.
+const SUPER_STREAM: &str = "x-super-stream";
 
 /// A super stream to be created, whose names are valid.
 #[derive(Clone, Debug)]
@@ -57,12 +59,13 @@ impl NewSuperStream {
                 Self::PARTITIONS_MAX
             )));
         }
+        let name = new_name(name)?;
         let partition = |(name, key): &(Bytes, Bytes)| {
             let too_long = |_| StreamError::Invalid("a binding key is longer than 255 bytes".to_owned());
             Ok((NewQueue::stream(vhost, name, arguments)?, ShortStr::from_bytes(key.clone()).map_err(too_long)?))
         };
         let partitions = partitions.iter().map(partition).collect::<Result<_, StreamError>>()?;
-        Ok(NewSuperStream { vhost: vhost.clone(), name: new_name(name)?, partitions })
+        Ok(NewSuperStream { vhost: vhost.clone(), name, partitions })
     }
 
     /// Returns the name of its exchange.
@@ -83,7 +86,7 @@ impl NewSuperStream {
             durable: true,
             auto_delete: false,
             internal: false,
-            arguments: table("x-super-stream", FieldValue::Bool(true)),
+            arguments: table(SUPER_STREAM, FieldValue::Bool(true)),
             history: None,
         })
     }
@@ -153,20 +156,40 @@ impl Broker {
     /// # Errors
     /// When it does not exist, or no majority answers.
     pub async fn delete_super_stream(&self, vhost: &ShortStr, name: &ShortStr) -> Result<(), StreamError> {
-        let partitions = self.partitions(vhost, name.as_bytes()).ok_or(StreamError::NotFound)?;
+        let partitions = self.partitions_to_delete(vhost, name.as_bytes()).ok_or(StreamError::NotFound)?;
         self.delete_partitions(vhost, &new_name(name.as_bytes())?, partitions.into_iter().map(|(id, _)| id).collect())
             .await
     }
 
     /// Returns the ids and names of a super stream's partitions, in their order; `None` if there is no such exchange.
+    ///
+    /// As in RabbitMQ, these are all streams that are bound to the exchange.
     pub fn partitions(&self, vhost: &ShortStr, name: &[u8]) -> Option<Vec<(QueueId, ShortStr)>> {
+        self.bound_streams(vhost, name, true)
+    }
+
+    /// Returns the partitions that are deleted with a super stream; `None` if there is no such exchange.
+    ///
+    /// If the exchange was created as a super stream, a stream that was bound to it without an order is left out.
+    pub fn partitions_to_delete(&self, vhost: &ShortStr, name: &[u8]) -> Option<Vec<(QueueId, ShortStr)>> {
+        self.bound_streams(vhost, name, !self.is_super_stream(vhost, name))
+    }
+
+    /// Returns whether an exchange exists and was created as a super stream.
+    pub fn is_super_stream(&self, vhost: &ShortStr, name: &[u8]) -> bool {
+        let machine = self.read_metadata();
+        let exchange = machine.exchange(vhost.as_bytes(), name);
+        exchange.is_some_and(|exchange| exchange.arguments.get(SUPER_STREAM) == Some(&FieldValue::Bool(true)))
+    }
+
+    fn bound_streams(&self, vhost: &ShortStr, name: &[u8], with_unordered: bool) -> Option<Vec<(QueueId, ShortStr)>> {
         let (machine, vhost) = (self.read_metadata(), vhost.as_bytes());
         let bindings = machine.bindings_from(vhost, &machine.exchange(vhost, name)?.name);
         let streams = bindings.filter_map(|binding| {
             let Destination::Queue(queue) = binding.destination else { return None };
             let stream = machine.queue_by_id(*queue).filter(|queue| queue.is_stream())?;
             let order = binding.arguments.get(ORDER).and_then(|at| at.as_i64().or_else(|| at.as_str()?.parse().ok()));
-            Some((order.unwrap_or(i64::MAX), (stream.id, stream.name.clone())))
+            (with_unordered || order.is_some()).then(|| (order.unwrap_or(i64::MAX), (stream.id, stream.name.clone())))
         });
         let mut streams: Vec<_> = streams.collect();
         streams.sort_by_key(|(order, _)| *order);

@@ -48,7 +48,7 @@ impl Streams {
     pub(super) fn delete_super_stream(&mut self, client: &mut Client, name: &Bytes) -> Served {
         let (name, vhost, broker) = (new_name(name)?, client.vhost.clone(), Arc::clone(&self.broker));
         client.check(Access::Configure, Kind::Exchange, &name)?;
-        let partitions = broker.partitions(&vhost, name.as_bytes()).ok_or(Obstacle::Missing)?;
+        let partitions = broker.partitions_to_delete(&vhost, name.as_bytes()).ok_or(Obstacle::Missing)?;
         partitions.iter().try_for_each(|(_, stream)| client.check(Access::Configure, Kind::Queue, stream))?;
         // Only the partitions that were checked are deleted.
         let streams = partitions.into_iter().map(|(id, _)| id).collect();

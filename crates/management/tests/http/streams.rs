@@ -71,6 +71,8 @@ async fn an_invalid_super_stream_leaves_nothing_behind() {
         (json!({"binding-keys": "a,"}), "is empty"),
         (json!({"partitions": 1, "arguments": {"a": "a".repeat(5000)}}), "4096 bytes"),
         (json!({"partitions": 1, "arguments": {"max-age": "soon"}}), "max-age"),
+        (json!({"partitions": 1, "arguments": {"x-queue-type": "quorum"}}), "partitions are streams"),
+        (json!({"binding-keys": "k".repeat(254)}), "a partition's name"),
     ] {
         let (status, answer) = call(&server, &format!("PUT {SUPER}"), &body).await;
         assert!(status == 400 && answer["reason"].as_str().unwrap().contains(reason), "{reason}: {answer}");
@@ -85,6 +87,17 @@ async fn an_ordinary_exchange_is_not_deleted_as_a_super_stream() {
     assert_eq!(status(&server, "PUT", "/api/exchanges/%2F/p", json!({"type": "fanout"})).await, 201);
     assert_eq!(status(&server, "POST", "/api/bindings/%2F/e/p/q/s", json!({})).await, 201);
     assert_eq!(status(&server, "DELETE", SUPER, Value::Null).await, 404);
+    get(&server, "/api/queues/%2F/s").await;
+}
+
+#[tokio::test]
+async fn a_stream_that_copies_from_a_super_stream_is_not_deleted_with_it() {
+    let (_broker, server) = start().await;
+    fill(&server, 0).await;
+    assert_eq!(status(&server, "PUT", SUPER, json!({"partitions": 1})).await, 204);
+    assert_eq!(status(&server, "POST", "/api/bindings/%2F/e/p/q/s", json!({"routing_key": "0"})).await, 201);
+    assert_eq!(status(&server, "DELETE", SUPER, Value::Null).await, 204);
+    assert_eq!(status(&server, "GET", "/api/queues/%2F/p-0", Value::Null).await, 404);
     get(&server, "/api/queues/%2F/s").await;
 }
 

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use telemetry::TaskKind;
 use tokio::sync::oneshot;
-use types::{FieldTable, FieldValue, ShortStr};
+use types::{FieldTable, ShortStr};
 
 use super::HEADING;
 use crate::{
@@ -55,13 +55,19 @@ pub(super) fn routes() -> Routes {
 }
 
 async fn one(State(app): State<App>, Names([vhost, name]): Names<2>) -> Outcome {
-    let partitions: Vec<String> = partitions(&app, &vhost, &name)?.iter().map(ToString::to_string).collect();
+    ensure_super_stream(&app, &vhost, &name)?;
+    let partitions = app.broker.partitions(&vhost, name.as_bytes()).ok_or_else(Failure::not_found)?;
+    let partitions: Vec<String> = partitions.iter().map(|(_, name)| name.to_string()).collect();
     found(&json!({"vhost": vhost.to_string(), "name": name.to_string(), "partitions": partitions}))
 }
 
 async fn put(State(app): State<App>, caller: Caller, Names([vhost, name]): Names<2>, Body(new): Body<New>) -> Outcome {
     let partition = |key: String| (Bytes::from([name.as_bytes(), b"-", key.as_bytes()].concat()), Bytes::from(key));
     let partitions: Vec<_> = binding_keys(&new)?.into_iter().map(partition).collect();
+    if partitions.iter().any(|(stream, _)| ShortStr::from_bytes(stream.clone()).is_err()) {
+        let why = "a partition's name, which is the super stream's name, '-' and a number or key, exceeds 255 bytes";
+        return Err(Failure::bad_request(why));
+    }
     let arguments = arguments(&new.arguments)?;
     let new = NewSuperStream::new(&vhost, name.as_bytes(), &partitions, &arguments).map_err(refused)?;
     for access in [Access::Configure, Access::Read] {
@@ -77,7 +83,8 @@ async fn put(State(app): State<App>, caller: Caller, Names([vhost, name]): Names
 
 async fn delete(State(app): State<App>, caller: Caller, Names([vhost, name]): Names<2>) -> Outcome {
     caller.may(&app, Access::Configure, Kind::Exchange, (&vhost, &name)).await?;
-    for stream in partitions(&app, &vhost, &name)? {
+    ensure_super_stream(&app, &vhost, &name)?;
+    for (_, stream) in app.broker.partitions_to_delete(&vhost, name.as_bytes()).ok_or_else(Failure::not_found)? {
         caller.may(&app, Access::Configure, Kind::Queue, (&vhost, &stream)).await?;
     }
     finish(async move { app.broker.delete_super_stream(&vhost, &name).await }).await
@@ -93,15 +100,9 @@ async fn finish(change: impl Future<Output = Result<(), StreamError>> + Send + '
     no_content()
 }
 
-/// Returns the names of the partitions. An exchange that only has streams bound to it is not found.
-fn partitions(app: &App, vhost: &ShortStr, name: &ShortStr) -> Result<Vec<ShortStr>, Failure> {
-    let is_super_stream = app
-        .broker
-        .read_metadata()
-        .exchange(vhost.as_bytes(), name.as_bytes())
-        .is_some_and(|exchange| exchange.arguments.get("x-super-stream") == Some(&FieldValue::Bool(true)));
-    let partitions = app.broker.partitions(vhost, name.as_bytes()).filter(|_| is_super_stream);
-    Ok(partitions.ok_or_else(Failure::not_found)?.into_iter().map(|(_, name)| name).collect())
+/// An exchange that only has streams bound to it is not found.
+fn ensure_super_stream(app: &App, vhost: &ShortStr, name: &ShortStr) -> Result<(), Failure> {
+    app.broker.is_super_stream(vhost, name.as_bytes()).then_some(()).ok_or_else(Failure::not_found)
 }
 
 /// Returns the binding key of each partition. Of too many it returns one more than are allowed.
@@ -129,6 +130,9 @@ fn arguments(given: &Value) -> Result<FieldTable, Failure> {
     let mut arguments = fields::from_json(given).map_err(|why| Failure::bad_request(why.to_string()))?;
     for (name, _) in arguments.0.iter_mut().filter(|(name, _)| !name.as_bytes().starts_with(b"x-")) {
         *name = short("an argument's name", &format!("x-{name}"))?;
+    }
+    if arguments.get("x-queue-type").is_some_and(|kind| kind.as_str() != Some("stream")) {
+        return Err(Failure::bad_request("partitions are streams: leave x-queue-type out"));
     }
     Ok(arguments)
 }
