@@ -2,15 +2,22 @@
 
 use crate::client::{Client, Error, part};
 
-/// Says what does not exist: the virtual host or the user in the path, if the node does not have it, or else the object
-/// itself.
+/// Says what does not exist: the virtual host, user or stream in the path, if the node does not have it, or else the
+/// object itself.
 pub(crate) fn explain(client: &Client, path: &str) -> String {
-    let Missing { vhost, user, thing } = Missing::at(path);
+    let Missing { vhost, user, stream, thing } = Missing::at(path);
     let is_gone =
         |kind: &str, name: &str| matches!(client.get(&format!("{kind}/{}", part(name))), Err(Error::NotFound(_)));
-    match (vhost, user) {
-        (Some(name), _) if is_gone("vhosts", &name) => no_vhost(&name),
-        (_, Some(name)) if is_gone("users", &name) => no_user(&name),
+    let is_no_stream = |vhost: &str, name: &str| match client.get(&format!("queues/{}/{}", part(vhost), part(name))) {
+        Ok(queue) => queue["type"] != "stream",
+        Err(error) => matches!(error, Error::NotFound(_)),
+    };
+    match (vhost, user, stream) {
+        (Some(name), ..) if is_gone("vhosts", &name) => no_vhost(&name),
+        (_, Some(name), _) if is_gone("users", &name) => no_user(&name),
+        (Some(vhost), _, Some(name)) if is_no_stream(&vhost, &name) => {
+            format!("there is no stream '{name}' in virtual host '{vhost}'")
+        }
         _ => thing,
     }
 }
@@ -22,6 +29,8 @@ pub(crate) struct Missing {
     pub(crate) vhost: Option<String>,
     /// The user whom the object would belong to, who may be what does not exist.
     user: Option<String>,
+    /// The stream whose entries the path names, which may be what does not exist.
+    stream: Option<String>,
     /// A sentence that says that the object does not exist.
     pub(crate) thing: String,
 }
@@ -32,26 +41,34 @@ impl Missing {
         let path = path.split('?').next().unwrap_or_default();
         let parts: Vec<String> = path.split('/').map(whole).collect();
         let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
-        let thing = |thing| Missing { vhost: None, user: None, thing };
+        let thing = |thing| Missing { vhost: None, user: None, stream: None, thing };
         let inside = |vhost: &str, what: String| Missing {
             vhost: Some(vhost.to_owned()),
             user: None,
+            stream: None,
             thing: format!("there is no {what} in virtual host '{vhost}'"),
         };
         let rights = |vhost: &str, user: &str, what| Missing {
             vhost: Some(vhost.to_owned()),
             user: Some(user.to_owned()),
+            stream: None,
             thing: format!("user '{user}' has no {what} in virtual host '{vhost}'"),
+        };
+        let unknown = || format!("the node does not know /api/{path}: does it run another version?");
+        let of_stream = |vhost: &str, name: &str, thing| Missing {
+            vhost: Some(vhost.to_owned()),
+            user: None,
+            stream: Some(name.to_owned()),
+            thing,
         };
         match parts.as_slice() {
             ["users" | "user-limits", user, ..] => thing(no_user(user)),
             ["queues", vhost, name, ..] => inside(vhost, format!("queue '{name}'")),
             ["stream", "super-streams", vhost, name] => inside(vhost, format!("super stream '{name}'")),
-            ["stream", _, vhost, name] | ["quorate", "streams", vhost, name, _] => {
-                inside(vhost, format!("stream '{name}'"))
-            }
+            ["stream", _, vhost, name] => inside(vhost, format!("stream '{name}'")),
+            ["quorate", "streams", vhost, name, _] => of_stream(vhost, name, unknown()),
             ["quorate", "streams", vhost, name, _, entry] => {
-                inside(vhost, format!("entry '{entry}' of stream '{name}'"))
+                of_stream(vhost, name, format!("stream '{name}' in virtual host '{vhost}' has no entry '{entry}'"))
             }
             ["exchanges", vhost, name] => inside(vhost, format!("exchange '{name}'")),
             ["policies", vhost, name] => inside(vhost, format!("policy '{name}'")),
@@ -67,12 +84,12 @@ impl Missing {
             ["cluster", "groups", group, _] => thing(format!("group {group} has no such node")),
             [
                 "vhosts" | "queues" | "exchanges" | "bindings" | "policies" | "operator-policies" | "vhost-limits"
-                | "definitions",
+                | "definitions" | "consumers",
                 vhost,
                 ..,
             ]
-            | ["stream", _, vhost] => Missing { vhost: Some((*vhost).to_owned()), user: None, thing: no_vhost(vhost) },
-            _ => thing(format!("the node does not know /api/{path}: does it run another version?")),
+            | ["stream", _, vhost] => Missing { vhost: Some((*vhost).to_owned()), ..thing(no_vhost(vhost)) },
+            _ => thing(unknown()),
         }
     }
 }
@@ -116,6 +133,8 @@ mod tests {
             ("queues/v/q/contents", "there is no queue 'q' in virtual host 'v'"),
             ("queues/v/q?if-unused=false&if-empty=false", "there is no queue 'q' in virtual host 'v'"),
             ("queues/v", "there is no virtual host 'v'"),
+            ("consumers/v", "there is no virtual host 'v'"),
+            ("quorate/streams/v/s/offsets/a", "stream 's' in virtual host 'v' has no entry 'a'"),
             ("exchanges/v/x", "there is no exchange 'x' in virtual host 'v'"),
             ("users/u/permissions", "there is no user 'u'"),
             ("vhost-limits/v/max-queues", "there is no virtual host 'v'"),

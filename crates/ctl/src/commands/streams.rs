@@ -1,7 +1,7 @@
 //! `quorate ctl streams`: streams with their publishers, consumers and stored offsets, and super streams.
 
 use anyhow::{Context, Result};
-use clap::Subcommand;
+use clap::{Subcommand, builder::NonEmptyStringValueParser};
 use serde_json::{Value, json};
 
 use super::arguments::VHOST;
@@ -27,6 +27,7 @@ pub(crate) enum Streams {
     SetOffset {
         #[command(flatten)]
         stream: Named,
+        #[arg(value_parser = NonEmptyStringValueParser::new())]
         reference: String,
         offset: u64,
     },
@@ -61,6 +62,7 @@ pub(crate) struct Within {
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Named {
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
     name: String,
     #[arg(long, default_value = VHOST)]
     vhost: String,
@@ -70,6 +72,7 @@ pub(crate) struct Named {
 pub(crate) struct Entry {
     #[command(flatten)]
     stream: Named,
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
     reference: String,
     /// The reference is the hash of an entry that has no name
     #[arg(long)]
@@ -189,6 +192,13 @@ mod tests {
     fn a_super_stream_has_a_number_of_partitions_or_binding_keys() {
         assert!(parse("ctl streams add-super s --binding-keys a,b").is_ok());
         assert!(parse("ctl streams add-super s --binding-keys a,b --partitions 2").is_err());
+    }
+
+    #[test]
+    fn an_empty_name_is_refused() {
+        for line in ["ctl streams add-super ", "ctl streams set-offset s  1", "ctl streams delete-offset s "] {
+            assert_eq!(parse(line).unwrap_err().kind(), clap::error::ErrorKind::InvalidValue, "{line}");
+        }
     }
 
     #[test]
