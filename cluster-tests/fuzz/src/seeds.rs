@@ -8,6 +8,7 @@ use std::{fs, path::Path};
 use anyhow::{Context, Result};
 
 mod amqp;
+mod amqp10;
 mod http;
 mod metadata;
 mod queues;
@@ -36,6 +37,7 @@ impl Seed {
 /// When a file in `golden` cannot be read.
 pub fn all(golden: &Path) -> Result<Vec<Seed>> {
     let mut seeds = amqp::seeds();
+    seeds.extend(amqp10::seeds());
     seeds.extend(http::seeds());
     seeds.extend(metadata::seeds());
     seeds.extend(queues::seeds());

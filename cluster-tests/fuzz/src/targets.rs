@@ -1,9 +1,11 @@
 //! The fuzz targets: one function for each decoder. Most of them also check how much memory decoding takes.
 
+mod amqp10;
 mod checkpoints;
 mod chunks;
 mod connection;
 mod definitions;
+mod filters;
 mod frames;
 mod headers;
 mod logins;
@@ -18,11 +20,14 @@ mod stream_frames;
 mod tables;
 mod topics;
 
+pub(crate) use amqp10::encoded as amqp10_encoded;
+pub use amqp10::{amqp10_connection, amqp10_frames};
 pub use checkpoints::checkpoints;
 pub use chunks::chunks;
 pub use connection::connection;
 pub(crate) use connection::handshake;
 pub use definitions::definitions;
+pub use filters::filters;
 pub use frames::frames;
 pub use headers::headers;
 pub use logins::logins;
@@ -42,7 +47,7 @@ pub use topics::topics;
 pub type Target = fn(&[u8]);
 
 /// All targets, by their names. Their binaries and their folders in `corpus` have the same names.
-pub const ALL: [(&str, Target); 18] = [
+pub const ALL: [(&str, Target); 21] = [
     ("frames", frames),
     ("methods", methods),
     ("tables", tables),
@@ -59,6 +64,9 @@ pub const ALL: [(&str, Target); 18] = [
     ("logins", logins),
     ("stream_frames", stream_frames),
     ("messages", messages),
+    ("amqp10_frames", amqp10_frames),
+    ("amqp10_connection", amqp10_connection),
+    ("filters", filters),
     ("http_requests", http_requests),
     ("metrics_requests", metrics_requests),
 ];

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 39] = [
+const LAYERS: [(&str, u8); 42] = [
     ("types", 0),
     ("patterns", 0),
     ("page", 0),
@@ -27,7 +27,10 @@ const LAYERS: [(&str, u8); 39] = [
     ("identity", 3),
     ("storage", 3),
     ("stream-codec", 4),
+    ("amqp10-codec", 4),
+    ("filter", 4),
     ("replication", 4),
+    ("amqp10-connection", 5),
     ("broker-core", 5),
     ("protocol-amqp091", 6),
     ("protocol-stream", 6),
@@ -61,8 +64,11 @@ const USERS: [(&str, &[&str]); 4] = [
 ];
 
 /// The crates of each wire protocol. Those of one may not depend on those of another.
-const PROTOCOLS: [&[&str]; 2] =
-    [&["amqp-codec", "amqp-connection", "protocol-amqp091"], &["stream-codec", "protocol-stream"]];
+const PROTOCOLS: [&[&str]; 3] = [
+    &["amqp-codec", "amqp-connection", "protocol-amqp091"],
+    &["stream-codec", "protocol-stream"],
+    &["amqp10-codec", "amqp10-connection"],
+];
 /// The crate that may depend on no protocol's crates. It reads messages through `message`.
 const CORE: &str = "broker-core";
 

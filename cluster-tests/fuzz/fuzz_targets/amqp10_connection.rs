@@ -1,0 +1,4 @@
+//! libFuzzer on `fuzz::targets::amqp10_connection`.
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|data: &[u8]| fuzz::targets::amqp10_connection(data));
