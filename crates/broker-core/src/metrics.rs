@@ -190,12 +190,14 @@ pub(crate) struct Tally {
 
 impl Tally {
     /// Returns where to count what a channel does with an exchange.
+    #[inline]
     pub(crate) fn with_exchange(&mut self, channel: u16, exchange: &ShortStr) -> &mut Activity {
         let is_it = |with: &With| matches!(with, With::Exchange(name) if name == exchange);
         self.doing(channel, is_it, || With::Exchange(exchange.clone()))
     }
 
     /// Returns where to count what a channel does with a queue.
+    #[inline]
     pub(crate) fn with_queue(&mut self, channel: u16, queue: QueueId) -> &mut Activity {
         self.doing(channel, |with| *with == With::Queue(queue), || With::Queue(queue))
     }

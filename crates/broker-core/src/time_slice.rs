@@ -22,6 +22,7 @@ impl TimeSlice {
     }
 
     /// Returns whether the task has to yield. A default slice begins with the first call, so that it gets something done.
+    #[inline]
     pub fn is_over(&mut self) -> bool {
         let now = Instant::now();
         now - *self.began.get_or_insert(now) >= LENGTH

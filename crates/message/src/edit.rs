@@ -66,6 +66,7 @@ impl Edits {
 ///
 /// # Errors
 /// When the properties are damaged, or the message is a sub-entry or a placeholder.
+#[inline]
 pub fn set_stream_offset(
     format: Format,
     message: &mut MessageRecord,

@@ -73,6 +73,7 @@ impl ConnectionHandler {
     }
 
     /// Acts on an event of the connection, or keeps it until its channel has acted on the earlier ones.
+    #[inline]
     pub fn on_event(&mut self, conn: &mut Connection, event: Event) {
         let (channel, request) = match event {
             Event::Publish { channel, publish } => (channel, requests::publish(publish)),

@@ -8,6 +8,7 @@ use broker_core::request::{
 };
 use message::Format;
 
+#[inline]
 pub(crate) fn publish(publish: amqp_connection::Publish) -> Request {
     let amqp_connection::Publish { exchange, routing_key, mandatory, properties, body, confirm_seq, transactional } =
         publish;

@@ -67,6 +67,7 @@ impl Protocol for Results<'_> {
         self.0.send(channel, method);
     }
 
+    #[inline]
     fn deliver(&mut self, channel: u16, consumer_tag: &ShortStr, delivery: Delivery) {
         self.0.deliver(channel, &tagged(consumer_tag.clone(), delivery));
     }
@@ -113,6 +114,7 @@ impl Protocol for Results<'_> {
         self.0.release();
     }
 
+    #[inline]
     fn unsent_bytes(&self) -> usize {
         self.0.pending_output_bytes()
     }
@@ -124,6 +126,7 @@ impl Protocol for Results<'_> {
     }
 }
 
+#[inline]
 fn tagged(consumer_tag: ShortStr, delivery: Delivery) -> amqp_connection::Delivery {
     let Delivery { consumer, queue, seq, no_ack, redelivered, delivery_count, message } = delivery;
     let origin = Origin { consumer, queue, seq };

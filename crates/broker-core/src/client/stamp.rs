@@ -29,6 +29,7 @@ impl Client {
     }
 
     /// Makes [`Stamps::bytes`] the stamp of the client's next message: empty while senders are not recorded.
+    #[inline]
     pub(crate) fn stamp_next(&mut self) {
         let Stamps { last, bytes } = &mut self.stamps;
         bytes.clear();

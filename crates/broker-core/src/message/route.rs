@@ -86,11 +86,13 @@ impl Route {
     }
 
     /// Returns how many queues get the message, histories included.
+    #[inline]
     pub(crate) fn queue_count(&self) -> usize {
         self.parts.iter().map(|part| part.queues.len() + part.special.len()).sum()
     }
 
     /// Returns whether a message costs much more in its queues than on the wire.
+    #[inline]
     pub(crate) fn is_wide(&self) -> bool {
         self.queue_count() > NARROW_QUEUES_MAX
     }

@@ -15,6 +15,7 @@ pub(crate) struct Filter {
 
 impl Filter {
     /// A record that cannot be read is wanted: its delivery fails, and so the client hears of it.
+    #[inline]
     pub(crate) fn wants(&self, record: &Bytes) -> bool {
         if Format::of(record) == Ok(Format::Placeholder) {
             return false;

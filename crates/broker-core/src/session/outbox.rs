@@ -133,6 +133,7 @@ impl ChunkDraft {
 
     /// Adds a message for the queues of one part of its route; returns its slot, and its record's size. What counts for
     /// the limits of queues is its body, as in RabbitMQ. Unit: bytes.
+    #[inline]
     pub(crate) fn publish(
         &mut self,
         part: &RoutePart,

@@ -150,6 +150,7 @@ impl PendingChunk {
     }
 
     /// Notes a publish that this group alone is given.
+    #[inline]
     pub(crate) fn number(&mut self, slot: u32, number: u64) {
         match self.confirms.last_mut() {
             Some(last) if last.is_continued_by(slot, number) => last.numbers.last = number,
@@ -179,6 +180,7 @@ impl Mandatory {
 }
 
 impl Numbered {
+    #[inline]
     fn is_continued_by(&self, slot: u32, number: u64) -> bool {
         number == self.numbers.last + 1 && u64::from(slot - self.first_slot) == self.numbers.count()
     }

@@ -81,6 +81,7 @@ impl Consumer {
 
     /// Returns whether its next message waits for the client to settle others, given how many the client holds on the
     /// channel, and the prefetch that the channel's consumers share.
+    #[inline]
     pub(crate) fn must_wait(&self, held_on_channel: u64, shared: u16) -> bool {
         let is_channel_full = shared > 0 && held_on_channel >= shared.into();
         // As in RabbitMQ, a delivery that needs no ack takes no place, but waits for one too. Replies never wait: the
@@ -95,6 +96,7 @@ impl Consumer {
     }
 
     /// Whether the client holds as much as it may.
+    #[inline]
     fn is_full(&self) -> bool {
         self.prefetch > 0 && self.unacked.get() >= u64::from(self.prefetch)
     }

@@ -54,6 +54,7 @@ impl Sending {
     }
 
     /// Sends a message, now or with [`Sending::finish`].
+    #[inline]
     pub(super) fn push<P: Protocol>(
         &mut self,
         cx: &mut Context<'_, P>,
@@ -95,6 +96,7 @@ impl Sending {
     }
 
     /// Tells a consumer of a stream the offset. A signature covers it, too.
+    #[inline]
     fn add_offset(
         &mut self,
         consumer: &Consumer,
@@ -108,6 +110,7 @@ impl Sending {
         set_stream_offset(format, message, seq - 1, &mut self.room).map_err(|_| Failure::unreadable())
     }
 
+    #[inline]
     fn send<P: Protocol>(
         &self,
         cx: &mut Context<'_, P>,
