@@ -31,7 +31,9 @@ const LEVELS: [(&str, &str); 8] = [
     ("none", "off"),
 ];
 /// What logs: our parts, and the libraries that may have something to say.
-const TARGETS: [&str; 44] = [
+const TARGETS: [&str; 47] = [
+    "amqp10_codec",
+    "amqp10_connection",
     "amqp_codec",
     "amqp_connection",
     "amqp_server",
@@ -42,6 +44,7 @@ const TARGETS: [&str; 44] = [
     "broker_core",
     "certs",
     "ctl",
+    "filter",
     "h2",
     "hyper",
     "hyper_util",
