@@ -70,11 +70,8 @@ def contested(t):
                 declare(connection)
 
     def delete(connection):
-        channel, pause_s, fetched_before = connection.channel(), 0.01, -1
-        while not is_published.wait(pause_s):
-            # Without a back-off, a slow machine has a deletion between each declaration and its first publish.
-            pause_s = 2 * pause_s if len(fetched) == fetched_before else 0.01
-            fetched_before = len(fetched)
+        channel = connection.channel()
+        while not is_published.wait(0.01):
             try:
                 channel.queue_delete(queue, if_empty=True)
             except (ChannelClosedByBroker, ChannelWrongStateError):
