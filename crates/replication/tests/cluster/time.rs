@@ -69,7 +69,7 @@ fn declare(node: &Node, group: GroupId) -> QueueId {
         exclusive: false,
         arguments: FieldTable::default(),
         connection: ConnectionId { node: node.id, serial: 1 },
-        home: Home { node: node.id, boot: 1 },
+        home: Home { node: node.id, boot: node.boot },
         group,
     };
     match node.propose(Change::DeclareQueue(declare)) {
