@@ -41,10 +41,15 @@ def deleted(t):
 
 @behaviour("a mandatory message whose queue others delete again and again comes back, or can be fetched", SHARED)
 def contested(t):
-    """Publisher, fetcher and deleter are on three nodes."""
+    """Publisher, fetcher and deleter are on three nodes.
+
+    Where a commit takes longer than the deleter's pause, nearly every message comes back. So the race ends after 200
+    confirmed messages or after 15 s. At least one is confirmed in any case.
+    """
     exchange, queue, count = t.exchange(), t.name(), 200
     t.queues.append(queue)
-    fetched, is_published = set(), threading.Event()
+    confirmed, fetched = set(), set()
+    is_race_over, is_published = threading.Event(), threading.Event()
 
     def declare(connection):
         while True:
@@ -58,7 +63,7 @@ def contested(t):
 
     def fetch(connection):
         channel, until = connection.channel(), float("inf")
-        while len(fetched) < count and time.monotonic() < until:
+        while not (is_published.is_set() and confirmed <= fetched) and time.monotonic() < until:
             if is_published.is_set():
                 until = min(until, time.monotonic() + DEADLINE_S)
             try:
@@ -71,7 +76,7 @@ def contested(t):
 
     def delete(connection):
         channel = connection.channel()
-        while not is_published.wait(0.01):
+        while not is_race_over.wait(0.01):
             try:
                 channel.queue_delete(queue, if_empty=True)
             except (ChannelClosedByBroker, ChannelWrongStateError):
@@ -84,19 +89,22 @@ def contested(t):
     threads = [threading.Thread(target=work, args=(t.connection(node),)) for node, work in ((2, fetch), (3, delete))]
     for thread in threads:
         thread.start()
+    ends_at = time.monotonic() + 15
     try:
-        for number in range(count):
-            while True:
-                try:
-                    t.publish(exchange, "k", number, mandatory=True, channel=channel)
-                    break
-                except (UnroutableError, NackError):
-                    declare(publisher)
+        while len(confirmed) < count and not (confirmed and is_race_over.is_set()):
+            if time.monotonic() > ends_at:
+                is_race_over.set()
+            try:
+                t.publish(exchange, "k", len(confirmed), mandatory=True, channel=channel)
+                confirmed.add(len(confirmed))
+            except (UnroutableError, NackError):
+                declare(publisher)
     finally:
+        is_race_over.set()
         is_published.set()
     for thread in threads:
         thread.join()
-    expect(sorted(set(range(count)) - fetched), [], "confirmed, not returned, and not there")
+    expect(sorted(confirmed - fetched), [], "confirmed, not returned, and not there")
 
 
 @once("a channel cannot have confirms and transactions, whichever comes first")
