@@ -67,6 +67,8 @@ export function poll<T>(
   let stop = new AbortController();
   let timer: ReturnType<typeof setTimeout> | undefined;
 
+  // The page shows a trouble until its request has succeeded.
+  const nextPause = (): number => (troubles.value.has(me) ? Math.min(pause, PAUSE_MS) : pause);
   const run = async (): Promise<void> => {
     clearTimeout(timer);
     stop.abort();
@@ -84,14 +86,15 @@ export function poll<T>(
     } finally {
       clearTimeout(slow);
     }
-    if (!signal.aborted && Number.isFinite(pause)) timer = setTimeout(tick, pause);
+    const wait = nextPause();
+    if (!signal.aborted && Number.isFinite(wait)) timer = setTimeout(tick, wait);
   };
   const tick = (): void => {
     // The listener below goes on when somebody looks again.
     if (!document.hidden) void run();
   };
   const seen = (): void => {
-    if (!document.hidden && Number.isFinite(pause)) void run();
+    if (!document.hidden && Number.isFinite(nextPause())) void run();
   };
 
   again.current = () => void run();
