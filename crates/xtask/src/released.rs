@@ -17,19 +17,55 @@ const FIRST: &str = "f244fda";
 /// The crates whose Rust API is stable.
 const LIBRARIES: [&str; 6] = ["types", "amqp-codec", "amqp-connection", "stream-codec", "routing", "patterns"];
 
-/// Returns the last release's broker, which is built unoptimised once per machine. Without the commit, as in a shallow
-/// clone, it reports a skip and returns `None`.
-pub(crate) fn broker(root: &Path) -> Result<Option<PathBuf>> {
-    broker_of(root, LAST)
+/// How a release's broker is compiled.
+#[derive(Clone, Copy)]
+pub(crate) enum Build {
+    /// Quick to compile, for tests without time bounds.
+    Unoptimised,
+    /// For tests with time bounds: unoptimised nodes under load need up to 0.3 s for one election.
+    Optimised,
 }
 
-/// Returns the first release's broker, as [`broker`] does.
+impl Build {
+    fn file_name(self) -> &'static str {
+        match self {
+            Build::Unoptimised => cargo::BROKER,
+            Build::Optimised => "quorate-optimised",
+        }
+    }
+
+    /// Returns the arguments of `cargo build`. The settings are the release's own. They differ from today's, which
+    /// keeps the release's crates apart from today's in the target folder.
+    fn arguments(self) -> &'static [&'static str] {
+        match self {
+            Build::Unoptimised => &[
+                "--profile=test",
+                "--workspace",
+                "--features=tokio/full,tokio/test-util",
+                "--config=profile.test.incremental=false",
+                "--config=profile.test.debug-assertions=false",
+                "--config=profile.test.overflow-checks=false",
+            ],
+            Build::Optimised => {
+                &["--workspace", "--features=tokio/full,tokio/test-util", "--config=profile.dev.codegen-units=16"]
+            }
+        }
+    }
+}
+
+/// Returns the last release's broker, which is built once per machine. Without the commit, as in a shallow clone, it
+/// reports a skip and returns `None`.
+pub(crate) fn broker(root: &Path, build: Build) -> Result<Option<PathBuf>> {
+    broker_of(root, LAST, build)
+}
+
+/// Returns the first release's broker, unoptimised, as [`broker`] does.
 pub(crate) fn first_broker(root: &Path) -> Result<Option<PathBuf>> {
-    broker_of(root, FIRST)
+    broker_of(root, FIRST, Build::Unoptimised)
 }
 
-fn broker_of(root: &Path, commit: &str) -> Result<Option<PathBuf>> {
-    let broker = folder(commit)?.join(cargo::BROKER);
+fn broker_of(root: &Path, commit: &str, build: Build) -> Result<Option<PathBuf>> {
+    let broker = folder(commit)?.join(build.file_name());
     if broker.is_file() {
         return Ok(Some(broker));
     }
@@ -41,11 +77,8 @@ fn broker_of(root: &Path, commit: &str) -> Result<Option<PathBuf>> {
     for file in ["Cargo.lock", ".cargo/config.toml"] {
         fs::copy(root.join(file), sources.join(file)).with_context(|| format!("cannot copy {file}"))?;
     }
-    let mut build = cargo::command(root, &["build", "--profile", "test", "--workspace", "--bin", cargo::BROKER])?;
-    build.args(["--features", "tokio/full,tokio/test-util", "--config", "profile.test.incremental=false"]);
-    // As in the release. This also keeps its crates apart from today's in the target folder.
-    build.args(["--config", "profile.test.debug-assertions=false", "--config", "profile.test.overflow-checks=false"]);
-    shell::run(build.current_dir(&sources))?;
+    let mut command = cargo::command(root, &["build", "--bin", cargo::BROKER])?;
+    shell::run(command.args(build.arguments()).current_dir(&sources))?;
     cargo::copy_executable(&paths::target()?.join("debug").join(cargo::BROKER), &broker)?;
     Ok(Some(broker))
 }

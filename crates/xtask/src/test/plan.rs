@@ -7,7 +7,11 @@ use std::{
 
 use anyhow::{Result, ensure};
 
-use crate::{cargo, chart, faults, fuzz, lints, openstack, page, released, rocksdb, shell, shipped, sim, tidy, verify};
+use crate::{
+    cargo, chart, faults, fuzz, lints, openstack, page,
+    released::{self, Build},
+    rocksdb, shell, shipped, sim, tidy, verify,
+};
 
 /// Steps that run one after the other.
 pub(super) type Lane = Vec<Step>;
@@ -60,7 +64,7 @@ pub(super) fn stages(is_full: bool) -> Vec<Stage> {
             builds,
         ],
         cluster_tests(is_full),
-        if is_full { release_tests() } else { vec![vec![rolling_upgrade(), quick_pods()]] },
+        if is_full { release_tests() } else { vec![vec![rolling_upgrade(is_full), quick_pods()]] },
     ]
 }
 
@@ -100,18 +104,20 @@ fn cluster_tests(is_full: bool) -> Stage {
         light.into_iter().chain(demanding).map(|name| part(name, CLIENT_PORTS)).chain([examples]).collect(),
         vec![part("senders", SENDER_PORTS)],
         [first].into_iter().chain(others).collect(),
-        vec![step("build the last release", |root| released::broker(root).map(drop)).in_background()],
+        vec![step("build the last release", move |root| with_release(root, is_full, |_| Ok(()))).in_background()],
     ]
 }
 
 /// The last stage of a release: the tests with time bounds, and beside them those that only need the CPU.
 fn release_tests() -> Stage {
     let timed = vec![
-        rolling_upgrade(),
+        rolling_upgrade(true),
         step("chart: pods", |root| {
-            with_release(root, |old| chart::with_helm(root, &["pods", "--old-binary", &old.to_string_lossy()]))
+            with_release(root, true, |old| chart::with_helm(root, &["pods", "--old-binary", &old.to_string_lossy()]))
         }),
-        step("faults", |root| faults::test_shim(root).and_then(|()| with_release(root, |old| faults::full(root, old)))),
+        step("faults", |root| {
+            faults::test_shim(root).and_then(|()| with_release(root, true, |old| faults::full(root, old)))
+        }),
         step("manual: shell blocks", |root| python(root, "manual", &[])),
     ];
     let computing = [
@@ -125,8 +131,8 @@ fn release_tests() -> Stage {
     vec![timed, computing.into_iter().map(Step::in_background).collect()]
 }
 
-fn rolling_upgrade() -> Step {
-    step("rolling upgrade", |root| with_release(root, |old| faults::upgrade(root, old)))
+fn rolling_upgrade(is_full: bool) -> Step {
+    step("rolling upgrade", move |root| with_release(root, is_full, |old| faults::upgrade(root, old)))
 }
 
 fn quick_pods() -> Step {
@@ -167,8 +173,9 @@ fn python(root: &Path, program: &str, args: &[&str]) -> Result<()> {
     shell::run(python.arg("--broker").arg(cargo::binary(cargo::BROKER)?).args(args))
 }
 
-fn with_release(root: &Path, work: impl FnOnce(PathBuf) -> Result<()>) -> Result<()> {
-    released::broker(root)?.map_or(Ok(()), work)
+fn with_release(root: &Path, is_full: bool, work: impl FnOnce(PathBuf) -> Result<()>) -> Result<()> {
+    let build = if is_full { Build::Optimised } else { Build::Unoptimised };
+    released::broker(root, build)?.map_or(Ok(()), work)
 }
 
 #[cfg(test)]
