@@ -120,6 +120,15 @@ fn command_to_wire(command: &Command) -> wire::Command {
         Command::Forget { queues } => W::Forget(wire::Queues { queues: queues.iter().map(|queue| queue.0).collect() }),
         Command::AdoptStreamFormat => W::AdoptStreamFormat(wire::Nothing {}),
         Command::Stream(command) => W::Stream(stream_command::to_wire(command)),
+        &Command::StopDeliveries { queue: QueueId(queue), number, keep_up_to } => {
+            W::StopDeliveries(wire::StopDeliveries { queue, number, keep_up_to })
+        }
+        &Command::PeekHeld { queue: QueueId(queue), number, seq } => {
+            W::PeekHeld(wire::HeldMessage { queue, number, seq })
+        }
+        &Command::Replace { queue: QueueId(queue), number, seq, slot } => {
+            W::Replace(wire::Replace { queue, number, seq, slot })
+        }
     };
     wire::Command { command: Some(command) }
 }
@@ -206,6 +215,11 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
         W::Purge(c) => Command::Purge { queue: QueueId(c.queue) },
         W::Inspect(c) => Command::Inspect { queue: QueueId(c.queue) },
         W::Peek(c) => Command::Peek { queue: QueueId(c.queue), from: c.from, bytes_max: c.bytes_max },
+        W::StopDeliveries(c) => {
+            Command::StopDeliveries { queue: QueueId(c.queue), number: c.number, keep_up_to: c.keep_up_to }
+        }
+        W::PeekHeld(c) => Command::PeekHeld { queue: QueueId(c.queue), number: c.number, seq: c.seq },
+        W::Replace(c) => Command::Replace { queue: QueueId(c.queue), number: c.number, seq: c.seq, slot: c.slot },
         W::CloseSession(_) => Command::CloseSession,
         W::NodeDown(c) => Command::NodeDown { node: NodeId(c.node), boot: c.boot, sessions_up_to: c.sessions_up_to },
         W::Tick(_) => Command::Tick,

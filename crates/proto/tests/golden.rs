@@ -292,3 +292,16 @@ fn fields_of_later_versions_are_passed_over() {
         assert_eq!(meta::decode_command(bytes), Ok(command));
     }
 }
+
+#[test]
+fn commands_for_links_are_written_and_read_as_ever() {
+    let (queue, number) = (QueueId(5), 2);
+    let commands = vec![
+        Command::StopDeliveries { queue, number, keep_up_to: u64::MAX },
+        Command::PeekHeld { queue, number, seq: 7 },
+        Command::Replace { queue, number, seq: 7, slot: 1 },
+    ];
+    let written = Chunk { seq: 4, slots: 2, commands, ..Chunk::default() };
+    let kept = golden("format-3-links.bin", &[chunk::encode_with_target_sets(&written)]);
+    assert_eq!(chunk::decode(kept[0].clone()), Ok(written));
+}

@@ -202,6 +202,38 @@ pub enum Command {
     /// A command of the stream machine. It switches the group first, as `AdoptStreamFormat` does. Reply: that of the
     /// stream machine, with `NoSuchQueue` for a stream that does not exist.
     Stream(stream::Command),
+    /// Gives a consumer what its credit allows now, and then takes the rest of its credit away. The messages that it
+    /// holds above a delivery number return to the queue at once, marked redelivered but not failed. Reply: `Stopped`, or
+    /// a refusal `NoSuchQueue`.
+    StopDeliveries {
+        /// The queue.
+        queue: QueueId,
+        /// The consumer's number in the session.
+        number: u32,
+        /// The highest delivery number that the consumer keeps.
+        keep_up_to: u64,
+    },
+    /// Finds a message that a consumer holds; changes nothing. Reply: `Peeked`, without a message if it is not held.
+    PeekHeld {
+        /// The queue.
+        queue: QueueId,
+        /// The consumer's number in the session.
+        number: u32,
+        /// The message's delivery number.
+        seq: u64,
+    },
+    /// Gives a message that a consumer holds a new record with the same body. It keeps its place, its counts and its
+    /// time to live. Changes nothing if it is not held. Reply: `Done`.
+    Replace {
+        /// The queue.
+        queue: QueueId,
+        /// The consumer's number in the session.
+        number: u32,
+        /// The message's delivery number.
+        seq: u64,
+        /// The slot of the new record, in the chunk's blob.
+        slot: u32,
+    },
 }
 
 /// A batch of published messages, and the queues that each of them goes to.

@@ -14,11 +14,14 @@ mod get;
 mod inspect;
 mod node_down;
 mod peek;
+mod peek_held;
 mod purge;
+mod replace;
 mod retry_dead;
 mod return_;
 mod settle;
 mod settle_dead;
+mod stop_deliveries;
 mod tick;
 mod touch;
 
@@ -85,6 +88,13 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
             Reply::Done
         }
         Command::Stream(command) => streams::apply(machine, scope, command, out),
+        Command::StopDeliveries { queue, number, keep_up_to } => {
+            stop_deliveries::apply(machine, scope, *queue, *number, *keep_up_to, out)
+        }
+        Command::PeekHeld { queue, number, seq } => peek_held::apply(machine, scope, *queue, *number, *seq, out),
+        Command::Replace { queue, number, seq, slot } => {
+            replace::apply(machine, scope, (*queue, *number), *seq, *slot, out)
+        }
     }
 }
 

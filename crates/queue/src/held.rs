@@ -195,6 +195,14 @@ impl HeldMessages {
         self.count -= released;
     }
 
+    /// The held message with that delivery number.
+    pub(crate) fn get_mut(&mut self, seq: u64) -> Option<&mut Taken> {
+        match seq.checked_sub(self.dense_start()) {
+            Some(at) => self.dense.get_mut(usize::try_from(at).ok()?)?.as_mut(),
+            None => self.sparse.get_mut(&seq),
+        }
+    }
+
     /// All held messages with their delivery numbers, ascending.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, &Taken)> {
         let dense = (self.dense_start()..).zip(&self.dense).filter_map(|(seq, held)| Some((seq, held.as_ref()?)));

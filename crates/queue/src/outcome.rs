@@ -88,7 +88,7 @@ pub enum Reply {
     Got(Got),
     /// The answer to `Get` when there was none.
     Empty,
-    /// The answer to `Peek`.
+    /// The answer to `Peek` and `PeekHeld`.
     Peeked(Peeked),
     /// The answer to `Purge`.
     Purged {
@@ -106,6 +106,13 @@ pub enum Reply {
     Subscribed {
         /// The offset that the stream's next message gets.
         next_offset: u64,
+    },
+    /// The answer to `StopDeliveries`.
+    Stopped {
+        /// The last delivery number that the consumer was given. For a stream, that of its last message.
+        last_seq: u64,
+        /// Number of ready messages.
+        ready: u64,
     },
     /// The command was refused and changed nothing.
     Refused(Refusal),

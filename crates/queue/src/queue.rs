@@ -130,6 +130,9 @@ pub(crate) enum Verdict {
     },
     /// The messages die.
     Discard,
+    /// The messages return to their positions without a retry delay, since no client has seen them. They are still marked
+    /// redelivered: another consumer may have got later ones.
+    Withdraw,
 }
 
 impl Queue {
@@ -393,6 +396,7 @@ impl Queue {
                     return;
                 }
                 Verdict::Return { failed } => failed,
+                Verdict::Withdraw => false,
             };
             let delivery_count = message.delivery_count.saturating_add(u32::from(failed));
             let message = Taken { redelivered: true, delivery_count, ..*message };
@@ -402,7 +406,9 @@ impl Queue {
             } else if message.expires_at <= work.now {
                 counters.expired += 1;
                 bury(letters, config, &Portion::One(&message), DeathReason::Expired, work);
-            } else if let Some(due) = retry_at(config.delayed_retry, &message, failed, work.now) {
+            } else if verdict != Verdict::Withdraw
+                && let Some(due) = retry_at(config.delayed_retry, &message, failed, work.now)
+            {
                 next_due = next_due.min(due);
                 delayed.get_or_insert_default().park(due, message, false);
             } else {
@@ -415,7 +421,7 @@ impl Queue {
         match verdict {
             Verdict::Settle => self.counters.settled += messages,
             Verdict::Discard => self.counters.discarded += messages,
-            Verdict::Return { .. } => self.counters.returned += messages,
+            Verdict::Return { .. } | Verdict::Withdraw => self.counters.returned += messages,
         }
         self.lower_due(next_due);
     }

@@ -29,6 +29,11 @@ pub trait Groups: Send + Sync + 'static {
     /// Returns whether this node leads the given shard group now. It is a hint for placing a queue near its declarer.
     fn is_leader(&self, group: GroupId) -> bool;
 
+    /// Returns the node that leads a group, as far as this node knows.
+    fn known_leader(&self, _group: GroupId) -> Option<NodeId> {
+        None
+    }
+
     /// Returns the shard groups of the cluster: the replicated groups that have queues in them.
     fn shards(&self) -> Vec<GroupId>;
 

@@ -266,6 +266,10 @@ impl Groups for Replication {
         self.0.shards.read().get(&group).is_some_and(|group| group.is_leader())
     }
 
+    fn known_leader(&self, group: GroupId) -> Option<NodeId> {
+        self.leader(group)
+    }
+
     fn shards(&self) -> Vec<GroupId> {
         (1..=self.0.identity.shards).map(GroupId).collect()
     }

@@ -47,6 +47,11 @@ impl Stream {
         self.retention
     }
 
+    /// Returns the offset that the next message gets.
+    pub fn next_offset(&self) -> u64 {
+        self.next_offset
+    }
+
     /// Returns the index of the messages.
     pub fn index(&self) -> &Index {
         &self.index

@@ -242,6 +242,27 @@ impl Queue {
         taken
     }
 
+    fn held(&mut self, key: ConsumerKey, seq: u64) -> Option<&mut Message> {
+        self.find(key)?.held.iter_mut().find(|(held, _)| *held == seq).map(|(_, message)| message)
+    }
+
+    fn stop(&mut self, key: ConsumerKey, keep_up_to: u64, now: u64) -> Reply {
+        let last_seq = self.find(key).map_or(0, |consumer| {
+            consumer.credit = consumer.next_seq - 1;
+            consumer.credit
+        });
+        for message in self.take(key, &[SeqRange { first: keep_up_to.saturating_add(1), last: u64::MAX }]) {
+            let message = Message { redelivered: true, ..message };
+            if message.expires_at <= now {
+                self.expired += 1;
+                self.bury(message, DeathReason::Expired, now);
+            } else {
+                self.ready.push(message);
+            }
+        }
+        Reply::Stopped { last_seq, ready: self.ready.len() as u64 }
+    }
+
     fn put_back(&mut self, messages: Vec<Message>, failed: bool, now: u64) {
         for message in messages {
             let delivery_count = message.delivery_count + u32::from(failed);
@@ -703,6 +724,23 @@ impl Model {
             }),
             Command::Peek { queue, from, bytes_max } => {
                 self.looking_at(*queue, effects, |queue, _| Reply::Peeked(queue.peek(*from, *bytes_max)))
+            }
+            Command::StopDeliveries { queue, number, keep_up_to } => {
+                let (key, now) = (chunk.consumer(*number), self.now);
+                let Some(there) = self.at(*queue, effects) else { return Reply::Refused(Refusal::NoSuchQueue) };
+                there.serve(*queue, effects);
+                self.looking_at(*queue, effects, |queue, _| queue.stop(key, *keep_up_to, now))
+            }
+            Command::PeekHeld { queue, number, seq } => {
+                let held = self.at(*queue, effects).and_then(|queue| queue.held(chunk.consumer(*number), *seq));
+                Reply::Peeked(Peeked { messages: held.map(|held| held.reference).into_iter().collect(), next: None })
+            }
+            Command::Replace { queue, number, seq, slot } => {
+                let held = self.at(*queue, effects).and_then(|queue| queue.held(chunk.consumer(*number), *seq));
+                if let Some(held) = held.filter(|_| *slot < chunk.slots) {
+                    held.reference = MessageRef { index, slot: base + slot };
+                }
+                Reply::Done
             }
             Command::CloseSession => {
                 self.close(|session| session == chunk.session, effects);

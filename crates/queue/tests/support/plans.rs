@@ -219,6 +219,11 @@ fn command() -> impl Strategy<Value = Command> {
         4 => (consumer(), options()).prop_map(|((queue, number), options)| Command::Attach { queue, number, options }),
         2 => consumer().prop_map(|(queue, number)| Command::Detach { queue, number }),
         2 => (consumer(), 0..30_u64).prop_map(|((queue, number), up_to)| Command::Credit { queue, number, up_to }),
+        2 => (consumer(), prop_oneof![5 => 0..10_u64, 1 => Just(u64::MAX)])
+            .prop_map(|((queue, number), keep_up_to)| Command::StopDeliveries { queue, number, keep_up_to }),
+        1 => (consumer(), 0..10_u64).prop_map(|((queue, number), seq)| Command::PeekHeld { queue, number, seq }),
+        2 => (consumer(), 0..6_u64, 0..3_u32)
+            .prop_map(|((queue, number), seq, slot)| Command::Replace { queue, number, seq, slot }),
         5 => (consumer(), ranges()).prop_map(|((queue, number), ranges)| Command::Settle { queue, number, ranges }),
         4 => (consumer(), ranges(), any::<bool>())
             .prop_map(|((queue, number), ranges, failed)| Command::Return { queue, number, ranges, failed }),

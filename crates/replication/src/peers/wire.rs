@@ -210,6 +210,7 @@ fn answer(answer: Answer) -> p::Answer {
         Answer::Reply(Reply::Purged { messages }) => W::Purged(messages),
         Answer::Reply(Reply::Depth { messages, consumers }) => W::Depth(p::Depth { messages, consumers }),
         Answer::Reply(Reply::Subscribed { next_offset }) => W::Subscribed(next_offset),
+        Answer::Reply(Reply::Stopped { last_seq, ready }) => W::Stopped(p::Stopped { last_seq, ready }),
         Answer::Reply(Reply::Refused(refusal)) => W::Refused(refusal_code(refusal)),
     };
     p::Answer { answer: Some(answer) }
@@ -241,6 +242,7 @@ fn answer_from(answer: p::Answer) -> Result<Answer, DecodeError> {
         W::Purged(messages) => Reply::Purged { messages },
         W::Depth(depth) => Reply::Depth { messages: depth.messages, consumers: depth.consumers },
         W::Subscribed(next_offset) => Reply::Subscribed { next_offset },
+        W::Stopped(p::Stopped { last_seq, ready }) => Reply::Stopped { last_seq, ready },
         W::Refused(code) => Reply::Refused(refusal_from(code).ok_or(unknown)?),
     }))
 }
