@@ -4,8 +4,9 @@ mod text;
 mod to_amqp091;
 mod to_amqp10;
 
+pub use self::{to_amqp10::put_table, to_amqp091::table_of};
 pub(crate) use self::{
-    to_amqp10::{put_amqp10, text_value},
+    to_amqp10::{put_amqp10, put_value, text_value},
     to_amqp091::{payload, properties, reply_to, scalar, to_amqp091},
 };
 

@@ -17,7 +17,9 @@ pub(crate) struct Encoded<'a> {
 pub(crate) struct HeadEdit {
     clears_ttl: bool,
     /// Annotations by name, each with its encoded value. One without a value is removed.
-    annotations: Vec<(&'static str, Option<BytesMut>)>,
+    annotations: Vec<(Bytes, Option<BytesMut>)>,
+    /// Set to remove the annotations with which the broker names a sender.
+    clears_sender: bool,
 }
 
 impl<'a> Encoded<'a> {
@@ -51,22 +53,27 @@ impl<'a> Encoded<'a> {
 impl HeadEdit {
     /// Starts with the change that the header has no `ttl`.
     pub(crate) fn without_ttl() -> Self {
-        HeadEdit { clears_ttl: true, annotations: Vec::new() }
+        HeadEdit { clears_ttl: true, ..HeadEdit::default() }
+    }
+
+    /// Starts with the change that no annotation names a sender.
+    pub(crate) fn without_sender() -> Self {
+        HeadEdit { clears_sender: true, ..HeadEdit::default() }
     }
 
     /// Sets an annotation to the value that `write` appends.
-    pub(crate) fn set_with(&mut self, name: &'static str, write: impl FnOnce(&mut BytesMut)) {
+    pub(crate) fn set_with(&mut self, name: impl Into<Bytes>, write: impl FnOnce(&mut BytesMut)) {
         let mut value = BytesMut::new();
         write(&mut value);
-        self.annotations.push((name, Some(value)));
+        self.annotations.push((name.into(), Some(value)));
     }
 
-    pub(crate) fn set(&mut self, name: &'static str, value: Value<'_>) {
+    pub(crate) fn set(&mut self, name: impl Into<Bytes>, value: Value<'_>) {
         self.set_with(name, |out| put(out, value));
     }
 
     pub(crate) fn remove(&mut self, name: &'static str) {
-        self.annotations.push((name, None));
+        self.annotations.push((name.into(), None));
     }
 
     /// Returns the new first piece of a message whose second piece stays. `None`: the changes concern the second piece,
@@ -86,6 +93,10 @@ impl HeadEdit {
         })
     }
 
+    fn replaces(&self, key: &[u8]) -> bool {
+        self.annotations.iter().any(|(name, _)| name == key) || (self.clears_sender && origin::is_sender_header(key))
+    }
+
     fn head(&self, sections: &Sections<'_>) -> Result<Bytes, DecodeError> {
         let mut out = BytesMut::new();
         if self.clears_ttl && sections.header.is_some() {
@@ -101,7 +112,7 @@ impl HeadEdit {
         let (mut entries, mut count) = (BytesMut::new(), 0);
         for entry in Section::items(sections.annotations).entries() {
             let (key, value) = entry?;
-            if !self.annotations.iter().any(|(name, _)| key.as_bytes() == Some(name.as_bytes())) {
+            if !key.as_bytes().is_some_and(|key| self.replaces(key)) {
                 put(&mut entries, key);
                 put(&mut entries, value);
                 count += 1;
@@ -109,7 +120,7 @@ impl HeadEdit {
         }
         for (name, value) in &self.annotations {
             if let Some(value) = value {
-                put(&mut entries, Value::Symbol(name.as_bytes()));
+                put(&mut entries, Value::Symbol(name));
                 entries.put_slice(value);
                 count += 1;
             }

@@ -8,8 +8,10 @@
 //! than in proportion to that input. Only a damaged record cannot be converted.
 
 pub mod amqp10;
+mod annotations;
 mod convert;
 mod death;
+mod delivery;
 mod edit;
 mod encoded;
 mod expiration;
@@ -29,7 +31,10 @@ pub use amqp_codec::{
     BasicProperties,
     properties::{PERSISTENT, validate as validate_amqp091},
 };
+pub use annotations::{Annotations, InvalidAnnotations};
+pub use convert::{put_table, table_of};
 pub use death::{DeadLetter, Death};
+pub use delivery::{Acquisition, show_senders_in_amqp10};
 pub use edit::{Edits, set_stream_offset};
 pub use expiration::InvalidExpiration;
 pub use format::Format;

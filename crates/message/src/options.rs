@@ -100,7 +100,7 @@ impl Options {
             delay_ms: delay.and_then(|delay| delay_ms(&convert::scalar(message, delay)?)),
             more_keys: keys.filter_map(|key| message.short_str(key.ok()?)).map(|key| key.bytes()).collect(),
             has_bcc: false,
-            user_id: message.short_str(user_id),
+            user_id: message.short_str(user_id).filter(|user| !user.is_empty()),
             reply_to: convert::reply_to(message, reply_to),
         })
     }

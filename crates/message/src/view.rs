@@ -11,7 +11,9 @@ use routing::Properties;
 use types::{FieldTable, FieldValue, RecordError, ShortStr};
 
 use crate::{
-    FILTER_HEADER, Format, InvalidOptions, Options, convert,
+    FILTER_HEADER, Format, InvalidOptions, Options,
+    amqp10::{Section, Sections, Value},
+    convert,
     encoded::Encoded,
     options::{self, DELAY_HEADER},
 };
@@ -110,10 +112,12 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Returns the filter value of a message of AMQP 0-9-1. Other formats have theirs beside the message.
+    /// Returns the filter value in the properties. A stream client's message has its value beside it instead.
     pub(crate) fn filter_header(self) -> Result<Option<Bytes>, RecordError> {
         if self.format != Format::Amqp091 {
-            return Ok(None);
+            let annotations = Sections::scan(&[self.properties]).ok().and_then(|sections| sections.annotations);
+            let [value] = Section::items(annotations).lookup([FILTER_HEADER]).unwrap_or_default();
+            return Ok(value.and_then(Value::as_bytes).map(|value| self.properties.slice_ref(value)));
         }
         match PropertiesView::new(self.properties).and_then(|view| view.header(FILTER_HEADER.as_bytes())) {
             Ok(Some(FieldValue::LongStr(value))) => Ok(Some(value)),

@@ -6,7 +6,7 @@ use bytes::BufMut;
 use crate::Sender;
 
 /// Returns whether only the broker may set a header of that name, in the views that have headers.
-pub(crate) fn is_reserved(name: &[u8]) -> bool {
+pub fn is_reserved(name: &[u8]) -> bool {
     // Some frameworks fold the case of header names.
     name.split_at_checked(8)
         .is_some_and(|(start, rest)| start.eq_ignore_ascii_case(b"x-sender") && matches!(rest, [] | [b'-', ..]))

@@ -12,6 +12,7 @@ mod tests;
 mod tree;
 mod view;
 
+pub use headers::is_reserved as is_sender_header;
 pub use key::{Key, Signer};
 pub use sender::{Authority, Hop, HopReason, Mechanism, Sender};
 pub use view::{Seal, Stamped, View};

@@ -25,7 +25,8 @@ const AUTHORITIES: [(Authority, &str); 7] = [
 ];
 const MECHANISMS: [&str; 8] =
     ["", "PLAIN", "AMQPLAIN", "EXTERNAL", "SCRAM-SHA-256", "ANONYMOUS", "RABBIT-CR-DEMO", "HTTP"];
-const REASONS: [&str; 7] = ["unknown", "rejected", "expired", "maxlen", "delivery_limit", "moved", "replayed"];
+const REASONS: [&str; 8] =
+    ["unknown", "rejected", "expired", "maxlen", "delivery_limit", "moved", "replayed", "modified"];
 
 /// The publisher of a message, as the node that took it knew them. The default is an unknown sender.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

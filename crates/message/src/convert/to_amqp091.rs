@@ -1,13 +1,13 @@
 //! Converts a message to AMQP 0-9-1. One that has no such form becomes the body of a message without properties.
 
 use amqp_codec::{BasicProperties, properties::PERSISTENT};
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use types::{FieldTable, FieldValue, ShortStr};
 
 use super::{ANNOTATION_PREFIX, CC_ANNOTATION, ENCODED_BODY_TYPE, TYPE_ANNOTATION, text};
 use crate::{
     FILTER_HEADER, Format, Stored,
-    amqp10::{DEPTH_MAX, DecodeError, Items, Section, Sections, Value},
+    amqp10::{DEPTH_MAX, DecodeError, Items, Section, Sections, Value, put},
     death::{DEATHS_ANNOTATION, DEATHS_HEADER, History},
     encoded::Encoded,
 };
@@ -59,6 +59,16 @@ pub(crate) fn to_amqp091(stored: &Stored, sender: &[u8]) -> Option<(Bytes, Bytes
 /// Returns the properties of a message; `None` if the bytes are no message, or have too much metadata.
 pub(crate) fn properties(message: Encoded<'_>) -> Option<BasicProperties> {
     properties_of(message, &message.sections().ok()?)
+}
+
+/// Converts a map to a field table, without the entries that have no counterpart. `None`: the value is no valid map.
+pub fn table_of(map: Value<'_>) -> Option<FieldTable> {
+    let mut copy = BytesMut::new();
+    put(&mut copy, map);
+    let (head, rest) = (&Bytes::new(), &copy.freeze());
+    let Ok(Value::Map(items)) = Value::read(&mut &rest[..]) else { return None };
+    let mut converter = Converter { message: Encoded { head, rest }, values_left: rest.len() + EXTRA_VALUES_MAX };
+    converter.entries(items, 0).ok().map(FieldTable)
 }
 
 /// Returns the body of a message, or all bytes if they are no message.

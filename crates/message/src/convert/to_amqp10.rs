@@ -161,7 +161,18 @@ fn put_entries(out: &mut BytesMut, entries: &[(Cow<'_, str>, &FieldValue)]) {
     }
 }
 
-fn put_value(out: &mut BytesMut, value: &FieldValue) {
+/// Appends a field table as a map whose keys are strings.
+pub fn put_table(out: &mut BytesMut, table: &FieldTable) {
+    let fields = unique(entries(table));
+    put_map(out, fields.len(), |out| {
+        for (name, value) in &fields {
+            put(out, Value::String(name.as_bytes()));
+            put_value(out, value);
+        }
+    });
+}
+
+pub(crate) fn put_value(out: &mut BytesMut, value: &FieldValue) {
     let scalar = match value {
         FieldValue::Void => Value::Null,
         FieldValue::Bool(is_true) => Value::Bool(*is_true),
