@@ -23,7 +23,7 @@ use types::{
 };
 
 pub use self::close::CloseReason;
-use crate::{Config, Event, input::Input, numbers::Numbers, session::Session, shared::Shared};
+use crate::{Config, Event, SessionState, input::Input, numbers::Numbers, session::Session, shared::Shared};
 
 /// The server side of one connection.
 #[derive(Debug)]
@@ -187,6 +187,11 @@ impl Connection {
     pub fn unfinished_bytes(&self) -> u64 {
         let backlog = self.sessions.values().map(Session::backlog_bytes).sum();
         self.shared.unfinished_bytes + crate::shared::byte_count(backlog)
+    }
+
+    /// Returns the state of all sessions and their links.
+    pub fn sessions(&self) -> Vec<SessionState> {
+        self.sessions.values().map(|session| session.state(&self.shared)).collect()
     }
 
     /// Returns the limits that both ends have agreed on.

@@ -26,7 +26,9 @@ mod numbers;
 mod runs;
 mod session;
 mod shared;
+mod state;
 
 pub use config::Config;
 pub use connection::{CloseReason, Connection, Tuning};
 pub use event::{DetachCause, Detached, Event, LinkId, LinkOptions, Message, NotSent, Receipt, Settlement};
+pub use state::{LinkStatus, SessionState};

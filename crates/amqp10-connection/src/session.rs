@@ -16,11 +16,11 @@ use amqp10_codec::{Begin, End, Error, Flow, Performative, condition};
 use bytes::Bytes;
 
 use self::{
-    link::{Link, Side},
+    link::{Link, LinkState, Side},
     outgoing::Queued,
 };
 use crate::{
-    DetachCause, Event, LinkId,
+    DetachCause, Event, LinkId, LinkStatus, SessionState,
     numbers::{Numbers, window_left},
     runs::Runs,
     shared::Shared,
@@ -105,6 +105,26 @@ impl Session {
     /// Returns whether both ends have sent `end`.
     pub(crate) fn is_over(&self) -> bool {
         self.state == State::Unmapped
+    }
+
+    pub(crate) fn state(&self, shared: &Shared) -> SessionState {
+        let attached = self.links.iter().filter(|(_, link)| link.state == LinkState::Attached);
+        let links = attached.map(|(serial, link)| {
+            let (is_incoming, (delivery_count, credit), message_bytes_max) = match &link.side {
+                Side::Incoming(incoming) => (true, incoming.count_and_credit(), shared.config.message_bytes_max),
+                Side::Outgoing(outgoing) => (false, outgoing.count_and_credit(), outgoing.message_bytes_max),
+            };
+            let (id, handle, settle_mode) = (self.link_id(*serial), link.handle, link.snd_settle_mode);
+            LinkStatus { id, handle, is_incoming, settle_mode, message_bytes_max, delivery_count, credit }
+        });
+        SessionState {
+            channel: self.channel,
+            next_incoming_id: self.next_incoming_id,
+            incoming_window: WINDOW - self.received_frames,
+            next_outgoing_id: self.next_outgoing_id,
+            remote_incoming_window: self.remote_window,
+            links: links.collect(),
+        }
     }
 
     /// Acts on a frame of the session.

@@ -22,7 +22,7 @@ use auth::{Fingerprint, Grants};
 use bytes::Bytes;
 use message::Layout;
 use metadata::ConnectionId;
-use types::{ShortStr, Timestamp};
+use types::{FieldTable, ShortStr, Timestamp};
 
 pub(crate) use self::{announce::ConsumerDetails, rights::TablesVersion};
 pub use self::{
@@ -187,6 +187,11 @@ impl Client {
         self.id.serial
     }
 
+    /// Returns the virtual host; empty before it is opened.
+    pub fn vhost(&self) -> &ShortStr {
+        &self.vhost
+    }
+
     /// Returns the user's name; empty before the login.
     pub fn user_name(&self) -> ShortStr {
         self.user.as_ref().map_or(ShortStr::EMPTY, |user| user.name.clone())
@@ -210,6 +215,29 @@ impl Client {
     pub fn is_over_limit(&self) -> bool {
         let config = self.services.config();
         self.in_flight_bytes >= config.in_flight_bytes_max || self.backlog_bytes >= config.backlog_bytes_max
+    }
+
+    /// Returns whether the client is so far over its limit that it must not be read, although its protocol has other
+    /// means to hold it back.
+    pub fn is_far_over_limit(&self) -> bool {
+        let config = self.services.config();
+        self.in_flight_bytes / 2 >= config.in_flight_bytes_max || self.backlog_bytes / 2 >= config.backlog_bytes_max
+    }
+
+    /// Returns whether an alarm blocks the client.
+    pub fn is_blocked(&self) -> bool {
+        self.is_blocked
+    }
+
+    /// Notes the client's description of itself, for a protocol in which that follows the login.
+    pub fn describe(&mut self, client_properties: &FieldTable) {
+        self.note_name(client_properties);
+        self.client_properties = listing::encoded(client_properties);
+    }
+
+    /// Shows operators the client's sessions and links, for a protocol that has them.
+    pub fn note_link_sessions(&self, sessions: Vec<listing::LinkSession>) {
+        self.listing.note_link_sessions(sessions);
     }
 
     /// Returns how much was submitted and is not answered. Unit: bytes.

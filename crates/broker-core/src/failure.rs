@@ -83,6 +83,11 @@ impl Failure {
         Failure { kind, text: text.into(), is_denial: false }
     }
 
+    /// Returns whether the client lacks a right, whatever the kind.
+    pub fn is_denial(&self) -> bool {
+        self.is_denial
+    }
+
     /// Makes a 404 for what is not there: `no queue 'q' in vhost '/'`.
     pub(crate) fn not_found(resource: impl Display) -> Self {
         Self::new(FailureKind::NotFound, format!("no {resource}"))

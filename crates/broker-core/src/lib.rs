@@ -63,7 +63,9 @@ pub use services::{
     mailbox::Mailbox,
     scram_salts::SCRAM_SECRET,
 };
-pub use session::{Connection, Delivery, OUTPUT_HIGH, Protocol, Response, SessionStats, request};
+pub use session::{
+    Connection, Delivery, FlowResponse, OUTPUT_HIGH, Protocol, QueueDescription, Response, SessionStats, request,
+};
 pub use stream_error::StreamError;
 pub use time_slice::TimeSlice;
 pub use vhost_templates::VhostTemplates;

@@ -2,6 +2,7 @@
 
 mod channel;
 mod client;
+mod links;
 mod past;
 mod streams;
 
@@ -15,6 +16,7 @@ pub(crate) use self::{channel::Held, client::Login, streams::Position};
 pub use self::{
     channel::{Activeness, LiveChannel, LiveConsumer},
     client::{Client, Traffic},
+    links::{Link, LinkFilter, LinkSession},
     streams::{LivePublisher, LiveSubscription},
 };
 

@@ -19,6 +19,7 @@ mod describe;
 mod endpoint;
 mod firehose;
 mod flow;
+mod look_up;
 mod mail;
 mod order;
 mod outbox;
@@ -33,19 +34,21 @@ mod time_slices;
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use types::ShortStr;
+
 use self::{
     order::Session,
     request::Request,
     shared::{Context, Shared},
 };
 pub use self::{
-    protocol::{Delivery, Protocol, Response, SessionStats},
+    protocol::{Delivery, FlowResponse, Protocol, QueueDescription, Response, SessionStats},
     shared::OUTPUT_HIGH,
 };
 use crate::{
     client::{Client, ClientEvent},
     failure::Failure,
-    metrics,
+    metrics, names,
     services::{Turnover, mailbox::Mail},
     time_slice::TimeSlice,
 };
@@ -117,6 +120,33 @@ impl Connection {
         metrics::channel_opened();
         client.services.activities().turn_over(Turnover::ChannelCreated);
         Ok(())
+    }
+
+    /// Opens a session that serves one link, as [`Connection::open_session`] does. A message that it cannot publish is
+    /// [refused](FlowResponse::Refused) alone. In a transaction that ends the session, as does a mandatory message that
+    /// no queue takes.
+    ///
+    /// # Errors
+    /// When the node or the user has reached the limit of channels.
+    pub fn open_link_session(&mut self, channel: u16) -> Result<(), Failure> {
+        self.open_session(channel)?;
+        self.channels.entry(channel).and_modify(|session| session.endpoint.serves_link = true);
+        Ok(())
+    }
+
+    /// Notes that the client is about to publish: from now on an alarm blocks it.
+    pub fn note_publisher(&mut self, protocol: &mut impl Protocol) {
+        Context::new(&mut self.shared, protocol).note_publisher();
+    }
+
+    /// Returns the name of a session's direct reply-to queue, while it has a consumer for that.
+    pub fn reply_queue(&self, channel: u16) -> Option<ShortStr> {
+        self.channels.get(&channel)?.endpoint.reply_name.clone()
+    }
+
+    /// Returns a name that begins with `prefix`, and that nobody can guess.
+    pub fn unique_name(prefix: &str) -> ShortStr {
+        names::generate(prefix)
     }
 
     /// Closes a session. It still acts on its earlier requests, but has no more results for the protocol.

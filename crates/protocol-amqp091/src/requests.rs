@@ -34,7 +34,15 @@ pub(crate) fn method(method: Method) -> Option<Request> {
     Some(Request::Call(match method {
         Method::ChannelClose(_) => return Some(Request::Drain),
         Method::BasicConsume(basic::Consume { queue, consumer_tag, no_ack, exclusive, no_wait, arguments, .. }) => {
-            Call::Subscribe(Subscribe { queue, consumer_tag, no_ack, exclusive, arguments, no_wait })
+            Call::Subscribe(Subscribe {
+                queue,
+                consumer_tag,
+                no_ack,
+                exclusive,
+                arguments,
+                no_wait,
+                ..Subscribe::default()
+            })
         }
         Method::BasicCancel(basic::Cancel { consumer_tag, no_wait }) => Call::Cancel(Cancel { consumer_tag, no_wait }),
         Method::BasicGet(basic::Get { queue, no_ack }) => Call::Get(Get { queue, no_ack }),

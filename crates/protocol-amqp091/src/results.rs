@@ -63,6 +63,8 @@ impl Protocol for Results<'_> {
             Response::Subscribed(consumer_tag) => basic::ConsumeOk { consumer_tag }.into(),
             Response::Cancelled(consumer_tag) => basic::CancelOk { consumer_tag }.into(),
             Response::Empty => basic::GetEmpty.into(),
+            // No method asks for these.
+            Response::Queue(_) | Response::Bindings(_) | Response::Page { .. } | Response::Flow(_) => return,
         };
         self.0.send(channel, method);
     }
@@ -98,7 +100,7 @@ impl Protocol for Results<'_> {
     }
 
     fn fail(&mut self, channel: u16, failure: &Failure, request: Option<RequestKind>) {
-        let method = request.map(method_of);
+        let method = request.and_then(method_of);
         if matches!(failure.kind, FailureKind::NotAllowed | FailureKind::NotImplemented) {
             return self.close(failure, method);
         }
@@ -172,12 +174,17 @@ fn done(request: RequestKind) -> Option<Method> {
         | RequestKind::Purge
         | RequestKind::Subscribe
         | RequestKind::Cancel
-        | RequestKind::Get => return None,
+        | RequestKind::Get
+        | RequestKind::CheckExchange
+        | RequestKind::FindQueue
+        | RequestKind::ListBindings
+        | RequestKind::Browse
+        | RequestKind::Annotate => return None,
     })
 }
 
-fn method_of(request: RequestKind) -> &'static MethodInfo {
-    match request {
+fn method_of(request: RequestKind) -> Option<&'static MethodInfo> {
+    Some(match request {
         RequestKind::Publish => &basic::Publish::INFO,
         RequestKind::Recover => &basic::Recover::INFO,
         RequestKind::DeclareExchange => &exchange::Declare::INFO,
@@ -195,5 +202,10 @@ fn method_of(request: RequestKind) -> &'static MethodInfo {
         RequestKind::SetPrefetch => &basic::Qos::INFO,
         RequestKind::Commit => &tx::Commit::INFO,
         RequestKind::Rollback => &tx::Rollback::INFO,
-    }
+        RequestKind::CheckExchange
+        | RequestKind::FindQueue
+        | RequestKind::ListBindings
+        | RequestKind::Browse
+        | RequestKind::Annotate => return None,
+    })
 }

@@ -46,6 +46,11 @@ impl Connection {
         self.sessions.get(&link.session).map_or(0, |session| session.sendable(link.serial))
     }
 
+    /// Returns the credit of a link on which the client receives, whatever its session's window.
+    pub fn credit(&mut self, link: LinkId) -> u32 {
+        self.in_session(link, |session, _| session.credit(link.serial)).unwrap_or(0)
+    }
+
     /// Sends a message, which is given in two pieces, such as its annotations and its bare message. `seq` is the broker's
     /// number for it; consecutive numbers are settled in batches. Frames that the session's window does not allow wait,
     /// so the caller keeps to [`Connection::sendable`].

@@ -52,6 +52,10 @@ impl Incoming {
         }
     }
 
+    pub(super) fn count_and_credit(&self) -> (u32, u32) {
+        (self.credit.delivery_count, self.credit.left)
+    }
+
     pub(super) fn drop_partial(&mut self, shared: &mut Shared) {
         self.take_partial(shared);
     }

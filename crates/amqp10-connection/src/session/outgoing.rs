@@ -25,7 +25,7 @@ pub(super) struct Outgoing {
     echo: bool,
     sends_settled: bool,
     /// The client's limit; zero means none. Unit: bytes.
-    message_bytes_max: u64,
+    pub(super) message_bytes_max: u64,
     pub(super) default_outcome: Option<Outcome>,
     /// The number of its deliveries in the session's `unsettled`.
     pub(super) unsettled: u64,
@@ -63,6 +63,10 @@ impl Outgoing {
         }
     }
 
+    pub(super) fn count_and_credit(&self) -> (u32, u32) {
+        (self.delivery_count, self.credit)
+    }
+
     /// Returns whether the client has sent a flow that asks for anything.
     pub(super) fn has_flow(&self) -> bool {
         self.credit > 0 || self.drain || self.echo
@@ -98,6 +102,10 @@ impl Session {
             }
             _ => 0,
         }
+    }
+
+    pub(crate) fn credit(&mut self, serial: u64) -> u32 {
+        self.outgoing(serial).map_or(0, |outgoing| outgoing.credit)
     }
 
     pub(crate) fn backlog_bytes(&self) -> usize {

@@ -28,6 +28,12 @@ impl Client {
         &self.stamps.bytes
     }
 
+    /// Returns whether a stored message with this stamp was published by this client.
+    pub(crate) fn has_sent(&self, stamp: &[u8]) -> bool {
+        let (own, other) = (Sender::of(&self.stamps.bytes), Sender::of(stamp));
+        own.is_client() && (own.connection, own.user) == (other.connection, other.user)
+    }
+
     /// Makes [`Stamps::bytes`] the stamp of the client's next message: empty while senders are not recorded.
     #[inline]
     pub(crate) fn stamp_next(&mut self) {

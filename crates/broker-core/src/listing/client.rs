@@ -20,7 +20,8 @@ use replication::clock;
 use types::{FieldTable, NodeId, ShortStr, Timestamp};
 
 use super::{
-    Connection, ConnectionState, LiveChannel, Tuning, connection_name, decoded, past::Past, streams::LiveStreams,
+    Connection, ConnectionState, LinkSession, LiveChannel, Tuning, connection_name, decoded, past::Past,
+    streams::LiveStreams,
 };
 use crate::{Secured, statistics::Activity};
 
@@ -37,6 +38,7 @@ pub struct Client {
     login: OnceLock<Login>,
     protocol: Mutex<&'static str>,
     pub(super) streams: Mutex<LiveStreams>,
+    link_sessions: Mutex<Arc<[LinkSession]>>,
     secured: OnceLock<Arc<Secured>>,
     is_over: AtomicBool,
     has_published: AtomicBool,
@@ -208,6 +210,11 @@ impl Client {
         self.channels.lock().get_mut(&number).map(|channel| channel.current().clone())
     }
 
+    /// Returns the sessions of an AMQP 1.0 connection. Other protocols have none.
+    pub fn link_sessions(&self) -> Arc<[LinkSession]> {
+        Arc::clone(&self.link_sessions.lock())
+    }
+
     /// Returns how many bytes had come from the client, and had been sent to it, at times of the past. They are kept from
     /// the first call on, as long as there is another now and then.
     pub fn past_bytes(&self) -> Vec<(Timestamp, [u64; 2])> {
@@ -270,6 +277,7 @@ impl Client {
             login: OnceLock::new(),
             protocol: Mutex::new(protocol),
             streams: Mutex::default(),
+            link_sessions: Mutex::default(),
             secured: OnceLock::new(),
             is_over: AtomicBool::new(false),
             has_published: AtomicBool::new(false),
@@ -337,6 +345,12 @@ impl Client {
     /// Notes how a channel stands; makes it if it is new.
     pub(crate) fn note_channel(&self, number: u16, note: impl FnOnce(&mut LiveChannel)) {
         note(self.channels.lock().entry(number).or_insert_with(|| LiveChannel::new(number)));
+    }
+
+    /// Replaces the sessions of an AMQP 1.0 connection.
+    pub fn note_link_sessions(&self, sessions: Vec<LinkSession>) {
+        let sessions = sessions.into();
+        *self.link_sessions.lock() = sessions;
     }
 
     /// Forgets a channel that is closed.

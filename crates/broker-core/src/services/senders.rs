@@ -120,7 +120,9 @@ impl Senders {
     /// Returns the stamp of a message that is passed on from a queue: the first sender, and this hop.
     pub(crate) fn passed_on(&self, stamp: &[u8], reason: &str, queue: &[u8]) -> Vec<u8> {
         let (mut sender, mut next) = (Sender::of(stamp), Vec::new());
-        sender.hop = Some(Hop { reason: HopReason::named(reason), queue });
+        // No later step hides that a consumer has changed the message.
+        let is_modified = sender.hop.is_some_and(|hop| hop.reason == HopReason::named("modified"));
+        sender.hop = Some(Hop { reason: HopReason::named(if is_modified { "modified" } else { reason }), queue });
         if self.is_recording() || !stamp.is_empty() {
             sender.encode(&mut next);
         }

@@ -18,6 +18,9 @@ impl Session {
     pub(crate) fn replied(&mut self, cx: &mut Context<'_, impl Protocol>, token: u64, replies: ChunkReplies) {
         let Some(mut chunk) = self.endpoint.pending.remove(&token) else { return };
         let expected = std::mem::take(&mut chunk.expected);
+        for (at, number) in std::mem::take(&mut chunk.stops) {
+            self.consuming.stop_answered(cx, &mut self.endpoint, number, &replies, at);
+        }
         let NotTaken { rejected, missing } = not_taken(&replies);
         let fate = match replies {
             ChunkReplies::Applied(_) => Fate::Applied(&rejected),

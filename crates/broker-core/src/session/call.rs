@@ -1,6 +1,6 @@
 //! Passes each call to its handler.
 
-use super::{Protocol, caller::Caller, consuming, order::Session, request::Call, shared::Context};
+use super::{Protocol, caller::Caller, consuming, look_up, order::Session, request::Call, shared::Context};
 use crate::failure::Failure;
 
 impl Session {
@@ -33,6 +33,11 @@ impl Session {
                 consuming.set_prefetch(cx, endpoint, prefetch);
                 None
             }
+            Call::CheckExchange(name) => return look_up::check_exchange(cx, endpoint, &name),
+            Call::FindQueue(find) => return look_up::find_queue(cx, endpoint, &find),
+            Call::ListBindings(binding) => return look_up::list_bindings(cx, endpoint, &binding),
+            Call::Browse(browse) => Some(consuming::browse(cx, browse)?),
+            Call::Annotate(annotate) => consuming.annotate(cx, endpoint, annotate),
             Call::Commit => {
                 self.commit(cx, caller);
                 return Ok(());

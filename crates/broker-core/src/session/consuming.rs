@@ -4,16 +4,20 @@
 //! method that has to wait for a group's answer comes out of here as a [`Step`](super::declaring::Step), which the
 //! channel begins.
 
+mod annotate;
 mod auto_ack;
+mod browse;
 mod cancel;
 mod consume;
 pub(crate) mod consumer;
 mod credit;
 mod deliver;
 mod direct_reply;
+mod explicit_credit;
 mod get;
 pub(crate) mod prefetch;
 mod reader;
+mod select;
 mod send;
 mod settle;
 mod supply;
@@ -23,7 +27,10 @@ use std::collections::BTreeSet;
 
 use types::{GroupId, QueueId, ShortStr};
 
-pub(crate) use self::get::{get, purge};
+pub(crate) use self::{
+    browse::{browse, browsed},
+    get::{get, purge},
+};
 use self::{consumer::Consumers, get::Gets};
 use super::shared::Shared;
 

@@ -26,6 +26,8 @@ pub(crate) struct Endpoint {
     pub(crate) is_draining: bool,
     /// The client was told of an error; nothing that it sends counts any more.
     pub(crate) has_failed: bool,
+    /// It was opened by [`Connection::open_link_session`](super::Connection::open_link_session).
+    pub(crate) serves_link: bool,
     /// The name of its direct reply-to queue, which goes with its consumer.
     pub(crate) reply_name: Option<ShortStr>,
     /// What the next flush submits.
@@ -50,6 +52,7 @@ impl Endpoint {
             is_open: true,
             is_draining: false,
             has_failed: false,
+            serves_link: false,
             reply_name: None,
             outbox: Outbox::default(),
             pending: BTreeMap::new(),

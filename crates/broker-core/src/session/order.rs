@@ -7,7 +7,7 @@ use tracing::debug;
 use types::SessionId;
 
 use super::{
-    Protocol,
+    FlowResponse, Protocol, Response,
     caller::Caller,
     consuming::Consuming,
     declaring::Declaring,
@@ -161,6 +161,9 @@ impl Session {
         if let Err(failure) = self.consuming.send_all_waiting(cx, &self.endpoint) {
             self.fail(cx, &failure, Caller::default());
         }
+        if self.endpoint.serves_link {
+            self.consuming.follow_explicit_credit(cx, &mut self.endpoint);
+        }
         self.consuming.grant_credit(cx.shared, &mut self.endpoint);
         self.endpoint.rest(cx.shared, self.consuming.has_waiting());
     }
@@ -174,10 +177,7 @@ impl Session {
     /// Tells the client of an error, which ends the session.
     pub(crate) fn fail(&mut self, cx: &mut Context<'_, impl Protocol>, failure: &Failure, caller: Caller) {
         debug!(session = %self.endpoint.session, code = failure.kind.code(), text = failure.text, "client error");
-        metrics::client_error();
-        if failure.is_denial {
-            audit::access_refused(&cx.shared.client.who(), &failure.text);
-        }
+        note_failure(cx.shared, failure);
         self.forget_backlog(cx.shared);
         self.declaring.operations.clear();
         self.endpoint.has_failed = true;
@@ -216,6 +216,7 @@ impl Session {
             Request::Recover { deliveries, has_reply } => {
                 self.consuming.recover(cx, &mut self.endpoint, &deliveries, has_reply);
             }
+            Request::Credit(credit) => self.consuming.set_credit(cx.shared, &mut self.endpoint, credit),
             Request::Call(call) => self.call(cx, call),
             Request::Drain => {}
         }
@@ -227,12 +228,24 @@ impl Session {
     /// Puts a request back that has failed for want of a login back end's answer, until that is there.
     ///
     /// # Errors
-    /// The failure, if it has another reason.
-    pub(super) fn ask_backend(&mut self, shared: &mut Shared, retry: Retry, failure: Failure) -> Result<(), Failure> {
-        let to = self.endpoint.address();
+    /// The failure, if it has another reason and ends the session.
+    pub(super) fn ask_backend(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        retry: Retry,
+        failure: Failure,
+    ) -> Result<(), Failure> {
+        let (shared, to) = (&mut *cx.shared, self.endpoint.address());
         let may_ask = failure.is_denial && self.questions < QUESTIONS_MAX;
         if !may_ask || !shared.client.ask_unanswered(shared.client.vhost.clone(), Mail::Resume { to }) {
-            return Err(failure);
+            return match retry {
+                Retry::Publish(Publish { confirm_seq, transactional: false, .. }) if self.endpoint.serves_link => {
+                    note_failure(shared, &failure);
+                    self.endpoint.send(cx, Response::Flow(FlowResponse::Refused { confirm_seq, failure }));
+                    Ok(())
+                }
+                Retry::Publish(_) | Retry::Call(_) => Err(failure),
+            };
         }
         let request = match retry {
             Retry::Call(call) => Request::Call(call),
@@ -254,7 +267,7 @@ impl Session {
         if retry::is_worth_it(&failure) {
             let caller = Caller { operation: self.declaring.operations.next_id(), ..Caller::PUBLISH };
             self.try_later(cx, caller, publish.into());
-        } else if let Err(failure) = self.ask_backend(cx.shared, publish.into(), failure) {
+        } else if let Err(failure) = self.ask_backend(cx, publish.into(), failure) {
             self.fail(cx, &failure, Caller::PUBLISH);
         }
     }
@@ -268,7 +281,7 @@ impl Session {
                 self.try_later(cx, caller, call.into())
             }
             Some(call) => {
-                if let Err(failure) = self.ask_backend(cx.shared, call.into(), failure) {
+                if let Err(failure) = self.ask_backend(cx, call.into(), failure) {
                     self.fail(cx, &failure, caller);
                 }
             }
@@ -277,9 +290,18 @@ impl Session {
     }
 }
 
+fn note_failure(shared: &Shared, failure: &Failure) {
+    metrics::client_error();
+    if failure.is_denial {
+        audit::access_refused(&shared.client.who(), &failure.text);
+    }
+}
+
 fn request_bytes(request: &Request) -> usize {
     match request {
         Request::Publish(publish) => retry::publish_bytes(publish),
-        Request::Settle { .. } | Request::Recover { .. } | Request::Call(_) | Request::Drain => REQUEST_BYTES,
+        Request::Settle { .. } | Request::Recover { .. } | Request::Credit(_) | Request::Call(_) | Request::Drain => {
+            REQUEST_BYTES
+        }
     }
 }

@@ -35,6 +35,8 @@ pub(crate) struct PendingChunk {
     /// The positions, ascending, of the commands whose answers operations of the channel wait for, and which
     /// operations.
     pub(crate) expected: Vec<(usize, u64)>,
+    /// The positions of the commands that stop deliveries, each with the number of its consumer.
+    pub(crate) stops: Vec<(usize, u32)>,
 }
 
 /// Messages in consecutive slots of a chunk that are to come back when no queue takes them.
@@ -80,6 +82,7 @@ impl PendingChunk {
             is_final: false,
             is_commit: false,
             expected: Vec::new(),
+            stops: Vec::new(),
         }
     }
 

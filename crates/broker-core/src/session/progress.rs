@@ -8,6 +8,7 @@ use types::{QueueId, ShortStr};
 use super::{
     Protocol, Response,
     caller::Caller,
+    consuming,
     declaring::{Deleting, Detaching, Step},
     order::Session,
     retry,
@@ -138,6 +139,8 @@ impl Session {
             | Step::Attach { .. }
             | Step::Detach(_)
             | Step::Get { .. }
+            | Step::Browse(..)
+            | Step::Annotate(..)
             | Step::Commit
             | Step::Done(_)
             | Step::Purge { .. } => Err(Failure::internal("unexpected answer from the metadata group")),
@@ -156,6 +159,12 @@ impl Session {
             (Answer::Reply(reply), _) => reply,
             (Answer::Got(got, record), Step::Get { place, no_ack, .. }) => {
                 return consuming.got(cx, endpoint, *place, *no_ack, (&got, record));
+            }
+            (Answer::Peeked(page), Step::Browse(place, browse)) => {
+                return consuming::browsed(cx, endpoint, *place, browse, page);
+            }
+            (Answer::Peeked(held), Step::Annotate(place, annotate)) => {
+                return consuming.replace_held(cx, endpoint, *place, annotate, held);
             }
             (Answer::Got(..) | Answer::Peeked(_), _) => return Err(Failure::unexpected_answer()),
         };
@@ -184,6 +193,7 @@ impl Session {
                 Ok(())
             }
             Step::Get { name, place, .. } => self.got_none(cx, place.queue, &name, &reply),
+            Step::Browse(_, browse) => Err(Failure::of_queue(&reply, &browse.queue, &cx.shared.client.vhost)),
             Step::Purge { name, no_wait, is_again, .. } => match reply {
                 Reply::Refused(Refusal::NoSuchQueue) if is_again => {
                     Err(Failure::outcome_unknown("purging", &name, &cx.shared.client.vhost))
@@ -198,6 +208,7 @@ impl Session {
             | Step::Declare(_)
             | Step::Replace(_)
             | Step::Retry(_)
+            | Step::Annotate(..)
             | Step::Commit
             | Step::Done(_)
             | Step::Unlist { .. } => Err(Failure::unexpected_answer()),

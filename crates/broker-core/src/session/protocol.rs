@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use message::Format;
-use types::{MessageRecord, QueueId, SeqRange, ShortStr};
+use types::{FieldTable, MessageRecord, QueueId, SeqRange, ShortStr};
 
 use super::request::{Publish, RequestKind};
 use crate::{client::ClientEvent, failure::Failure};
@@ -55,12 +55,18 @@ pub trait Protocol {
     /// bytes.
     fn unsent_bytes(&self) -> usize;
 
+    /// Returns how many deliveries a session takes now. It is asked only for consumers with
+    /// [explicit credit](super::request::Subscribe::explicit_credit).
+    fn delivery_room(&self, _channel: u16) -> u32 {
+        u32::MAX
+    }
+
     /// Returns what the protocol knows of a session, for operators; `None` if it is closed.
     fn stats(&self, channel: u16) -> Option<SessionStats>;
 }
 
 /// The response to a request that has succeeded.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum Response {
     /// A request without a result is done.
     Done(RequestKind),
@@ -83,6 +89,62 @@ pub enum Response {
     Cancelled(ShortStr),
     /// The queue has no message to fetch.
     Empty,
+    /// The queue that was looked for, if it exists.
+    Queue(Option<Box<QueueDescription>>),
+    /// The arguments of each binding that was found.
+    Bindings(Vec<FieldTable>),
+    /// A page of a queue, in the [format of the protocol](Protocol::FORMAT).
+    Page {
+        /// Its messages.
+        messages: Vec<MessageRecord>,
+        /// The position of the next page, if there is one.
+        next: Option<u64>,
+    },
+    /// News for a session that [serves a link](super::Connection::open_link_session). It answers no call, and may come
+    /// between the responses.
+    Flow(FlowResponse),
+}
+
+/// The answers to credit and to publishes, which are no calls.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FlowResponse {
+    /// The consumer has been sent all that there is, and its credit is used up. Has the number of the
+    /// [drain](super::request::Credit::drain).
+    Drained(u32),
+    /// The number of messages that wait for the consumer; `None` for a stream.
+    Available(Option<u64>),
+    /// A message was not published. The session goes on.
+    Refused {
+        /// The number by which it was to be confirmed.
+        confirm_seq: Option<u64>,
+        /// The reason.
+        failure: Failure,
+    },
+}
+
+/// The settings and the place of a queue or a stream.
+#[derive(Clone, Debug, PartialEq)]
+pub struct QueueDescription {
+    /// Its name.
+    pub name: ShortStr,
+    /// Its virtual host.
+    pub vhost: ShortStr,
+    /// Its type as it was declared, such as `quorum`.
+    pub kind: &'static str,
+    /// Set for a stream.
+    pub is_stream: bool,
+    /// Set if it outlives restarts.
+    pub durable: bool,
+    /// Set if it belongs to one connection.
+    pub exclusive: bool,
+    /// Set if it is deleted with its last consumer.
+    pub auto_delete: bool,
+    /// Its arguments.
+    pub arguments: FieldTable,
+    /// The name of the node that leads it, if that is known.
+    pub leader: Option<ShortStr>,
+    /// The names of the nodes that store it.
+    pub replicas: Vec<ShortStr>,
 }
 
 /// A message for the client. It is [settled](super::request::Settled) by `consumer`, `queue` and `seq`.

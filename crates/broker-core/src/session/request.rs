@@ -3,8 +3,11 @@
 //! Names may be slices of a receive buffer. Where a request uses an existing queue, an empty name stands for the queue
 //! that the session has declared last. A request with `no_wait` gets no response unless it fails.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
-use message::{Format, View};
+use filter::Filter;
+use message::{Annotations, Format, View};
 pub use metadata::Target as Destination;
 use smallvec::SmallVec;
 use types::{FieldTable, QueueId, SeqRange, ShortStr};
@@ -30,6 +33,8 @@ pub enum Request {
         /// Set if the client waits for a response.
         has_reply: bool,
     },
+    /// Sets the credit of the session's consumers that have [explicit credit](Subscribe::explicit_credit).
+    Credit(Credit),
     /// A request that has a response.
     Call(Call),
     /// Stops deliveries, and asks for [`Protocol::drained`](super::Protocol::drained) when the earlier requests have
@@ -67,6 +72,16 @@ pub enum Call {
     Commit,
     /// Drops them.
     Rollback,
+    /// Checks that an exchange exists and that the client may publish to it.
+    CheckExchange(ShortStr),
+    /// Describes a queue, if it exists.
+    FindQueue(FindQueue),
+    /// Lists the arguments of the bindings that have this source, destination and routing key.
+    ListBindings(Binding),
+    /// Reads a page of a queue's ready messages, and leaves them there.
+    Browse(Browse),
+    /// Merges annotations into a message that the client holds.
+    Annotate(Annotate),
 }
 
 /// The kind of a request, by which responses and failures refer to it.
@@ -90,6 +105,11 @@ pub enum RequestKind {
     SetPrefetch,
     Commit,
     Rollback,
+    CheckExchange,
+    FindQueue,
+    ListBindings,
+    Browse,
+    Annotate,
 }
 
 /// A published message. The protocol has checked its size and the layout of its properties.
@@ -248,6 +268,73 @@ pub struct Subscribe {
     pub arguments: FieldTable,
     /// Set for no response.
     pub no_wait: bool,
+    /// Set if it gets messages only by [`Request::Credit`], whatever the client holds and whatever the prefetch.
+    pub explicit_credit: bool,
+    /// The messages that it wants. A stream keeps the others, and a queue drops them.
+    pub selector: Option<Arc<Selector>>,
+}
+
+/// Chooses messages by their content and their publisher.
+#[derive(Clone, Debug, Default)]
+pub struct Selector {
+    /// The condition that a message has to meet.
+    pub filter: Filter,
+    /// Set to skip the messages that this connection has published.
+    pub skips_own: bool,
+}
+
+/// See [`Request::Credit`].
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Credit {
+    /// The number of deliveries that the client takes, counted from the consumer's start. It may be lower than before.
+    pub limit: u64,
+    /// Set if the client wants only the messages that are there: the number with which
+    /// [`FlowResponse::Drained`](super::FlowResponse::Drained) answers, unless they use up the credit.
+    pub drain: Option<u32>,
+    /// Set to ask for [`FlowResponse::Available`](super::FlowResponse::Available).
+    pub echo: bool,
+}
+
+/// See [`Call::FindQueue`].
+#[derive(Clone, Debug)]
+pub struct FindQueue {
+    /// Its name.
+    pub queue: ShortStr,
+    /// The use for which the client's rights are checked.
+    pub purpose: Purpose,
+}
+
+/// The reason why a client looks for a queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    /// To publish to it through the default exchange. It may belong to another connection.
+    Publish,
+    /// To read its messages.
+    Consume,
+    /// To learn its settings, for which any right suffices.
+    Describe,
+}
+
+/// See [`Call::Browse`].
+#[derive(Clone, Debug, Default)]
+pub struct Browse {
+    /// The queue.
+    pub queue: ShortStr,
+    /// The position that the last page has named; zero for the first page.
+    pub from: u64,
+    /// The messages that are wanted.
+    pub selector: Option<Arc<Selector>>,
+}
+
+/// See [`Call::Annotate`].
+#[derive(Clone, Debug)]
+pub struct Annotate {
+    /// The consumer's number in the session.
+    pub consumer: u32,
+    /// The message's delivery number.
+    pub seq: u64,
+    /// The annotations.
+    pub annotations: Annotations,
 }
 
 /// See [`Call::Cancel`].
@@ -294,6 +381,11 @@ impl Call {
             Call::SetPrefetch(_) => RequestKind::SetPrefetch,
             Call::Commit => RequestKind::Commit,
             Call::Rollback => RequestKind::Rollback,
+            Call::CheckExchange(_) => RequestKind::CheckExchange,
+            Call::FindQueue(_) => RequestKind::FindQueue,
+            Call::ListBindings(_) => RequestKind::ListBindings,
+            Call::Browse(_) => RequestKind::Browse,
+            Call::Annotate(_) => RequestKind::Annotate,
         }
     }
 }

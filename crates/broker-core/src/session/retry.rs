@@ -72,6 +72,9 @@ pub(crate) fn may_miss(call: &Call) -> bool {
         Call::Purge(purge) => &purge.queue,
         Call::Subscribe(subscribe) => &subscribe.queue,
         Call::Get(get) => &get.queue,
+        Call::FindQueue(find) => &find.queue,
+        Call::Browse(browse) => &browse.queue,
+        Call::CheckExchange(_) => return true,
         _ => return false,
     };
     !reply_to::is_reserved(queue.as_bytes())
@@ -119,7 +122,7 @@ impl Session {
         match (result, retry) {
             (Ok(Taken::Paused(until)), Retry::Publish(publish)) => self.go_on_later(cx.shared, publish, until),
             (Ok(_), _) => {}
-            (Err(failure), retry) => self.ask_backend(cx.shared, retry, failure)?,
+            (Err(failure), retry) => self.ask_backend(cx, retry, failure)?,
         }
         Ok(())
     }

@@ -5,6 +5,7 @@
 mod access;
 mod admin;
 mod alarms;
+mod amqp10;
 mod audit;
 mod client;
 mod closing;

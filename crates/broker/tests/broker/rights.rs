@@ -3,6 +3,7 @@
 //! The rights are RabbitMQ's, in the order in which it checks them (`rabbit_channel.erl`): the first that is missing is the one
 //! that the client is told of.
 
+mod amqp10;
 mod table;
 
 use std::{

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 42] = [
+const LAYERS: [(&str, u8); 44] = [
     ("types", 0),
     ("patterns", 0),
     ("page", 0),
@@ -31,8 +31,10 @@ const LAYERS: [(&str, u8); 42] = [
     ("filter", 4),
     ("replication", 4),
     ("amqp10-connection", 5),
+    ("amqp10-client", 5),
     ("broker-core", 5),
     ("protocol-amqp091", 6),
+    ("protocol-amqp10", 6),
     ("protocol-stream", 6),
     ("management", 6),
     ("perf", 6),
@@ -67,7 +69,7 @@ const USERS: [(&str, &[&str]); 4] = [
 const PROTOCOLS: [&[&str]; 3] = [
     &["amqp-codec", "amqp-connection", "protocol-amqp091"],
     &["stream-codec", "protocol-stream"],
-    &["amqp10-codec", "amqp10-connection"],
+    &["amqp10-codec", "amqp10-connection", "amqp10-client", "protocol-amqp10"],
 ];
 /// The crate that may depend on no protocol's crates. It reads messages through `message`.
 const CORE: &str = "broker-core";

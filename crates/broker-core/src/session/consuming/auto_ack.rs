@@ -10,19 +10,25 @@ use telemetry::TaskKind;
 use types::{GroupId, SeqRange};
 
 use super::{
-    super::{declaring::Place, endpoint::Endpoint, request::Disposition, shared::Shared},
+    super::{
+        declaring::Place,
+        endpoint::Endpoint,
+        request::{Disposition, Subscribe},
+        shared::Shared,
+    },
     Consuming,
 };
-use crate::services::mailbox::Mail;
+use crate::{reply_to, services::mailbox::Mail};
 
 /// How long a message that was sent may stay in its queue: after the loss of this node so much may be delivered a
 /// second time.
 const SETTLED_AFTER: Duration = Duration::from_millis(20);
 
 /// Returns whether deliveries that need no ack are settled by the session. What lies in this node's memory is not lost
-/// on its way here; its queue settles it at once.
-pub(crate) fn is_settled_here(shared: &Shared, place: Place) -> bool {
-    place.group != GroupId::local(shared.client.services.config().node)
+/// on its way here; its queue settles it at once, unless the client may take its credit back.
+pub(crate) fn is_settled_here(shared: &Shared, consume: &Subscribe, place: Place) -> bool {
+    let may_be_taken_back = consume.explicit_credit && !reply_to::is_reply_queue(place.queue);
+    may_be_taken_back || place.group != GroupId::local(shared.client.services.config().node)
 }
 
 /// What a consumer was sent and its queue still holds.

@@ -21,19 +21,22 @@ impl Consuming {
     /// Returns the step that ends a consumer. One that is not known is answered as if it had been: then there is
     /// nothing to wait for.
     pub(crate) fn cancel(
-        &self,
+        &mut self,
         cx: &mut Context<'_, impl Protocol>,
-        endpoint: &Endpoint,
+        endpoint: &mut Endpoint,
         cancel: Cancel,
     ) -> Option<Step> {
         let Cancel { consumer_tag, no_wait } = cancel;
         let number = self.consumers.number_of(&consumer_tag);
         let answer = Response::Cancelled(consumer_tag);
-        let Some((number, consumer)) = number.and_then(|number| Some((number, self.consumers.get(number)?))) else {
+        let Some((number, consumer)) = number.and_then(|number| Some((number, self.consumers.get_mut(number)?))) else {
             endpoint.answer(cx, no_wait, answer);
             return None;
         };
         let place = Place { queue: consumer.queue, group: consumer.group };
+        if let Some(stop) = consumer.last_stop(number) {
+            endpoint.chunk(cx.shared, place.group).push(stop);
+        }
         Some(Step::Detach(Detaching { number, place, answer: (!no_wait).then_some(answer) }))
     }
 

@@ -45,6 +45,12 @@ impl Consuming {
         if most != 0 && self.consumers.len() >= most {
             return Err(Failure::not_allowed(format!("reached maximum ({most}) of consumers per channel")));
         }
+        let skips_own = consume.selector.as_ref().is_some_and(|selector| selector.skips_own);
+        if skips_own && !cx.shared.client.services.senders().is_recording() {
+            return Err(Failure::not_implemented(
+                "skipping a connection's own messages needs the setting senders.record",
+            ));
+        }
         if consume.queue == reply_to::QUEUE {
             return self.consume_replies(cx, endpoint, consume);
         }
@@ -63,7 +69,7 @@ impl Consuming {
             let reader = Reader::new(&consume, self.prefetch, &failure::queue(&name, &cx.shared.client.vhost))?;
             let number = self.add_consumer(cx.shared, endpoint, (&consume, view), place, None);
             if let Some(consumer) = self.consumers.get_mut(number) {
-                consumer.reader = Some(reader);
+                (consumer.reader, consumer.is_settled_here) = (Some(reader), false);
             }
             let options = ConsumerOptions { exclusive: consume.exclusive, ..ConsumerOptions::default() };
             return Ok(Step::Attach { number, place, name, options, consume: Box::new(consume) });
@@ -75,14 +81,15 @@ impl Consuming {
         let timeout_ms = arguments.timeout_ms.or(settings.consumer_timeout_ms).or(default_timeout_ms);
         let timeout_ms = timeout_ms.filter(|ms| *ms > 0 && !consume.no_ack);
         let credit = self.credit_of_new(cx.shared, consume.no_ack, timeout_ms.is_some());
+        let credit = credit.filter(|_| !consume.explicit_credit);
         let in_queue = match timeout_ms {
-            _ if credit.is_some() => 0,
+            _ if credit.is_some() || consume.explicit_credit => 0,
             // What waits here counts as held, though the client has not seen it.
             Some(_) => self.prefetch.into(),
             None => ahead(self.prefetch.into()),
         };
         let options = ConsumerOptions {
-            no_ack: consume.no_ack && !is_settled_here(cx.shared, place),
+            no_ack: consume.no_ack && !is_settled_here(cx.shared, &consume, place),
             exclusive: consume.exclusive,
             prefetch: in_queue,
             initial_credit: credit.as_ref().map_or(0, CreditWindow::granted),
@@ -111,7 +118,7 @@ impl Consuming {
             queue: place.queue,
             group: place.group,
             no_ack: consume.no_ack,
-            is_settled_here: consume.no_ack && is_settled_here(shared, place),
+            is_settled_here: consume.no_ack && is_settled_here(shared, consume, place),
             exclusive: consume.exclusive,
             timeout_ms: None,
             arguments: encoded(&consume.arguments),
@@ -125,6 +132,8 @@ impl Consuming {
             prefetch: self.prefetch.into(),
             unacked: Held::default(),
             credit,
+            explicit: consume.explicit_credit.then(Box::default),
+            selector: consume.selector.clone(),
         });
         metrics::consumer_added();
         shared.client.services.activities().consumer_added();

@@ -1,14 +1,20 @@
 //! The consumers of one channel, as their session sees them.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::{
+    collections::{BTreeMap, BTreeSet, VecDeque},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use replication::DeliveredRecord;
+use smallvec::SmallVec;
 use types::{GroupId, QueueId, ShortStr};
 
 use super::{
+    super::request::Selector,
     auto_ack::Sent,
     credit::{CreditWindow, tightest},
+    explicit_credit::ExplicitCredit,
     supply::Supply,
 };
 use crate::{client::ConsumerDetails, listing::Held, reply_to};
@@ -54,8 +60,12 @@ pub(crate) struct Consumer {
     pub(crate) prefetch: u32,
     /// How many it holds.
     pub(crate) unacked: Held,
-    /// `None`: the queue knows the prefetch, and gives as much.
+    /// `None`: the queue knows the prefetch, and gives as much, or the credit is explicit.
     pub(crate) credit: Option<CreditWindow>,
+    /// The credit that its client grants, for a consumer without a prefetch.
+    pub(crate) explicit: Option<Box<ExplicitCredit>>,
+    /// The messages that it wants, if not all.
+    pub(crate) selector: Option<Arc<Selector>>,
 }
 
 /// A message that waits to be sent.
@@ -231,6 +241,11 @@ impl Consumers {
     /// Returns the numbers of those whose messages are granted.
     pub(crate) fn with_credit(&self) -> Vec<u32> {
         self.iter().filter(|(_, consumer)| consumer.credit.is_some()).map(|(number, _)| number).collect()
+    }
+
+    /// Returns the numbers of those whose client grants each delivery.
+    pub(crate) fn with_explicit_credit(&self) -> SmallVec<[u32; 1]> {
+        self.iter().filter(|(_, consumer)| consumer.explicit.is_some()).map(|(number, _)| number).collect()
     }
 
     /// Notes whether a consumer has messages to be sent. To be called when that may have changed.

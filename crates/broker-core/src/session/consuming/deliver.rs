@@ -60,6 +60,15 @@ impl Consuming {
                     break;
                 }
                 consumer.last_seq = seq;
+                if consumer
+                    .selector
+                    .as_ref()
+                    .is_some_and(|selector| !selector.wants(&cx.shared.client, &message.record))
+                {
+                    let chunk = endpoint.chunk(cx.shared, consumer.group);
+                    chunk.settle(Disposition::Ack, consumer.queue, number, SeqRange::one(seq));
+                    continue;
+                }
                 consumer.supply.add(message.record.len());
                 consumer.waiting.push_back(Waiting { seq, message });
                 self.waiting += 1;
@@ -70,7 +79,7 @@ impl Consuming {
             cx.shared.client.services.groups().pace(group, endpoint.key(number), queue, Pace::Pause);
         }
         let sent = self.send_waiting(cx, endpoint, number);
-        if self.waiting > 0 || !self.credit_due.is_empty() {
+        if self.waiting > 0 || !self.credit_due.is_empty() || endpoint.serves_link {
             endpoint.has_work(cx.shared);
         }
         sent
@@ -125,8 +134,14 @@ impl Consuming {
             return Ok(());
         }
         let mut sending = Sending::new(cx, endpoint.number, number, consumer);
+        let mut room = if consumer.explicit.is_some() { cx.protocol.delivery_room(endpoint.number) } else { 0 };
         while cx.protocol.unsent_bytes() + sending.bytes < OUTPUT_HIGH {
-            if consumer.must_wait(self.unacked, self.shared_prefetch) {
+            if let Some(credit) = &mut consumer.explicit {
+                if room == 0 || !consumer.waiting.front().is_some_and(|next| credit.take(next.seq)) {
+                    break;
+                }
+                room -= 1;
+            } else if consumer.must_wait(self.unacked, self.shared_prefetch) {
                 break;
             }
             let Some(waiting) = consumer.waiting.pop_front() else { break };
@@ -170,7 +185,7 @@ impl Consuming {
         number: u32,
         consumer: &mut Consumer,
     ) {
-        if !consumer.no_ack || !endpoint.takes_deliveries() {
+        if !consumer.no_ack || consumer.explicit.is_some() || !endpoint.takes_deliveries() {
             return;
         }
         self.waiting -= consumer.waiting.len();

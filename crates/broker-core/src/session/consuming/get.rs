@@ -177,7 +177,7 @@ fn give_back(cx: &mut Context<'_, impl Protocol>, endpoint: &mut Endpoint, place
 }
 
 /// A queue that the client may take messages from by that method.
-fn readable(
+pub(super) fn readable(
     cx: &mut Context<'_, impl Protocol>,
     last_queue: &LastQueue,
     name: &ShortStr,

@@ -37,10 +37,10 @@ impl Drop for Reader {
 impl Reader {
     /// Checks a new consumer of the stream that `named` describes.
     pub(super) fn new(consume: &Subscribe, prefetch: u16, named: &str) -> Result<Box<Self>, Failure> {
-        if prefetch == 0 {
+        if prefetch == 0 && !consume.explicit_credit {
             return Err(Failure::precondition(format!("consumer prefetch count is not set for stream {named}")));
         }
-        if consume.no_ack {
+        if consume.no_ack && !consume.explicit_credit {
             return Err(Failure::not_implemented(format!("automatic acknowledgement not supported by stream {named}")));
         }
         let (arguments, invalid) = (&consume.arguments, |name, why| Failure::invalid_argument(name, named, why));
@@ -54,6 +54,16 @@ impl Reader {
         let matches_unfiltered = arguments.get("x-stream-match-unfiltered") == Some(&FieldValue::Bool(true));
         let filter = Filter { values: filter.transpose()?, matches_unfiltered };
         Ok(Box::new(Reader { next, filter, last_page: 0, reading: None, position: Position::new() }))
+    }
+
+    /// Returns whether the messages before that offset are read. A start by time has no offset until a page has come,
+    /// and none comes if no message is that new.
+    pub(super) fn has_read(&self, offset: u64) -> bool {
+        match self.next {
+            StreamStart::Offset(next) => next >= offset,
+            StreamStart::Time { end, .. } => offset <= end,
+            _ => offset == 0,
+        }
     }
 
     /// Notes the offset at which the stream ended when the consumer was attached.
@@ -84,7 +94,8 @@ impl Consuming {
         (reader.reading, reader.last_page) = (None, 0);
         for (seq, record) in (page.offset + 1..).zip(page.records.iter()) {
             reader.next = StreamStart::Offset(seq);
-            if reader.filter.wants(record) {
+            let selector = consumer.selector.as_ref();
+            if reader.filter.wants(record) && selector.is_none_or(|selector| selector.wants(&shared.client, record)) {
                 let message = DeliveredRecord { record: record.clone(), redelivered: false, delivery_count: 0 };
                 consumer.supply.add(record.len());
                 consumer.waiting.push_back(Waiting { seq, message });

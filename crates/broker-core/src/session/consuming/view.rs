@@ -1,6 +1,6 @@
 //! Chooses the form in which a consumer gets the senders of messages: by its argument, else by its queue's policy.
 
-use message::{Format, Stored};
+use message::{Format, Stored, show_senders_in_amqp10};
 use metadata::senders;
 use origin::{Seal, Stamped, View};
 use replication::clock;
@@ -54,10 +54,10 @@ impl SenderView {
         self.view() != View::Off
     }
 
-    /// Returns the format in which [`show`](Self::show) takes the messages for a protocol. Senders are written and
-    /// signed in AMQP 0-9-1.
+    /// Returns the format in which [`show`](Self::show) takes the messages for a protocol. The user id of AMQP 1.0
+    /// is part of the bare message, so that view converts it.
     pub(crate) fn input_format(&self, of_protocol: Format) -> Format {
-        if self.view() == View::Off { of_protocol } else { Format::Amqp091 }
+        if self.view() == View::UserId { Format::Amqp091 } else { of_protocol }
     }
 
     /// Puts the senders into the properties of these messages, and leaves them in the format of the protocol.
@@ -65,6 +65,9 @@ impl SenderView {
         let signer = (self.view() == View::Signed).then(|| shared.client.services.senders().signer()).flatten();
         let (vhost, queue) = (shared.client.vhost.as_bytes(), self.queue.as_bytes());
         let seal = signer.as_deref().map(|signer| Seal { signer, vhost, queue, now_s: clock::now().0 / 1000 });
+        if self.view() != View::Off && self.input_format(of_protocol) == Format::Amqp10 {
+            return show_senders_in_amqp10(self.view(), messages, seal).map_err(|_| Failure::unreadable());
+        }
         self.view().show(messages, seal).map_err(|_| Failure::unreadable())?;
         if self.input_format(of_protocol) != of_protocol {
             for Stamped { message, .. } in messages {

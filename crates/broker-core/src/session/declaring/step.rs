@@ -6,7 +6,8 @@
 //! delete a queue:   Delete -> Unlist
 //! subscribe:        Attach         cancel:  Detach [-> Unlist]
 //! get:              Get            purge:   Purge
-//! commit:           Commit
+//! commit:           Commit         browse:  Browse
+//! annotate:         Annotate
 //! whatever names what is not there:  Retry -> ...
 //! ```
 //! `Retry`, `Change`, `Declare`, `Replace` and `Unlist` wait for metadata, `Commit` for all groups that it concerns,
@@ -18,9 +19,12 @@ use types::{GroupId, QueueId, ShortStr};
 
 use super::super::{
     Response,
-    request::{Call, DeleteQueue, Get, Purge, Subscribe},
+    request::{Annotate, Browse, Call, DeleteQueue, Get, Purge, Subscribe},
     retry::Retry,
 };
+
+/// The size of the bodies in one page of a queue, unless its first is larger. Unit: bytes.
+const PAGE_BYTES: u64 = 1024 * 1024;
 
 /// One step of an operation.
 #[derive(Debug)]
@@ -71,6 +75,10 @@ pub(crate) enum Step {
         /// Whether it is settled at once.
         no_ack: bool,
     },
+    /// Reads a page of a queue.
+    Browse(Place, Browse),
+    /// Fetches the record of a held message, to store it again with annotations.
+    Annotate(Place, Annotate),
     /// Makes sure that this node knows of everything, then tries again what it did not find.
     Retry(Box<Retry>),
     /// Commits a transaction.
@@ -150,6 +158,8 @@ impl Step {
     pub(crate) fn description(&self, vhost: &ShortStr) -> String {
         let (verb, name) = match self {
             Step::Attach { name, .. } | Step::Get { name, .. } => ("consuming from", name),
+            Step::Browse(_, Browse { queue, .. }) => ("browsing", queue),
+            Step::Annotate(..) => return "failed annotating a message".to_owned(),
             Step::Purge { name, .. } => ("purging", name),
             Step::Delete(Deleting { name, .. }) => ("deleting", name),
             Step::Declare(DeclaringQueue { name, .. })
@@ -215,6 +225,12 @@ impl Step {
             }
             // Held until the client was sent it, also when it needs no ack.
             Step::Get { place, .. } => (place, Command::Get { queue: place.queue, no_ack: false }),
+            Step::Browse(place, Browse { from, .. }) => {
+                (place, Command::Peek { queue: place.queue, from: *from, bytes_max: PAGE_BYTES })
+            }
+            Step::Annotate(place, Annotate { consumer, seq, .. }) => {
+                (place, Command::PeekHeld { queue: place.queue, number: *consumer, seq: *seq })
+            }
             Step::Purge { place, .. } => (place, Command::Purge { queue: place.queue }),
         };
         Some((place.group, command))

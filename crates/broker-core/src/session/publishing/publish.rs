@@ -58,6 +58,12 @@ impl Publishing {
             // Nobody is told: it is looked for again.
             return Err(Failure::not_found("queue for the message"));
         }
+        if !routed.route.is_routed && publish.transactional && publish.mandatory && endpoint.serves_link {
+            return Err(Failure::not_found(format!(
+                "queue for a message with the routing key '{}'",
+                publish.routing_key
+            )));
+        }
         self.was_wide = routed.route.is_wide();
         if self.was_wide && !publish.transactional && !cx.shared.has_room() {
             return Ok(Taken::Paused(Until::Room));

@@ -1,0 +1,117 @@
+//! Answers questions about exchanges, queues and bindings from this node's metadata, for protocols that name a
+//! destination before they use it.
+
+use auth::{Access, Kind};
+use metadata::{Machine, Queue, Refusal};
+use types::{NodeId, ShortStr};
+
+use super::{
+    Protocol, QueueDescription, Response,
+    endpoint::Endpoint,
+    request::{Binding, Destination, FindQueue, Purpose, RequestKind},
+    shared::Context,
+};
+use crate::{
+    client::Client,
+    failure::{self, Failure},
+};
+
+pub(super) fn check_exchange(
+    cx: &mut Context<'_, impl Protocol>,
+    endpoint: &Endpoint,
+    name: &ShortStr,
+) -> Result<(), Failure> {
+    let client = &mut cx.shared.client;
+    client.check(Access::Write, Kind::Exchange, name)?;
+    let found =
+        client.services.tables().read().exchange(client.vhost.as_bytes(), name.as_bytes()).map(|it| it.internal);
+    match found {
+        None if !name.is_empty() => return Err(Failure::not_found(failure::exchange(name, &client.vhost))),
+        Some(true) => {
+            let named = failure::exchange(name, &client.vhost);
+            return Err(Failure::access_refused(format!("cannot publish to internal {named}")));
+        }
+        Some(false) | None => {}
+    }
+    endpoint.send(cx, Response::Done(RequestKind::CheckExchange));
+    Ok(())
+}
+
+pub(super) fn find_queue(
+    cx: &mut Context<'_, impl Protocol>,
+    endpoint: &Endpoint,
+    FindQueue { queue: name, purpose }: &FindQueue,
+) -> Result<(), Failure> {
+    let client = &mut cx.shared.client;
+    match purpose {
+        Purpose::Publish => {
+            client.check(Access::Write, Kind::Exchange, &ShortStr::EMPTY)?;
+            if client.services.security().checks_default_exchange {
+                client.check(Access::Write, Kind::Queue, name)?;
+            }
+        }
+        Purpose::Consume => client.check(Access::Read, Kind::Queue, name)?,
+        Purpose::Describe => client.check_any(Kind::Queue, name)?,
+    }
+    let found = {
+        let machine = client.services.metadata().read();
+        let queue = match machine.queue_for(&client.vhost, name, client.id) {
+            Ok(queue) => Some(queue),
+            Err(Refusal::NotFound(_)) if cx.knows_all => None,
+            Err(refusal @ Refusal::NotFound(_)) => return Err(Failure::from_metadata(&refusal)),
+            Err(_) if *purpose != Purpose::Consume => machine.queue(client.vhost.as_bytes(), name.as_bytes()),
+            Err(refusal) => return Err(Failure::from_metadata(&refusal)),
+        };
+        queue.map(|queue| Box::new(describe(client, &machine, queue)))
+    };
+    endpoint.send(cx, Response::Queue(found));
+    Ok(())
+}
+
+pub(super) fn list_bindings(
+    cx: &mut Context<'_, impl Protocol>,
+    endpoint: &Endpoint,
+    binding: &Binding,
+) -> Result<(), Failure> {
+    let client = &mut cx.shared.client;
+    client.check(Access::Read, Kind::Exchange, &binding.source)?;
+    match &binding.destination {
+        Destination::Queue(name) => client.check(Access::Write, Kind::Queue, name)?,
+        Destination::Exchange(name) => client.check(Access::Write, Kind::Exchange, name)?,
+    }
+    let found = {
+        let (machine, vhost) = (client.services.metadata().read(), client.vhost.as_bytes());
+        let destination = match &binding.destination {
+            Destination::Queue(name) => {
+                machine.queue(vhost, name.as_bytes()).map(|queue| metadata::Destination::Queue(queue.id))
+            }
+            Destination::Exchange(name) => Some(metadata::Destination::Exchange(name.clone())),
+        };
+        let all = destination.iter().flat_map(|to| machine.bindings_between(vhost, &binding.source, to));
+        all.filter(|found| *found.routing_key == binding.routing_key).map(|found| found.arguments.clone()).collect()
+    };
+    endpoint.send(cx, Response::Bindings(found));
+    Ok(())
+}
+
+fn describe(client: &Client, machine: &Machine, queue: &Queue) -> QueueDescription {
+    let (cluster, config) = (machine.cluster(), client.services.config());
+    let name_of = |node: NodeId| match cluster.members.get(&node) {
+        Some(member) => Some(member.name.clone()),
+        None => (node == config.node).then(|| config.node_name.clone()),
+    };
+    let voters = cluster.placements.get(&queue.group).into_iter().flat_map(|placement| &placement.voters).copied();
+    let leader = queue.group.local_node().or_else(|| client.services.groups().known_leader(queue.group));
+    QueueDescription {
+        name: queue.name.clone(),
+        vhost: queue.vhost.clone(),
+        kind: queue.declared_type.as_str(),
+        is_stream: queue.is_stream(),
+        durable: queue.durable,
+        exclusive: queue.owner.is_some(),
+        auto_delete: queue.auto_delete,
+        arguments: queue.arguments.clone(),
+        leader: leader.and_then(name_of),
+        replicas: voters.chain(queue.group.local_node()).filter_map(name_of).collect(),
+    }
+}

@@ -1,0 +1,134 @@
+//! Targets, and the outcomes of published messages.
+
+use amqp10_codec::{Target, Value};
+use broker::ProtocolConnection;
+use bytes::Bytes;
+
+use super::{Peer, addressed, data, source, start, symbols, target, with_properties};
+use crate::fake::Fake;
+
+#[tokio::test]
+async fn links_are_refused_until_the_cluster_has_data_format_3() {
+    let (_fake, broker) = Fake::start();
+    let mut peer = Peer::connect(&broker).await;
+    let link = peer.sender(target("/exchanges/amq.direct")).await;
+    assert_eq!(peer.condition(link).unwrap(), "amqp:precondition-failed");
+}
+
+#[tokio::test]
+async fn a_message_is_accepted_only_when_its_group_has_answered() {
+    let (fake, _broker, _client, mut peer) = start().await;
+    let link = peer.sender(target("/queues/q")).await;
+    fake.hold();
+    let id = peer.transfer(link, data("m"), None);
+    peer.detach(link, true).await;
+    assert!(peer.outcomes.is_empty() && peer.link(link).detach.is_none());
+    fake.release();
+    peer.sync().await;
+    assert_eq!(peer.outcome(id), "accepted");
+    assert!(peer.link(link).detach.is_some());
+}
+
+#[tokio::test]
+async fn a_message_of_unknown_fate_is_rejected() {
+    let (fake, _broker, _client, mut peer) = start().await;
+    let link = peer.sender(target("/queues/q")).await;
+    fake.hold();
+    let id = peer.transfer(link, data("m"), None);
+    fake.fail_held();
+    peer.sync().await;
+    assert_eq!(peer.outcome(id), "amqp:resource-limit-exceeded");
+}
+
+#[tokio::test]
+async fn an_unroutable_message_is_released_but_a_topic_accepts_it() {
+    let (_fake, _broker, _client, mut peer) = start().await;
+    let exchange = peer.sender(target("/exchanges/amq.topic/news")).await;
+    assert_eq!(peer.publish(exchange, data("m")).await, "released");
+    let topic = peer.sender(Target { capabilities: symbols(&["topic"]), ..target("news") }).await;
+    assert_eq!(peer.publish(topic, data("m")).await, "accepted");
+}
+
+#[tokio::test]
+async fn a_bad_message_costs_neither_its_link_nor_the_messages_behind_it() {
+    let (_fake, _broker, _client, mut peer) = start().await;
+    let link = peer.sender(Target::default()).await;
+    let as_user = |user: &[u8]| with_properties(&[Value::Null, Value::Binary(user), Value::String(b"/queues/q")], "m");
+    let cases = [
+        (addressed("/exchanges/none"), "amqp:not-found"),
+        (addressed("/queues/none"), "released"),
+        (addressed("/nonsense"), "amqp:precondition-failed"),
+        (data("no address"), "amqp:precondition-failed"),
+        (Bytes::from_static(b"no sections"), "amqp:decode-error"),
+        ([data("body first"), addressed("/queues/q")].concat().into(), "amqp:decode-error"),
+        (as_user(b"admin"), "amqp:unauthorized-access"),
+        (as_user(&[b'a'; 256]), "amqp:unauthorized-access"),
+        (as_user(b"guest"), "accepted"),
+        (as_user(b""), "accepted"),
+    ];
+    let ids: Vec<_> = cases.iter().map(|(message, _)| peer.transfer(link, message.clone(), None)).collect();
+    peer.sync().await;
+    assert_eq!(ids.into_iter().map(|id| peer.outcome(id)).collect::<Vec<_>>(), cases.map(|(_, outcome)| outcome));
+    assert_eq!(peer.condition(link), None);
+}
+
+#[tokio::test]
+async fn targets_that_cannot_be_used_cost_only_their_link() {
+    let (_fake, _broker, _client, mut peer) = start().await;
+    for (address, condition) in [
+        ("/queues/none", "amqp:not-found"),
+        ("/exchanges/none", "amqp:not-found"),
+        ("/exchanges/", "amqp:invalid-field"),
+        ("/queues/%zz", "amqp:invalid-field"),
+    ] {
+        let link = peer.sender(target(address)).await;
+        assert_eq!(peer.condition(link).as_deref(), Some(condition), "{address}");
+    }
+    assert_eq!(peer.error, None);
+}
+
+#[tokio::test]
+async fn a_bare_name_declares_a_durable_queue() {
+    let (_fake, broker, _client, mut peer) = start().await;
+    let link = peer.sender(target("orders")).await;
+    assert_eq!(peer.publish(link, data("m")).await, "accepted");
+    assert!(broker.read_metadata().queue(b"/", b"orders").unwrap().durable);
+}
+
+#[tokio::test]
+async fn a_link_ends_when_a_message_finds_its_queue_deleted() {
+    let (_fake, _broker, _client, mut peer) = start().await;
+    let (link, pair) = (peer.sender(target("/queues/q")).await, peer.management().await);
+    peer.ask(pair, "DELETE /queues/q", &[]).await;
+    assert_eq!(peer.publish(link, data("m")).await, "released");
+    assert_eq!(peer.condition(link).unwrap(), "amqp:resource-deleted");
+}
+
+#[tokio::test]
+async fn an_alarm_withholds_credit_while_consumers_and_management_go_on() {
+    let (_fake, broker, mut client, mut peer) = start().await;
+    client.publish("", "q", "m");
+    broker.set_alarm(Some("low on disk"));
+    let link = peer.sender(target("/queues/q")).await;
+    assert!(peer.link(link).flow.is_none() && peer.server.wants_input());
+    let receiver = peer.receiver(source("/queues/q")).await;
+    assert_eq!(peer.bodies(receiver, 1).await, ["m"]);
+    let pair = peer.management().await;
+    assert_eq!(peer.ask(pair, "DELETE /queues/q/messages", &[]).await.0, 200);
+    broker.set_alarm(None);
+    peer.sync().await;
+    assert_eq!(peer.publish(link, data("m")).await, "accepted");
+}
+
+#[tokio::test]
+async fn a_dynamic_target_is_a_queue_that_ends_with_its_link() {
+    let (_fake, _broker, _client, mut peer) = start().await;
+    let link = peer.sender(Target { dynamic: true, ..Target::default() }).await;
+    let Some(amqp10_codec::TargetKind::Node(made)) = peer.link(link).answer.clone().unwrap().target else { panic!() };
+    let address = made.address.unwrap();
+    assert_eq!(peer.publish(link, data("m")).await, "accepted");
+    let receiver = peer.receiver(source(&address)).await;
+    assert_eq!(peer.bodies(receiver, 1).await, ["m"]);
+    peer.detach(link, true).await;
+    assert_eq!(peer.condition(receiver).unwrap(), "amqp:resource-deleted");
+}

@@ -1,0 +1,93 @@
+//! Topics of JMS: plain, durable and shared subscriptions.
+
+use amqp10_codec::{Attach, Durability, ExpiryPolicy, Role, Source, Target, Value};
+
+use super::{Peer, filter, numbered, selector, source, start, symbols, target};
+
+fn topic() -> Source {
+    Source { capabilities: symbols(&["topic"]), ..source("news") }
+}
+
+fn durable(selected: &str) -> Source {
+    Source {
+        durable: Durability::UnsettledState,
+        expiry_policy: ExpiryPolicy::Never,
+        filter: selector(selected),
+        ..topic()
+    }
+}
+
+async fn publish(peer: &mut Peer, numbers: std::ops::Range<i32>) {
+    let link = peer.sender(Target { capabilities: symbols(&["topic"]), ..target("news") }).await;
+    for n in numbers {
+        assert_eq!(peer.publish(link, numbered(n)).await, "accepted");
+    }
+}
+
+#[tokio::test]
+async fn skipped_messages_use_no_credit_and_do_not_end_a_drain() {
+    let (_fake, broker, _client, mut peer) = start().await;
+    let link = peer.receiver(Source { filter: selector("n > 2"), ..topic() }).await;
+    publish(&mut peer, 0..5).await;
+    peer.flow(link, 1, true, false);
+    assert_eq!(peer.take(link).await[0].body(), "3");
+    assert_eq!(peer.bodies(link, 5).await, ["4"]);
+    peer.detach(link, true).await;
+    assert_eq!(broker.read_metadata().bindings(b"/").count(), 0);
+}
+
+#[tokio::test]
+async fn no_local_skips_the_messages_of_the_own_connection() {
+    let (_fake, broker, _client, mut peer) = start().await;
+    let no_local = filter("apache.org:no-local-filter:list", Value::String(b""));
+    let link = peer.receiver(Source { filter: no_local, ..topic() }).await;
+    publish(&mut peer, 0..1).await;
+    publish(&mut Peer::connect(&broker).await, 1..2).await;
+    assert_eq!(peer.bodies(link, 5).await, ["1"]);
+}
+
+#[tokio::test]
+async fn a_durable_subscription_lasts_until_it_is_closed_or_changed() {
+    let (_fake, broker, _client, mut peer) = start().await;
+    let link = peer.named_receiver("s", durable("n > 0")).await;
+    let mut twin = Peer::connect(&broker).await;
+    let second = twin.named_receiver("s", durable("n > 0")).await;
+    assert_eq!(twin.condition(second).unwrap(), "amqp:resource-locked");
+    peer.detach(link, false).await;
+    publish(&mut peer, 0..2).await;
+    let link = peer.named_receiver("s", durable("n > 0")).await;
+    assert_eq!(peer.bodies(link, 5).await, ["1"]);
+    peer.detach(link, false).await;
+    let changed = peer.named_receiver("s", durable("n >= 0")).await;
+    assert!(peer.bodies(changed, 5).await.is_empty());
+    peer.detach(changed, false).await;
+    let unsubscribe = Attach { name: "s".to_owned(), role: Role::Receiver, ..Attach::default() };
+    let found = peer.attach(unsubscribe.clone()).await;
+    assert_eq!(peer.link(found).answer.clone().unwrap().source.unwrap().address.unwrap(), "news");
+    peer.detach(found, true).await;
+    let gone = peer.attach(unsubscribe).await;
+    assert_eq!(peer.condition(gone).unwrap(), "amqp:not-found");
+}
+
+#[tokio::test]
+async fn the_consumers_of_a_shared_subscription_take_turns() {
+    let (_fake, broker, _client, mut peer) = start().await;
+    let shared = Source { capabilities: symbols(&["topic", "shared", "global"]), ..topic() };
+    let mut other = Peer::log_in(&broker, "guest", "guest", "other").await;
+    let one = peer.named_receiver("s|global-volatile1", shared.clone()).await;
+    let two = other.named_receiver("s|global-volatile2", shared).await;
+    publish(&mut peer, 0..2).await;
+    assert_eq!([peer.bodies(one, 1).await, other.bodies(two, 5).await], [["0"], ["1"]]);
+    peer.detach(one, true).await;
+    assert_eq!(other.take(two).await[0].body(), "0");
+    other.detach(two, true).await;
+    assert_eq!(broker.read_metadata().bindings(b"/").count(), 0);
+}
+
+#[tokio::test]
+async fn a_refused_subscription_leaves_no_queue() {
+    let (_fake, broker, _client, mut peer) = start().await;
+    let link = peer.named_receiver("s", Source { address: Some("/exchanges/none/k".to_owned()), ..durable("") }).await;
+    assert_eq!(peer.condition(link).unwrap(), "amqp:not-found");
+    assert!(broker.read_metadata().queue(b"/", b"subscription.container.s").is_none());
+}

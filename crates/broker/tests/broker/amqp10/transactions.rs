@@ -1,0 +1,99 @@
+//! Local transactions.
+
+use amqp10_codec::{Control, Coordinator, Declare, DeliveryState, Discharge, Outcome, Target, TransactionalState};
+use bytes::Bytes;
+
+use super::{Peer, addressed, data, ready, source, start, target};
+
+async fn declare(peer: &mut Peer, coordinator: u32) -> Bytes {
+    let id = peer.transfer(coordinator, Control::from(Declare::default()).to_message(), None);
+    peer.sync().await;
+    let DeliveryState::Outcome(Outcome::Declared(declared)) = &peer.outcomes[&id] else {
+        panic!("{}", peer.outcome(id))
+    };
+    declared.txn_id.clone()
+}
+
+fn discharge(txn_id: &Bytes, fail: bool) -> Bytes {
+    Control::from(Discharge { txn_id: txn_id.clone(), fail }).to_message()
+}
+
+fn within(txn_id: &Bytes, outcome: Option<Outcome>) -> DeliveryState {
+    TransactionalState { txn_id: txn_id.clone(), outcome }.into()
+}
+
+#[tokio::test]
+async fn messages_reach_their_queue_only_with_a_commit() {
+    let (_fake, _broker, mut client, mut peer) = start().await;
+    let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.sender(target("/queues/q")).await);
+    for (fail, expected) in [(true, 0), (false, 1)] {
+        let txn = declare(&mut peer, coordinator).await;
+        let id = peer.transfer(link, data("m"), Some(within(&txn, None)));
+        assert_eq!((peer.outcome(id).as_str(), ready(&mut client).await), ("accepted", 0));
+        assert_eq!(peer.publish(coordinator, discharge(&txn, fail)).await, "accepted");
+        assert_eq!(ready(&mut client).await, expected);
+        assert_eq!(peer.publish(coordinator, discharge(&txn, false)).await, "amqp:transaction:unknown-id");
+    }
+}
+
+#[tokio::test]
+async fn a_rollback_redelivers_and_a_commit_settles_also_after_the_link_has_ended() {
+    let (_fake, _broker, mut client, mut peer) = start().await;
+    client.publish("", "q", "m");
+    let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.receiver(source("/queues/q")).await);
+    let (txn, message) = (declare(&mut peer, coordinator).await, peer.receive(link, 1).await.remove(0));
+    peer.settle(&message, within(&txn, Some(Outcome::ACCEPTED)), true);
+    peer.publish(coordinator, discharge(&txn, true)).await;
+    let (txn, message) = (declare(&mut peer, coordinator).await, peer.receive(link, 1).await.remove(0));
+    assert_eq!(message.acquisition(), (false, 1));
+    peer.settle(&message, within(&txn, Some(Outcome::ACCEPTED)), true);
+    peer.detach(link, true).await;
+    assert!(peer.link(link).detach.is_some());
+    assert_eq!(peer.publish(coordinator, discharge(&txn, false)).await, "accepted");
+    drop(peer);
+    assert_eq!(ready(&mut client).await, 0);
+}
+
+#[tokio::test]
+async fn a_message_that_cannot_be_published_rolls_all_back() {
+    let (_fake, _broker, mut client, mut peer) = start().await;
+    let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.sender(Target::default()).await);
+    for bad in [addressed("/exchanges/none"), addressed("/queues/none"), data("no address")] {
+        let txn = declare(&mut peer, coordinator).await;
+        peer.transfer(link, addressed("/queues/q"), Some(within(&txn, None)));
+        peer.transfer(link, bad, Some(within(&txn, None)));
+        assert_eq!(peer.publish(coordinator, discharge(&txn, false)).await, "amqp:transaction:rollback");
+    }
+    let txn = declare(&mut peer, coordinator).await;
+    assert_eq!(peer.publish(coordinator, discharge(&txn, false)).await, "accepted");
+    assert_eq!(ready(&mut client).await, 0);
+}
+
+#[tokio::test]
+async fn nothing_is_settled_when_the_messages_of_a_commit_may_be_lost() {
+    let (fake, _broker, mut client, mut peer) = start().await;
+    client.publish("", "q", "input");
+    let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.receiver(source("/queues/q")).await);
+    let sender = peer.sender(target("/queues/q")).await;
+    let (txn, message) = (declare(&mut peer, coordinator).await, peer.receive(link, 1).await.remove(0));
+    peer.settle(&message, within(&txn, Some(Outcome::ACCEPTED)), true);
+    peer.transfer(sender, data("output"), Some(within(&txn, None)));
+    fake.hold();
+    let id = peer.transfer(coordinator, discharge(&txn, false), None);
+    fake.fail_held();
+    fake.release();
+    assert_eq!(peer.bodies(link, 5).await, ["input"]);
+    assert_eq!(peer.outcome(id), "amqp:internal-error");
+}
+
+#[tokio::test]
+async fn the_end_of_a_coordinator_rolls_back_and_a_second_transaction_is_refused() {
+    let (_fake, _broker, mut client, mut peer) = start().await;
+    let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.sender(target("/queues/q")).await);
+    let txn = declare(&mut peer, coordinator).await;
+    assert_eq!(peer.publish(coordinator, Control::from(Declare::default()).to_message()).await, "amqp:not-implemented");
+    peer.transfer(link, data("m"), Some(within(&txn, None)));
+    peer.detach(coordinator, true).await;
+    let late = peer.transfer(link, data("m"), Some(within(&txn, None)));
+    assert_eq!((peer.outcome(late).as_str(), ready(&mut client).await), ("amqp:transaction:unknown-id", 0));
+}

@@ -1,0 +1,207 @@
+//! Checks the client's messages, and passes them to the core.
+
+use amqp10_codec::{Error, Outcome, Value, address::Address, condition};
+use amqp10_connection::{LinkId, Message};
+use broker_core::{
+    Failure,
+    request::{Publish, Request},
+};
+use bytes::Bytes;
+use message::{
+    Format,
+    amqp10::{Section, SectionKind},
+};
+use types::{SeqRange, ShortStr, limits::NAME_BYTES_MAX};
+
+use crate::{
+    Amqp10Connection, errors,
+    link::{Role, Step},
+    target::TOPICS,
+};
+
+/// The state of a link on which the client publishes.
+#[derive(Debug)]
+pub(crate) struct Publisher {
+    /// `None` for the anonymous terminus, where each message names its own.
+    pub(crate) destination: Option<Destination>,
+}
+
+/// The exchange and the routing key of messages.
+#[derive(Clone, Debug)]
+pub(crate) struct Destination {
+    pub(crate) exchange: ShortStr,
+    /// `None` if it is the `subject` of each message.
+    routing_key: Option<ShortStr>,
+    /// Set for a topic of JMS, which accepts a message that no subscription wants.
+    is_topic: bool,
+}
+
+/// The parts of a message that publishing needs.
+struct Parts<'a> {
+    /// The header and the message annotations.
+    head: Bytes,
+    bare: Bytes,
+    annotations: Option<Section<'a>>,
+    to: Value<'a>,
+    subject: Value<'a>,
+}
+
+impl Destination {
+    pub(crate) fn queue(queue: ShortStr) -> Self {
+        Destination { exchange: ShortStr::EMPTY, routing_key: Some(queue), is_topic: false }
+    }
+
+    /// Returns `None` for `/management`.
+    pub(crate) fn of(address: Address, is_topic: bool) -> Option<Self> {
+        let (exchange, routing_key) = match address {
+            Address::Name(topic) if is_topic => (TOPICS, Some(topic)),
+            Address::Queue(queue) | Address::DeclaredQueue(queue) | Address::Name(queue) => {
+                return Some(Destination::queue(queue));
+            }
+            Address::Exchange { exchange, routing_key } => (exchange, Some(routing_key)),
+            Address::BySubject(exchange) => (exchange, None),
+            Address::Management => return None,
+        };
+        Some(Destination { exchange, routing_key, is_topic })
+    }
+
+    /// Returns the queue, if all messages go to one through the default exchange.
+    pub(crate) fn only_queue(&self) -> Option<&ShortStr> {
+        self.routing_key.as_ref().filter(|_| self.exchange.is_empty())
+    }
+
+    fn named_by(message: &Parts<'_>) -> Result<Self, Error> {
+        let refused = |why: &str| Error::new(condition::PRECONDITION_FAILED, format!("invalid field 'to': {why}"));
+        let to = message.to.as_bytes().and_then(|to| str::from_utf8(to).ok());
+        let to = to.ok_or_else(|| refused("a message to the anonymous terminus needs an address"))?;
+        let address = Address::parse(to).map_err(|invalid| refused(&invalid.to_string()))?;
+        // Qpid JMS writes 1 for a topic, and 3 for a temporary one.
+        let [kind] = Section::items(message.annotations).lookup(["x-opt-jms-dest"]).unwrap_or_default();
+        let is_topic = matches!(kind.and_then(Value::as_integer::<u8>), Some(1 | 3));
+        Destination::of(address, is_topic).ok_or_else(|| refused("/management needs a link pair"))
+    }
+}
+
+impl<'a> Parts<'a> {
+    /// Checks all of a message but the content of its body, since the broker acts on it and converts it.
+    #[inline]
+    fn read(payload: &'a Bytes) -> Result<Self, Error> {
+        let malformed =
+            |why: &dyn std::fmt::Display| Error::new(condition::DECODE_ERROR, format!("invalid message: {why}"));
+        let (mut found, mut last) = ([None; 4], None);
+        for section in Section::all(payload) {
+            let section = section.map_err(|error| malformed(&error))?;
+            if !may_follow(last.replace(section.kind), section.kind) {
+                return Err(malformed(&"its sections are out of order, or repeated"));
+            }
+            let place = match section.kind {
+                SectionKind::Header => Some(0),
+                SectionKind::DeliveryAnnotations => Some(1),
+                SectionKind::MessageAnnotations => Some(2),
+                SectionKind::Properties => Some(3),
+                SectionKind::ApplicationProperties | SectionKind::Footer => None,
+                SectionKind::Data | SectionKind::Sequence | SectionKind::Value => continue,
+            };
+            section.value.validate().map_err(|error| malformed(&error))?;
+            place.into_iter().for_each(|place| found[place] = Some(section));
+        }
+        let [header, for_this_hop, annotations, properties] = found;
+        let [_, user_id, to, subject] = Section::items(properties).fields().map_err(|error| malformed(&error))?;
+        if user_id != Value::Null && user_id.as_bytes().is_none_or(|user| user.len() > NAME_BYTES_MAX) {
+            return Err(Error::new(condition::UNAUTHORIZED_ACCESS, "the user-id of a message is no user's name"));
+        }
+        let [header_bytes, hop_bytes, annotation_bytes] = [header, for_this_hop, annotations].map(Section::encoding);
+        let bare_at = header_bytes.len() + hop_bytes.len() + annotation_bytes.len();
+        let head = if hop_bytes.is_empty() {
+            payload.slice(..bare_at)
+        } else {
+            [header_bytes, annotation_bytes].concat().into()
+        };
+        Ok(Parts { head, bare: payload.slice(bare_at..), annotations, to, subject })
+    }
+}
+
+fn may_follow(last: Option<SectionKind>, next: SectionKind) -> bool {
+    match (last, next) {
+        (Some(last @ (SectionKind::Data | SectionKind::Sequence)), _) => next == last || next == SectionKind::Footer,
+        _ => last.is_none_or(|last| last < next),
+    }
+}
+
+impl Publisher {
+    #[inline]
+    fn publish(&self, message: &Message) -> Result<Publish, Error> {
+        let parts = Parts::read(&message.payload)?;
+        let Destination { exchange, routing_key, is_topic } = match &self.destination {
+            Some(destination) => destination.clone(),
+            None => Destination::named_by(&parts)?,
+        };
+        let routing_key = match routing_key {
+            Some(key) => key,
+            None => ShortStr::from_bytes(Bytes::copy_from_slice(parts.subject.as_bytes().unwrap_or_default()))
+                .map_err(|_| errors::invalid("a subject that is the routing key has at most 255 bytes"))?,
+        };
+        let transactional = message.txn_id.is_some();
+        Ok(Publish {
+            exchange,
+            routing_key,
+            mandatory: !is_topic,
+            format: Format::Amqp10,
+            properties: parts.head,
+            body: parts.bare.into(),
+            confirm_seq: message.seq.filter(|_| !transactional),
+            transactional,
+        })
+    }
+}
+
+impl Amqp10Connection {
+    #[inline]
+    pub(crate) fn on_message(&mut self, message: Message) {
+        let id = message.link;
+        let Some(link) = self.links.get(&id) else { return };
+        let step = match (&link.role, link.channel) {
+            (Role::Publisher(publisher), channel) => {
+                if self.core.client().is_blocked() {
+                    self.blocked_bytes += message.payload.len();
+                }
+                match (publisher.publish(&message), &message.txn_id, channel) {
+                    (publish, Some(txn_id), _) => self.publish_in_transaction(id, message.seq, txn_id, publish),
+                    (Ok(publish), None, Some(number)) => {
+                        if let Some(channel) = self.wire.channel_mut(number) {
+                            channel.unconfirmed += u64::from(message.seq.is_some());
+                        }
+                        return self.core.request(&mut self.wire, number, Request::Publish(publish));
+                    }
+                    // The link is being detached with the failure of its session.
+                    (Ok(_), None, None) => return,
+                    (Err(error), None, _) => {
+                        self.core.client().note_error();
+                        self.reject(id, message.seq, error)
+                    }
+                }
+            }
+            (Role::Coordinator(_), _) => self.on_control(&message),
+            (Role::Requests(_), _) => self.on_request(&message),
+            (Role::Attaching | Role::Consumer(_) | Role::Direct(_), _) => return,
+        };
+        self.proceed(id, step);
+    }
+
+    /// Rejects one message. One that was sent settled can have no outcome, so its link ends with the error.
+    pub(crate) fn reject(&mut self, id: LinkId, seq: Option<u64>, error: Error) -> Step {
+        let Some(seq) = seq else { return Err(error) };
+        self.wire.conn.confirm(id, SeqRange::one(seq), Outcome::rejected(error).into());
+        Ok(())
+    }
+
+    /// Rejects a message that the core has refused. A link with a fixed target also ends if that is gone or forbidden.
+    pub(crate) fn on_refused(&mut self, id: LinkId, seq: Option<u64>, failure: &Failure) -> Step {
+        let (error, Some(link)) = (errors::of_failure(failure), self.links.get(&id)) else { return Ok(()) };
+        let is_anonymous = matches!(link.role, Role::Publisher(Publisher { destination: None }));
+        let (Some(seq), Some(channel)) = (seq, link.channel) else { return Err(error) };
+        self.wire.conclude(channel, SeqRange::one(seq), Outcome::rejected(error.clone()));
+        let concerns_target = failure.is_denial() || error.condition == condition::NOT_FOUND;
+        if concerns_target && !is_anonymous { Err(error) } else { Ok(()) }
+    }
+}

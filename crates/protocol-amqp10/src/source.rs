@@ -1,0 +1,180 @@
+//! Attaches the links on which the client receives.
+
+use amqp10_codec::{
+    Attach, SenderSettleMode, Source, Symbol, Target,
+    address::{self, Address},
+};
+use amqp10_connection::{LinkId, LinkOptions};
+use broker_core::{
+    QueueDescription,
+    request::{Browse, Call, FindQueue, Purpose, Subscribe},
+};
+use types::ShortStr;
+
+use crate::{
+    Amqp10Connection,
+    consume::{CONSUMER_TAG, Consumer},
+    direct::Direct,
+    errors,
+    filters::Filters,
+    handshake::table_of,
+    link::{Role, Step},
+    target::{REPLY_TO, TOPICS, has, is_topic},
+};
+
+/// The link properties that are arguments of a consumer, each with its name as such.
+const ARGUMENTS: [(&str, &str); 3] = [
+    ("rabbitmq:priority", "x-priority"),
+    ("rabbitmq:consumer-timeout", "x-consumer-timeout"),
+    ("x-sender-identity", "x-sender-identity"),
+];
+
+/// A link on which the client wants to receive, until it is answered.
+#[derive(Debug)]
+pub(crate) struct Receiving {
+    pub(crate) id: LinkId,
+    pub(crate) attach: Box<Attach>,
+    /// The source with which the link is answered.
+    pub(crate) source: Source,
+    pub(crate) filters: Filters,
+    /// Set if it has to be its queue's only consumer.
+    pub(crate) is_exclusive: bool,
+    /// The extensions that the answer offers.
+    pub(crate) offers: Vec<Symbol>,
+}
+
+impl Receiving {
+    pub(crate) fn new(id: LinkId, attach: Box<Attach>, source: Source) -> Result<Self, amqp10_codec::Error> {
+        let filters = Filters::read(&source.filter)?;
+        Ok(Receiving { id, attach, source, filters, is_exclusive: false, offers: Vec::new() })
+    }
+
+    /// Refuses the filters that only a stream has, and a binding key that no exchange has taken.
+    pub(crate) fn check_filters(&self, is_stream: bool) -> Step {
+        if self.filters.binding_key.is_some() {
+            Err(errors::not_implemented("a binding filter needs an exchange as the source"))
+        } else if !is_stream && !self.filters.stream_arguments.is_empty() {
+            Err(errors::not_implemented("offsets and bloom filters need a stream as the source"))
+        } else {
+            Ok(())
+        }
+    }
+
+    fn check_no_selector(&self) -> Step {
+        self.check_filters(false)?;
+        if self.filters.selector().is_some() {
+            let description =
+                "a consumer of a queue cannot have a selector or a filter; use a topic, a stream or a browser";
+            return Err(errors::not_implemented(description));
+        }
+        Ok(())
+    }
+}
+
+impl Amqp10Connection {
+    pub(crate) fn attach_source(&mut self, id: LinkId, mut attach: Box<Attach>) -> Step {
+        let Some(source) = attach.source.take() else { return self.resume_subscription(id, attach) };
+        let mut link = Receiving::new(id, attach, source)?;
+        if link.source.dynamic {
+            return self.attach_dynamic_source(link);
+        }
+        let address = link.source.address.as_deref().ok_or_else(|| errors::invalid("a source needs an address"))?;
+        let (queue, may_declare) = match Address::parse(address).map_err(errors::invalid)? {
+            Address::Management => return self.attach_replies(link),
+            Address::Name(topic) if is_topic(&link.source.capabilities) => return self.subscribe(link, TOPICS, topic),
+            Address::Exchange { exchange, routing_key } => {
+                let key = link.filters.binding_key.take().unwrap_or(routing_key);
+                return self.subscribe(link, exchange, key);
+            }
+            Address::BySubject(exchange) => {
+                let key = link.filters.binding_key.take().unwrap_or_default();
+                return self.subscribe(link, exchange, key);
+            }
+            Address::Queue(queue) => (queue, false),
+            Address::DeclaredQueue(queue) | Address::Name(queue) => (queue, true),
+        };
+        let find = FindQueue { queue, purpose: Purpose::Consume };
+        self.find_queue(id, find, may_declare, |this, queue| this.attach_to_queue(link, *queue))
+    }
+
+    fn attach_to_queue(&mut self, mut link: Receiving, queue: QueueDescription) -> Step {
+        link.check_filters(queue.is_stream)?;
+        let is_copy = link.source.distribution_mode.as_ref().is_some_and(|mode| mode == "copy");
+        let mode = if is_copy || queue.is_stream { "copy" } else { "move" };
+        link.source.distribution_mode = Some(Symbol::from_static(mode));
+        if queue.is_stream {
+            link.offers = ["AMQP_FILTEX_PROP_V1_0", "AMQP_FILTEX_SQL_V1_0"].map(Symbol::from_static).into();
+        } else if is_copy {
+            let browse = Browse { queue: queue.name.clone(), from: 0, selector: link.filters.selector() };
+            self.accept_receiver(link, Some(queue.name), Role::Direct(Direct::browser(browse)));
+            return Ok(());
+        } else {
+            link.check_no_selector()?;
+        }
+        self.consume(link, queue.name)
+    }
+
+    fn attach_dynamic_source(&mut self, mut link: Receiving) -> Step {
+        link.check_no_selector()?;
+        if link.source.address.is_some() {
+            return Err(errors::invalid("a dynamic source must not have an address"));
+        }
+        if !has(&link.source.capabilities, "rabbitmq:volatile-queue") {
+            return self.declare_temporary(link.id, |this, queue| {
+                link.source.address = Some(address::of_queue(&queue));
+                this.consume(link, queue)
+            });
+        }
+        if link.attach.snd_settle_mode != SenderSettleMode::Settled {
+            return Err(errors::invalid("a link for direct replies needs the snd-settle-mode settled"));
+        }
+        self.consume(link, ShortStr::from_static(REPLY_TO))
+    }
+
+    /// Adds the link's consumer to a queue or a stream, and then accepts the link.
+    pub(crate) fn consume(&mut self, mut link: Receiving, queue: ShortStr) -> Step {
+        let (id, properties) = (link.id, table_of(&link.attach.properties));
+        let mut arguments = std::mem::take(&mut link.filters.stream_arguments);
+        for (property, argument) in ARGUMENTS {
+            arguments.0.extend(properties.get(property).map(|value| (ShortStr::from_static(argument), value.clone())));
+        }
+        let subscribe = Subscribe {
+            queue: queue.clone(),
+            consumer_tag: CONSUMER_TAG,
+            no_ack: link.attach.snd_settle_mode == SenderSettleMode::Settled,
+            exclusive: link.is_exclusive,
+            arguments,
+            no_wait: false,
+            explicit_credit: true,
+            selector: link.filters.selector(),
+        };
+        self.call(id, Call::Subscribe(subscribe), move |this, _| {
+            let channel = this.session(id)?;
+            let reply_queue = this.core.reply_queue(channel);
+            if let Some(queue) = &reply_queue {
+                link.source.address = Some(address::of_queue(queue));
+            }
+            this.accept_receiver(link, reply_queue.or(Some(queue)), Role::Consumer(Consumer::default()));
+            Ok(())
+        })
+    }
+
+    pub(crate) fn accept_receiver(&mut self, link: Receiving, queue: Option<ShortStr>, role: Role) {
+        let Receiving { id, attach, source, filters, offers, .. } = link;
+        self.change(id, |link| {
+            link.description.set_node(source.address.as_deref(), queue);
+            link.description.filters = filters.listed;
+            link.owned_queue.take_if(|queue| link.subscription.as_ref() == Some(queue));
+            link.role = role;
+        });
+        let is_paired = attach.properties.get("paired").is_some();
+        let options = LinkOptions {
+            source: Some(source),
+            target: Some(attach.target.unwrap_or_else(|| Target::default().into())),
+            capabilities: offers,
+            properties: if is_paired { crate::management::paired() } else { Default::default() },
+            always_has_credit: false,
+        };
+        self.wire.conn.accept_link(id, options);
+    }
+}
