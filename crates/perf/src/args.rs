@@ -36,6 +36,9 @@ pub struct RunArgs {
     /// Broker addresses for consumers, if they differ from those of the publishers.
     #[arg(long, value_name = "URI[,URI...]")]
     pub consumer_uri: Option<UriList>,
+    /// Protocol of publishers, consumers and idle connections. Queues are always declared over AMQP 0-9-1.
+    #[arg(long, value_enum, default_value_t = Protocol::Amqp091)]
+    pub protocol: Protocol,
     /// Number of publishers, each with its own connection. Publisher i publishes to queue i modulo the number of queues.
     #[arg(long, default_value_t = 1, value_name = "N")]
     pub publishers: u16,
@@ -170,6 +173,16 @@ pub struct ConnectArgs {
     /// Also write the report to this file, as JSON.
     #[arg(long, value_name = "FILE")]
     pub json: Option<PathBuf>,
+}
+
+/// The protocol that carries the load.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Protocol {
+    /// AMQP 0-9-1.
+    Amqp091,
+    /// AMQP 1.0, with the addresses of RabbitMQ 4.
+    Amqp10,
 }
 
 /// The argument `x-queue-type` of a declare.

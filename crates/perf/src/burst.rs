@@ -2,6 +2,8 @@
 //!
 //! Only the stamp at the start of each body changes, so that a message costs sixteen bytes written here and its share of one
 //! write to the socket. The rest of the bodies is noise, different in each copy, which nobody can compress.
+//!
+//! Over AMQP 1.0 each frame has its own numbers, so the copies are only the messages, and the session frames them.
 
 use amqp_codec::{
     BasicProperties,
@@ -10,6 +12,7 @@ use amqp_codec::{
     methods::basic,
     properties::PERSISTENT,
 };
+use amqp10_client::Header;
 use bytes::BytesMut;
 
 use crate::identity::{STAMP_BYTES, Stamp};
@@ -52,25 +55,26 @@ pub(crate) struct Burst {
 impl Burst {
     /// Encodes the copies for a channel.
     pub(crate) fn new(template: &Template<'_>, channel: u16) -> Self {
-        let one = encode_publish(template, channel, &vec![0; template.size]);
-        let publish_len = one.len();
+        let encode = |body: &[u8]| encode_publish(template, channel, body);
+        Burst::of(template, encode(&[]).len() + FRAME_HEADER_BYTES, encode)
+    }
+
+    /// Encodes the copies as messages of AMQP 1.0. They are not launched, but sent one by one.
+    pub(crate) fn for_amqp10(template: &Template<'_>) -> Self {
+        let encode = |body: &[u8]| Header { is_durable: template.persistent, priority: None }.with_body(body);
+        Burst::of(template, encode(&vec![0; template.size]).len() - template.size, encode)
+    }
+
+    fn of(template: &Template<'_>, body_at: usize, encode: impl Fn(&[u8]) -> BytesMut) -> Self {
+        let publish_len = encode(&vec![0; template.size]).len();
         let copies = (BURST_BYTES_MAX / publish_len).clamp(1, template.copies_max.max(1));
-        let head_len = encode_publish(template, channel, &[]).len();
         let mut noise = Noise::new();
         let mut bytes = BytesMut::with_capacity(copies * publish_len);
         for _ in 0..copies {
             let body = noise.bytes(template.size);
-            bytes.extend_from_slice(&encode_publish(template, channel, &body));
+            bytes.extend_from_slice(&encode(&body));
         }
-        Burst {
-            bytes,
-            publish_len,
-            body_at: head_len + FRAME_HEADER_BYTES,
-            stamp_len: template.size.min(STAMP_BYTES),
-            copies,
-            from: 0,
-            to: 0,
-        }
+        Burst { bytes, publish_len, body_at, stamp_len: template.size.min(STAMP_BYTES), copies, from: 0, to: 0 }
     }
 
     /// The number of publishes that fit in the buffer.
@@ -88,6 +92,12 @@ impl Burst {
         }
         let at = place * self.publish_len + self.body_at;
         stamp.write(&mut self.bytes[at..at + self.stamp_len]);
+    }
+
+    /// Returns the copy at `place`.
+    #[inline]
+    pub(crate) fn copy(&self, place: usize) -> &[u8] {
+        &self.bytes[place * self.publish_len..][..self.publish_len]
     }
 
     /// Makes the first `publishes` copies pending: they are what is written next.

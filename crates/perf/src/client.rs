@@ -13,7 +13,7 @@ use bytes::Bytes;
 use tokio::time::timeout;
 use types::{FieldTable, FieldValue, ShortStr};
 
-use crate::{broker::Broker, link::Link, scan::Frame};
+use crate::{amqp10::Amqp10, args::Protocol, broker::Broker, link::Link, scan::Frame};
 
 /// The channel that every connection of the generator uses.
 pub(crate) const CHANNEL: u16 = 1;
@@ -33,6 +33,7 @@ const FRAME_MAX: u32 = 131_072;
 /// How a connection is opened.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ConnectOptions {
+    pub(crate) protocol: Protocol,
     /// Heartbeat interval in seconds; 0 has none.
     pub(crate) heartbeat_s: u16,
     /// How long TCP, login and opening may take together.
@@ -47,6 +48,8 @@ pub(crate) struct Client {
     pub(crate) frame_max: u32,
     /// The agreed heartbeat interval; zero is none.
     pub(crate) heartbeat_s: u16,
+    /// The session of a connection that speaks AMQP 1.0. Such a connection has neither channels nor methods.
+    pub(crate) amqp10: Option<Box<Amqp10>>,
 }
 
 impl Client {
@@ -55,15 +58,20 @@ impl Client {
     /// # Errors
     /// When the broker cannot be reached, refuses, or takes too long. The message names the broker.
     pub(crate) async fn connect(broker: &Broker, name: &str, options: ConnectOptions) -> Result<Self> {
-        match timeout(options.time_max, Self::open(broker, name, options.heartbeat_s)).await {
+        match timeout(options.time_max, Self::open(broker, name, options)).await {
             Ok(opened) => opened.with_context(|| format!("cannot connect to {broker}")),
             Err(_) => bail!("cannot connect to {broker}: no answer within {} s", options.time_max.as_secs_f32()),
         }
     }
 
-    async fn open(broker: &Broker, name: &str, heartbeat_s: u16) -> Result<Self> {
+    async fn open(broker: &Broker, name: &str, options: ConnectOptions) -> Result<Self> {
+        let ConnectOptions { protocol, heartbeat_s, .. } = options;
         let (uri, link) = (&broker.uri, Link::connect(broker, broker.uri.port).await?);
-        let mut client = Client { link, frame_max: FRAME_MAX, heartbeat_s };
+        let mut client = Client { link, frame_max: FRAME_MAX, heartbeat_s, amqp10: None };
+        if protocol == Protocol::Amqp10 {
+            client.amqp10 = Some(Box::new(Amqp10::open(&mut client.link, broker, name, heartbeat_s).await?));
+            return Ok(client);
+        }
         client.link.push_bytes(&AMQP_0_9_1);
         match client.receive().await? {
             Method::ConnectionStart(_) => client.link.push_method(0, &start_ok(broker, name)),
@@ -135,8 +143,19 @@ impl Client {
         }
     }
 
+    /// Appends a heartbeat to the output.
+    pub(crate) fn push_heartbeat(&mut self) {
+        let Some(amqp10) = &mut self.amqp10 else { return self.link.push_heartbeat() };
+        amqp10.client.heartbeat();
+        amqp10.transmit(&mut self.link);
+    }
+
     /// Closes the connection in good order, as far as that goes quickly.
     pub(crate) async fn close(mut self) {
+        if let Some(amqp10) = &mut self.amqp10 {
+            timeout(CLOSE_TIME_MAX, amqp10.close(&mut self.link)).await.ok();
+            return;
+        }
         let method =
             connection::Close { reply_code: 200, reply_text: ShortStr::from_static("done"), class_id: 0, method_id: 0 };
         self.link.push_method(0, &method);

@@ -14,7 +14,7 @@ use serde::Serialize;
 use tokio::{sync::watch, task::JoinSet, time::timeout};
 
 use crate::{
-    args::ConnectArgs,
+    args::{ConnectArgs, Protocol},
     client::{CONNECT_TIME_MAX, Client, ConnectOptions},
     clock::Clock,
     context::{Phase, PhaseWatch},
@@ -101,7 +101,8 @@ async fn open(
     clock: Clock,
     next: Arc<AtomicU64>,
 ) -> Result<(Latencies, Vec<Client>)> {
-    let options = ConnectOptions { heartbeat_s: args.heartbeat, time_max: CONNECT_TIME_MAX };
+    let options =
+        ConnectOptions { protocol: Protocol::Amqp091, heartbeat_s: args.heartbeat, time_max: CONNECT_TIME_MAX };
     let mut latencies = Latencies::new();
     let mut held = Vec::new();
     loop {

@@ -1,5 +1,7 @@
 //! A consumer: one connection that takes deliveries from one or more queues, notes each, and acknowledges in groups.
 
+mod amqp10;
+
 use std::{
     future::poll_fn,
     sync::Arc,
@@ -11,11 +13,14 @@ use amqp_codec::{
     frame::FrameKind,
     methods::{basic, connection},
 };
+use amqp10_client::{Event, Payload};
 use anyhow::{Result, bail};
 use parking_lot::MutexGuard;
 use types::{FieldTable, ShortStr};
 
+use self::amqp10::Receivers;
 use crate::{
+    amqp10::Amqp10,
     args::queue_name,
     client::{CHANNEL, Client, notice},
     context::{Context, Phase, PhaseWatch},
@@ -61,16 +66,16 @@ impl Consumer {
     }
 
     async fn drive(&mut self, flow: &mut Flow, client: &mut Client) -> Result<()> {
-        let mut heartbeat = Heartbeat::new(client.heartbeat_s);
-        flow.subscribe(&mut client.link);
-        flow.enter(self.worker.phase.now(), &mut client.link);
+        let mut heartbeat = Heartbeat::new(client);
+        flow.subscribe(client)?;
+        flow.enter(self.worker.phase.now(), client);
         loop {
             // All branches may be dropped: what was read or written is in `flow` and `client`.
             tokio::select! {
                 biased;
-                ended = poll_fn(|cx| flow.poll(&mut client.link, cx)) => return ended,
-                phase = self.worker.phase.changed() => flow.enter(phase, &mut client.link),
-                () = heartbeat.due() => heartbeat.beat(&mut client.link)?,
+                ended = poll_fn(|cx| flow.poll(client, cx)) => return ended,
+                phase = self.worker.phase.changed() => flow.enter(phase, client),
+                () = heartbeat.due() => heartbeat.beat(client)?,
             }
         }
     }
@@ -97,6 +102,7 @@ struct Flow {
     incoming: Incoming,
     unacked: u32,
     last_tag: u64,
+    receivers: Receivers,
     /// The lowest sequence number, by publisher, that would follow what was delivered here.
     follows: Vec<u64>,
     /// Subscriptions that the broker has not confirmed; the first time that there are none, the consumer is ready.
@@ -116,6 +122,7 @@ impl Flow {
             incoming: Incoming::Nothing,
             unacked: 0,
             last_tag: 0,
+            receivers: Receivers::new(args),
             follows: vec![0; usize::from(args.publishers)],
             unsubscribed: 0,
             is_ready: false,
@@ -125,7 +132,13 @@ impl Flow {
         }
     }
 
-    fn subscribe(&mut self, link: &mut Link) {
+    fn subscribe(&mut self, Client { link, amqp10, .. }: &mut Client) -> Result<()> {
+        self.unsubscribed = self.queues.len();
+        if let Some(amqp10) = amqp10 {
+            self.receivers.attach(amqp10, &self.queues)?;
+            amqp10.transmit(link);
+            return Ok(());
+        }
         for queue in &self.queues {
             let consume = basic::Consume {
                 queue: ShortStr::truncated(queue),
@@ -138,13 +151,16 @@ impl Flow {
             };
             link.push_method(CHANNEL, &consume);
         }
-        self.unsubscribed = self.queues.len();
+        Ok(())
     }
 
-    fn enter(&mut self, phase: Phase, link: &mut Link) {
+    fn enter(&mut self, phase: Phase, Client { link, amqp10, .. }: &mut Client) {
         if phase == Phase::End && !self.ending {
             self.ending = true;
-            if self.unacked > 0 && self.ack_every > 0 {
+            if let Some(amqp10) = amqp10 {
+                self.receivers.finish(amqp10.client.session());
+                amqp10.transmit(link);
+            } else if self.unacked > 0 && self.ack_every > 0 {
                 link.push_method(CHANNEL, &basic::Ack { delivery_tag: self.last_tag, multiple: true });
                 self.unacked = 0;
             }
@@ -158,15 +174,17 @@ impl Flow {
     }
 
     /// Reads deliveries and writes acks until there is nothing to do; ready when the run has ended.
-    fn poll(&mut self, link: &mut Link, cx: &mut TaskContext<'_>) -> Poll<Result<()>> {
+    fn poll(&mut self, Client { link, amqp10, .. }: &mut Client, cx: &mut TaskContext<'_>) -> Poll<Result<()>> {
         for _ in 0..TURNS_MAX {
             if self.ending {
                 ready!(link.poll_flush(cx))?;
                 return Poll::Ready(Ok(()));
             }
             let read = link.poll_fill(cx)?.is_ready();
-            if read {
-                self.take_input(link)?;
+            match amqp10 {
+                Some(amqp10) if read => self.take_events(amqp10, link)?,
+                None if read => self.take_input(link)?,
+                _ => {}
             }
             // What the socket does not take now waits in the link; the next poll goes on with it.
             link.flush_some(cx)?;
@@ -178,12 +196,32 @@ impl Flow {
         Poll::Pending
     }
 
-    /// Takes all frames that were read.
+    /// Takes all that was read over AMQP 1.0.
+    fn take_events(&mut self, amqp10: &mut Amqp10, link: &mut Link) -> Result<()> {
+        let (context, recorder) = (Arc::clone(&self.context), Arc::clone(&self.recorder));
+        let mut batch = Batch::new(&context, &recorder);
+        while let Some(event) = amqp10.next_event(link)? {
+            match event {
+                Event::Delivery(delivery) => {
+                    let payload = Payload::parse(&delivery.payload)?;
+                    batch.note(Stamp::read(payload.body), payload.is_redelivered, &mut self.follows);
+                    self.receivers.take(amqp10.client.session(), &delivery);
+                }
+                Event::Attached(receiver) => {
+                    self.receivers.renew(amqp10.client.session(), receiver);
+                    self.subscribed();
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes all frames that were read over AMQP 0-9-1.
     fn take_input(&mut self, link: &mut Link) -> Result<()> {
         let context = Arc::clone(&self.context);
         let recorder = Arc::clone(&self.recorder);
-        let mut batch =
-            Batch { context: &context, now_ns: context.clock.now_ns(), interval: recorder.lock(), page: None };
+        let mut batch = Batch::new(&context, &recorder);
         loop {
             let Some(frame) = link.input.next_frame()? else {
                 return Ok(());
@@ -236,15 +274,17 @@ impl Flow {
         }
     }
 
+    fn subscribed(&mut self) {
+        self.unsubscribed = self.unsubscribed.saturating_sub(1);
+        if self.unsubscribed == 0 && !self.is_ready {
+            self.is_ready = true;
+            self.context.ready.add_permits(1);
+        }
+    }
+
     fn take_notice(&mut self, method: &Method, batch: &mut Batch<'_>) {
         match method {
-            Method::BasicConsumeOk(_) => {
-                self.unsubscribed = self.unsubscribed.saturating_sub(1);
-                if self.unsubscribed == 0 && !self.is_ready {
-                    self.is_ready = true;
-                    self.context.ready.add_permits(1);
-                }
-            }
+            Method::BasicConsumeOk(_) => self.subscribed(),
             Method::ConnectionBlocked(connection::Blocked { .. }) => batch.interval.counts.blocked += 1,
             _ => {}
         }
@@ -260,7 +300,11 @@ struct Batch<'a> {
     page: Option<(u16, MutexGuard<'a, Received>)>,
 }
 
-impl Batch<'_> {
+impl<'a> Batch<'a> {
+    fn new(context: &'a Context, recorder: &'a Recorder) -> Self {
+        Batch { context, now_ns: context.clock.now_ns(), interval: recorder.lock(), page: None }
+    }
+
     /// Notes a delivery.
     #[inline]
     fn note(&mut self, stamp: Option<Stamp>, redelivered: bool, follows: &mut [u64]) {

@@ -144,17 +144,19 @@ impl Context {
         self.began_ns.store(at_ns, Ordering::Release);
     }
 
-    /// Opens a connection and its channel for the worker with this number. Each attempt takes the next broker of the
+    /// Opens a connection and its channel or session for the worker with this number. Each attempt takes the next broker of the
     /// list.
     ///
     /// # Errors
     /// When this broker cannot be reached or refuses.
     pub(crate) async fn connect(&self, uris: &UriList, name: &str, number: usize, attempt: usize) -> Result<Client> {
         let time_max = if attempt == 0 { CONNECT_TIME_MAX } else { RECONNECT_TIME_MAX };
-        let options = ConnectOptions { heartbeat_s: self.args.heartbeat, time_max };
+        let options = ConnectOptions { protocol: self.args.protocol, heartbeat_s: self.args.heartbeat, time_max };
         let _permit = self.connects.acquire().await.expect("nobody closes the semaphore");
         let mut client = Client::connect(uris.broker(number + attempt), name, options).await?;
-        client.open_channel().await?;
+        if client.amqp10.is_none() {
+            client.open_channel().await?;
+        }
         Ok(client)
     }
 }

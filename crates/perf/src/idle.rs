@@ -12,7 +12,6 @@ use crate::{
     client::{Client, notice},
     context::{Phase, PhaseWatch},
     heartbeat::Heartbeat,
-    link::Link,
 };
 
 /// Holds a connection until the run ends.
@@ -20,12 +19,12 @@ use crate::{
 /// # Errors
 /// When the broker ends the connection before that.
 pub(crate) async fn hold(mut client: Client, mut phase: PhaseWatch) -> Result<()> {
-    let mut heartbeat = Heartbeat::new(client.heartbeat_s);
+    let mut heartbeat = Heartbeat::new(&client);
     loop {
         tokio::select! {
-            lost = poll_fn(|cx| poll(&mut client.link, cx)) => return lost,
+            lost = poll_fn(|cx| poll(&mut client, cx)) => return lost,
             _ = phase.reached(Phase::End) => break,
-            () = heartbeat.due() => heartbeat.beat(&mut client.link)?,
+            () = heartbeat.due() => heartbeat.beat(&mut client)?,
         }
     }
     client.close().await;
@@ -33,8 +32,12 @@ pub(crate) async fn hold(mut client: Client, mut phase: PhaseWatch) -> Result<()
 }
 
 /// Reads and drops all frames; ready only with an error.
-fn poll(link: &mut Link, cx: &mut TaskContext<'_>) -> Poll<Result<()>> {
+fn poll(client: &mut Client, cx: &mut TaskContext<'_>) -> Poll<Result<()>> {
+    let Client { link, amqp10, .. } = client;
     loop {
+        if let Some(amqp10) = amqp10 {
+            while amqp10.next_event(link)?.is_some() {}
+        }
         while let Some(frame) = link.input.next_frame()? {
             if frame.kind == FrameKind::Method {
                 notice(&frame)?;

@@ -1,4 +1,4 @@
-//! `quorate perf`: a load generator for AMQP 0-9-1 brokers, with a client built for measuring.
+//! `quorate perf`: a load generator for AMQP 0-9-1 and 1.0 brokers, with a client built for measuring.
 //!
 //! A run has publishers and consumers (`publisher`, `consumer`: each is a task that polls its own socket, which
 //! `worker` opens, and opens again). A `crew` puts them on threads of its own, and a `stage` leads them through their
@@ -7,7 +7,8 @@
 //!
 //! The generator often shares two cores with three brokers, so a message may cost it well below a microsecond:
 //! publishes are encoded once and stamped in place (`burst`), confirms and deliveries are read in the receive buffer
-//! (`scan`), and clocks, locks and system calls are used once per batch.
+//! (`scan`), and clocks, locks and system calls are used once per batch. Over AMQP 1.0 (`amqp10`) a message is also
+//! copied once in each direction.
 //!
 //! Architecture invariant: the generator knows the broker only through AMQP. Nothing here depends on how Quorate is
 //! built, so that other brokers can be measured in the same way.
@@ -19,6 +20,7 @@
 )]
 
 mod agents;
+mod amqp10;
 mod args;
 mod broker;
 mod burst;
@@ -60,7 +62,7 @@ mod worker;
 
 use std::{pin::Pin, process::ExitCode};
 
-pub use args::{Command, ConnectArgs, DeclareArgs, QueueType, RunArgs};
+pub use args::{Command, ConnectArgs, DeclareArgs, Protocol, QueueType, RunArgs};
 pub use uri::{Uri, UriError, UriList};
 
 /// The command line of `quorate perf`.

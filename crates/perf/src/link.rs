@@ -98,6 +98,11 @@ impl Link {
         self.output.extend_from_slice(bytes);
     }
 
+    /// Returns the output, to append to it.
+    pub(crate) fn output(&mut self) -> &mut BytesMut {
+        &mut self.output
+    }
+
     /// Reads once from the socket into the input.
     ///
     /// # Errors
@@ -211,6 +216,12 @@ impl Input {
         let frame = rest.get(..u32::from_be_bytes(*size).try_into().ok()?)?;
         self.start += size.len() + frame.len();
         Some(frame)
+    }
+
+    /// Takes all bytes, also those of an incomplete frame.
+    #[inline]
+    pub(crate) fn take_all(&mut self) -> &[u8] {
+        &self.bytes[std::mem::replace(&mut self.start, self.end)..self.end]
     }
 
     /// The free part of the buffer for the next read; it is never empty.

@@ -12,17 +12,19 @@ use std::{
 };
 
 use amqp_codec::{Method, frame::FrameKind, methods::connection};
+use amqp10_client::{Event, codec::Outcome};
 use anyhow::Result;
 use tokio::sync::Notify;
 
 use crate::{
+    amqp10::Amqp10,
     args::queue_name,
     burst::{Burst, Template},
     client::{CHANNEL, Client, notice},
     context::{Context, Phase, PhaseWatch},
     heartbeat::Heartbeat,
     identity::{Identity, Stamp},
-    link::{Input, Link},
+    link::Link,
     progress::tell,
     scan::{Frequent, frequent},
     schedule::Schedule,
@@ -39,6 +41,9 @@ const TURNS_MAX: u32 = 4;
 /// How long before it is due a message may be sent: the thread that wakes publishers aims at the exact time and can be
 /// early. Unit: nanoseconds.
 const EARLY_NS: u64 = 100_000;
+
+/// The report's reason when a publisher over AMQP 1.0 ends without credit.
+const STARVED: &str = "it withheld credit until the end, as it does during an alarm";
 
 /// A publisher's task.
 #[derive(Debug)]
@@ -79,17 +84,17 @@ impl Publisher {
     }
 
     async fn drive(&mut self, flow: &mut Flow, client: &mut Client) -> Result<()> {
-        let mut heartbeat = Heartbeat::new(client.heartbeat_s);
+        let mut heartbeat = Heartbeat::new(client);
         flow.enter(self.worker.phase.now());
         loop {
             // All branches may be dropped: what was read or written is in `flow` and `client`, and a wake-up that nobody
             // waits for is kept by Notify.
             tokio::select! {
                 biased;
-                ended = poll_fn(|cx| flow.poll(&mut client.link, cx)) => return ended,
+                ended = poll_fn(|cx| flow.poll(client, cx)) => return ended,
                 phase = self.worker.phase.changed() => flow.enter(phase),
                 () = self.wake.notified() => {}
-                () = heartbeat.due() => heartbeat.beat(&mut client.link)?,
+                () = heartbeat.due() => heartbeat.beat(client)?,
             }
         }
     }
@@ -124,7 +129,7 @@ impl Flow {
             frame_max: client.frame_max,
             copies_max: if window_max == 0 { usize::MAX } else { window_max },
         };
-        let burst = Burst::new(&template, CHANNEL);
+        let burst = if client.amqp10.is_some() { Burst::for_amqp10(&template) } else { Burst::new(&template, CHANNEL) };
         let began_ns = context.began_ns();
         Flow {
             burst,
@@ -147,27 +152,19 @@ impl Flow {
     }
 
     /// Reads and writes until there is nothing to do; ready when the publisher is finished.
-    fn poll(&mut self, link: &mut Link, cx: &mut TaskContext<'_>) -> Poll<Result<()>> {
+    fn poll(&mut self, client: &mut Client, cx: &mut TaskContext<'_>) -> Poll<Result<()>> {
         for _ in 0..TURNS_MAX {
             let mut progressed = false;
-            if link.poll_fill(cx)?.is_ready() {
-                self.take_input(&mut link.input)?;
+            if client.link.poll_fill(cx)?.is_ready() {
+                self.take_input(client)?;
                 progressed = true;
             }
-            if self.burst.is_written() && link.poll_flush(cx)?.is_ready() {
-                self.load();
-            }
-            if !self.burst.is_written() {
-                match link.poll_write(cx, self.burst.pending()) {
-                    Poll::Ready(Ok(written)) => {
-                        self.burst.advance(written);
-                        progressed = true;
-                    }
-                    Poll::Ready(Err(error)) => return Poll::Ready(Err(self.last_words(link, cx, error))),
-                    Poll::Pending => {}
-                }
-            }
-            if self.is_finished() {
+            let written = match &mut client.amqp10 {
+                Some(amqp10) => self.write_transfers(amqp10, &mut client.link, cx),
+                None => self.write_burst(&mut client.link, cx),
+            };
+            progressed |= written.map_err(|error| self.last_words(client, cx, error))?;
+            if self.is_finished(client) {
                 return Poll::Ready(Ok(()));
             }
             if !progressed {
@@ -178,23 +175,53 @@ impl Flow {
         Poll::Pending
     }
 
+    /// Writes a part of a burst, which it loads if the last one is written. Returns whether the socket took any.
+    fn write_burst(&mut self, link: &mut Link, cx: &mut TaskContext<'_>) -> io::Result<bool> {
+        if self.burst.is_written() && link.poll_flush(cx)?.is_ready() {
+            let loaded = self.load(None);
+            self.burst.launch(loaded);
+        }
+        if !self.burst.is_written()
+            && let Poll::Ready(written) = link.poll_write(cx, self.burst.pending())?
+        {
+            self.burst.advance(written);
+            return Ok(true);
+        }
+        Ok(false)
+    }
+
+    /// Sends messages over AMQP 1.0 if the last ones are written. Returns whether there were any.
+    fn write_transfers(&mut self, amqp10: &mut Amqp10, link: &mut Link, cx: &mut TaskContext<'_>) -> io::Result<bool> {
+        if link.poll_flush(cx)?.is_pending() || self.load(Some(amqp10)) == 0 {
+            return Ok(false);
+        }
+        amqp10.transmit(link);
+        link.flush_some(cx).map(|()| true)
+    }
+
     /// Why the socket is closed: a broker says so before it closes, and that may still be unread.
-    fn last_words(&mut self, link: &mut Link, cx: &mut TaskContext<'_>, error: io::Error) -> anyhow::Error {
-        while let Poll::Ready(Ok(())) = link.poll_fill(cx) {
-            if let Err(reason) = self.take_input(&mut link.input) {
+    fn last_words(&mut self, client: &mut Client, cx: &mut TaskContext<'_>, error: io::Error) -> anyhow::Error {
+        while let Poll::Ready(Ok(())) = client.link.poll_fill(cx) {
+            if let Err(reason) = self.take_input(client) {
                 return reason;
             }
         }
         error.into()
     }
 
-    fn is_finished(&self) -> bool {
+    fn is_finished(&self, client: &mut Client) -> bool {
+        // AMQP 1.0 has no notice that publishers are blocked: a broker that is not stuck renews the credit at some time.
+        let is_starved = client.amqp10.as_mut().is_some_and(|amqp10| !amqp10.can_send());
+        let is_written = self.burst.is_written() && !client.link.has_output();
         match self.phase {
             Phase::Connect | Phase::Consume | Phase::Publish if self.next_sequence < self.quota => false,
             Phase::Connect | Phase::Consume | Phase::Publish | Phase::Settle => {
-                self.burst.is_written() && self.window.unsettled() == 0 && self.again.is_empty()
+                is_written && !is_starved && self.window.unsettled() == 0 && self.again.is_empty()
             }
             Phase::End => {
+                if is_starved {
+                    self.context.blocked.get_or_init(|| STARVED.to_owned());
+                }
                 if let Some(waiting_since) = self.waiting_since() {
                     self.context.gap.still_waiting(waiting_since, self.context.clock.now_ns());
                 }
@@ -203,8 +230,8 @@ impl Flow {
         }
     }
 
-    /// Loads as many publishes as are permitted now.
-    fn load(&mut self) {
+    /// Loads as many publishes as are permitted now, and returns their number. Over AMQP 1.0 it also sends them.
+    fn load(&mut self, mut amqp10: Option<&mut Amqp10>) -> usize {
         let now = self.context.clock.now_ns();
         let confirms = self.window_max > 0;
         let window_room = if confirms { self.window_max.saturating_sub(self.window.unsettled()) } else { usize::MAX };
@@ -213,23 +240,27 @@ impl Flow {
         let first = self.next_sequence;
         let mut loaded = 0;
         while loaded < room
+            && amqp10.as_mut().is_none_or(|amqp10| amqp10.can_send())
             && let Some(publish) = self.next_publish(now)
         {
             let Outstanding { start_ns, sequence } = publish;
             let identity = Identity { run: self.context.run, publisher: self.number, sequence };
             self.burst.load(loaded, Stamp { start_ns, identity: Some(identity) });
+            if let Some(amqp10) = &mut amqp10 {
+                amqp10.send(self.burst.copy(loaded));
+            }
             if confirms {
                 self.window.push(publish);
             }
             loaded += 1;
         }
         if loaded > 0 {
-            self.burst.launch(loaded);
             self.context.book.ledger(self.number).published.lock().sent = self.next_sequence;
             let counts = &mut self.recorder.lock().counts;
             counts.sent += self.next_sequence - first;
             counts.republished += count(republished - self.again.len());
         }
+        loaded
     }
 
     /// The next message to send now: one that was not confirmed before its connection was lost, or else a new one if it
@@ -258,36 +289,51 @@ impl Flow {
     }
 
     /// Takes all confirms that were read.
-    fn take_input(&mut self, input: &mut Input) -> Result<()> {
+    fn take_input(&mut self, client: &mut Client) -> Result<()> {
         let now = self.context.clock.now_ns();
         let waiting_since = self.waiting_since();
         let unsettled = self.window.unsettled();
         {
             let mut recorder = self.recorder.lock();
             let mut published = self.context.book.ledger(self.number).published.lock();
-            while let Some(frame) = input.next_frame()? {
+            let mut blocked = 0;
+            let mut settle = |tag, multiple, is_confirmed| {
+                self.window.settle(tag, multiple, |publish| {
+                    if is_confirmed {
+                        recorder.counts.confirmed += 1;
+                        recorder.confirm.record(publish.start_ns, now);
+                        published.confirmed.add(publish.sequence);
+                    } else {
+                        recorder.counts.nacked += 1;
+                    }
+                })
+            };
+            while let Some(amqp10) = &mut client.amqp10
+                && let Some(event) = amqp10.next_event(&mut client.link)?
+            {
+                if let Event::Outcome(mut numbers, outcome) = event {
+                    let is_accepted = outcome == Outcome::ACCEPTED;
+                    numbers.try_for_each(|number| settle(number, false, is_accepted))?;
+                }
+            }
+            while let Some(frame) = client.link.input.next_frame()? {
                 if frame.kind != FrameKind::Method {
                     continue;
                 }
                 match frequent(frame.payload) {
-                    Some(Frequent::Ack { tag, multiple }) => self.window.settle(tag, multiple, |publish| {
-                        recorder.counts.confirmed += 1;
-                        recorder.confirm.record(publish.start_ns, now);
-                        published.confirmed.add(publish.sequence);
-                    })?,
-                    Some(Frequent::Nack { tag, multiple }) => {
-                        self.window.settle(tag, multiple, |_| recorder.counts.nacked += 1)?;
-                    }
+                    Some(Frequent::Ack { tag, multiple }) => settle(tag, multiple, true)?,
+                    Some(Frequent::Nack { tag, multiple }) => settle(tag, multiple, false)?,
                     Some(Frequent::Deliver { .. }) => {}
                     None => {
                         if let Method::ConnectionBlocked(connection::Blocked { reason }) = notice(&frame)? {
-                            recorder.counts.blocked += 1;
+                            blocked += 1;
                             tell(&format!("publisher {}: blocked by the broker: {reason}", self.number));
                             self.context.blocked.get_or_init(|| reason.to_string());
                         }
                     }
                 }
             }
+            recorder.counts.blocked += blocked;
         }
         if self.window.unsettled() < unsettled {
             self.last_confirm_ns = now;

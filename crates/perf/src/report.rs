@@ -6,7 +6,7 @@ use comfy_table::{CellAlignment, Table, presets::UTF8_FULL_CONDENSED};
 use serde::Serialize;
 
 use crate::{
-    args::RunArgs,
+    args::{Protocol, RunArgs},
     context::Context,
     cpu::CpuReport,
     gap::Gap,
@@ -186,16 +186,24 @@ impl Report {
         let (sent, nacked, unconfirmed) =
             (sum(|stage| stage.total.sent), sum(|stage| stage.total.nacked), sum(|stage| stage.unconfirmed));
         if nacked > 0 {
+            let answer = match self.config.protocol {
+                Protocol::Amqp091 => "basic.nack, which gives no reason",
+                Protocol::Amqp10 => "the outcome rejected or released",
+            };
             return Some(format!(
-                "the broker refused {} of {} messages with basic.nack, which gives no reason: usually a queue is full, or a majority of its replicas \
+                "the broker refused {} of {} messages with {answer}: usually a queue is full, or a majority of its replicas \
                  cannot be reached",
                 grouped(nacked),
                 grouped(sent)
             ));
         }
         // Whoever interrupts a run does not wait for confirms.
-        if unconfirmed == 0 || self.interrupted {
+        if self.interrupted {
             return None;
+        }
+        if unconfirmed == 0 {
+            let why = context.blocked.get().filter(|_| self.config.protocol == Protocol::Amqp10)?;
+            return Some(format!("the broker took only {} messages: {why}", grouped(sent)));
         }
         let why = context.blocked.get().map_or_else(String::new, |why| format!(": it blocked publishers: {why}"));
         Some(format!("the broker never confirmed {} of {} messages{why}", grouped(unconfirmed), grouped(sent)))
@@ -300,6 +308,9 @@ fn counted_missing(args: &RunArgs, stages: &[StageReport]) -> u64 {
 fn headline(args: &RunArgs) -> String {
     let number = |count: u64, what: &str| format!("{} {what}{}", grouped(count), if count == 1 { "" } else { "s" });
     let mut parts = Vec::new();
+    if args.protocol == Protocol::Amqp10 {
+        parts.push("AMQP 1.0".to_owned());
+    }
     if args.publishes() {
         parts.push(number(args.publishers.into(), "publisher"));
     }

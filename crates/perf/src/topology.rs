@@ -9,7 +9,7 @@ use bytes::Bytes;
 use types::{FieldTable, FieldValue, ShortStr};
 
 use crate::{
-    args::QueueType,
+    args::{Protocol, QueueType},
     client::{CHANNEL, CONNECT_TIME_MAX, Client, ConnectOptions, unexpected},
     uri::UriList,
 };
@@ -19,7 +19,7 @@ use crate::{
 /// # Errors
 /// When no broker accepts it: returns the first broker's error.
 pub(crate) async fn connect(uris: &UriList) -> Result<Client> {
-    let options = ConnectOptions { heartbeat_s: 0, time_max: CONNECT_TIME_MAX };
+    let options = ConnectOptions { protocol: Protocol::Amqp091, heartbeat_s: 0, time_max: CONNECT_TIME_MAX };
     let mut first_error = None;
     for broker in uris.brokers() {
         match Client::connect(broker, "perf control", options).await {

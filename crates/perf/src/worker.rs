@@ -6,10 +6,11 @@ use amqp_codec::{
     Method,
     methods::{basic, confirm},
 };
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use tokio::time::timeout;
 
 use crate::{
+    args::queue_name,
     client::{CHANNEL, Client, unexpected},
     context::{Context, Phase, PhaseWatch},
     progress::tell,
@@ -81,7 +82,7 @@ impl Worker {
         Ok(None)
     }
 
-    /// Opens a connection and prepares its channel for the worker's role.
+    /// Opens a connection and prepares its channel or session for the worker's role.
     async fn open(&self) -> Result<Client> {
         let args = &self.context.args;
         let uris = match self.role {
@@ -90,6 +91,14 @@ impl Worker {
         };
         let name = format!("perf {} {}", self.role.name(), self.number);
         let mut client = self.context.connect(uris, &name, usize::from(self.number), self.attempt).await?;
+        if let Some(amqp10) = &mut client.amqp10 {
+            if self.role == Role::Publisher {
+                let queue = queue_name(&args.queue_pattern, args.queue_of(self.number).into());
+                let attached = amqp10.attach_sender(&mut client.link, &queue, args.confirm_window > 0).await;
+                attached.with_context(|| format!("cannot publish to queue '{queue}'"))?;
+            }
+            return Ok(client);
+        }
         let answer = match self.role {
             Role::Publisher if args.confirm_window > 0 => {
                 client.call(CHANNEL, &confirm::Select { no_wait: false }).await?

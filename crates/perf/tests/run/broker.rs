@@ -1,5 +1,7 @@
 //! A broker of a few lines that can be told to misbehave: queues in memory, the default exchange, confirms, deliveries.
 
+mod amqp10;
+
 use std::{
     collections::{BTreeMap, VecDeque},
     io,
@@ -13,6 +15,7 @@ use amqp_codec::{
     content::{Content, ContentHeader, encode_message},
     frame::{FrameKind, RawFrame, decode_frame, encode_method},
     methods::{basic, channel, confirm, connection, queue},
+    protocol_header::AMQP_0_9_1,
 };
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
@@ -46,7 +49,7 @@ pub(crate) struct Script {
     pub(crate) body_max: u64,
     /// Then says so for the whole connection, and closes the socket without reading on.
     pub(crate) hangs_up: bool,
-    /// Says that publishers are blocked, and confirms nothing.
+    /// Says that publishers are blocked, and confirms nothing. Over AMQP 1.0, gives no further credit.
     pub(crate) blocks: bool,
 }
 
@@ -87,6 +90,32 @@ impl Broker {
 
     pub(crate) fn queues(&self) -> Vec<String> {
         self.state.queues.lock().keys().map(ShortStr::to_string).collect()
+    }
+}
+
+impl State {
+    /// Treats a message as the script says. Returns its number, and whether it is to be confirmed.
+    fn publish(&self, queue: ShortStr, body: Bytes) -> (u64, bool) {
+        let number = {
+            let mut published = self.published.lock();
+            *published += 1;
+            *published
+        };
+        let each = |every: u64| every > 0 && number.is_multiple_of(every);
+        if each(self.script.nack_every) {
+            return (number, false);
+        }
+        if !each(self.script.lose_every) {
+            let message = Message { body, redelivered: false };
+            let mut queues = self.queues.lock();
+            let messages = queues.entry(queue).or_default();
+            messages.push_back(message.clone());
+            if each(self.script.repeat_every) {
+                messages.push_back(message);
+            }
+        }
+        self.arrived.notify_waiters();
+        (number, true)
     }
 }
 
@@ -136,6 +165,9 @@ impl Session {
     async fn talk(&mut self) -> io::Result<()> {
         let mut header = [0; 8];
         self.stream.read_exact(&mut header).await?;
+        if header != AMQP_0_9_1 {
+            return amqp10::serve(&mut self.stream, &self.state).await;
+        }
         self.answer(0, &start());
         let mut input = BytesMut::new();
         let state = Arc::clone(&self.state);
@@ -228,29 +260,13 @@ impl Session {
         }
         let (queue, _, body) = self.incoming.take().unwrap();
         self.publish_tag += 1;
-        let number = {
-            let mut published = self.state.published.lock();
-            *published += 1;
-            *published
-        };
-        let script = self.state.script;
-        let each = |every: u64| every > 0 && number.is_multiple_of(every);
-        if each(script.nack_every) {
+        let ((number, is_taken), script) = (self.state.publish(queue, body.freeze()), self.state.script);
+        if !is_taken {
             self.confirm_below(self.publish_tag);
             self.answer(1, &basic::Nack { delivery_tag: self.publish_tag, multiple: false, requeue: false });
             self.unconfirmed = self.publish_tag + 1;
             return Ok(());
         }
-        if !each(script.lose_every) {
-            let message = Message { body: body.freeze(), redelivered: false };
-            let mut queues = self.state.queues.lock();
-            let messages = queues.entry(queue).or_default();
-            messages.push_back(message.clone());
-            if each(script.repeat_every) {
-                messages.push_back(message);
-            }
-        }
-        self.state.arrived.notify_waiters();
         if number == script.stall_at {
             tokio::time::sleep(script.stall).await;
         }

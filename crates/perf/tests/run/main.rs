@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "helpers of tests; the lint exempts only the test functions themselves")]
 
+mod amqp10;
 mod broker;
 mod secure;
 
