@@ -24,12 +24,12 @@ use self::link::Link;
 /// The number of the client's only channel.
 const CHANNEL: u16 = 1;
 /// How long each step of opening or closing a connection may take.
-const OPEN_TIME_MAX: Duration = Duration::from_secs(4);
+pub(crate) const OPEN_TIME_MAX: Duration = Duration::from_secs(4);
 /// How long an answer to a synchronous method may take: declarations wait up to ten seconds for a majority.
 pub const ANSWER_TIME_MAX: Duration = Duration::from_secs(12);
 /// The heartbeat interval that the client asks for. A broker that is silent for twice as long is given up. Unit:
 /// seconds.
-const HEARTBEAT_S: u16 = 4;
+pub(crate) const HEARTBEAT_S: u16 = 4;
 
 /// A method from the broker, with its content if it has one.
 #[derive(Debug)]

@@ -98,6 +98,10 @@ pub struct Counts {
     pub delivered: u64,
     /// Deliveries with the redelivered flag.
     pub repeated: u64,
+    /// Messages that the broker confirmed over AMQP 1.0.
+    pub confirmed_amqp10: u64,
+    /// Deliveries over AMQP 1.0.
+    pub delivered_amqp10: u64,
 }
 
 /// Runs all checkers of messages over a history.
@@ -129,10 +133,14 @@ impl Counts {
     fn see(&mut self, event: &Event) {
         use crate::history::{Op, Phase};
         match (event.op, event.phase) {
-            (Op::Publish, Phase::Ok) => self.confirmed += 1,
+            (Op::Publish, Phase::Ok) => {
+                self.confirmed += 1;
+                self.confirmed_amqp10 += u64::from(event.is_amqp10);
+            }
             (Op::Publish, Phase::Info) => self.unknown += 1,
             (Op::Deliver, _) => {
                 self.delivered += 1;
+                self.delivered_amqp10 += u64::from(event.is_amqp10);
                 self.repeated += u64::from(event.redelivered);
             }
             _ => {}

@@ -42,7 +42,8 @@ pub enum Op {
     Requeue,
     /// A message was refused for good.
     Reject,
-    /// A `tx.commit`. When it is `ok`, everything that the channel acknowledged before it began is committed.
+    /// A `tx.commit`, or in AMQP 1.0 the wait for the broker's settlements. When it is `ok`, everything that the channel
+    /// acknowledged before it began is committed.
     Fence,
     /// The broker ended a consumer.
     Cancelled,
@@ -112,6 +113,9 @@ pub struct Event {
     /// The node that the client was connected to, counted from 1.
     #[serde(default, skip_serializing_if = "is_zero_node")]
     pub node: u8,
+    /// Set if the client speaks AMQP 1.0.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub is_amqp10: bool,
     /// The number of the client's connection.
     #[serde(default)]
     pub conn_epoch: u32,
@@ -145,6 +149,7 @@ impl Event {
             delivery_count: 0,
             variant: 0,
             node: 0,
+            is_amqp10: false,
             conn_epoch: 0,
         }
     }

@@ -2,15 +2,16 @@
 //!
 //! A run consists of nodes, which are real processes, each with a network and a disk of its own where the machine
 //! allows that (`world`); of clients, which write down what they see (`history`); and of faults, which a `scenario`
-//! makes on a `stage`. A `plan` says what the clients do, and `workload` does it over this crate's own AMQP client
-//! (`amqp`). Afterwards the checkers (`check`) look for what must not be in the history, and `report` writes the
-//! results. The clients of a stream (`streams`) are checked while they run.
+//! makes on a `stage`. A `plan` says what the clients do, and `workload` does it over this crate's own AMQP clients
+//! (`amqp`, `amqp10`). Afterwards the checkers (`check`) look for what must not be in the history, and `report` writes
+//! the results. The clients of a stream (`streams`) are checked while they run.
 //!
 //! Architecture invariant: this crate knows the broker only as a binary, through its public protocols. What counts as
 //! right is written here and in `test-streams`, and is taken from nowhere in the product.
 #![expect(clippy::print_stdout, reason = "a command line tool")]
 
 pub mod amqp;
+mod amqp10;
 pub mod api;
 pub mod check;
 pub mod history;
@@ -19,6 +20,7 @@ pub mod plan;
 pub mod report;
 pub mod scenario;
 pub mod secure;
+mod socket;
 pub mod stage;
 mod streams;
 mod tour;

@@ -16,6 +16,8 @@ pub struct Plan {
     pub racers: usize,
     /// The number of clients that publish mandatory messages, of which every other one has no queue.
     pub strayers: usize,
+    /// Set if every third publisher and consumer of the queues speaks AMQP 1.0, and each strayer has a twin that does.
+    pub has_amqp10: bool,
 }
 
 /// A queue and its clients.
@@ -59,9 +61,10 @@ pub struct ConsumerPlan {
     pub reject_percent: u32,
     /// At how many of ten thousand messages the client dies before it settles them.
     pub crash_per_10_000: u32,
-    /// Whether the consumer commits its acknowledgements in transactions, each of which ends with a fence.
+    /// Whether the consumer commits its acknowledgements in transactions, each of which ends with a fence. Over
+    /// AMQP 1.0 it uses the settle mode `second` instead.
     pub is_fenced: bool,
-    /// The consumer's priority (`x-priority`).
+    /// The consumer's priority (`x-priority`). A consumer that has one speaks AMQP 0-9-1.
     pub priority: i32,
 }
 
@@ -141,6 +144,6 @@ impl Plan {
         let queue =
             |name: &str, consumer| QueuePlan::new(name).consumer(consumer).consumer(consumer).consumer(consumer);
         let queues = vec![queue("fenced", fenced), queue("requeued", requeuing), queue("dying", dying)];
-        Plan { queues, strayers: 1, ..Plan::default() }
+        Plan { queues, strayers: 1, has_amqp10: true, ..Plan::default() }
     }
 }

@@ -270,7 +270,10 @@ pub fn run(scenario: &'static Scenario, setting: &Setting) -> Result<Outcome> {
     };
     let world = World::build(&setting.world, &setting.binary, shape, setting.seed)?;
     let clock = Clock::new();
-    let plan = Arc::new((scenario.plan)());
+    let mut plan = (scenario.plan)();
+    // No release from which a cluster is upgraded has AMQP 1.0.
+    plan.has_amqp10 &= scenario.upgrades_from.is_none();
+    let plan = Arc::new(plan);
     let witness = Witness::start(&setting.world, clock)?;
     let nodes = world.all().into_iter().map(|node| world.amqp(node)).collect();
     let load = Load::start(&plan, nodes, &history, clock, setting.seed)?;
@@ -287,6 +290,7 @@ pub fn run(scenario: &'static Scenario, setting: &Setting) -> Result<Outcome> {
     stage.work_for(WARM_UP);
     let done = (scenario.run)(&mut stage);
     let ended = end(&mut stage);
+    stage.findings.extend(stage.load.violations());
     let (findings, marks, over) =
         (stage.findings, stage.marks, ended.as_ref().map_or_else(|_| clock.now(), |over| *over));
     let finished = stage.load.finish();
@@ -388,6 +392,11 @@ fn judge(
     let gaps = gaps::find(&marks, plan.queues.len(), Duration::from_secs(2), over, Merged::open(history)?)?;
     let mut findings = verdict.findings;
     findings.extend(linear::check(DECLARED, Merged::open(history)?)?);
+    // Clients reconnect after any failure, so a broker that never serves them would break no invariant.
+    if plan.has_amqp10 && (verdict.counts.confirmed_amqp10 == 0 || verdict.counts.delivered_amqp10 == 0) {
+        let text = "no message was confirmed, or none delivered, over AMQP 1.0".to_owned();
+        findings.push(Finding { invariant: "run", count: 1, text });
+    }
     let faults = marks.into_iter().zip(gaps).map(|(mark, gap)| (mark, gap, Duration::ZERO)).collect();
     Ok(Outcome {
         scenario: scenario.id,

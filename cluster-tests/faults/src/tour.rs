@@ -156,6 +156,9 @@ fn tell(outcome: &Outcome) {
         "   {} confirmed, {} unknown, {} delivered, {} of them again",
         counts.confirmed, counts.unknown, counts.delivered, counts.repeated
     );
+    if counts.confirmed_amqp10 + counts.delivered_amqp10 > 0 {
+        println!("   over AMQP 1.0: {} confirmed, {} delivered", counts.confirmed_amqp10, counts.delivered_amqp10);
+    }
     for finding in &outcome.findings {
         println!("   not ok - {finding}");
     }

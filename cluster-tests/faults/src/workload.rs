@@ -2,9 +2,11 @@
 //! when it loses that.
 
 mod consumer;
+mod consuming;
 mod declarer;
 mod locker;
 mod publisher;
+mod publishing;
 mod racer;
 mod strayer;
 
@@ -12,7 +14,7 @@ use std::{
     net::SocketAddr,
     path::{Path, PathBuf},
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering},
     },
     thread::{self, JoinHandle},
@@ -23,6 +25,7 @@ use anyhow::{Context, Result, anyhow};
 
 use crate::{
     amqp::Client,
+    check::{Finding, Findings},
     history::{Clock, Event, Op, Phase, Recorder},
     plan::{ConsumerPlan, Plan, QueuePlan},
 };
@@ -57,6 +60,8 @@ pub struct Shared {
     extra_confirm_time_ms: AtomicU64,
     /// When each queue's last confirm came, by the run's clock. Unit: nanoseconds.
     last_confirm: Vec<AtomicU64>,
+    /// The rules of AMQP 1.0 that the broker has broken.
+    violations: Mutex<Findings>,
 }
 
 /// All clients of a run.
@@ -92,12 +97,15 @@ impl Load {
             blocked: AtomicU32::new(0),
             extra_confirm_time_ms: AtomicU64::new(0),
             last_confirm,
+            violations: Mutex::default(),
         });
         let mut load = Load { shared, plan: Arc::clone(plan), clients: Vec::new(), consumers: Vec::new() };
         for (place, queue) in (0..).zip(&plan.queues) {
             for (number, one) in queue.publishers.iter().copied().enumerate() {
-                let plan = Arc::clone(plan);
-                let work = move |seat| publisher::run(seat, &plan.queues[usize::from(place)].name, place, one);
+                let (plan, is_amqp10) = (Arc::clone(plan), load.speaks_amqp10(place, number));
+                let work = move |seat: Seat| {
+                    publisher::run(seat.speaking(is_amqp10), &plan.queues[usize::from(place)].name, place, one)
+                };
                 load.begin(number, work)?;
             }
             load.consume(place, &queue.consumers)?;
@@ -114,16 +122,27 @@ impl Load {
         }
         for number in 0..plan.strayers {
             let queue = plan.queues.first().context("the plan has no queue")?.name.clone();
-            load.begin(number + 1, move |seat| strayer::run(seat, &queue))?;
+            for is_amqp10 in [false].into_iter().chain(plan.has_amqp10.then_some(true)) {
+                let (queue, home) = (queue.clone(), number + 1 + usize::from(is_amqp10));
+                load.begin(home, move |seat| strayer::run(seat.speaking(is_amqp10), &queue))?;
+            }
         }
         Ok(load)
     }
 
+    /// Returns whether a queue's publisher or consumer of this number speaks AMQP 1.0. The seed decides which ones do.
+    fn speaks_amqp10(&self, place: u16, number: usize) -> bool {
+        let turn = usize::from(place) + number + usize::try_from(self.shared.seed % 3).unwrap_or(0);
+        self.plan.has_amqp10 && turn % 3 == 2
+    }
+
     fn consume(&mut self, place: u16, consumers: &[ConsumerPlan]) -> Result<()> {
         for (number, one) in consumers.iter().copied().enumerate() {
-            let plan = Arc::clone(&self.plan);
+            let (plan, is_amqp10) = (Arc::clone(&self.plan), self.speaks_amqp10(place, number) && one.priority == 0);
             // One node further than the publisher of that number, so that most messages travel.
-            let work = move |seat| consumer::run(seat, &plan.queues[usize::from(place)].name, place, one);
+            let work = move |seat: Seat| {
+                consumer::run(seat.speaking(is_amqp10), &plan.queues[usize::from(place)].name, place, one)
+            };
             let consumer = self.spawn(number + 1, work)?;
             self.consumers.push(consumer);
         }
@@ -155,6 +174,11 @@ impl Load {
         let home = home % self.shared.nodes.len();
         let seat = Seat { shared: Arc::clone(&self.shared), recorder, home, node: home, epoch: 0, homing: 0 };
         Ok(thread::Builder::new().name(format!("client {proc}")).spawn(move || work(seat))?)
+    }
+
+    /// Takes the rules of AMQP 1.0 that the broker has broken so far.
+    pub fn violations(&self) -> Vec<Finding> {
+        std::mem::take(&mut *self.shared.violations.lock().expect("no client panics while it adds one")).list()
     }
 
     /// Returns how many messages were confirmed so far.
@@ -244,8 +268,22 @@ pub struct Seat {
 }
 
 impl Seat {
+    fn speaking(mut self, is_amqp10: bool) -> Self {
+        self.recorder.context.is_amqp10 = is_amqp10;
+        self
+    }
+
+    fn is_amqp10(&self) -> bool {
+        self.recorder.context.is_amqp10
+    }
+
     /// Connects to the client's current node. When that fails, returns `None`, and the next node is the current one.
     fn connect(&mut self) -> Result<Option<Client>> {
+        self.connect_with(Client::open)
+    }
+
+    /// Connects as [`Seat::connect`] does. `open` gets the node's address and the connection's name.
+    fn connect_with<C>(&mut self, open: impl FnOnce(SocketAddr, &str) -> Result<C>) -> Result<Option<C>> {
         let homing = self.shared.homing.load(Ordering::Relaxed);
         if homing != self.homing {
             (self.homing, self.node) = (homing, self.home);
@@ -255,12 +293,13 @@ impl Seat {
         self.recorder.context.conn_epoch = self.epoch;
         self.record(Op::Connect, Phase::Invoke, |_| ())?;
         let name = format!("client {} connection {}", self.recorder.proc(), self.epoch);
-        match Client::open(self.shared.nodes[self.node], &name) {
+        match open(self.shared.nodes[self.node], &name) {
             Ok(client) => {
                 self.record(Op::Connect, Phase::Ok, |_| ())?;
                 Ok(Some(client))
             }
-            Err(_) => {
+            Err(error) => {
+                self.note_violation(&error);
                 self.record(Op::Connect, Phase::Fail, |_| ())?;
                 self.next_node();
                 thread::sleep(RECONNECT_PAUSE);
@@ -276,11 +315,17 @@ impl Seat {
     /// Records the end of a connection. `session` is `Ok` when it was closed in good order; otherwise the next node is
     /// the current one.
     fn disconnected(&mut self, session: &Result<()>) -> Result<()> {
-        if session.is_ok() {
-            self.record(Op::Disconnect, Phase::Ok, |_| ())
-        } else {
-            self.next_node();
-            self.record(Op::Disconnect, Phase::Info, |_| ())
+        let Err(error) = session else { return self.record(Op::Disconnect, Phase::Ok, |_| ()) };
+        self.note_violation(error);
+        self.next_node();
+        self.record(Op::Disconnect, Phase::Info, |_| ())
+    }
+
+    fn note_violation(&self, error: &anyhow::Error) {
+        if let Some(amqp10_client::Error::Violation(rule)) = error.downcast_ref() {
+            let mut violations = self.shared.violations.lock().expect("no client panics while it adds one");
+            let example = || format!("{rule}, at client {} connection {}", self.recorder.proc(), self.epoch);
+            violations.add("protocol", "the broker violated AMQP 1.0", example);
         }
     }
 

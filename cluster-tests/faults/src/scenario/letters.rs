@@ -36,7 +36,7 @@ fn letters() -> Plan {
     let mut letters = QueuePlan::new("letters");
     letters.publishers.clear();
     letters.consumers = vec![ConsumerPlan::default(); 3];
-    Plan { queues: vec![work, letters], ..Plan::default() }
+    Plan { queues: vec![work, letters], has_amqp10: true, ..Plan::default() }
 }
 
 fn kills(stage: &mut Stage) -> Result<()> {

@@ -2,15 +2,14 @@
 
 use std::time::{Duration, Instant};
 
-use amqp_codec::{BasicProperties, Method, methods::basic};
 use anyhow::{Result, bail};
-use bytes::Bytes;
 use rand::{Rng, SeedableRng, rngs::StdRng};
-use types::{FieldTable, FieldValue, ShortStr};
 
-use super::{Seat, TURN};
+use super::{
+    Seat, TURN,
+    consuming::{Consuming, Delivery, Notice},
+};
 use crate::{
-    amqp::{Client, Incoming},
     history::{Id, Op, Phase},
     plan::ConsumerPlan,
 };
@@ -30,7 +29,7 @@ pub(super) fn run(mut seat: Seat, queue: &str, place: u16, plan: ConsumerPlan) -
     seat.recorder.context.queue = Some(place);
     let mut this = Consumer { queue, plan, rng: StdRng::seed_from_u64(seat.seed()), pending: 0 };
     while seat.is_consuming() {
-        let Some(client) = seat.connect()? else { continue };
+        let Some(client) = Consuming::connect(&mut seat, queue, &plan)? else { continue };
         let session = this.session(&mut seat, client);
         seat.disconnected(&session)?;
     }
@@ -39,16 +38,9 @@ pub(super) fn run(mut seat: Seat, queue: &str, place: u16, plan: ConsumerPlan) -
 
 impl Consumer<'_> {
     /// Uses one connection. `Ok` when it was closed in good order.
-    fn session(&mut self, seat: &mut Seat, mut client: Client) -> Result<()> {
+    fn session(&mut self, seat: &mut Seat, mut client: Consuming) -> Result<()> {
         self.pending = 0;
-        if self.plan.is_fenced {
-            client.tx_select()?;
-        }
-        let mut arguments = FieldTable::default();
-        if self.plan.priority != 0 {
-            arguments.push(ShortStr::from_static("x-priority"), FieldValue::I32(self.plan.priority));
-        }
-        client.consume(self.queue, self.plan.prefetch, arguments)?;
+        client.begin(self.queue, &self.plan)?;
         let mut committed = Instant::now();
         loop {
             let leaving = !seat.is_consuming() || seat.is_called_home();
@@ -60,39 +52,27 @@ impl Consumer<'_> {
                 return client.close();
             }
             match client.next(Instant::now() + TURN)? {
-                Some(Incoming::Content { method: Method::BasicDeliver(deliver), properties, body }) => {
-                    self.take(seat, &mut client, &deliver, &properties, &body)?;
-                }
-                Some(Incoming::Method(Method::ConnectionBlocked(_) | Method::ConnectionUnblocked(_))) | None => {}
-                Some(Incoming::Method(Method::BasicCancel(_))) => {
+                Some(Notice::Delivery(delivery)) => self.take(seat, &mut client, delivery)?,
+                Some(Notice::Cancelled) => {
                     seat.record(Op::Cancelled, Phase::Ok, |_| ())?;
                     bail!("the consumer was cancelled");
                 }
-                Some(other) => bail!("a consumer gets {other:?}"),
+                None => {}
             }
         }
     }
 
-    fn commit(&mut self, seat: &mut Seat, client: &mut Client) -> Result<()> {
+    fn commit(&mut self, seat: &mut Seat, client: &mut Consuming) -> Result<()> {
         seat.record(Op::Fence, Phase::Invoke, |_| ())?;
         client.fence()?;
         self.pending = 0;
         seat.record(Op::Fence, Phase::Ok, |_| ())
     }
 
-    fn take(
-        &mut self,
-        seat: &mut Seat,
-        client: &mut Client,
-        deliver: &basic::Deliver,
-        properties: &Bytes,
-        body: &[u8],
-    ) -> Result<()> {
-        let (id, tag) = (id_of(body), deliver.delivery_tag);
-        let count = if deliver.redelivered { delivery_count(properties)? } else { 0 };
+    fn take(&mut self, seat: &mut Seat, client: &mut Consuming, delivery: Delivery) -> Result<()> {
+        let Delivery { id, tag, redelivered, count } = delivery;
         seat.record(Op::Deliver, Phase::Ok, |event| {
-            (event.id, event.tag, event.redelivered, event.delivery_count) =
-                (Some(id), tag, deliver.redelivered, count);
+            (event.id, event.tag, event.redelivered, event.delivery_count) = (Some(id), tag, redelivered, count);
         })?;
         if self.rng.random_ratio(self.plan.crash_per_10_000, 10_000) {
             // Without a word: the socket closes when the client is dropped.
@@ -108,11 +88,7 @@ impl Consumer<'_> {
         };
         // Written down before it is sent: whoever gets the message next gets it later than that.
         seat.record(op, Phase::Ok, |event| (event.id, event.tag) = (Some(id), tag))?;
-        match op {
-            Op::Requeue => client.push(&basic::Reject { delivery_tag: tag, requeue: true }),
-            Op::Reject => client.push(&basic::Reject { delivery_tag: tag, requeue: false }),
-            _ => client.push(&basic::Ack { delivery_tag: tag, multiple: false }),
-        }
+        client.settle(tag, op);
         self.pending += usize::from(self.plan.is_fenced);
         Ok(())
     }
@@ -126,12 +102,6 @@ pub(super) fn id_of(body: &[u8]) -> Id {
     let mut number = || words.next()?.parse::<u64>().ok();
     let mut read = || Some(Id(u32::try_from(number()?).ok()?, u32::try_from(number()?).ok()?, number()?));
     read().unwrap_or(Id(0, 0, 0))
-}
-
-fn delivery_count(properties: &Bytes) -> Result<u64> {
-    let properties = BasicProperties::decode(properties.clone())?;
-    let count = properties.headers.as_ref().and_then(|headers| headers.get("x-delivery-count")?.as_i64());
-    Ok(count.and_then(|count| u64::try_from(count).ok()).unwrap_or(0))
 }
 
 #[cfg(test)]

@@ -7,12 +7,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use amqp_codec::Method;
 use anyhow::{Result, bail};
 
-use super::{Seat, TURN};
+use super::{
+    Seat, TURN,
+    publishing::{Answer, Publishing},
+};
 use crate::{
-    amqp::{Client, Incoming},
     history::{Id, Op, Phase},
     plan::PublisherPlan,
 };
@@ -22,8 +23,7 @@ const WINDOW: usize = 1000;
 /// How long a publisher waits for a confirm before it gives up the connection and tries another node.
 const CONFIRM_TIME_MAX: Duration = Duration::from_secs(6);
 
-struct Publisher<'a> {
-    queue: &'a str,
+struct Publisher {
     place: u16,
     plan: PublisherPlan,
     /// The number of the last message, counted over all connections.
@@ -34,9 +34,9 @@ struct Publisher<'a> {
 
 pub(super) fn run(mut seat: Seat, queue: &str, place: u16, plan: PublisherPlan) -> Result<()> {
     seat.recorder.context.queue = Some(place);
-    let mut this = Publisher { queue, place, plan, sequence: 0, unconfirmed: BTreeMap::new(), blocked: false };
+    let mut this = Publisher { place, plan, sequence: 0, unconfirmed: BTreeMap::new(), blocked: false };
     while seat.is_publishing() {
-        let Some(client) = seat.connect()? else { continue };
+        let Some(client) = Publishing::connect(&mut seat, queue, false)? else { continue };
         let session = this.session(&mut seat, client);
         this.set_blocked(&seat, false);
         for (tag, (id, _)) in std::mem::take(&mut this.unconfirmed) {
@@ -47,10 +47,10 @@ pub(super) fn run(mut seat: Seat, queue: &str, place: u16, plan: PublisherPlan) 
     seat.recorder.finish()
 }
 
-impl Publisher<'_> {
+impl Publisher {
     /// Uses one connection. `Ok` when it was closed in good order.
-    fn session(&mut self, seat: &mut Seat, mut client: Client) -> Result<()> {
-        client.confirm_select()?;
+    fn session(&mut self, seat: &mut Seat, mut client: Publishing) -> Result<()> {
+        client.begin()?;
         let interval = Duration::from_secs(1) / self.plan.rate;
         let (mut due, mut tag) = (Instant::now(), 0);
         let mut heard = Instant::now();
@@ -60,18 +60,18 @@ impl Publisher<'_> {
                 return client.close();
             }
             let now = Instant::now();
-            if now >= due && !leaving && !self.blocked && self.unconfirmed.len() < WINDOW {
+            if now >= due && !leaving && !self.blocked && self.unconfirmed.len() < WINDOW && client.has_credit() {
                 tag += 1;
                 self.publish(seat, &mut client, tag)?;
                 // What a stall has kept from being published is not made up for.
                 due = (due + interval).max(now.checked_sub(10 * interval).unwrap_or(now));
             }
             // A deadline that has passed would keep the client from reading the confirms that it waits for.
-            let is_waiting = leaving || self.blocked || self.unconfirmed.len() >= WINDOW;
+            let is_waiting = leaving || self.blocked || self.unconfirmed.len() >= WINDOW || !client.has_credit();
             match client.next(if is_waiting { now + TURN } else { due.min(now + TURN).max(now) })? {
-                Some(incoming) => {
+                Some(answer) => {
                     heard = Instant::now();
-                    self.take(seat, &incoming)?;
+                    self.take(seat, answer)?;
                 }
                 None => self.be_patient(seat, heard)?,
             }
@@ -99,31 +99,30 @@ impl Publisher<'_> {
         Ok(())
     }
 
-    fn publish(&mut self, seat: &mut Seat, client: &mut Client, tag: u64) -> Result<()> {
+    fn publish(&mut self, seat: &mut Seat, client: &mut Publishing, tag: u64) -> Result<()> {
         self.sequence += 1;
         let id = Id(seat.recorder.proc(), seat.epoch, self.sequence);
         let mut body = format!("{} {} {} ", id.0, id.1, id.2).into_bytes();
         body.resize(self.plan.size.max(body.len()), b'.');
         seat.record(Op::Publish, Phase::Invoke, |event| (event.id, event.tag) = (Some(id), tag))?;
         self.unconfirmed.insert(tag, (id, Instant::now()));
-        client.publish(self.queue, false, self.plan.priority, &body)
+        client.publish(self.plan.priority, &body)
     }
 
-    fn take(&mut self, seat: &mut Seat, incoming: &Incoming) -> Result<()> {
-        match incoming {
-            Incoming::Method(Method::BasicAck(ack)) => self.settle(seat, Phase::Ok, ack.delivery_tag, ack.multiple),
-            Incoming::Method(Method::BasicNack(nack)) => {
-                self.settle(seat, Phase::Fail, nack.delivery_tag, nack.multiple)
+    fn take(&mut self, seat: &mut Seat, answer: Answer) -> Result<()> {
+        match answer {
+            Answer::Confirm { phase, tag, multiple } => self.settle(seat, phase, tag, multiple),
+            Answer::Return(id) => seat.record(Op::Return, Phase::Ok, |event| event.id = Some(id)),
+            Answer::Released(tag) => {
+                let id = self.unconfirmed.get(&tag).map(|(id, _)| *id);
+                seat.record(Op::Return, Phase::Ok, |event| event.id = id)?;
+                self.settle(seat, Phase::Ok, tag, false)
             }
-            Incoming::Method(Method::ConnectionBlocked(_)) => {
-                self.set_blocked(seat, true);
-                seat.record(Op::Blocked, Phase::Invoke, |_| ())
+            Answer::Blocked(is_blocked) => {
+                self.set_blocked(seat, is_blocked);
+                seat.record(Op::Blocked, if is_blocked { Phase::Invoke } else { Phase::Ok }, |_| ())
             }
-            Incoming::Method(Method::ConnectionUnblocked(_)) => {
-                self.set_blocked(seat, false);
-                seat.record(Op::Blocked, Phase::Ok, |_| ())
-            }
-            other => bail!("a publisher gets {other:?}"),
+            Answer::Credit => Ok(()),
         }
     }
 
