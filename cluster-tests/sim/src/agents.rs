@@ -1,5 +1,6 @@
 //! The clients of one node. They end with the node's process, and others take their place when it starts again.
 
+mod amqp10;
 mod bystander;
 mod consumer;
 mod declarer;
@@ -9,6 +10,7 @@ mod streams;
 
 use std::{sync::Arc, time::Duration};
 
+use amqp10_client::Error;
 use broker_core::Broker;
 use rand::{SeedableRng, rngs::SmallRng};
 use replication::Metadata;
@@ -59,6 +61,9 @@ pub(crate) fn start(world: &Arc<World>, plan: &Arc<Plan>, at: usize, broker: &Ar
             tokio::task::spawn_local(bystander::run(agent()));
         }
     }
+    if plan.has_amqp10 {
+        amqp10::start(agent);
+    }
     if let Some(plan) = plan.streams {
         streams::start(plan, agent);
     }
@@ -99,6 +104,8 @@ impl Agent {
     fn lost(&self, gone: &Gone) {
         match gone {
             Gone::Closed(code, text) => self.event(format_args!("closed by the server: {code} {text}")),
+            Gone::Amqp10(error @ Error::Violation(_)) => self.world.violation(format!("{}: {error}", self.who())),
+            Gone::Amqp10(error) => self.event(format_args!("{error}")),
             Gone::Silence => self.event(format_args!("no answer")),
         }
     }

@@ -40,6 +40,8 @@ pub(crate) struct Heard {
 pub(crate) enum Gone {
     /// The server has closed the channel or the connection, with this reply code and text.
     Closed(u16, String),
+    /// A connection of AMQP 1.0 has failed.
+    Amqp10(amqp10_client::Error),
     /// The server did not answer in time.
     Silence,
 }

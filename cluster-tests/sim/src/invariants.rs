@@ -5,6 +5,7 @@
 //! the replicas do.
 
 pub(crate) mod acked_never_returns;
+pub(crate) mod annotations_are_kept;
 pub(crate) mod bodies_are_there;
 pub(crate) mod confirmed_is_kept;
 pub(crate) mod declared_is_there;

@@ -8,6 +8,7 @@
 //! disk, clocks and random numbers.
 
 mod agents;
+mod amqp10;
 mod batch;
 mod buggy_parts;
 mod client;

@@ -9,7 +9,7 @@ use std::{
 };
 
 use crate::invariants::{
-    acked_never_returns, confirmed_is_kept,
+    acked_never_returns, annotations_are_kept, confirmed_is_kept,
     declared_is_there::{self, Told},
     fifo::Fifo,
     no_phantom, one_holder, redelivery_is_flagged,
@@ -81,6 +81,10 @@ pub(crate) struct Message {
     /// Whether an ack is known to be committed.
     pub(crate) acked: bool,
     pub(crate) hold: Option<Hold>,
+    /// The last value that a consumer has given the message's annotation; zero if none has.
+    pub(crate) annotation_sent: u32,
+    /// The highest such value that is known to be committed.
+    pub(crate) annotation_committed: u32,
 }
 
 /// The book.
@@ -169,6 +173,25 @@ impl Oracle {
         if let Some(message) = self.messages.get_mut(id) {
             message.hold.take_if(|hold| hold.by == by);
         }
+    }
+
+    /// Returns the next value for a message's annotation, with which its holder gives it back.
+    pub(crate) fn annotate(&mut self, id: &MessageId) -> u32 {
+        let Some(message) = self.messages.get_mut(id) else { return 0 };
+        message.annotation_sent += 1;
+        message.annotation_sent
+    }
+
+    /// Notes that the outcome with this annotation is committed.
+    pub(crate) fn annotation_committed(&mut self, id: &MessageId, value: u32) {
+        if let Some(message) = self.messages.get_mut(id) {
+            message.annotation_committed = message.annotation_committed.max(value);
+        }
+    }
+
+    /// Checks the annotation of a delivery; zero stands for none.
+    pub(crate) fn annotated(&self, id: &MessageId, value: u32) -> Verdict {
+        self.messages.get(id).map_or(Ok(()), |message| annotations_are_kept::check(id, message, value))
     }
 
     /// Notes that a consumer, its channel or its connection is over: it holds nothing any more.

@@ -31,6 +31,8 @@ pub(crate) struct Plan {
     pub(crate) queues: Vec<QueuePlan>,
     pub(crate) publishers: usize,
     pub(crate) consumers: usize,
+    /// Set if each node also has a publisher and a consumer that speak AMQP 1.0.
+    pub(crate) has_amqp10: bool,
     pub(crate) fanout: Option<FanoutPlan>,
     pub(crate) streams: Option<StreamsPlan>,
     /// How long clients work before everything is repaired.
@@ -131,6 +133,8 @@ impl Plan {
             queues,
             publishers: random.random_range(1..=2),
             consumers: random.random_range(1..=2),
+            // Three shares no factor with the periods of the other kinds of plan, so AMQP 1.0 meets them all.
+            has_amqp10: seed % 3 == 1,
             fanout: FanoutPlan::draw(seed),
             streams: StreamsPlan::draw(seed, work),
             work,

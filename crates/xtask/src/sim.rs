@@ -17,9 +17,9 @@ const TEST_SEEDS: &str = "16";
 /// Number of seeds of `cargo xtask test --full`.
 const FULL_SEEDS: &str = "512";
 /// Number of seeds that a step of the tests runs twice, to compare the traces.
-const TWICE: &str = "2";
-/// The first of them. Seed 10 has streams, and switches their data format.
-const TWICE_FROM: &str = "9";
+const TWICE: &str = "1";
+/// The first of them. Seed 40 has streams, switches their data format, and has clients of AMQP 1.0.
+const TWICE_FROM: &str = "40";
 
 /// What to run.
 #[derive(Debug, Args)]

@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// The most publishes that wait for their confirms, apart from those of the last turn.
-const UNCONFIRMED_MAX: usize = 40;
+pub(super) const UNCONFIRMED_MAX: usize = 40;
 
 /// The publishes of one connection.
 #[derive(Default)]

@@ -1,4 +1,5 @@
-//! I7: a message whose ack was committed (`tx.commit-ok`) is never delivered again.
+//! I7: a message whose ack was committed is never delivered again. A client knows that by `tx.commit-ok`, or in AMQP
+//! 1.0 when the server settles in the mode `second`.
 
 use crate::oracle::{Message, MessageId, Verdict};
 
