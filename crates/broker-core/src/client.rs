@@ -86,7 +86,7 @@ pub struct Client {
     pub(crate) stamps: Stamps,
     /// The layout of its records in streams, as it was last looked up.
     record_layout: Layout,
-    protocol: ProtocolLabel,
+    pub(crate) protocol: ProtocolLabel,
     events: VecDeque<ClientEvent>,
     connected_at: Timestamp,
     secured: Option<Arc<Secured>>,
@@ -290,8 +290,7 @@ impl Client {
         if tally.doings.is_empty() {
             return;
         }
-        let is_stream_protocol = protocol.counted_as == LoginProtocol::Stream;
-        let source = Source { serial: id.serial, vhost, is_stream_protocol };
+        let source = Source { serial: id.serial, vhost, protocol: protocol.counted_as };
         let kind = |queue| QueueKind::of(&services.backend().metadata.read(), queue);
         services.activities().add(source, &tally.doings, &tally.sizes, kind);
         tally.doings.clear();

@@ -48,7 +48,7 @@ pub use self::{
 use crate::{
     client::{Client, ClientEvent},
     failure::Failure,
-    metrics, names,
+    metrics,
     services::{Turnover, mailbox::Mail},
     time_slice::TimeSlice,
 };
@@ -144,11 +144,6 @@ impl Connection {
         self.channels.get(&channel)?.endpoint.reply_name.clone()
     }
 
-    /// Returns a name that begins with `prefix`, and that nobody can guess.
-    pub fn unique_name(prefix: &str) -> ShortStr {
-        names::generate(prefix)
-    }
-
     /// Closes a session. It still acts on its earlier requests, but has no more results for the protocol.
     pub fn close_session(&mut self, channel: u16) {
         let Some(mut session) = self.channels.remove(&channel) else { return };
@@ -220,7 +215,7 @@ impl Connection {
                 session.activity.merge(&doing.counts);
                 session.touch(touched);
                 if !has_published && session.has_published() {
-                    client.services.activities().publisher_added();
+                    client.services.activities().publisher_added(client.protocol.counted_as);
                 }
             }
         }

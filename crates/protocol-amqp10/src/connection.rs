@@ -21,7 +21,7 @@ use crate::{
     wire::{Notice, Wire},
 };
 
-const PROTOCOL: ProtocolLabel = ProtocolLabel { name: "AMQP 1-0", counted_as: LoginProtocol::Amqp };
+const PROTOCOL: ProtocolLabel = ProtocolLabel { name: "AMQP 1-0", counted_as: LoginProtocol::Amqp10 };
 /// The events between two readings of the clock. After a client has used up a time slice, it is read after each.
 const EVENTS_PER_READING: u32 = 8;
 /// The size of the messages that a client may publish under an alarm, with the credit that it still has, before its

@@ -54,7 +54,10 @@ impl Amqp10Connection {
                 conn.close(Error::new(condition::UNAUTHORIZED_ACCESS, description));
             }
             ClientEvent::Blocked(_) | ClientEvent::Unblocked => self.follow_back_pressure(),
-            ClientEvent::ForceClose(reason) => conn.close(Error::new(condition::CONNECTION_FORCED, reason)),
+            // RabbitMQ's clients match on this text.
+            ClientEvent::ForceClose(reason) => {
+                conn.close(Error::new(condition::CONNECTION_FORCED, format!("Connection forced: \"{reason}\"")))
+            }
             // The sessions check their consumers by themselves.
             ClientEvent::RightsChanged => {}
         }

@@ -31,7 +31,7 @@ pub(crate) struct Publisher {
 pub(crate) struct Destination {
     pub(crate) exchange: ShortStr,
     /// `None` if it is the `subject` of each message.
-    routing_key: Option<ShortStr>,
+    pub(crate) routing_key: Option<ShortStr>,
     /// Set for a topic of JMS, which accepts a message that no subscription wants.
     is_topic: bool,
 }
@@ -51,10 +51,14 @@ impl Destination {
         Destination { exchange: ShortStr::EMPTY, routing_key: Some(queue), is_topic: false }
     }
 
+    pub(crate) fn topic(topic: ShortStr) -> Self {
+        Destination { exchange: TOPICS, routing_key: Some(topic), is_topic: true }
+    }
+
     /// Returns `None` for `/management`.
     pub(crate) fn of(address: Address, is_topic: bool) -> Option<Self> {
         let (exchange, routing_key) = match address {
-            Address::Name(topic) if is_topic => (TOPICS, Some(topic)),
+            Address::Name(topic) if is_topic => return Some(Destination::topic(topic)),
             Address::Queue(queue) | Address::DeclaredQueue(queue) | Address::Name(queue) => {
                 return Some(Destination::queue(queue));
             }

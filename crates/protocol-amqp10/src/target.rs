@@ -44,13 +44,16 @@ impl Amqp10Connection {
         if target.dynamic && target.address.is_some() {
             return Err(errors::invalid("a dynamic target must not have an address"));
         }
-        if target.dynamic && is_topic {
-            let key = broker_core::Connection::unique_name("amq.dyn");
-            target.address = Some(address::of_exchange(&TOPICS, &key));
-        } else if target.dynamic {
+        if target.dynamic {
+            // A temporary topic is the key that is named like the queue, and exists as long as that does.
             return self.declare_temporary(id, move |this, queue| {
-                target.address = Some(address::of_queue(&queue));
-                this.accept_publisher(id, &attach, target, Some(Destination::queue(queue)))
+                let (address, destination) = if is_topic {
+                    (address::of_exchange(&TOPICS, &queue), Destination::topic(queue))
+                } else {
+                    (address::of_queue(&queue), Destination::queue(queue))
+                };
+                target.address = Some(address);
+                this.accept_publisher(id, &attach, target, Some(destination))
             });
         }
         let Some(address) = target.address.as_deref().filter(|address| !address.is_empty()) else {
@@ -59,7 +62,9 @@ impl Amqp10Connection {
         let address = Address::parse(address).map_err(errors::invalid)?;
         let may_declare = matches!(address, Address::DeclaredQueue(_) | Address::Name(_));
         let Some(destination) = Destination::of(address, is_topic) else { return self.attach_requests(id, &attach) };
-        let (exchange, queue) = (destination.exchange.clone(), destination.only_queue().cloned());
+        let is_temporary = destination.exchange == TOPICS && has(&target.capabilities, "temporary-topic");
+        let queue = if is_temporary { destination.routing_key.as_ref() } else { destination.only_queue() }.cloned();
+        let (exchange, may_declare) = (destination.exchange.clone(), may_declare && !is_temporary);
         let accept = move |this: &mut Self| this.accept_publisher(id, &attach, target, Some(destination));
         match queue.filter(|queue| !queue.as_bytes().starts_with(REPLY_TO.as_bytes())) {
             Some(queue) => {

@@ -107,7 +107,7 @@ impl Amqp10Connection {
         txn_id: &Bytes,
         publish: Result<Publish, Error>,
     ) -> Step {
-        let Some(&id) = self.transactions.coordinators.get(txn_id) else { return self.reject(link, seq, unknown()) };
+        let Some(&id) = self.transactions.coordinators.get(txn_id) else { return Err(unknown()) };
         let earlier = self.open_transaction(id).and_then(|transaction| transaction.error.clone());
         let kept = earlier.map_or(publish, Err).and_then(|publish| {
             let channel = self.session(id)?;

@@ -169,13 +169,14 @@ impl Protocol for Wire {
 
     fn return_message(&mut self, channel: u16, publish: &Publish) {
         let Some(&Channel { link, has_queue_target, .. }) = self.channel(channel) else { return };
-        // The confirm that follows changes nothing: a message keeps its first outcome.
-        if let Some(seq) = publish.confirm_seq {
-            self.conn.confirm(link, SeqRange::one(seq), Outcome::RELEASED.into());
-        }
+        // The confirm that follows changes nothing: the link has ended, or the message keeps its first outcome.
         if has_queue_target {
             let description = format!("queue '{}' has been deleted", publish.routing_key);
-            self.notices.push_back(Notice::Ended(link, Error::new(condition::RESOURCE_DELETED, description)));
+            let error = Error::new(condition::RESOURCE_DELETED, description);
+            self.conn.detach(link, error.clone());
+            self.notices.push_back(Notice::Ended(link, error));
+        } else if let Some(seq) = publish.confirm_seq {
+            self.conn.confirm(link, SeqRange::one(seq), Outcome::RELEASED.into());
         }
     }
 

@@ -29,9 +29,14 @@ pub trait Groups: Send + Sync + 'static {
     /// Returns whether this node leads the given shard group now. It is a hint for placing a queue near its declarer.
     fn is_leader(&self, group: GroupId) -> bool;
 
-    /// Returns the node that leads a group, as far as this node knows.
-    fn known_leader(&self, _group: GroupId) -> Option<NodeId> {
+    /// Returns the name of the node that leads a group, as far as this node knows.
+    fn leader_name(&self, _group: GroupId) -> Option<String> {
         None
+    }
+
+    /// Returns the names of the nodes that store a group, as far as this node knows.
+    fn replica_names(&self, _group: GroupId) -> Vec<String> {
+        Vec::new()
     }
 
     /// Returns the shard groups of the cluster: the replicated groups that have queues in them.

@@ -266,8 +266,13 @@ impl Groups for Replication {
         self.0.shards.read().get(&group).is_some_and(|group| group.is_leader())
     }
 
-    fn known_leader(&self, group: GroupId) -> Option<NodeId> {
-        self.leader(group)
+    fn leader_name(&self, group: GroupId) -> Option<String> {
+        self.leader(group).map(|node| self.0.members.name(node))
+    }
+
+    fn replica_names(&self, group: GroupId) -> Vec<String> {
+        let voters = self.0.members.cluster().placements.remove(&group).map(|placement| placement.voters);
+        voters.into_iter().flatten().chain(group.local_node()).map(|node| self.0.members.name(node)).collect()
     }
 
     fn shards(&self) -> Vec<GroupId> {

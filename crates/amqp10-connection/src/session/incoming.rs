@@ -23,6 +23,8 @@ use crate::{
 pub(super) struct Incoming {
     credit: Credit,
     pub(super) always_has_credit: bool,
+    /// Set unless the source lists its outcomes, and `rejected` is not among them.
+    allows_rejected: bool,
     /// A message whose last frame has not come.
     partial: Option<Box<(Delivery, BytesMut)>>,
     last_seq: u64,
@@ -43,7 +45,9 @@ struct Delivery {
 
 impl Incoming {
     pub(super) fn new(attach: &Attach) -> Self {
+        let outcomes = attach.source.as_ref().map_or(&[][..], |source| &source.outcomes);
         Incoming {
+            allows_rejected: outcomes.is_empty() || outcomes.iter().any(|outcome| outcome == "amqp:rejected:list"),
             credit: Credit::new(attach.initial_delivery_count.unwrap_or_default()),
             always_has_credit: false,
             partial: None,
@@ -198,7 +202,8 @@ impl Session {
         Ok(())
     }
 
-    /// Sends the state of the messages with these numbers that have none yet.
+    /// Sends the state of the messages with these numbers that have none yet. A rejection that the source does not
+    /// allow ends the link instead (part 4, section 4.3).
     pub(crate) fn confirm(&mut self, shared: &mut Shared, serial: u64, seqs: SeqRange, mut state: DeliveryState) {
         let Some(Link {
             side: Side::Incoming(incoming), state: LinkState::Attached | LinkState::Detaching { .. }, ..
@@ -212,6 +217,11 @@ impl Session {
             DeliveryState::Received(_) => None,
         };
         if let Some(Outcome::Rejected(Rejected { error })) = outcome {
+            if !incoming.allows_rejected
+                && let Some(error) = error.take()
+            {
+                return self.fail_link(shared, serial, error);
+            }
             *error = error.take().map(|error| shared.fitted(error));
         }
         let mut disposition = Disposition { role: Role::Receiver, state: Some(state), ..Disposition::default() };

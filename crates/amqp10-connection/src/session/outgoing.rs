@@ -1,6 +1,6 @@
 //! Links on which the client receives: their credit, and the transfers of their messages within the session's window.
 
-use amqp10_codec::{Attach, DeliveryTag, Error, Flow, Map, Outcome, SenderSettleMode, Transfer, condition};
+use amqp10_codec::{Attach, DeliveryTag, Error, Flow, Map, Outcome, SenderSettleMode, Transfer, Value, condition};
 use bytes::{Buf, Bytes, buf::Chain};
 
 use super::{
@@ -75,6 +75,10 @@ impl Outgoing {
 
 impl Session {
     pub(super) fn on_receiver_flow(&mut self, shared: &mut Shared, serial: u64, flow: &Flow) {
+        if flow.properties.get("txn-id").is_some_and(|id| id != Value::Null) {
+            let description = "messages cannot be acquired in a transaction; settle them in one instead";
+            return self.fail_link(shared, serial, Error::new(condition::NOT_IMPLEMENTED, description));
+        }
         let Some(Link { side: Side::Outgoing(outgoing), .. }) = self.links.get_mut(&serial) else { return };
         if let Some(granted) = flow.link_credit {
             outgoing.credit = window_left(outgoing.delivery_count, flow.delivery_count.unwrap_or_default(), granted);

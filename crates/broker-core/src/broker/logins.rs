@@ -100,6 +100,11 @@ impl Broker {
         self.services.attempts().of_streams()
     }
 
+    /// Returns how many logins there were over AMQP 1.0 since the node has started.
+    pub fn amqp10_login_counts(&self) -> LoginCounts {
+        self.services.attempts().of_amqp10()
+    }
+
     /// Returns how many logins there were from each source, as far as it is remembered.
     pub fn login_counts_by_source(&self) -> Vec<(LoginSource, LoginCounts)> {
         self.services.attempts().by_source()

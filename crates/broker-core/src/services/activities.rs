@@ -11,6 +11,7 @@ use metadata::{Machine, QueueType};
 use parking_lot::Mutex;
 use types::{QueueId, ShortStr};
 
+use super::attempts::LoginProtocol;
 use crate::{
     metrics::{Doing, With},
     reply_to,
@@ -31,12 +32,14 @@ pub(crate) struct Activities {
     queues_declared: AtomicU64,
     queues_created: AtomicU64,
     queues_deleted: AtomicU64,
-    /// Consumers of AMQP clients.
+    /// Consumers of AMQP 0-9-1.
     consumers: AtomicU64,
     /// Open channels on which a client has published.
     publishers: AtomicU64,
     stream_consumers: AtomicU64,
     stream_publishers: AtomicU64,
+    amqp10_consumers: AtomicU64,
+    amqp10_publishers: AtomicU64,
 }
 
 /// What some of the connections have done.
@@ -44,9 +47,7 @@ pub(crate) struct Activities {
 struct Shard {
     amqp: OfProtocol,
     stream: OfProtocol,
-    /// What was done with queues that are declared as `quorum`.
-    quorum: Activity,
-    streams_over_amqp: Activity,
+    amqp10: OfProtocol,
     vhosts: HashMap<ShortStr, InVhost>,
     queues: HashMap<QueueId, WithQueue>,
 }
@@ -55,6 +56,9 @@ struct Shard {
 struct OfProtocol {
     total: Activity,
     sizes: MessageSizes,
+    /// The parts of the total that concern queues that are declared as `quorum`, and streams.
+    quorum: Activity,
+    streams: Activity,
 }
 
 #[derive(Debug, Default)]
@@ -88,7 +92,7 @@ impl QueueKind {
 pub(crate) struct Source<'a> {
     pub(crate) serial: u64,
     pub(crate) vhost: &'a ShortStr,
-    pub(crate) is_stream_protocol: bool,
+    pub(crate) protocol: LoginProtocol,
 }
 
 #[derive(Debug, Default)]
@@ -126,11 +130,15 @@ impl Activities {
         sizes: &MessageSizes,
         kind: impl Fn(QueueId) -> QueueKind,
     ) {
-        let Source { serial, vhost, is_stream_protocol } = source;
+        let Source { serial, vhost, protocol } = source;
         let shard = &self.shards[usize::try_from(serial).unwrap_or(usize::MAX) % SHARDS];
         let mut shard = meet(shard, doings, kind);
-        let Shard { amqp, stream, quorum, streams_over_amqp, vhosts, queues } = &mut *shard;
-        let protocol = if is_stream_protocol { stream } else { amqp };
+        let Shard { amqp, stream, amqp10, vhosts, queues } = &mut *shard;
+        let protocol = match protocol {
+            LoginProtocol::Amqp | LoginProtocol::Http => amqp,
+            LoginProtocol::Stream => stream,
+            LoginProtocol::Amqp10 => amqp10,
+        };
         protocol.sizes.merge(sizes);
         let in_vhost = match vhosts.get_mut(vhost) {
             Some(there) => there,
@@ -149,9 +157,9 @@ impl Activities {
                     let there = queues.entry(*queue).or_default();
                     there.counts.merge(&doing.counts);
                     match there.kind {
-                        QueueKind::Quorum => quorum.merge(&doing.counts),
-                        QueueKind::Stream if !is_stream_protocol => streams_over_amqp.merge(&doing.counts),
-                        QueueKind::Stream | QueueKind::Classic => {}
+                        QueueKind::Quorum => protocol.quorum.merge(&doing.counts),
+                        QueueKind::Stream => protocol.streams.merge(&doing.counts),
+                        QueueKind::Classic => {}
                     }
                 }
                 With::Queue(_) | With::Nothing => {}
@@ -174,23 +182,23 @@ impl Activities {
     }
 
     /// Counts a consumer that was added.
-    pub(crate) fn consumer_added(&self) {
-        self.consumers.fetch_add(1, Ordering::Relaxed);
+    pub(crate) fn consumer_added(&self, protocol: LoginProtocol) {
+        self.consumers_of(protocol).fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts a consumer no more.
-    pub(crate) fn consumer_removed(&self) {
-        self.consumers.fetch_sub(1, Ordering::Relaxed);
+    pub(crate) fn consumer_removed(&self, protocol: LoginProtocol) {
+        self.consumers_of(protocol).fetch_sub(1, Ordering::Relaxed);
     }
 
     /// Counts a channel on which a client publishes for the first time.
-    pub(crate) fn publisher_added(&self) {
-        self.publishers.fetch_add(1, Ordering::Relaxed);
+    pub(crate) fn publisher_added(&self, protocol: LoginProtocol) {
+        self.publishers_of(protocol).fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts such a channel no more.
-    pub(crate) fn publisher_removed(&self) {
-        self.publishers.fetch_sub(1, Ordering::Relaxed);
+    pub(crate) fn publisher_removed(&self, protocol: LoginProtocol) {
+        self.publishers_of(protocol).fetch_sub(1, Ordering::Relaxed);
     }
 
     /// Counts a new subscription of the stream protocol.
@@ -215,7 +223,10 @@ impl Activities {
 
     /// Returns how many consumers there are.
     pub(crate) fn consumers(&self) -> u64 {
-        self.consumers.load(Ordering::Relaxed) + self.stream_consumers.load(Ordering::Relaxed)
+        [&self.consumers, &self.stream_consumers, &self.amqp10_consumers]
+            .map(|it| it.load(Ordering::Relaxed))
+            .iter()
+            .sum()
     }
 
     /// Returns what was counted of the node as a whole.
@@ -227,18 +238,22 @@ impl Activities {
         };
         let amqp = clients(&self.publishers, &self.consumers);
         let stream = clients(&self.stream_publishers, &self.stream_consumers);
-        let publishers = amqp.publishers + stream.publishers;
-        let mut totals = Totals { churn: self.churn(), publishers, amqp, stream, ..Totals::default() };
+        let amqp10 = clients(&self.amqp10_publishers, &self.amqp10_consumers);
+        let publishers = amqp.publishers + stream.publishers + amqp10.publishers;
+        let mut totals = Totals { churn: self.churn(), publishers, amqp, stream, amqp10, ..Totals::default() };
         for shard in &self.shards {
             let shard = shard.lock();
-            for (sum, part) in [(&mut totals.amqp, &shard.amqp), (&mut totals.stream, &shard.stream)] {
+            let sums = [&mut totals.amqp, &mut totals.stream, &mut totals.amqp10];
+            for (sum, part) in sums.into_iter().zip([&shard.amqp, &shard.stream, &shard.amqp10]) {
                 sum.activity.merge(&part.total);
                 sum.sizes.merge(&part.sizes);
                 totals.all.merge(&part.total);
                 totals.sizes.merge(&part.sizes);
             }
-            totals.quorum.merge(&shard.quorum);
-            totals.streams_over_amqp.merge(&shard.streams_over_amqp);
+            totals.quorum.merge(&shard.amqp.quorum);
+            totals.streams_over_amqp.merge(&shard.amqp.streams);
+            totals.quorum_over_amqp10.merge(&shard.amqp10.quorum);
+            totals.streams_over_amqp10.merge(&shard.amqp10.streams);
         }
         totals
     }
@@ -248,9 +263,10 @@ impl Activities {
         let mut report = Report { churn: self.churn(), ..Report::default() };
         for shard in &self.shards {
             let mut shard = shard.lock();
-            let Shard { amqp, stream, vhosts, queues, .. } = &mut *shard;
+            let Shard { amqp, stream, amqp10, vhosts, queues } = &mut *shard;
             report.total.merge(&amqp.total);
             report.total.merge(&stream.total);
+            report.total.merge(&amqp10.total);
             vhosts.retain(|vhost, _| machine.vhost(vhost.as_bytes()).is_some());
             queues.retain(|queue, _| machine.queue_by_id(*queue).is_some());
             for (vhost, in_vhost) in vhosts {
@@ -267,6 +283,14 @@ impl Activities {
             }
         }
         report
+    }
+
+    fn consumers_of(&self, protocol: LoginProtocol) -> &AtomicU64 {
+        if protocol == LoginProtocol::Amqp10 { &self.amqp10_consumers } else { &self.consumers }
+    }
+
+    fn publishers_of(&self, protocol: LoginProtocol) -> &AtomicU64 {
+        if protocol == LoginProtocol::Amqp10 { &self.amqp10_publishers } else { &self.publishers }
     }
 
     fn churn(&self) -> Churn {
@@ -317,23 +341,30 @@ mod tests {
     #[test]
     fn deliveries_are_counted_by_protocol_and_by_queue_type() {
         let (activities, vhost) = (Activities::default(), ShortStr::from_static("/"));
-        for (queue, kind, is_stream_protocol, messages) in [
-            (1, QueueKind::Classic, false, 1),
-            (2, QueueKind::Quorum, false, 2),
-            (3, QueueKind::Stream, false, 4),
-            (3, QueueKind::Stream, true, 8),
+        for (queue, kind, protocol, messages) in [
+            (1, QueueKind::Classic, LoginProtocol::Amqp, 1),
+            (2, QueueKind::Quorum, LoginProtocol::Amqp, 2),
+            (3, QueueKind::Stream, LoginProtocol::Amqp, 4),
+            (3, QueueKind::Stream, LoginProtocol::Stream, 8),
+            (2, QueueKind::Quorum, LoginProtocol::Amqp10, 16),
+            (3, QueueKind::Stream, LoginProtocol::Amqp10, 32),
         ] {
             let mut counts = Activity::default();
             counts.add(Count::Deliver, messages);
             let doing = Doing { channel: 0, with: With::Queue(QueueId(queue)), counts };
-            let source = Source { serial: messages, vhost: &vhost, is_stream_protocol };
+            let source = Source { serial: messages, vhost: &vhost, protocol };
             activities.add(source, &[doing], &MessageSizes::default(), |_| kind);
         }
-        activities.consumer_added();
+        activities.consumer_added(LoginProtocol::Amqp);
         activities.stream_consumer_added();
         let Totals { all, amqp, stream, quorum, streams_over_amqp, .. } = activities.totals();
         let delivered = [all, amqp.activity, stream.activity, quorum, streams_over_amqp].map(|done| done.deliver_get());
-        assert_eq!(delivered, [15, 7, 8, 2, 4]);
+        assert_eq!(delivered, [63, 7, 8, 2, 4]);
+        let Totals { amqp10, quorum_over_amqp10, streams_over_amqp10, .. } = activities.totals();
+        assert_eq!(
+            [amqp10.activity, quorum_over_amqp10, streams_over_amqp10].map(|done| done.deliver_get()),
+            [48, 16, 32]
+        );
         assert_eq!((amqp.consumers, stream.consumers, activities.consumers()), (1, 1, 2));
     }
 }

@@ -17,6 +17,8 @@ pub enum LoginProtocol {
     Http,
     /// The stream protocol.
     Stream,
+    /// AMQP 1.0.
+    Amqp10,
 }
 
 /// Who tries to log in, and from where.
@@ -48,6 +50,7 @@ struct State {
     amqp: LoginCounts,
     http: LoginCounts,
     stream: LoginCounts,
+    amqp10: LoginCounts,
     /// Each with the number of the login that was its last.
     sources: HashMap<LoginSource, (LoginCounts, u64)>,
     last: u64,
@@ -73,6 +76,7 @@ impl Attempts {
             LoginProtocol::Amqp => state.amqp.add(is_success),
             LoginProtocol::Http => state.http.add(is_success),
             LoginProtocol::Stream => state.stream.add(is_success),
+            LoginProtocol::Amqp10 => state.amqp10.add(is_success),
         }
         if state.sources.len() >= SOURCES_MAX && !state.sources.contains_key(&source) {
             let oldest = state.sources.iter().min_by_key(|(_, (_, last))| *last).map(|(source, _)| source.clone());
@@ -93,6 +97,11 @@ impl Attempts {
     /// Returns how many logins there were over the stream protocol.
     pub(crate) fn of_streams(&self) -> LoginCounts {
         self.0.lock().stream
+    }
+
+    /// Returns the counts of AMQP 1.0.
+    pub(crate) fn of_amqp10(&self) -> LoginCounts {
+        self.0.lock().amqp10
     }
 
     /// Returns how many logins there were from each source.

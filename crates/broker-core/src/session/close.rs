@@ -60,7 +60,7 @@ impl Session {
         metrics::channel_closed();
         shared.client.services.activities().turn_over(Turnover::ChannelClosed);
         if self.has_published() {
-            shared.client.services.activities().publisher_removed();
+            shared.client.services.activities().publisher_removed(shared.client.protocol.counted_as);
         }
     }
 

@@ -2,8 +2,8 @@
 //! destination before they use it.
 
 use auth::{Access, Kind};
-use metadata::{Machine, Queue, Refusal};
-use types::{NodeId, ShortStr};
+use metadata::{Queue, Refusal};
+use types::ShortStr;
 
 use super::{
     Protocol, QueueDescription, Response,
@@ -62,8 +62,9 @@ pub(super) fn find_queue(
             Err(_) if *purpose != Purpose::Consume => machine.queue(client.vhost.as_bytes(), name.as_bytes()),
             Err(refusal) => return Err(Failure::from_metadata(&refusal)),
         };
-        queue.map(|queue| Box::new(describe(client, &machine, queue)))
+        queue.cloned()
     };
+    let found = found.map(|queue| Box::new(describe(client, &queue)));
     endpoint.send(cx, Response::Queue(found));
     Ok(())
 }
@@ -94,14 +95,8 @@ pub(super) fn list_bindings(
     Ok(())
 }
 
-fn describe(client: &Client, machine: &Machine, queue: &Queue) -> QueueDescription {
-    let (cluster, config) = (machine.cluster(), client.services.config());
-    let name_of = |node: NodeId| match cluster.members.get(&node) {
-        Some(member) => Some(member.name.clone()),
-        None => (node == config.node).then(|| config.node_name.clone()),
-    };
-    let voters = cluster.placements.get(&queue.group).into_iter().flat_map(|placement| &placement.voters).copied();
-    let leader = queue.group.local_node().or_else(|| client.services.groups().known_leader(queue.group));
+fn describe(client: &Client, queue: &Queue) -> QueueDescription {
+    let groups = client.services.groups();
     QueueDescription {
         name: queue.name.clone(),
         vhost: queue.vhost.clone(),
@@ -111,7 +106,7 @@ fn describe(client: &Client, machine: &Machine, queue: &Queue) -> QueueDescripti
         exclusive: queue.owner.is_some(),
         auto_delete: queue.auto_delete,
         arguments: queue.arguments.clone(),
-        leader: leader.and_then(name_of),
-        replicas: voters.chain(queue.group.local_node()).filter_map(name_of).collect(),
+        leader: groups.leader_name(queue.group),
+        replicas: groups.replica_names(queue.group),
     }
 }

@@ -142,9 +142,9 @@ pub struct QueueDescription {
     /// Its arguments.
     pub arguments: FieldTable,
     /// The name of the node that leads it, if that is known.
-    pub leader: Option<ShortStr>,
+    pub leader: Option<String>,
     /// The names of the nodes that store it.
-    pub replicas: Vec<ShortStr>,
+    pub replicas: Vec<String>,
 }
 
 /// A message for the client. It is [settled](super::request::Settled) by `consumer`, `queue` and `seq`.

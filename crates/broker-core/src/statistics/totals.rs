@@ -8,10 +8,16 @@ use super::{Activity, Churn};
 pub struct Totals {
     /// Everything.
     pub all: Activity,
-    /// What of it was done with queues that are declared as `quorum`. Deliveries and acks count here.
+    /// The deliveries and acks over AMQP 0-9-1 of queues that are declared as `quorum`.
     pub quorum: Activity,
-    /// The deliveries and acks of streams that are read over AMQP.
+    /// The deliveries and acks of streams that are read over AMQP 0-9-1.
     pub streams_over_amqp: Activity,
+    /// The part of AMQP 1.0.
+    pub amqp10: ProtocolTotals,
+    /// The part of that which concerns queues that are declared as `quorum`.
+    pub quorum_over_amqp10: Activity,
+    /// The part of that which concerns streams.
+    pub streams_over_amqp10: Activity,
     /// How large the messages were that clients published.
     pub sizes: MessageSizes,
     /// How often connections, channels and queues came and went.

@@ -93,8 +93,8 @@ impl Reply {
         }
         put_table(fields.key("arguments"), &queue.arguments);
         // RabbitMQ's clients need a string, so it is empty during an election.
-        fields.text("leader", &queue.leader.unwrap_or_default());
-        put_string_array(fields.key("replicas"), queue.replicas.iter().map(ShortStr::as_bytes));
+        put(fields.key("leader"), Value::String(queue.leader.unwrap_or_default().as_bytes()));
+        put_string_array(fields.key("replicas"), queue.replicas.iter().map(String::as_bytes));
         put(fields.key("message_count"), Value::Ulong(messages));
         put(fields.key("consumer_count"), Value::Uint(consumers));
         Reply::new(status, |out| fields.put(out))

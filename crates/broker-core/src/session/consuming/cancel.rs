@@ -144,7 +144,7 @@ impl Consuming {
             endpoint.reply_name = None;
         }
         metrics::consumer_removed();
-        shared.client.services.activities().consumer_removed();
+        shared.client.services.activities().consumer_removed(shared.client.protocol.counted_as);
         if consumer.is_active {
             shared.client.tell_consumer_deleted(endpoint.number, &consumer.details());
         }

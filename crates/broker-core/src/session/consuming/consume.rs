@@ -136,7 +136,7 @@ impl Consuming {
             selector: consume.selector.clone(),
         });
         metrics::consumer_added();
-        shared.client.services.activities().consumer_added();
+        shared.client.services.activities().consumer_added(shared.client.protocol.counted_as);
         shared.client.services.registry().watch(place.queue, endpoint.key(number));
         endpoint.holds_in(place.group);
         number

@@ -1,6 +1,6 @@
 //! Targets, and the outcomes of published messages.
 
-use amqp10_codec::{Target, Value};
+use amqp10_codec::{Attach, Source, Target, Value};
 use broker::ProtocolConnection;
 use bytes::Bytes;
 
@@ -100,7 +100,7 @@ async fn a_link_ends_when_a_message_finds_its_queue_deleted() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let (link, pair) = (peer.sender(target("/queues/q")).await, peer.management().await);
     peer.ask(pair, "DELETE /queues/q", &[]).await;
-    assert_eq!(peer.publish(link, data("m")).await, "released");
+    assert_eq!(peer.publish(link, data("m")).await, "None");
     assert_eq!(peer.condition(link).unwrap(), "amqp:resource-deleted");
 }
 
@@ -131,4 +131,31 @@ async fn a_dynamic_target_is_a_queue_that_ends_with_its_link() {
     assert_eq!(peer.bodies(receiver, 1).await, ["m"]);
     peer.detach(link, true).await;
     assert_eq!(peer.condition(receiver).unwrap(), "amqp:resource-deleted");
+}
+
+#[tokio::test]
+async fn a_source_without_the_outcome_rejected_is_detached_instead() {
+    let (_fake, _broker, _client, mut peer) = start().await;
+    let source = Some(Source { outcomes: symbols(&["amqp:accepted:list"]), ..Source::default() });
+    let link = peer.attach(Attach { source, target: Some(Target::default().into()), ..Attach::default() }).await;
+    peer.publish(link, addressed("/exchanges/none")).await;
+    assert!(peer.outcomes.is_empty());
+    assert_eq!(peer.condition(link).unwrap(), "amqp:not-found");
+}
+
+#[tokio::test]
+async fn a_temporary_topic_takes_publishers_until_its_link_ends() {
+    let (_fake, _broker, _client, mut peer) = start().await;
+    let capabilities = symbols(&["temporary-topic"]);
+    let owner = peer.sender(Target { dynamic: true, capabilities, ..Target::default() }).await;
+    let made = peer.link(owner).answer.clone().unwrap().target.unwrap();
+    let amqp10_codec::TargetKind::Node(topic) = made else { panic!() };
+    let topic = Target { dynamic: false, ..topic };
+    let (link, subscriber) =
+        (peer.sender(topic.clone()).await, peer.receiver(source(topic.address.as_ref().unwrap())).await);
+    peer.publish(link, data("m")).await;
+    assert_eq!(peer.bodies(subscriber, 1).await, ["m"]);
+    peer.detach(owner, true).await;
+    let late = peer.sender(topic).await;
+    assert_eq!(peer.condition(late).unwrap(), "amqp:not-found");
 }

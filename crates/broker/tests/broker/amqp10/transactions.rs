@@ -1,6 +1,8 @@
 //! Local transactions.
 
-use amqp10_codec::{Control, Coordinator, Declare, DeliveryState, Discharge, Outcome, Target, TransactionalState};
+use amqp10_codec::{
+    Control, Coordinator, Declare, DeliveryState, Discharge, Flow, Map, Outcome, Target, TransactionalState, Value,
+};
 use bytes::Bytes;
 
 use super::{Peer, addressed, data, ready, source, start, target};
@@ -94,6 +96,17 @@ async fn the_end_of_a_coordinator_rolls_back_and_a_second_transaction_is_refused
     assert_eq!(peer.publish(coordinator, Control::from(Declare::default()).to_message()).await, "amqp:not-implemented");
     peer.transfer(link, data("m"), Some(within(&txn, None)));
     peer.detach(coordinator, true).await;
-    let late = peer.transfer(link, data("m"), Some(within(&txn, None)));
-    assert_eq!((peer.outcome(late).as_str(), ready(&mut client).await), ("amqp:transaction:unknown-id", 0));
+    peer.transfer(link, data("m"), Some(within(&txn, None)));
+    assert_eq!((peer.condition(link).unwrap().as_str(), ready(&mut client).await), ("amqp:transaction:unknown-id", 0));
+}
+
+#[tokio::test]
+async fn acquiring_messages_in_a_transaction_is_refused() {
+    let (_fake, _broker, mut client, mut peer) = start().await;
+    client.publish("", "q", "m");
+    let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.receiver(source("/queues/q")).await);
+    let properties = Map::of_symbols([("txn-id", Value::Binary(&declare(&mut peer, coordinator).await))]);
+    peer.send(&Flow { handle: Some(link), link_credit: Some(1), incoming_window: 9, properties, ..Flow::default() });
+    assert!(peer.take(link).await.is_empty());
+    assert_eq!(peer.condition(link).unwrap(), "amqp:not-implemented");
 }
