@@ -117,7 +117,10 @@ impl<'a> View<'a> {
         if self.format != Format::Amqp091 {
             let annotations = Sections::scan(&[self.properties]).ok().and_then(|sections| sections.annotations);
             let [value] = Section::items(annotations).lookup([FILTER_HEADER]).unwrap_or_default();
-            return Ok(value.and_then(Value::as_bytes).map(|value| self.properties.slice_ref(value)));
+            return Ok(value
+                .and_then(Value::as_bytes)
+                .filter(|value| !value.is_empty())
+                .map(|value| self.properties.slice_ref(value)));
         }
         match PropertiesView::new(self.properties).and_then(|view| view.header(FILTER_HEADER.as_bytes())) {
             Ok(Some(FieldValue::LongStr(value))) => Ok(Some(value)),

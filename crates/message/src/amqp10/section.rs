@@ -82,15 +82,17 @@ impl SectionKind {
         KINDS.iter().find(|(kind, ..)| *kind == self).map(|(_, code, _)| *code).expect("the table has every kind")
     }
 
+    #[inline]
     fn of(descriptor: Value<'_>) -> Option<Self> {
-        let found = KINDS.iter().find(|(_, code, name)| match descriptor {
-            Value::Ulong(number) => number == u64::from(*code),
-            Value::Symbol(symbol) => symbol == name.as_bytes(),
-            _ => false,
-        });
+        let found = match descriptor {
+            Value::Ulong(number) => KINDS.iter().find(|(_, code, _)| number == u64::from(*code)),
+            Value::Symbol(symbol) => KINDS.iter().find(|(.., name)| symbol == name.as_bytes()),
+            _ => None,
+        };
         found.map(|(kind, ..)| *kind)
     }
 
+    #[inline]
     fn allows(self, value: Value<'_>) -> bool {
         matches!(value, Value::Null)
             || match self {
@@ -112,6 +114,7 @@ impl<'a> Section<'a> {
     ///
     /// # Errors
     /// When the bytes are cut short or no section.
+    #[inline]
     pub fn read(input: &mut &'a [u8]) -> Result<Self, DecodeError> {
         let start = *input;
         if input.split_off_first() != Some(&0) {
@@ -126,6 +129,7 @@ impl<'a> Section<'a> {
     }
 
     /// Returns an iterator over the sections in these bytes. It ends after an error.
+    #[inline]
     pub fn all(mut bytes: &'a [u8]) -> impl Iterator<Item = Result<Self, DecodeError>> {
         std::iter::from_fn(move || {
             let section = (!bytes.is_empty()).then(|| Section::read(&mut bytes))?;
@@ -137,6 +141,7 @@ impl<'a> Section<'a> {
     }
 
     /// Returns the items of a section that is a list or a map, and none for a section that is missing or null.
+    #[inline]
     pub fn items(section: Option<Self>) -> Items<'a> {
         match section.map(|section| section.value) {
             Some(Value::List(items) | Value::Map(items)) => items,
@@ -145,6 +150,7 @@ impl<'a> Section<'a> {
     }
 
     /// Returns the encoding of a section, and no bytes for one that is missing.
+    #[inline]
     pub fn encoding(section: Option<Self>) -> &'a [u8] {
         section.map(|section| section.bytes).unwrap_or_default()
     }
@@ -155,6 +161,7 @@ impl<'a> Sections<'a> {
     ///
     /// # Errors
     /// When the bytes are not a sequence of sections, or have one twice.
+    #[inline]
     pub fn scan(pieces: &[&'a [u8]]) -> Result<Self, DecodeError> {
         let mut sections = Sections::default();
         pieces.iter().try_for_each(|piece| sections.scan_piece(piece))?;

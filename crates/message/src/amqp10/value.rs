@@ -95,11 +95,13 @@ impl<'a> Value<'a> {
     ///
     /// # Errors
     /// When it is cut short or has no known type. Its items are checked when they are read.
+    #[inline]
     pub fn read(input: &mut &'a [u8]) -> Result<Self, DecodeError> {
         Constructor::read(input)?.value(input)
     }
 
     /// Returns the bytes of a binary, a string or a symbol.
+    #[inline]
     pub fn as_bytes(self) -> Option<&'a [u8]> {
         match self {
             Value::Binary(bytes) | Value::String(bytes) | Value::Symbol(bytes) => Some(bytes),
@@ -108,6 +110,7 @@ impl<'a> Value<'a> {
     }
 
     /// Returns an integer of any type, if it fits `T`.
+    #[inline]
     pub fn as_integer<T: TryFrom<i128>>(self) -> Option<T> {
         let number = match self {
             Value::Ubyte(number) => i128::from(number),
@@ -152,6 +155,7 @@ impl<'a> Value<'a> {
         }
     }
 
+    #[inline]
     fn read_primitive(code: u8, input: &mut &'a [u8]) -> Result<Self, DecodeError> {
         Ok(match code {
             0x40 => Value::Null,
@@ -204,6 +208,7 @@ impl<'a> Items<'a> {
     ///
     /// # Errors
     /// When one of them cannot be read.
+    #[inline]
     pub fn fields<const N: usize>(self) -> Result<[Value<'a>; N], DecodeError> {
         let mut fields = [Value::Null; N];
         for (field, item) in fields.iter_mut().zip(self) {
@@ -228,6 +233,7 @@ impl<'a> Items<'a> {
         Ok(found)
     }
 
+    #[inline]
     fn read(code: u8, input: &mut &'a [u8]) -> Result<Self, DecodeError> {
         let mut bytes = take_content(code, input)?;
         let left = take_size(code, &mut bytes)?;
@@ -246,6 +252,7 @@ impl<'a> Items<'a> {
 impl<'a> Iterator for Items<'a> {
     type Item = Result<Value<'a>, DecodeError>;
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         self.left = self.left.checked_sub(1)?;
         let item = match self.element {
@@ -264,6 +271,7 @@ impl<'a> Described<'a> {
     ///
     /// # Errors
     /// When it has no known type.
+    #[inline]
     pub fn descriptor(self) -> Result<Value<'a>, DecodeError> {
         Value::read(&mut &self.constructor.descriptors[1..])
     }
@@ -272,13 +280,25 @@ impl<'a> Described<'a> {
     ///
     /// # Errors
     /// When it has no known type.
+    #[inline]
     pub fn value(mut self) -> Result<Value<'a>, DecodeError> {
         Value::read_primitive(self.constructor.code, &mut self.payload)
     }
 }
 
 impl<'a> Constructor<'a> {
+    #[inline]
     fn read(input: &mut &'a [u8]) -> Result<Self, DecodeError> {
+        match **input {
+            [code, ref rest @ ..] if code != DESCRIBED => {
+                *input = rest;
+                Ok(Constructor { descriptors: &[], code })
+            }
+            _ => Constructor::read_described(input),
+        }
+    }
+
+    fn read_described(input: &mut &'a [u8]) -> Result<Self, DecodeError> {
         let start = *input;
         // A descriptor may be described itself. Counting those that are still to come avoids recursion.
         let mut descriptors_left = 0_usize;
@@ -296,6 +316,7 @@ impl<'a> Constructor<'a> {
         }
     }
 
+    #[inline]
     fn value(self, input: &mut &'a [u8]) -> Result<Value<'a>, DecodeError> {
         if self.descriptors.is_empty() {
             return Value::read_primitive(self.code, input);
@@ -312,6 +333,7 @@ impl<'a> Constructor<'a> {
 }
 
 /// Takes the bytes of a value, without its size. The upper half of the format code says how their number is found.
+#[inline]
 fn take_content<'a>(code: u8, input: &mut &'a [u8]) -> Result<&'a [u8], DecodeError> {
     let len: u32 = match code >> 4 {
         0x4 => 0,
@@ -323,14 +345,17 @@ fn take_content<'a>(code: u8, input: &mut &'a [u8]) -> Result<&'a [u8], DecodeEr
 }
 
 /// Takes a size or a count, which has one byte or four.
+#[inline]
 fn take_size(code: u8, input: &mut &[u8]) -> Result<u32, DecodeError> {
     if code & 0x10 == 0 { take_byte(input).map(u32::from) } else { take_array(input).map(u32::from_be_bytes) }
 }
 
+#[inline]
 fn take_byte(input: &mut &[u8]) -> Result<u8, DecodeError> {
     input.split_off_first().copied().ok_or(DecodeError::CutShort)
 }
 
+#[inline]
 fn take_array<const N: usize>(input: &mut &[u8]) -> Result<[u8; N], DecodeError> {
     let (array, rest) = input.split_first_chunk().ok_or(DecodeError::CutShort)?;
     *input = rest;

@@ -10,6 +10,7 @@ const MAP32: u8 = 0xd1;
 const ARRAY32: u8 = 0xf0;
 
 /// Appends a value. The items of a list, map or array are copied as they were read.
+#[inline]
 pub fn put(out: &mut BytesMut, value: Value<'_>) {
     match value {
         Value::Null => out.put_u8(0x40),
@@ -46,6 +47,7 @@ pub fn put(out: &mut BytesMut, value: Value<'_>) {
 }
 
 /// Appends the descriptor of a section, and returns the buffer, to which the section's value has to be appended.
+#[inline]
 pub fn put_section(out: &mut BytesMut, kind: SectionKind) -> &mut BytesMut {
     out.put_slice(&[0, 0x53, kind.code()]);
     out
@@ -91,12 +93,14 @@ pub fn put_map_array<T>(
     });
 }
 
+#[inline]
 fn put_fixed(out: &mut BytesMut, code: u8, bytes: &[u8]) {
     out.put_u8(code);
     out.put_slice(bytes);
 }
 
 /// `code` is the format code for a size of one byte.
+#[inline]
 fn put_variable(out: &mut BytesMut, code: u8, bytes: &[u8]) {
     if let Ok(len) = u8::try_from(bytes.len()) {
         out.put_slice(&[code, len]);
@@ -132,6 +136,7 @@ fn put_counted(out: &mut BytesMut, count: u32, items: impl FnOnce(&mut BytesMut)
     out[at..at + 4].copy_from_slice(&len.to_be_bytes());
 }
 
+#[inline]
 fn size(len: usize) -> u32 {
     u32::try_from(len).expect("messages stay below 4 GiB")
 }

@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod conversions;
+mod deliveries;
 mod properties;
 mod records;
 mod views;
