@@ -8,13 +8,17 @@ use std::{
 
 use ipnet::IpNet;
 
+use crate::Amqp10Clients;
+
 /// Settings of a [`Listener`](crate::Listener).
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The address to listen on. With port zero the operating system chooses a free port.
     pub address: SocketAddr,
-    /// Settings of the AMQP protocol, shared by all connections.
+    /// Settings of AMQP 0-9-1, shared by all connections.
     pub connection: Arc<amqp_connection::Config>,
+    /// `None`: the AMQP ports serve only AMQP 0-9-1.
+    pub amqp10: Option<Amqp10Clients>,
     /// Most connections at once. The listener closes the socket of any client beyond that.
     pub connections_max: usize,
     /// The networks of proxies that begin each connection with a header of the PROXY protocol (version 1 or 2). On a
@@ -32,6 +36,7 @@ impl Config {
         Config {
             address,
             connection,
+            amqp10: None,
             connections_max: 65_536,
             proxy_protocol_from: Vec::new(),
             shutdown_patience: Duration::from_secs(2),

@@ -25,6 +25,7 @@ use crate::{
     Config, clock,
     input::Input,
     lingering_close, metrics,
+    opening::Opening,
     output::{Output, Wrote},
     socket::{Read, Socket},
 };
@@ -44,6 +45,8 @@ const NEVER: Duration = Duration::from_secs(365 * 24 * 3600);
 /// One client's socket, with all that its task needs.
 pub(crate) struct Driver {
     socket: Socket,
+    /// The result of the last read before the connection had a protocol.
+    last_read: io::Result<Read>,
     shutdown: Shutdown,
     shutdown_timeout: Duration,
     wire: Wire,
@@ -81,6 +84,7 @@ impl Driver {
     /// Joins a socket and the connection of its client.
     pub(crate) fn new(
         socket: Socket,
+        opening: Opening,
         connection: Box<dyn ProtocolConnection>,
         config: &Config,
         shutdown: Shutdown,
@@ -88,7 +92,7 @@ impl Driver {
         let wire = Wire {
             mailbox: Arc::clone(connection.client().mailbox()),
             connection,
-            input: Input::new(),
+            input: opening.input,
             output: Output::default(),
             pieces: Vec::new(),
             is_reading: true,
@@ -96,13 +100,16 @@ impl Driver {
             active_at: Instant::now(),
             is_trimmed: true,
         };
-        Driver { socket, shutdown, shutdown_timeout: config.shutdown_patience, wire }
+        Driver { socket, last_read: opening.last_read, shutdown, shutdown_timeout: config.shutdown_patience, wire }
     }
 
     /// Serves the client until its connection is over.
     pub(crate) async fn run(self) {
-        let Driver { mut socket, shutdown, shutdown_timeout, mut wire } = self;
-        let outcome = wire.converse(&mut socket, &shutdown, shutdown_timeout).await;
+        let Driver { mut socket, last_read, shutdown, shutdown_timeout, mut wire } = self;
+        let outcome = match last_read.and_then(|read| wire.begin(&mut socket, read)) {
+            Ok(()) => wire.converse(&mut socket, &shutdown, shutdown_timeout).await,
+            Err(error) => Err(error),
+        };
         wire.connection.log_end(outcome.as_ref().err());
         wire.connection.disconnect();
         wire.take_last_input(&mut socket, shutdown_timeout).await;
@@ -120,6 +127,20 @@ impl Driver {
 }
 
 impl Wire {
+    /// Passes on the input that has come before the connection had a protocol.
+    fn begin(&mut self, socket: &mut Socket, last_read: Read) -> io::Result<()> {
+        match (self.input.buffer.len(), last_read == Read::End) {
+            // With the last bytes of a TLS handshake the first of the protocol may have come.
+            (0, false) => self.read(socket)?,
+            (count, is_ended) => {
+                self.touch();
+                self.is_ended = is_ended;
+                self.receive(count);
+            }
+        }
+        Ok(())
+    }
+
     /// Moves bytes until the connection is closed and all output written, the socket breaks, or a deadline passes.
     async fn converse(&mut self, socket: &mut Socket, shutdown: &Shutdown, timeout: Duration) -> io::Result<()> {
         let timer = tokio::time::sleep(NEVER);
@@ -127,8 +148,6 @@ impl Wire {
         let stopping = shutdown.triggered();
         tokio::pin!(timer, stopping);
         let mut deadline: Option<Instant> = None;
-        // With the last bytes of a TLS handshake the first of the protocol may have come.
-        self.read(socket)?;
         loop {
             self.write(socket)?;
             if self.connection.is_closed() {
@@ -192,19 +211,23 @@ impl Wire {
 
     fn read(&mut self, socket: &mut Socket) -> io::Result<()> {
         self.touch();
-        let outcome = self.input.read(socket)?;
-        let now = clock::now();
-        match outcome {
+        match self.input.read(socket)? {
             // Nothing came, which is no sign of life.
-            Read::Bytes(0) => return Ok(()),
-            Read::Bytes(count) => {
-                self.connection.client_mut().note_traffic(count, 0);
-                metrics::read(count);
+            Read::Bytes(0) => {}
+            Read::Bytes(count) => self.receive(count),
+            Read::End => {
+                self.is_ended = true;
+                self.receive(0);
             }
-            Read::End => self.is_ended = true,
         }
-        self.connection.receive(now, &mut self.input.buffer, self.is_ended);
         Ok(())
+    }
+
+    /// Counts the bytes that were read, and passes the buffer to the connection.
+    fn receive(&mut self, count: usize) {
+        self.connection.client_mut().note_traffic(count, 0);
+        metrics::read(count);
+        self.connection.receive(clock::now(), &mut self.input.buffer, self.is_ended);
     }
 
     fn take_mail(&mut self) {

@@ -1,12 +1,13 @@
-//! The listeners of all protocols: accepts clients over TCP, with TLS and behind proxies, and moves bytes between each
-//! socket and its protocol.
+//! The listeners of all protocols: accepts clients over TCP, with TLS, over WebSocket and behind proxies, and moves
+//! bytes between each socket and its protocol.
 //!
 //! [`Listener`] binds addresses and accepts clients. For each client it starts a task, which drives a
 //! [`ProtocolConnection`](broker_core::ProtocolConnection). Only `protocols` knows which protocols there are.
 //!
-//! Architecture invariant: this crate moves bytes and time, and does not interpret them. A connection is one task, which
-//! ends alone whatever happens to it.
+//! Architecture invariant: this crate moves bytes and time, and interprets only the first few, to choose a protocol. A
+//! connection is one task, which ends alone whatever happens to it.
 
+mod amqp10;
 mod clock;
 mod config;
 mod driver;
@@ -14,6 +15,7 @@ mod input;
 mod lingering_close;
 mod listener;
 pub mod metrics;
+mod opening;
 mod output;
 mod protocols;
 mod proxy;
@@ -21,9 +23,12 @@ mod secure;
 mod socket;
 mod sockets;
 mod stream;
+mod websocket;
 
+pub use amqp10::Amqp10Clients;
 pub use config::Config;
 pub use ipnet::IpNet;
 pub use listener::Listener;
 pub use secure::SecureClients;
 pub use stream::StreamClients;
+pub use websocket::WebSocketClients;

@@ -60,7 +60,7 @@ impl Listener {
     /// [`Config::address`] is ignored.
     pub fn over(sockets: Vec<TcpListener>, config: Config, broker: Arc<Broker>) -> Self {
         let mut all = Sockets::default();
-        all.add(sockets, &Entrance { is_secure: false, protocol: Protocol::Amqp091(Arc::clone(&config.connection)) });
+        all.add(sockets, &Entrance { is_secure: false, protocol: Protocol::Amqp(Arc::clone(&config.connection)) });
         Listener { sockets: all, config: Arc::new(config), broker, secure: None }
     }
 
@@ -68,7 +68,7 @@ impl Listener {
     /// of clients together.
     pub fn and_secure(mut self, sockets: Vec<TcpListener>, clients: SecureClients) -> Self {
         self.sockets
-            .add(sockets, &Entrance { is_secure: true, protocol: Protocol::Amqp091(Arc::clone(&clients.connection)) });
+            .add(sockets, &Entrance { is_secure: true, protocol: Protocol::Amqp(Arc::clone(&clients.connection)) });
         self.secure = Some(Arc::new(clients));
         self
     }
@@ -164,9 +164,10 @@ impl Listener {
                 match secure {
                     Some(secure) => secure.serve((stream, &protocol), client, &config, &broker, shutdown).await,
                     None => {
-                        let socket = Socket::plain(stream);
-                        let connection = protocol.connect(&broker, &socket, client);
-                        Driver::new(socket, connection, &config, shutdown).run().await;
+                        let mut socket = Socket::plain(stream);
+                        let opening = protocol.open(&mut socket, &config, &shutdown).await;
+                        let connection = protocol.connect(&broker, &socket, client, &opening, &config);
+                        Driver::new(socket, opening, connection, &config, shutdown).run().await;
                     }
                 }
             }

@@ -15,7 +15,7 @@ use crate::{Config, driver::Driver, metrics, protocols::Protocol, socket::Socket
 pub struct SecureClients {
     /// The node's certificates, and whose certificates are believed.
     pub identity: Arc<Identity>,
-    /// Settings of the AMQP protocol. They may offer the mechanism EXTERNAL.
+    /// Settings of AMQP 0-9-1. They may offer the mechanism EXTERNAL.
     pub connection: Arc<amqp_connection::Config>,
     /// The part of a client's certificate that names its user.
     pub login_from: LoginFrom,
@@ -36,18 +36,19 @@ impl SecureClients {
             // Cancel safety: the connection is dropped when the other branch is taken.
             accepted = Socket::accept(stream, self.identity.server()) => accepted,
         };
-        let socket = match socket {
+        let mut socket = match socket {
             Ok(socket) => socket,
             Err(error) => return refused(client, &error),
         };
-        let mut connection = protocol.connect(broker, &socket, client);
+        let opening = protocol.open(&mut socket, config, &shutdown).await;
+        let mut connection = protocol.connect(broker, &socket, client, &opening, config);
         if let Some(secured) = socket.tls().map(|connection| Secured::of(connection)) {
             if let Some(shown) = &secured.certificate {
                 connection.client_mut().certified(shown.digest(), shown.hosts());
             }
             connection.client_mut().secured(for_broker(secured, self.login_from));
         }
-        Driver::new(socket, connection, config, shutdown).run().await;
+        Driver::new(socket, opening, connection, config, shutdown).run().await;
     }
 }
 

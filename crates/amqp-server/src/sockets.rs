@@ -67,7 +67,7 @@ mod tests {
             clients.push(TcpStream::connect(address).await.unwrap());
         }
         let [first, second] = sockets;
-        let (mut sockets, protocol) = (Sockets::default(), Protocol::Amqp091(Default::default()));
+        let (mut sockets, protocol) = (Sockets::default(), Protocol::Amqp(Default::default()));
         sockets.add(vec![first], &Entrance { is_secure: false, protocol: protocol.clone() });
         sockets.add(vec![second], &Entrance { is_secure: true, protocol });
         let mut served = Vec::new();

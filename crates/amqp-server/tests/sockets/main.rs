@@ -3,9 +3,11 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod client;
+mod client10;
 #[expect(dead_code, reason = "written for the broker's tests, of which these need a part")]
 #[path = "../../../broker/tests/broker/fake.rs"]
 mod fake;
+mod protocols;
 mod proxies;
 mod secure;
 
@@ -15,7 +17,8 @@ use amqp_codec::{
     Method,
     methods::{basic, channel, connection, queue},
 };
-use amqp_server::{Config, Listener};
+use amqp_server::{Amqp10Clients, Config, Listener};
+use broker_core::Broker;
 use telemetry::{Shutdown, TaskKind};
 use tokio::{io::AsyncReadExt, io::AsyncWriteExt, net::TcpStream, task::JoinHandle, time::Instant, time::timeout};
 
@@ -29,6 +32,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// A server on a free port.
 struct Server {
     fake: Arc<Fake>,
+    broker: Arc<Broker>,
     address: SocketAddr,
     shutdown: Shutdown,
     task: JoinHandle<()>,
@@ -43,14 +47,15 @@ impl Server {
         let (fake, broker) = Fake::start();
         let connection = Arc::new(amqp_connection::Config::default());
         let mut config = Config::new("127.0.0.1:0".parse().unwrap(), connection);
+        config.amqp10 = Some(Amqp10Clients { websocket: Some(Arc::default()), ..Amqp10Clients::default() });
         // Most tests end with clients that do not answer any more.
         config.shutdown_patience = Duration::from_millis(100);
         configure(&mut config);
-        let listener = extend(Listener::bind(config, broker).unwrap());
+        let listener = extend(Listener::bind(config, Arc::clone(&broker)).unwrap());
         let address = listener.local_addr().unwrap();
         let shutdown = Shutdown::new();
         let task = telemetry::spawn(TaskKind::Background, "listener", listener.run(shutdown.clone()));
-        Server { fake, address, shutdown, task }
+        Server { fake, broker, address, shutdown, task }
     }
 
     async fn stop(self) {

@@ -5,7 +5,8 @@
 use std::{fs, net::SocketAddr, sync::Arc};
 
 use amqp_codec::methods::{basic, connection};
-use amqp_server::SecureClients;
+use amqp_server::{Config, SecureClients};
+use amqp10_codec::Symbol;
 use certs::{Authority, Request};
 use telemetry::TaskKind;
 use tls::{ClientCertificates, Identity, LoginFrom, Purpose, Settings, VersionMin};
@@ -18,6 +19,7 @@ use tokio::{
 use crate::{
     Server, TIMEOUT,
     client::{Client, short},
+    client10::{Client10, socket},
 };
 
 /// The certificates of a server and of a client, both by one authority.
@@ -45,6 +47,11 @@ fn identities() -> (Arc<Identity>, Identity) {
     (Arc::new(server), client)
 }
 
+/// The mechanisms of AMQP 1.0 on the socket with TLS.
+fn mechanisms() -> Vec<Symbol> {
+    vec!["EXTERNAL".into(), "PLAIN".into()]
+}
+
 /// A server with TLS, and the address of a relay to it.
 async fn start() -> (Server, SocketAddr) {
     let (identity, client) = identities();
@@ -52,7 +59,11 @@ async fn start() -> (Server, SocketAddr) {
     let address = socket.local_addr().unwrap();
     let connection = Arc::new(amqp_connection::Config::default());
     let clients = SecureClients { identity, connection, login_from: LoginFrom::CommonName };
-    let server = Server::start_as(|_| {}, |listener| listener.and_secure(vec![socket], clients));
+    let configure = |config: &mut Config| {
+        let connection = Arc::new(amqp10_connection::Config { mechanisms: mechanisms(), ..Default::default() });
+        config.amqp10.as_mut().unwrap().secure = Arc::new(protocol_amqp10::Config { connection, ..Default::default() });
+    };
+    let server = Server::start_as(configure, |listener| listener.and_secure(vec![socket], clients));
     let relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let relayed = relay.local_addr().unwrap();
     telemetry::spawn(TaskKind::Background, "relay", async move {
@@ -97,4 +108,14 @@ async fn the_end_of_a_connection_reaches_both_sides() {
     client.expect::<connection::CloseOk>().await;
     assert!(client.is_closed_by_server().await);
     server.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn amqp_1_0_has_the_settings_for_tls_on_each_transport() {
+    for connect in [Client10::over_tcp, Client10::over_websocket] {
+        let (server, address) = start().await;
+        assert_eq!(connect(socket(address, b"")).mechanisms(), mechanisms());
+        assert_eq!(connect(socket(server.address, b"")).mechanisms(), [Symbol::from("PLAIN")]);
+        server.stop().await;
+    }
 }
