@@ -9,6 +9,7 @@ mod item;
 pub(crate) mod lag;
 pub(crate) mod older;
 pub(crate) mod question;
+mod sessions;
 pub(crate) mod share;
 mod stream;
 

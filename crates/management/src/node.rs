@@ -56,6 +56,8 @@ pub struct Process {
     pub data_dir: String,
     /// The protocols that the node listens for (`amqp`, `http`, `clustering`), and at which addresses.
     pub listeners: Vec<(&'static str, SocketAddr)>,
+    /// The protocols that the AMQP listeners serve besides AMQP 0-9-1: `amqp10` and `websocket`.
+    pub other_amqp_protocols: Vec<&'static str>,
 }
 
 impl std::fmt::Debug for Node {
@@ -248,7 +250,7 @@ impl LocalProcess for Node {
     }
 
     fn process(&self) -> ProcessView {
-        let Process { started, data_dir, listeners } = &self.process;
+        let Process { started, data_dir, listeners, other_amqp_protocols } = &self.process;
         let limits = self.resources.limits();
         // A node that is drained does not listen for AMQP.
         let is_serving = self.is_serving.load(Ordering::Relaxed);
@@ -262,6 +264,7 @@ impl LocalProcess for Node {
             disk_free: self.resources.disk_free(),
             disk_free_limit: limits.disk_free,
             listeners: listeners.iter().filter(|(protocol, _)| is_open(protocol)).copied().collect(),
+            other_amqp_protocols: other_amqp_protocols.clone(),
         }
     }
 

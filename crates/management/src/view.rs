@@ -161,6 +161,8 @@ pub struct ProcessView {
     pub disk_free_limit: u64,
     /// The protocols that the node listens for now (`amqp`, `http`, `clustering`), and at which addresses.
     pub listeners: Vec<(&'static str, SocketAddr)>,
+    /// The protocols that the AMQP listeners serve besides AMQP 0-9-1: `amqp10` and `websocket`.
+    pub other_amqp_protocols: Vec<&'static str>,
 }
 
 /// Where a queue lives.

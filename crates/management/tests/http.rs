@@ -59,6 +59,7 @@ struct Fake {
     critical: Vec<CriticalGroup>,
     zones: BTreeMap<u64, String>,
     listeners: Vec<(&'static str, SocketAddr)>,
+    other_amqp_protocols: Vec<&'static str>,
     /// Nodes that have clients, too.
     neighbours: Arc<Vec<clients::Neighbour>>,
 }
@@ -137,7 +138,8 @@ impl View for Fake {
     }
 
     fn process(&self) -> ProcessView {
-        ProcessView { listeners: self.listeners.clone(), ..ProcessView::default() }
+        let other_amqp_protocols = self.other_amqp_protocols.clone();
+        ProcessView { listeners: self.listeners.clone(), other_amqp_protocols, ..ProcessView::default() }
     }
 
     fn standing_alarms(&self) -> Vec<AlarmView> {

@@ -1,6 +1,7 @@
 //! Settings of a node: defaults, then the TOML file, then `QUORATE_*` variables, then flags.
 
 mod address;
+mod amqp10;
 mod convert;
 mod defaults;
 mod file;
@@ -36,6 +37,7 @@ use serde::{Deserialize, Serialize};
 use self::vhosts::{DefaultLimitsSection, DefaultPoliciesSection};
 pub(crate) use self::{
     address::NOWHERE,
+    amqp10::{Amqp10Section, WebSocketSection},
     convert::Command,
     rabbitmq_variables::PREFIX as RABBITMQ_PREFIX,
     security::SendersSection,
@@ -62,6 +64,8 @@ pub(crate) struct Config {
     pub proxy_protocol: ProxyProtocolSection,
     pub auth: AuthSection,
     pub senders: SendersSection,
+    pub amqp10: Amqp10Section,
+    pub websocket: WebSocketSection,
     pub stream: StreamSection,
     pub defaults: DefaultsSection,
     pub definitions: DefinitionsSection,
@@ -335,6 +339,12 @@ pub(crate) struct ProductSection {
     pub name: String,
     pub version: String,
     pub rabbitmq_version: String,
+    /// Set if the operator has given `name`, even as its default. Only then do clients of AMQP 1.0 get it.
+    #[serde(skip)]
+    pub is_name_set: bool,
+    /// The same for `version`.
+    #[serde(skip)]
+    pub is_version_set: bool,
 }
 
 /// Largest value of `limits.message_bytes_max`: what one message between nodes can carry, with room for the rest.
@@ -416,6 +426,7 @@ impl Config {
     fn check(&self) -> anyhow::Result<()> {
         self.check_tls()?;
         self.check_stream()?;
+        self.check_websocket()?;
         self.proxy_protocol.networks()?;
         self.defaults.queue_type()?;
         self.vhost_templates()?;

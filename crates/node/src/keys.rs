@@ -148,10 +148,13 @@ pub(crate) const KEYS: &[Key] = &[
         "The node blocks publishers when it uses more than this fraction of its available memory, 0 to 1",
     ),
     key("memory.high_watermark_mb", "Memory high watermark in MiB, which overrides memory.high_watermark; 0: not set"),
-    key("limits.message_bytes_max", "Maximum size of a message body, in bytes"),
+    key("limits.message_bytes_max", "Maximum size of a message body, in bytes; over AMQP 1.0, of the whole message"),
     key("limits.frame_max", "Maximum frame size, in bytes; 0: no limit"),
-    key("limits.channel_max", "Maximum number of channels per connection"),
-    key("limits.heartbeat_s", "Heartbeat interval that the node suggests to clients, in seconds; 0: no heartbeats"),
+    key("limits.channel_max", "Maximum number of channels, or AMQP 1.0 sessions, per connection"),
+    key(
+        "limits.heartbeat_s",
+        "Heartbeat interval that the node suggests to clients, and its AMQP 1.0 idle timeout, in seconds; 0: no heartbeats",
+    ),
     key(
         "limits.connections_per_node_max",
         "Maximum number of logged-in client connections on a node; additional ones get an error; 0: no limit",
@@ -192,6 +195,15 @@ pub(crate) const KEYS: &[Key] = &[
         "senders.key_days",
         "Days after which the key that signs deliveries is rotated; 0: only by quorate ctl keys rotate",
     ),
+    key("amqp10.enabled", "Whether listen.amqp and listen.amqps also serve AMQP 1.0"),
+    key(
+        "websocket.enabled",
+        "Whether listen.amqp and listen.amqps also serve AMQP 1.0 over WebSocket; needs amqp10.enabled",
+    ),
+    key(
+        "websocket.origins",
+        "Origins of the web pages that may open a WebSocket, such as https://app.example, comma-separated",
+    ),
     key(
         "stream.advertised_host",
         "Host advertised to stream clients, such as a load balancer; empty: the host that the client connected to",
@@ -205,7 +217,7 @@ pub(crate) const KEYS: &[Key] = &[
         "stream.frame_bytes_max",
         "Maximum frame size for stream clients, in bytes, which also limits their message size",
     ),
-    key("defaults.vhost", "The first virtual host of a new cluster"),
+    key("defaults.vhost", "The first virtual host of a new cluster, and the one for AMQP 1.0 clients that name none"),
     key("defaults.user", "The first user of a new cluster"),
     key("defaults.password", "The first user's password"),
     key(
@@ -249,11 +261,17 @@ pub(crate) const KEYS: &[Key] = &[
         "log.audit",
         "File for the audit log of logins, denied requests and changes to users and permissions; empty: the node's log",
     ),
-    key("product.name", "The product name that the node sends to clients, some of which depend on it"),
-    key("product.version", "The version that the node sends to clients"),
+    key(
+        "product.name",
+        "The product name that the node sends to clients, some of which depend on it; unless it is set, AMQP 1.0 clients get RabbitMQ",
+    ),
+    key(
+        "product.version",
+        "The version that the node sends to clients; unless it is set, AMQP 1.0 clients get product.rabbitmq_version",
+    ),
     key(
         "product.rabbitmq_version",
-        "The RabbitMQ version that the HTTP API reports, which tools use to detect features",
+        "The RabbitMQ version that the HTTP API, AMQP 1.0 and the stream protocol report, which tools and clients use to detect features",
     ),
 ];
 

@@ -31,7 +31,8 @@ const LEVELS: [(&str, &str); 8] = [
     ("none", "off"),
 ];
 /// What logs: our parts, and the libraries that may have something to say.
-const TARGETS: [&str; 47] = [
+const TARGETS: [&str; 49] = [
+    "amqp10_client",
     "amqp10_codec",
     "amqp10_connection",
     "amqp_codec",
@@ -62,6 +63,7 @@ const TARGETS: [&str; 47] = [
     "perf",
     "proto",
     "protocol_amqp091",
+    "protocol_amqp10",
     "protocol_stream",
     "queue",
     "quorate",

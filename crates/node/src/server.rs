@@ -238,7 +238,12 @@ fn process(
     }
     listeners.push(("clustering", peer));
     let data_dir = fs::canonicalize(&config.node.data_dir).unwrap_or_else(|_| config.node.data_dir.clone());
-    Ok(Process { started: Instant::now(), data_dir: data_dir.display().to_string(), listeners })
+    Ok(Process {
+        started: Instant::now(),
+        data_dir: data_dir.display().to_string(),
+        listeners,
+        other_amqp_protocols: config.other_amqp_protocols(),
+    })
 }
 
 fn product(config: &Config) -> ProductView {

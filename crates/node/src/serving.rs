@@ -127,7 +127,9 @@ impl Clients<'_> {
         let address = sockets.first().map_or_else(|| Ok(SocketAddr::from(([0; 4], 0))), TcpListener::local_addr)?;
         let (streams, secure_streams) = (config.stream_clients(&plain, false), config.stream_clients(&secure, true));
         let [port, secure_port] = config.stream_ports();
+        let amqp10 = config.amqp10_clients(&plain, &secure);
         let mut settings = amqp_server::Config::new(address, Arc::new(plain));
+        settings.amqp10 = amqp10;
         settings.connections_max = config.listen.connections_max;
         settings.proxy_protocol_from = config.proxy_protocol.networks()?;
         let listener = amqp_server::Listener::over(sockets, settings, Arc::clone(broker));

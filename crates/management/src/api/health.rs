@@ -65,7 +65,7 @@ fn of_clients() -> Routes {
         .at("/health/checks/protocol-listener/{protocols}")
         .get(
             User,
-            "Returns 200 if the node listens for all given protocols, such as `amqp,https`, or 503 with the missing ones",
+            "Returns 200 if the node listens for all given protocols, such as `amqp,amqp10,https`, or 503 with the missing ones",
             listeners::protocols,
         )
 }

@@ -10,10 +10,16 @@ use replication::clock;
 use serde_json::{Value, json};
 use types::FieldValue;
 
-use super::item::{Field, Site, garbage_collection, samples};
+use super::{
+    item::{Field, Site, garbage_collection, samples},
+    sessions,
+};
 use crate::{fields, statistics::details};
 
 type Of = Arc<Client>;
+
+/// The end of the `protocol` of an AMQP 1.0 connection, over WebSocket or not.
+const AMQP_1_0: &str = "AMQP 1-0";
 
 /// What lists show that leave everything else out.
 pub(super) const BRIEF: &[Field<Of>] = &[
@@ -23,6 +29,12 @@ pub(super) const BRIEF: &[Field<Of>] = &[
     ("node", |_, site| Some(site.node.into())),
 ];
 
+/// The AMQP 1.0 sessions of a connection, with the user, which decides who may see them.
+pub(super) const SESSIONS: &[Field<Of>] = &[
+    ("user", |c, _| Some(c.user().to_string().into())),
+    ("sessions", |c, _| Some(c.link_sessions().iter().map(sessions::show).collect())),
+];
+
 /// What is shown of a connection.
 pub(super) const FIELDS: &[Field<Of>] = &[
     ("name", |c, _| Some(c.name().into())),
@@ -30,7 +42,8 @@ pub(super) const FIELDS: &[Field<Of>] = &[
     ("user", |c, _| Some(c.user().to_string().into())),
     ("node", |_, site| Some(site.node.into())),
     ("user_who_performed_action", |c, _| Some(c.user().to_string().into())),
-    ("user_provided_name", |c, _| Some(provided_name(c))),
+    ("user_provided_name", |c, _| Some(text_property(c, "connection_name").unwrap_or_default())),
+    ("container_id", |c, _| c.protocol().ends_with(AMQP_1_0).then(|| text_property(c, "container_id"))?),
     ("type", |_, _| Some("network".into())),
     ("protocol", |c, _| Some(c.protocol().into())),
     ("auth_mechanism", |c, _| Some(c.mechanism().to_string().into())),
@@ -65,12 +78,9 @@ pub(super) const FIELDS: &[Field<Of>] = &[
     ("garbage_collection", |_, _| Some(garbage_collection())),
 ];
 
-/// What the client calls its connection, if that is text.
-fn provided_name(client: &Client) -> Value {
-    match client.properties().get("connection_name") {
-        Some(name @ FieldValue::LongStr(_)) => fields::value_to_json(name),
-        Some(_) | None => Value::Null,
-    }
+/// Returns a client property, if it is text.
+fn text_property(client: &Client, name: &str) -> Option<Value> {
+    client.properties().get(name).filter(|value| matches!(value, FieldValue::LongStr(_))).map(fields::value_to_json)
 }
 
 /// Returns what stands beside the bytes that have gone one way.

@@ -38,6 +38,8 @@ pub(crate) struct Site<'a> {
     pub(crate) is_brief: bool,
     /// Whether it shows one thing alone, with all that is known of it.
     pub(crate) is_detailed: bool,
+    /// Set if a connection is shown as its user and its AMQP 1.0 sessions.
+    pub(crate) has_sessions: bool,
     /// The samples of the past that are shown of one thing.
     pub(crate) ranges: Ranges,
 }
@@ -130,6 +132,7 @@ impl Item {
     /// Returns the fields that are asked for.
     pub(super) fn show(&self, query: &ListQuery, site: &Site<'_>) -> Value {
         match self {
+            Item::Connection(client) if site.has_sessions => show(connection::SESSIONS, client, query, site),
             Item::Connection(client) if site.is_brief => show(connection::BRIEF, client, query, site),
             Item::Connection(client) => show(connection::FIELDS, client, query, site),
             Item::Channel(channel) if site.is_detailed => {

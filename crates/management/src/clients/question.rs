@@ -30,6 +30,9 @@ pub struct ClientsQuestion {
     pub is_brief: bool,
     /// Whether all is wanted that is known of one.
     pub is_detailed: bool,
+    /// Set if a connection is to have the field `sessions`. Nodes without AMQP 1.0 ignore it.
+    #[serde(default)]
+    pub has_sessions: bool,
     /// What is to be told of them.
     pub wanted: ClientSelection,
 }
@@ -85,6 +88,7 @@ impl ClientsQuestion {
             is_cut: false,
             is_brief: false,
             is_detailed: false,
+            has_sessions: false,
             wanted: ClientSelection::Places(usize::MAX),
         }
     }

@@ -85,9 +85,18 @@ pub(crate) fn items<'a>(
 }
 
 fn site<'a>(host: Host<'a>, question: &ClientsQuestion, query: &ListQuery) -> Site<'a> {
-    let ClientsQuestion { is_brief, is_detailed, .. } = *question;
+    let ClientsQuestion { is_brief, is_detailed, has_sessions, .. } = *question;
     let Host { name: node, broker, statistics } = host;
-    Site { node, broker, statistics, is_alarmed: broker.is_alarmed(), is_brief, is_detailed, ranges: query.ranges }
+    Site {
+        node,
+        broker,
+        statistics,
+        is_alarmed: broker.is_alarmed(),
+        is_brief,
+        is_detailed,
+        has_sessions,
+        ranges: query.ranges,
+    }
 }
 
 /// Calls `visit` with each thing that is meant.

@@ -44,9 +44,10 @@ impl Node {
 pub(crate) fn own_listeners(node: &str, process: &ProcessView) -> Vec<Value> {
     let view = |(protocol, address): &(&str, SocketAddr)| {
         let is_secure = protocol.ends_with("/ssl") || *protocol == "https";
+        let others = if protocol.starts_with("amqp") { &process.other_amqp_protocols[..] } else { &[] };
         json!({
             "node": node, "protocol": protocol, "ip_address": address.ip().to_string(), "port": address.port(),
-            "socket_opts": {}, "tls": is_secure,
+            "socket_opts": {}, "tls": is_secure, "other_protocols": others,
         })
     };
     process.listeners.iter().map(view).collect()

@@ -11,7 +11,10 @@ use std::{
 
 use amqp_codec::{ReplyCode, methods::basic};
 use base64::{Engine, engine::general_purpose::STANDARD};
-use broker_core::Broker;
+use broker_core::{
+    Broker,
+    listing::{Link, LinkSession},
+};
 use management::{Answers, ClientsAnswer, ClientsQuestion, ImportProgress};
 use replication::PeerAnswer;
 use serde_json::{Value, json};
@@ -190,6 +193,28 @@ async fn users_see_and_close_their_own_connections_and_monitors_see_all() {
     own.expect_connection_error(ReplyCode::ConnectionForced, "Closed via management plugin").await;
     assert_eq!(get(&server, OWNER, "/api/connections").await, (200, json!([])));
     assert_eq!(ask(&server, ADMIN, &format!("DELETE {}", path(2)), "").await.0, 404);
+}
+
+#[tokio::test]
+async fn sessions_are_shown_through_any_node_to_those_who_see_the_connection() {
+    let ((_fake, here), (_other_fake, there)) = (site(), site());
+    let _clients = [connect(&here, "owner", 2).await, connect(&there, "owner", 3).await];
+    let links = vec![Link { name: "<b>orders</b>".into(), is_incoming: true, credit: 5, ..Link::default() }];
+    there.clients()[0].note_link_sessions(vec![LinkSession { channel: 4, links, ..LinkSession::default() }]);
+    let answers = Answers { name: "node2".into(), broker: there, turn: Arc::new(ImportProgress::new(false)) };
+    let old = json!({"name": name(4), "user": "owner", "vhost": "/"});
+    let server = start(&here, vec![Neighbour::New(answers), Neighbour::Old(vec![old])]).await;
+    let sessions = |host| format!("{}/sessions", path(host));
+
+    let (status, shown) = get(&server, OWNER, &sessions(3)).await;
+    assert_eq!((status, &shown[0]["channel_number"]), (200, &json!(4)), "{shown}");
+    let link = &shown[0]["incoming_links"][0];
+    assert_eq!((&link["link_name"], &link["credit"]), (&json!("<b>orders</b>"), &json!(5)));
+    assert_eq!(get(&server, MONITOR, &sessions(3)).await, (200, shown));
+    assert_eq!(get(&server, OTHER, &sessions(3)).await.0, 401);
+    for host in [2, 4] {
+        assert_eq!(get(&server, OWNER, &sessions(host)).await, (200, json!([])));
+    }
 }
 
 #[tokio::test]

@@ -78,6 +78,23 @@ async fn a_healthy_node_passes_every_check() {
 }
 
 #[tokio::test]
+async fn amqp_1_0_is_reported_only_while_an_amqp_listener_serves_it() {
+    for (listener, others, expected) in [
+        ("amqp", &["amqp10", "websocket"][..], [200, 200]),
+        ("amqp/ssl", &["amqp10"], [200, 503]),
+        ("amqp", &[], [503, 503]),
+        ("http", &["amqp10", "websocket"], [503, 503]),
+    ] {
+        let listeners = vec![(listener, "127.0.0.1:1".parse().unwrap())];
+        let asked = Asked::new(Fake { listeners, other_amqp_protocols: others.to_vec(), ..Fake::default() }).await;
+        for (protocol, status) in ["amqp1.0", "websocket"].into_iter().zip(expected) {
+            let answer = asked.check(&format!("protocol-listener/{protocol}")).await;
+            assert_eq!(answer.0, status, "{protocol} with {listener} and {others:?}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_failed_check_says_what_it_concerns() {
     let alarm = |node: &str, resource| AlarmView { node: node.to_owned(), resource };
     let view = Fake {

@@ -152,6 +152,8 @@ impl Default for ProductSection {
             name: "Quorate".to_owned(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             rabbitmq_version: management::Statistics::RABBITMQ_VERSION.to_owned(),
+            is_name_set: false,
+            is_version_set: false,
         }
     }
 }

@@ -4,7 +4,7 @@
 use patterns::Expression;
 use serde_json::{Value, json};
 
-use super::{Context, Failure, Output, Result};
+use super::{Context, Failure, Output, Result, status::serves};
 use crate::{
     client::Error,
     compat::failure::{DATA, SOFTWARE, USAGE},
@@ -25,6 +25,8 @@ struct Plugin {
 struct Listener {
     protocols: &'static [&'static str],
     setting: &'static str,
+    /// The values of the setting that enable and disable it, in words.
+    values: [&'static str; 2],
 }
 
 const fn always(name: &'static str) -> Plugin {
@@ -32,10 +34,15 @@ const fn always(name: &'static str) -> Plugin {
 }
 
 const fn listening(name: &'static str, protocols: &'static [&'static str], setting: &'static str) -> Plugin {
-    Plugin { name, listener: Some(Listener { protocols, setting }) }
+    Plugin { name, listener: Some(Listener { protocols, setting, values: ["an address", "\"off\""] }) }
+}
+
+const fn switched(name: &'static str, protocols: &'static [&'static str], setting: &'static str) -> Plugin {
+    Plugin { name, listener: Some(Listener { protocols, setting, values: ["true", "false"] }) }
 }
 
 const BUILT_IN: &[Plugin] = &[
+    switched("rabbitmq_amqp1_0", &["amqp10"], "amqp10.enabled"),
     always("rabbitmq_auth_backend_cache"),
     always("rabbitmq_auth_backend_http"),
     always("rabbitmq_auth_backend_ldap"),
@@ -51,6 +58,7 @@ const BUILT_IN: &[Plugin] = &[
     always("rabbitmq_recent_history_exchange"),
     listening("rabbitmq_stream", &["stream", "stream/ssl"], "listen.stream"),
     listening("rabbitmq_stream_management", &["stream", "stream/ssl"], "listen.stream"),
+    switched("rabbitmq_web_amqp", &["websocket"], "websocket.enabled"),
     always("rabbitmq_web_dispatch"),
 ];
 
@@ -72,11 +80,11 @@ impl State {
         }
     }
 
-    /// The setting that the node lacks for a plugin; `None` if the plugin is enabled.
-    fn lacks(&self, plugin: &Plugin) -> Option<&'static str> {
-        let Listener { protocols, setting } = plugin.listener?;
-        let is_its = |listener: &Value| protocols.iter().any(|protocol| listener["protocol"] == *protocol);
-        (!self.0.as_ref()?.iter().any(is_its)).then_some(setting)
+    /// The listener that the node lacks for a plugin; `None` if the plugin is enabled.
+    fn lacks(&self, plugin: &Plugin) -> Option<Listener> {
+        let needed = plugin.listener?;
+        let is_its = |listener: &Value| needed.protocols.iter().any(|protocol| serves(listener, protocol));
+        (!self.0.as_ref()?.iter().any(is_its)).then_some(needed)
     }
 
     fn enabled(&self) -> Vec<&'static str> {
@@ -102,9 +110,9 @@ impl State {
                     ),
                 ));
             };
-            if let Some(setting) = self.lacks(plugin) {
+            if let Some(Listener { setting, values: [on, _], .. }) = self.lacks(plugin) {
                 return Err(Failure::unavailable(format!(
-                    "{name} is built in, but the node has no listener for it: set {setting} to an address, and restart the node"
+                    "{name} is built in, but the node has no listener for it: set {setting} to {on}, and restart the node"
                 )));
             }
         }
@@ -175,8 +183,8 @@ pub(crate) fn disable(context: &Context<'_>) -> Result<Output> {
         |plugin: &&Plugin| names.iter().any(|name| name == plugin.name) && state.lacks(plugin).is_none();
     let Some(Plugin { name, listener }) = BUILT_IN.iter().find(is_in_the_way) else { return Ok(state.unchanged()) };
     Err(Failure::unavailable(match listener {
-        Some(Listener { setting, .. }) => {
-            format!("{name} is built in: to close its listener, set {setting} to \"off\", and restart the node")
+        Some(Listener { setting, values: [_, off], .. }) => {
+            format!("{name} is built in: to close its listener, set {setting} to {off}, and restart the node")
         }
         None => format!("{name} is built in, and cannot be disabled"),
     }))

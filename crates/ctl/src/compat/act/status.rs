@@ -207,11 +207,19 @@ fn section(lines: &mut Vec<String>, title: &str, mut content: Vec<String>) {
     lines.append(&mut content);
 }
 
+/// Returns whether a listener of the API serves a protocol, as its own or on the same port.
+pub(super) fn serves(listener: &Value, protocol: &str) -> bool {
+    let others = listener["other_protocols"].as_array().into_iter().flatten();
+    others.chain([&listener["protocol"]]).any(|name| name == protocol)
+}
+
 /// Listeners of the API as RabbitMQ's tools show them.
 fn described(listeners: &[Value]) -> Vec<Value> {
     let view = |one: &Value| {
         let protocol = one["protocol"].as_str().unwrap_or_default();
         let purpose = match protocol {
+            "amqp" if serves(one, "amqp10") => "AMQP 0-9-1 and AMQP 1.0",
+            "amqp/ssl" if serves(one, "amqp10") => "AMQP 0-9-1 and AMQP 1.0 over TLS",
             "amqp" => "AMQP 0-9-1",
             "amqp/ssl" => "AMQP 0-9-1 over TLS",
             "http" => "HTTP API",

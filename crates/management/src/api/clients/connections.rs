@@ -32,7 +32,7 @@ pub(super) fn routes() -> Routes {
         .at("/connections/{name}/channels")
         .get(User, "Lists the channels of a connection", channels)
         .at("/connections/{name}/sessions")
-        .get(User, "Returns an empty list: AMQP 1.0 sessions are not supported", sessions)
+        .get(User, "Lists the sessions and links of an AMQP 1.0 connection; empty for other protocols", sessions)
         .at("/connections/username/{user}")
         .get(Monitoring, "Lists a user's connections; any user can list their own", of_user)
         .or_named_user()
@@ -73,8 +73,11 @@ async fn channels(
 }
 
 async fn sessions(State(app): State<App>, caller: Caller, Path(name): Path<String>) -> Outcome {
-    sees(&caller, user_of(&find(&app, name, None).await?))?;
-    found(&json!([]))
+    let all = ClientsQuestion::all(ClientsOf::Connections, None);
+    let question = ClientsQuestion { connection: Some(name), has_sessions: true, ..all };
+    let connection = listing::one(&app, question).await.ok_or_else(Failure::not_found)?;
+    sees(&caller, user_of(&connection))?;
+    found(connection.get("sessions").unwrap_or(&json!([])))
 }
 
 async fn close(State(app): State<App>, caller: Caller, Path(name): Path<String>, headers: HeaderMap) -> Outcome {

@@ -26,9 +26,12 @@ pub(super) async fn port(State(app): State<App>, Path(port): Path<String>) -> Re
 
 /// Answers 200 while the node listens for all of these protocols, which are separated by commas.
 pub(super) async fn protocols(State(app): State<App>, Path(asked): Path<String>) -> Response {
-    let active: BTreeSet<&str> = app.view.process().listeners.iter().map(|(protocol, _)| *protocol).collect();
+    let process = app.view.process();
+    let active: BTreeSet<&str> = process.listeners.iter().map(|(protocol, _)| *protocol).collect();
+    let has_amqp = active.iter().any(|protocol| protocol.starts_with("amqp"));
+    let is_served = |name: &str| active.contains(name) || (has_amqp && process.other_amqp_protocols.contains(&name));
     let asked: BTreeSet<String> = asked.split(',').map(|name| normal(name.trim())).collect();
-    let missing: Vec<&String> = asked.iter().filter(|name| !active.contains(name.as_str())).collect();
+    let missing: Vec<&String> = asked.iter().filter(|name| !is_served(name)).collect();
     if missing.is_empty() {
         return passed(json!({"protocols": asked}));
     }
@@ -41,6 +44,8 @@ fn normal(name: &str) -> String {
     let name = name.to_ascii_lowercase();
     match &*name {
         "amqp091" | "amqp0.9.1" | "amqp0-9-1" | "amqp0_9_1" => "amqp",
+        "amqp1" | "amqp1.0" | "amqp1-0" | "amqp1_0" => "amqp10",
+        "web-amqp" | "web_amqp" | "http/web-amqp" => "websocket",
         "amqps" | "amqp+tls" | "amqp+ssl" => "amqp/ssl",
         "http1" | "http1.1" | "http_api" | "management" | "management_ui" | "ui" => "http",
         "cli" | "distribution" => "clustering",
@@ -62,7 +67,8 @@ mod tests {
             ("management", "http"),
             ("https", "https"),
             ("distribution", "clustering"),
-            // The node has no listener for AMQP 1.0.
+            ("AMQP1.0", "amqp10"),
+            ("web-amqp", "websocket"),
             ("amqp10", "amqp10"),
         ] {
             assert_eq!(normal(name), expected);

@@ -63,7 +63,14 @@ const ADVICE: &[(&str, &[&str])] = &[
     ("set jwks_uri in the back ends' file", &["auth_oauth2.discovery_endpoint"]),
     ("the UI has no single sign-on; users enter a token as their password", &["management.oauth_"]),
     ("set log.filter; the node logs to standard error", &["log."]),
-    ("this protocol is not supported", &["mqtt.", "stomp.", "web_mqtt.", "web_stomp.", "amqp1_0."]),
+    ("this protocol is not supported", &["mqtt.", "stomp.", "web_mqtt.", "web_stomp."]),
+    ("AMQP 1.0 clients that name no virtual host get defaults.vhost", &["amqp1_0.default_vhost"]),
+    ("add ANONYMOUS to auth.mechanisms, and set auth.anonymous_user", &["amqp1_0.default_user"]),
+    ("limits.channel_max also limits AMQP 1.0 sessions", &["session_max_per_connection"]),
+    (
+        "listen.amqp and listen.amqps serve WebSocket; list the origins of web pages in websocket.origins",
+        &["web_amqp."],
+    ),
 ];
 
 /// Returns the report for people; it is empty if there is nothing to report.

@@ -90,12 +90,23 @@ fn a_plugin_is_enabled_only_if_the_node_has_its_feature() {
     for (words, why) in [
         (["enable", "rabbitmq_mqtt"], "{:plugins_not_found, [:rabbitmq_mqtt]}"),
         (["enable", "rabbitmq_stream"], "set listen.stream to an address"),
+        (["enable", "rabbitmq_amqp1_0"], "set amqp10.enabled to true"),
         (["disable", "rabbitmq_management"], "cannot be disabled"),
         (["is_enabled", "rabbitmq_stream"], "is not enabled"),
     ] {
         let (_, text) = run(&words, &[OVERVIEW]).0.unwrap_err();
         assert!(text.contains(why), "{words:?}: {text}");
     }
+}
+
+#[test]
+fn amqp_1_0_is_shown_for_a_listener_that_serves_it() {
+    let listener = r#"{"node":"a","ip_address":"::","port":1,"protocol":"amqp","other_protocols":["amqp10"]}"#;
+    let overview = format!(r#"{{"node":"a","listeners":[{listener}]}}"#);
+    let run = |words: &[&str]| run(words, &[(200, &overview)]).0;
+    assert!(run(&["listeners"]).unwrap().contains("purpose: AMQP 0-9-1 and AMQP 1.0"));
+    assert_eq!(run(&["list", "-E", "-m", "amqp"]).unwrap(), "rabbitmq_amqp1_0\n");
+    assert!(run(&["disable", "rabbitmq_amqp1_0"]).unwrap_err().1.contains("set amqp10.enabled to false"));
 }
 
 #[test]
