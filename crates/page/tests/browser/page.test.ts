@@ -4,6 +4,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "amqplib";
 import type { Browser, Locator, Page } from "playwright-core";
+import rhea from "rhea";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { expectAccessible, openBrowser, openWindow, signIn, visit } from "./browser";
 import { Cluster, until } from "./cluster";
@@ -322,6 +323,35 @@ test("a client is seen with what it holds, and can be sent away with a reason", 
   await page.getByText("<img src=x", { exact: false }).first().waitFor();
   await act("Close…", { Reason: "maintenance" });
   expect(await closed).toContain("maintenance");
+});
+
+test("an AMQP 1.0 client of another node is seen with its sessions and links", async () => {
+  await cluster.api("PUT", "queues/%2F/links", { durable: true });
+  const { hostname: host, port, username, password } = new URL(cluster.amqp("n2"));
+  const container = rhea.create_container({ id: HOSTILE.markup });
+  const client = container.connect({ host, port: Number(port), username, password, reconnect: false });
+  const sender = client.open_sender({ name: HOSTILE.markup, target: "/queues/links" });
+  const receiver = client.open_receiver({ name: HOSTILE.long, source: "/queues/links", autoaccept: false });
+  sender.once("sendable", () => sender.send({ body: "held" }));
+  await new Promise((resolve) => receiver.once("message", resolve));
+
+  await visit(page, ["connections"]);
+  await page.getByRole("row", { name: "<img src=x" }).getByRole("link").first().click();
+  const cells = (region: string): Promise<string[]> =>
+    page.getByRole("region", { name: region, exact: true }).getByRole("cell").allTextContents();
+  await until("the delivery is shown", async () => (await cells("Outgoing links")).at(-1) === "1");
+  expect((await cells("Sessions")).slice(0, 4)).toEqual(["0", "1", "1", "1"]);
+  expect((await cells("Incoming links")).slice(0, 3)).toEqual(["0", HOSTILE.markup, "/queues/links"]);
+  expect((await cells("Outgoing links")).slice(0, 4)).toEqual(["0", HOSTILE.long, "/queues/links", "links"]);
+  expect(await page.locator("dt:text-is('Container ID') + dd").textContent()).toBe(HOSTILE.markup);
+  await expectText("sessions");
+  await expectAccessible(page, "sessions");
+  await page.getByRole("heading", { name: "Outgoing links" }).scrollIntoViewIfNeeded();
+  await picture("sessions");
+
+  client.close();
+  await new Promise((resolve) => client.once("connection_close", resolve));
+  await cluster.api("DELETE", "queues/%2F/links");
 });
 
 test("names stay text on every page, and fit on it", { timeout: 90_000 }, async () => {

@@ -191,6 +191,7 @@ export interface Exchange {
 export interface Connection {
   name: string;
   user_provided_name?: string | null;
+  container_id?: string;
   vhost: string;
   user: string;
   node: string;
@@ -214,6 +215,41 @@ export interface Connection {
   recv_oct_details?: Details;
   send_oct_details?: Details;
   client_properties?: Record<string, unknown>;
+}
+
+/** A session of AMQP 1.0. */
+export interface Session {
+  channel_number: number;
+  remote_incoming_window: number;
+  outgoing_unsettled_deliveries: number;
+  incoming_links: IncomingLink[];
+  outgoing_links: OutgoingLink[];
+}
+
+export interface SessionLink {
+  handle: number;
+  link_name: string;
+  delivery_count: number;
+  credit: number;
+}
+
+export interface IncomingLink extends SessionLink {
+  target_address: string | null;
+  snd_settle_mode: string;
+  unconfirmed_messages: number;
+}
+
+export interface OutgoingLink extends SessionLink {
+  source_address: string | null;
+  queue_name: string;
+  send_settled: boolean;
+  unsettled_deliveries: number;
+  filter: LinkFilter[];
+}
+
+export interface LinkFilter {
+  name: string;
+  value: string;
 }
 
 export interface Channel {

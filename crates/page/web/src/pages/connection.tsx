@@ -16,6 +16,7 @@ import { Pairs } from "../ui/pairs";
 import { Table } from "../ui/table";
 import { CHANNEL_COLUMNS } from "./channels";
 import { givenName } from "./connections";
+import { SessionsOfConnection } from "./sessions";
 import { StreamsOfConnection } from "./stream";
 
 const HISTORY = { data_rates_age: 600, data_rates_incr: 5 };
@@ -49,6 +50,7 @@ export function Connection({ name }: { name: string }) {
                 ["Node", <Name name={data.node} />],
                 ["Connected at", time(data.connected_at)],
                 ["Protocol", data.protocol],
+                data.container_id !== undefined && ["Container ID", <Name name={data.container_id} empty="–" />],
                 ["TLS", data.ssl ? `${data.ssl_protocol ?? ""} ${data.ssl_cipher ?? ""}` : "no"],
                 ["Login mechanism", data.auth_mechanism ?? "–"],
                 ["Heartbeat", data.timeout ? `${count(data.timeout)} s` : "none"],
@@ -58,6 +60,7 @@ export function Connection({ name }: { name: string }) {
               ]}
               wide={[["Client", <Pairs of={data.client_properties} />]]}
             />
+            {data.protocol.endsWith("AMQP 1-0") && <SessionsOfConnection vhost={data.vhost} name={name} />}
             {data.protocol === "stream" ? (
               <StreamsOfConnection vhost={data.vhost} name={name} />
             ) : (
