@@ -5,11 +5,13 @@
 #![expect(clippy::print_stdout, reason = "a command line tool")]
 
 pub mod adversarial;
+pub mod amqp10;
 pub mod bad_input;
 pub mod behaviours;
 pub mod bystander;
 pub mod conversions;
 pub mod edges;
+mod go;
 pub mod life;
 pub mod minority;
 pub mod ordinary;

@@ -10,8 +10,8 @@ use std::{
 use anyhow::{Result, ensure};
 use clap::{Parser, ValueEnum};
 use conformance::{
-    adversarial, bad_input, behaviours, conversions, edges, life, minority, ordinary, power_loss, report::Report,
-    rust_client, sasl, secure, senders, stock, suites, tools,
+    adversarial, amqp10, bad_input, behaviours, conversions, edges, life, minority, ordinary, power_loss,
+    report::Report, rust_client, sasl, secure, senders, stock, suites, tools,
 };
 use xtask::{
     cluster::{Cluster, ClusterSpec, NODES},
@@ -79,6 +79,8 @@ enum Part {
     Behaviours,
     /// Messages that cross between AMQP 0-9-1 and the stream protocol
     Conversions,
+    /// AMQP 1.0: two suites for Go, Qpid JMS, ProtonJ2, Proton, rhea, and RabbitMQ's clients
+    Amqp10,
     /// Tests that kombu, py-amqp and lapin ship, and Celery at work
     Suites,
     /// rabbitmqadmin, perf-test, and suites and collectors that use the HTTP API (needs --broker)
@@ -109,8 +111,7 @@ fn run(args: &Args) -> Result<()> {
     let root = paths::root()?;
     let is_wanted = |part: &Part| (args.only.is_empty() || args.only.contains(part)) && !args.except.contains(part);
     let parts: Vec<Part> = Part::value_variants().iter().copied().filter(is_wanted).collect();
-    // What is off by default, but is to be tested.
-    let settings = "\n[auth]\nmechanisms = [\"PLAIN\", \"AMQPLAIN\", \"RABBIT-CR-DEMO\"]\n".to_owned();
+    let settings = auth_settings(&parts);
     let mut spec = ClusterSpec { settings, ..ClusterSpec::beside(&root, "conformance", args.port_offset) };
     spec.has_stream_ports = parts.contains(&Part::Conversions) && args.old_binary.is_none();
     // Runs with different ports may be parallel, and a failed part's logs outlast the next run of another part.
@@ -150,6 +151,18 @@ fn run(args: &Args) -> Result<()> {
     }
     result.and_then(|()| report.finish())?;
     if args.broker.is_some() { cluster.clean() } else { Ok(()) }
+}
+
+/// Enables the login mechanisms that are off by default and that these parts use.
+fn auth_settings(parts: &[Part]) -> String {
+    let mut mechanisms = vec!["PLAIN", "AMQPLAIN", "RABBIT-CR-DEMO"];
+    let mut anonymous_user = "";
+    // The suite of RabbitMQ's Go client logs in without a user.
+    if parts.contains(&Part::Amqp10) {
+        mechanisms.push("ANONYMOUS");
+        anonymous_user = "anonymous_user = \"guest\"\n";
+    }
+    format!("\n[auth]\nmechanisms = {mechanisms:?}\n{anonymous_user}")
 }
 
 impl Part {
@@ -192,6 +205,10 @@ impl Target<'_> {
             (Part::Ordinary, _) => ordinary::run(uris, own, report),
             (Part::Behaviours, _) => behaviours::run(root, uris, https, args.named.as_deref(), report)?,
             (Part::Conversions, _) => conversions::run(root, &uris[0], stream.as_deref(), report),
+            (Part::Amqp10, _) if args.old_binary.is_some() => {
+                report.line("skipped - amqp10: an older node does not serve AMQP 1.0");
+            }
+            (Part::Amqp10, _) => amqp10::run(root, uris, https.first().map(String::as_str), report)?,
             (Part::Suites, _) => suites::run(root, uris, report)?,
             (_, None) => report.skipped(&format!("{} needs --broker", part.name())),
             (Part::Tools, Some(broker)) => tools::run(root, broker, uris, &https[0], report)?,

@@ -4,7 +4,7 @@ use std::{
     io::{BufRead, BufReader},
     process::{Child, Command, Stdio},
     sync::mpsc::{RecvTimeoutError, sync_channel},
-    thread,
+    thread::{self, ScopedJoinHandle},
     time::{Duration, Instant},
 };
 
@@ -79,6 +79,16 @@ pub(crate) fn run_all(programs: Vec<Result<Program>>, report: &mut Report) {
             }
         }
     });
+}
+
+/// Waits for a thread that runs a program, and reports the lines that it returns.
+pub(crate) fn report_lines(thread: ScopedJoinHandle<'_, Result<Vec<String>>>, report: &mut Report) {
+    let before = report.count();
+    let lines = thread.join().unwrap_or_else(|_| Err(anyhow!("the runner failed")));
+    let result = lines.map(|lines| lines.iter().for_each(|line| report.line(line)));
+    if result.is_err() || report.count() == before {
+        report.record("the program runs to its end", result.and(Err(anyhow!("it looked at nothing"))));
+    }
 }
 
 fn lines_of(mut program: Program) -> (Vec<String>, Result<()>) {

@@ -214,8 +214,17 @@ mod tests {
     fn the_list_of_skipped_tests_gives_a_reason_for_each() {
         let list = include_str!("../suites/skipped.txt");
         let lines = list.lines().filter(|line| !line.starts_with('#')).count();
-        let suites =
-            ["kombu", "py-amqp", "lapin", "amqp091-go", "go-ha", "rabbit-hole", "rabbitmqadmin-1", "rabbitmqadmin-2"];
+        let suites = [
+            "kombu",
+            "py-amqp",
+            "lapin",
+            "amqp091-go",
+            "go-ha",
+            "go-amqp10",
+            "rabbit-hole",
+            "rabbitmqadmin-1",
+            "rabbitmqadmin-2",
+        ];
         let read = suites.iter().flat_map(|suite| parse_skipped(list, suite)).collect::<Vec<_>>();
         assert_eq!(read.len(), lines);
         assert!(read.iter().all(|(test, reason)| !test.is_empty() && !reason.is_empty()));

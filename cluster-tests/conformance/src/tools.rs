@@ -10,7 +10,7 @@ mod ansible;
 mod collectors;
 mod commands;
 mod go;
-mod java;
+pub(crate) mod java;
 mod perf_test;
 mod prometheus;
 mod rabbitmqadmin;
@@ -23,11 +23,11 @@ use std::{
     thread,
 };
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use xtask::{paths, shell};
 
 use self::site::Site;
-use crate::report::Report;
+use crate::{program::report_lines, report::Report};
 
 /// A tool, and how it is run.
 struct Tool {
@@ -126,16 +126,8 @@ fn alone(place: &Place, broker: &Path, report: &mut Report) {
             report.heading(title);
             match tool {
                 Err(missing) => report.skipped(&format!("no {missing}")),
-                Ok(thread) => tell(thread.join().unwrap_or_else(|_| Err(anyhow!("the runner failed"))), report),
+                Ok(thread) => report_lines(thread, report),
             }
         }
     });
-}
-
-fn tell(lines: Result<Vec<String>>, report: &mut Report) {
-    let before = report.count();
-    let result = lines.map(|lines| lines.iter().for_each(|line| report.line(line)));
-    if result.is_err() || report.count() == before {
-        report.record("the tool runs to its end", result.and(Err(anyhow!("it looked at nothing"))));
-    }
 }

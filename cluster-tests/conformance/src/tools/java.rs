@@ -29,7 +29,7 @@ pub(super) fn streams(place: &Place) -> Result<Prepared> {
 }
 
 /// Fetches the libraries that a POM names, below `folder`; returns the folder that has them.
-pub(super) fn libraries(pom: &Path, folder: &Path) -> Result<PathBuf> {
+pub(crate) fn libraries(pom: &Path, folder: &Path) -> Result<PathBuf> {
     let description = fs::read_to_string(pom)?;
     if fs::read_to_string(folder.join("pom.xml")).is_ok_and(|there| there == description) {
         return Ok(folder.join("target/dependency"));

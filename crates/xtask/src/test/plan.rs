@@ -86,8 +86,18 @@ fn cluster_tests(is_full: bool) -> Stage {
     let part = |name, ports| conformance_part(name, ports, is_full);
     let examples = step("manual: client examples", |root| python(root, "manual", &["--examples"]));
     // The parts that mostly wait come first, while a new machine is busy installing what the other lanes need.
-    let light =
-        ["minority", "edges", "bad-input", "power-loss", "behaviours", "conversions", "stock", "suites", "secure"];
+    let light = [
+        "minority",
+        "edges",
+        "bad-input",
+        "power-loss",
+        "behaviours",
+        "conversions",
+        "stock",
+        "suites",
+        "secure",
+        "amqp10",
+    ];
     let demanding = ["ordinary", "adversarial", "life"];
     let others = [
         part("tools", TOOL_PORTS),
