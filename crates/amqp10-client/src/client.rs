@@ -8,7 +8,7 @@ use amqp10_codec::{
 };
 use bytes::{Buf, Bytes, BytesMut};
 
-use crate::{Config, Error, Event, Login, Session};
+use crate::{Config, Error, Event, Login, Session, scan::Part};
 
 /// The client side of a connection.
 #[derive(Debug)]
@@ -118,7 +118,7 @@ impl Client {
                 };
                 let (mechanism, initial_response) = (Symbol::from_static(mechanism), Some(response.into()));
                 let init = sasl::Init { mechanism, initial_response, hostname: None };
-                self.session.output.put_frame(FrameKind::Sasl, &init, &[]);
+                self.session.output.put_frame(FrameKind::Sasl, &init);
             }
             Sasl::Outcome(outcome) if outcome.code == sasl::Code::Ok => self.open(),
             Sasl::Outcome(outcome) => return Err(Error::LoginRefused(outcome.code)),
@@ -144,8 +144,12 @@ impl Client {
 
     #[inline]
     fn on_frame(&mut self, mut body: Bytes) -> Result<Option<Event>, Error> {
+        if let Some((part, len)) = Part::scan(&body) {
+            body.advance(len);
+            return self.session.on_transfer(part, body);
+        }
         match Performative::decode(&mut body)? {
-            Performative::Transfer(transfer) => self.session.on_transfer(&transfer, body),
+            Performative::Transfer(transfer) => self.session.on_transfer(transfer.into(), body),
             Performative::Disposition(disposition) => self.session.on_disposition(disposition),
             Performative::Flow(flow) => self.session.on_flow(&flow),
             Performative::Attach(attach) => self.session.on_attach(&attach),

@@ -16,6 +16,7 @@ mod event;
 mod link;
 mod output;
 mod payload;
+mod scan;
 mod session;
 
 pub use amqp10_codec as codec;

@@ -3,6 +3,18 @@
 use amqp10_codec::{Disposition, Encode, FrameKind, Outcome, ProtocolHeader, Role};
 use bytes::{BufMut, BytesMut};
 
+/// The size of a transfer frame without its payload. Unit: bytes.
+pub(crate) const TRANSFER_BYTES: u32 = 33;
+
+/// The fields that all transfer frames of a delivery have.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sending {
+    pub(crate) handle: u32,
+    /// The delivery's id, which is also its tag.
+    pub(crate) id: u32,
+    pub(crate) settled: bool,
+}
+
 #[derive(Default)]
 pub(crate) struct Output {
     bytes: BytesMut,
@@ -20,18 +32,31 @@ impl Output {
     }
 
     pub(crate) fn put(&mut self, performative: &impl Encode) {
-        self.put_frame(FrameKind::Amqp, performative, &[]);
+        self.put_frame(FrameKind::Amqp, performative);
     }
 
-    #[inline]
-    pub(crate) fn put_frame(&mut self, kind: FrameKind, body: &impl Encode, payload: &[u8]) {
+    pub(crate) fn put_frame(&mut self, kind: FrameKind, body: &impl Encode) {
         self.end_disposition();
         let start = self.bytes.len();
         self.bytes.put_slice(&[0, 0, 0, 0, 2, u8::from(kind == FrameKind::Sasl), 0, 0]);
         body.encode(&mut self.bytes);
-        self.bytes.put_slice(payload);
         let size = u32::try_from(self.bytes.len() - start).expect("frames stay below 4 GiB");
         self.bytes[start..start + 4].copy_from_slice(&size.to_be_bytes());
+    }
+
+    /// Writes a transfer frame by filling in a fixed layout, which is several times as fast as the codec.
+    #[inline]
+    pub(crate) fn put_transfer(&mut self, Sending { handle, id, settled }: Sending, more: bool, payload: &[u8]) {
+        self.end_disposition();
+        let size = TRANSFER_BYTES + u32::try_from(payload.len()).expect("frames stay below 4 GiB");
+        // The frame's header, the list, the handle, the id, the tag, the message format, `settled` and `more`.
+        let mut head = *b"....\x02\0\0\0\0\x53\x14\xc0\x14\x06\x70....\x70....\xa0\x04....\x43..";
+        for (at, number) in [(0, size), (15, handle), (20, id), (26, id)] {
+            head[at..at + 4].copy_from_slice(&number.to_be_bytes());
+        }
+        [head[31], head[32]] = [settled, more].map(|flag| if flag { 0x41 } else { 0x42 });
+        self.bytes.extend_from_slice(&head);
+        self.bytes.extend_from_slice(payload);
     }
 
     /// Gives a delivery its outcome, in one frame with the delivery before it if that has the same.

@@ -2,15 +2,16 @@
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
-use amqp10_codec::{
-    Attach, Begin, DeliveryState, DeliveryTag, Detach, Disposition, Flow, FrameKind, Outcome, Role, Transfer,
-};
+use amqp10_codec::{Attach, Begin, DeliveryState, Detach, Disposition, Flow, Outcome, Role};
 use bytes::{Bytes, BytesMut};
 
-use crate::{Delivery, Error, Event, LinkId, Settling, link::Link, output::Output};
+use crate::{
+    Delivery, Error, Event, LinkId, Settling,
+    link::Link,
+    output::{Output, Sending, TRANSFER_BYTES},
+    scan::Part,
+};
 
-/// Enough for a frame's header and any `transfer` of this client. Unit: bytes.
-const TRANSFER_BYTES_MAX: u32 = 64;
 /// The outgoing window, which the client does not use to limit itself.
 const UNLIMITED: u32 = u32::MAX / 2;
 
@@ -32,7 +33,7 @@ pub struct Session {
     /// The number of deliveries that were sent.
     sent: u64,
     /// The rest of a delivery for which the server's window has closed.
-    unsent: Option<(Transfer, Bytes)>,
+    unsent: Option<(Sending, Bytes)>,
     next_incoming_id: u32,
     incoming_window: u32,
     /// The number of transfer frames that have arrived since the last `flow`.
@@ -91,15 +92,8 @@ impl Session {
         assert!(self.can_send(link), "a message needs credit and an open window");
         let (id, state) = (wrapped(self.sent), self.link_mut(link));
         state.take_credit();
-        let transfer = Transfer {
-            handle: link.0.into(),
-            delivery_id: Some(id),
-            delivery_tag: DeliveryTag::new(&id.to_be_bytes()),
-            message_format: Some(0),
-            settled: Some(state.settling == Settling::Presettled),
-            ..Transfer::default()
-        };
-        self.unsent = self.put_transfers(transfer, payload).map(|(next, rest)| (next, Bytes::copy_from_slice(rest)));
+        let sending = Sending { handle: link.0.into(), id, settled: state.settling == Settling::Presettled };
+        self.unsent = self.put_transfers(sending, payload).map(|rest| (sending, Bytes::copy_from_slice(rest)));
         self.sent += 1;
         self.sent
     }
@@ -116,7 +110,7 @@ impl Session {
     }
 
     pub(crate) fn begin(&mut self, frame_bytes_max: u32) {
-        self.payload_bytes_max = usize::try_from(frame_bytes_max - TRANSFER_BYTES_MAX).unwrap_or(usize::MAX);
+        self.payload_bytes_max = usize::try_from(frame_bytes_max - TRANSFER_BYTES).unwrap_or(usize::MAX);
         let incoming_window = self.incoming_window;
         self.output.put(&Begin { incoming_window, outgoing_window: UNLIMITED, ..Begin::default() });
     }
@@ -154,8 +148,8 @@ impl Session {
     pub(crate) fn on_flow(&mut self, flow: &Flow) -> Result<Option<Event>, Error> {
         let in_flight = self.next_outgoing_id.wrapping_sub(flow.next_incoming_id.unwrap_or(0));
         self.server_window = flow.incoming_window.saturating_sub(in_flight);
-        if let Some((transfer, payload)) = self.unsent.take().filter(|_| !self.is_silent) {
-            self.unsent = self.put_transfers(transfer, &payload).map(|(next, rest)| (next, payload.slice_ref(rest)));
+        if let Some((sending, payload)) = self.unsent.take().filter(|_| !self.is_silent) {
+            self.unsent = self.put_transfers(sending, &payload).map(|rest| (sending, payload.slice_ref(rest)));
         }
         let link = flow.handle.map(|handle| self.link_of(handle)).transpose()?;
         if let Some(link) = link {
@@ -168,7 +162,7 @@ impl Session {
     }
 
     #[inline]
-    pub(crate) fn on_transfer(&mut self, transfer: &Transfer, payload: Bytes) -> Result<Option<Event>, Error> {
+    pub(crate) fn on_transfer(&mut self, transfer: Part, payload: Bytes) -> Result<Option<Event>, Error> {
         let id = self.link_of(transfer.handle)?;
         self.next_incoming_id = self.next_incoming_id.wrapping_add(1);
         self.incoming_used += 1;
@@ -210,7 +204,7 @@ impl Session {
     }
 
     #[inline]
-    fn begin_delivery(&mut self, link: LinkId, transfer: &Transfer) -> Result<Delivery, Error> {
+    fn begin_delivery(&mut self, link: LinkId, transfer: Part) -> Result<Delivery, Error> {
         if self.received == 0 {
             self.first_delivery_id = transfer.delivery_id.unwrap_or(0);
         }
@@ -224,11 +218,10 @@ impl Session {
 
     /// Writes the frames of a delivery as far as the server's window allows, and returns the rest.
     #[inline]
-    fn put_transfers<'a>(&mut self, mut transfer: Transfer, mut payload: &'a [u8]) -> Option<(Transfer, &'a [u8])> {
+    fn put_transfers<'a>(&mut self, sending: Sending, mut payload: &'a [u8]) -> Option<&'a [u8]> {
         while self.server_window > 0 {
             let (part, rest) = payload.split_at(payload.len().min(self.payload_bytes_max));
-            transfer.more = !rest.is_empty();
-            self.output.put_frame(FrameKind::Amqp, &transfer, part);
+            self.output.put_transfer(sending, !rest.is_empty(), part);
             self.server_window -= 1;
             self.next_outgoing_id = self.next_outgoing_id.wrapping_add(1);
             if rest.is_empty() {
@@ -236,7 +229,7 @@ impl Session {
             }
             payload = rest;
         }
-        Some((transfer, payload))
+        Some(payload)
     }
 
     /// Opens the session's window in full, and reports the state of a link.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use amqp10_client::{Client, Config, Error, Event, Header, LinkId, Payload, Settling};
 use amqp10_codec::{
     Attach, Begin, Close, Detach, Disposition, Encode, Flow, Frame, FrameKind, Open, Outcome, Performative,
-    ProtocolHeader, Role, Source, Target, Transfer, condition, sasl,
+    ProtocolHeader, Role, Source, Target, Transfer, Value, condition, sasl,
 };
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -182,4 +182,15 @@ fn heartbeats_follow_the_server_and_a_close_is_answered() {
     assert_eq!(script.0.heartbeat_interval(), Some(Duration::from_secs(15)));
     script.0.close();
     assert_eq!(script.say(&Close::default()), Some(Event::Closed));
+}
+
+#[test]
+fn sections_are_found_by_either_kind_of_descriptor() {
+    let header = b"\x00\xa3\x10amqp:header:list\xc0\x07\x05\x41\x40\x40\x41\x52\x03";
+    let annotations = b"\x00\x53\x72\xc1\x08\x02\xa3\x03x-a\x52\x09";
+    let message = [&header[..], annotations, b"\x00\x80\0\0\0\0\0\0\0\x75\xa0\x02hi"].concat();
+    let payload = Payload::parse(&message).unwrap();
+    assert_eq!((payload.is_redelivered, payload.delivery_count, payload.body), (false, 3, &b"hi"[..]));
+    assert_eq!((payload.annotation("x-a"), payload.annotation("x-b")), (Ok(Some(Value::Uint(9))), Ok(None)));
+    assert!(Payload::parse(&message[..message.len() - 1]).is_err());
 }

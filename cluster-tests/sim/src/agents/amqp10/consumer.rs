@@ -144,10 +144,9 @@ impl Receiver<'_> {
 
     fn take_delivery(&mut self, delivery: &Delivery) -> Result<(), Error> {
         let (agent, number) = (&*self.agent, delivery.number);
-        let Payload { is_redelivered, annotations, body, .. } = Payload::parse(&delivery.payload)?;
+        let payload @ Payload { is_redelivered, body, .. } = Payload::parse(&delivery.payload)?;
         let body = String::from_utf8_lossy(body);
-        let [annotation] = annotations.lookup([ANNOTATION])?;
-        let annotation = annotation.and_then(Value::as_integer).unwrap_or(0);
+        let annotation = payload.annotation(ANNOTATION)?.and_then(Value::as_integer).unwrap_or(0);
         agent.event(format_args!("receives {body} as {number} (redelivered: {is_redelivered}, returns: {annotation})"));
         if !delivery.had_credit {
             return Err(Error::Violation(format!("{body} exceeds the credit")));
