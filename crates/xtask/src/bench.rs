@@ -111,10 +111,14 @@ struct Series {
 impl Series {
     /// Returns our figure divided by the other broker's of the same round.
     fn ratios(&self, figure: Figure) -> Option<Spread> {
-        let ratios =
-            self.ours.iter().zip(&self.theirs).filter_map(|(ours, theirs)| Some(figure(ours)? / figure(theirs)?));
-        Spread::of(ratios.filter(|ratio| ratio.is_finite()))
+        ratios(&self.ours, &self.theirs, figure)
     }
+}
+
+/// Divides the figures of two series, round by round.
+fn ratios(dividends: &[Outcome], divisors: &[Outcome], figure: Figure) -> Option<Spread> {
+    let ratios = dividends.iter().zip(divisors).filter_map(|(one, other)| Some(figure(one)? / figure(other)?));
+    Spread::of(ratios.filter(|ratio| ratio.is_finite()))
 }
 
 /// Builds the broker, starts a cluster, runs the loads and prints the comparison.
@@ -128,7 +132,11 @@ pub fn run(args: &BenchArgs) -> Result<()> {
     if let Some(messages) = args.replay {
         return replay::run(&root, &binary, args, messages.get());
     }
-    let works = WORKS.iter().filter(|work| args.wants(work.name));
+    let works = WORKS.chunk_by(|_, next| next.is_amqp10()).flat_map(|works| {
+        // A load over AMQP 1.0 brings along the load that it is compared with.
+        let last_wanted = works.iter().rposition(|work| args.wants(work.name));
+        last_wanted.map_or(&[][..], |last| &works[..=last])
+    });
     let mut series = works.map(|work| Series { work, ours: Vec::new(), theirs: Vec::new() }).collect::<Vec<_>>();
     ensure!(!series.is_empty(), "no work has such a name");
     if args.senders {
@@ -181,35 +189,46 @@ fn compare(
     };
     *comparison =
         theirs.as_ref().map_or_else(|| ours.name.clone(), |theirs| format!("{} : {}", ours.name, theirs.name));
-    for one in series.iter_mut().filter(|one| !one.work.needs_cluster()) {
-        println!("\n{}", one.work.name);
-        take_turns(cluster, args, &ours, theirs.as_ref(), one)?;
+    // A load over AMQP 1.0 takes turns with the same load over AMQP 0-9-1.
+    for loads in series.chunk_by_mut(|_, next| next.work.is_amqp10()).filter(|loads| !loads[0].work.needs_cluster()) {
+        for round in 0..args.rounds {
+            let mut turns: Vec<_> = loads.iter_mut().collect();
+            if round % 2 == 1 {
+                turns.reverse();
+            }
+            let is_named = round == 0 || turns.len() > 1;
+            for one in turns {
+                if is_named {
+                    println!("\n{}", one.work.name);
+                }
+                take_turns(cluster, args, &ours, theirs.as_ref(), one)?;
+            }
+        }
     }
     Ok(())
 }
 
-/// Runs the rounds of one load. A broker of `--against` that fails at it sits out the rest, and its earlier rounds count.
+/// Runs the next round of one load. A broker of `--against` that fails at it sits out the rest, and its earlier rounds
+/// count. So does a binary of `--against-binary` at AMQP 1.0, which it may not have.
 fn take_turns(
     cluster: &Cluster,
     args: &BenchArgs,
     ours: &Broker,
-    mut theirs: Option<&Broker>,
+    theirs: Option<&Broker>,
     one: &mut Series,
 ) -> Result<()> {
-    for round in 0..args.rounds {
-        // The second may find a disk that is still busy with the work of the first.
-        for is_ours in [round % 2 == 0, round % 2 == 1] {
-            if is_ours {
-                one.ours.push(ours.measure(cluster, one.work, args.seconds)?);
-            } else if let Some(broker) = theirs {
-                match broker.measure(cluster, one.work, args.seconds) {
-                    Ok(outcome) => one.theirs.push(outcome),
-                    Err(error) if args.against.is_some() => {
-                        println!("  {}: {error:#}", broker.name);
-                        theirs = None;
-                    }
-                    Err(error) => return Err(error),
-                }
+    let round = one.ours.len();
+    let theirs = theirs.filter(|_| one.theirs.len() == round);
+    let may_fail = args.against.is_some() || (args.against_binary.is_some() && one.work.is_amqp10());
+    // The second may find a disk that is still busy with the work of the first.
+    for is_ours in [round.is_multiple_of(2), !round.is_multiple_of(2)] {
+        if is_ours {
+            one.ours.push(ours.measure(cluster, one.work, args.seconds)?);
+        } else if let Some(broker) = theirs {
+            match broker.measure(cluster, one.work, args.seconds) {
+                Ok(outcome) => one.theirs.push(outcome),
+                Err(error) if may_fail => println!("  {}: {error:#}", broker.name),
+                Err(error) => return Err(error),
             }
         }
     }

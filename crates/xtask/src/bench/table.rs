@@ -5,6 +5,7 @@ use comfy_table::{Table, presets::ASCII_MARKDOWN};
 use super::{
     Series,
     outcome::{Figure, Spread},
+    ratios,
 };
 
 /// A column: its title, how to get its figure, and how many decimals it is shown with.
@@ -38,7 +39,18 @@ pub(super) fn render(series: &[Series], comparison: &str) -> String {
         }
         format!("{table}\n")
     };
-    TABLES.map(render).join("\n")
+    TABLES.map(render).into_iter().chain(protocols(series)).collect::<Vec<_>>().join("\n")
+}
+
+/// Compares our rate over AMQP 1.0 with that of the same load over AMQP 0-9-1.
+fn protocols(series: &[Series]) -> Option<String> {
+    let [amqp091, amqp10] = series.windows(2).find(|pair| pair[1].work.is_amqp10())? else { return None };
+    let ratio = ratios(&amqp10.ours, &amqp091.ours, |outcome| outcome.rate)?;
+    Some(format!(
+        "Quorate's rate over AMQP 1.0, relative to \"{}\" over AMQP 0-9-1: {}.\n",
+        amqp091.work.name,
+        ratio.text(2)
+    ))
 }
 
 fn cell(series: &Series, figure: Figure, decimals: usize) -> Option<String> {
@@ -69,6 +81,18 @@ mod tests {
         assert_eq!(rates(&[12.3, 9.0, 20.0], &[]).unwrap(), "12 (9-20)");
         assert_eq!(rates(&[1.0], &[0.0]).unwrap(), "1");
         assert_eq!(rates(&[], &[]), None);
+    }
+
+    #[test]
+    fn amqp10_is_compared_with_the_load_before_it() {
+        let series = |work, rate| Series {
+            work,
+            ours: vec![Outcome { rate: Some(rate), ..Outcome::default() }],
+            theirs: Vec::new(),
+        };
+        let text = protocols(&[series(&WORKS[0], 100.0), series(&WORKS[1], 85.0)]).unwrap();
+        assert!(text.ends_with("\"1 + 1, 1 KiB\" over AMQP 0-9-1: 0.85.\n"), "{text}");
+        assert_eq!(protocols(&[series(&WORKS[0], 100.0), series(&WORKS[2], 85.0)]), None);
     }
 
     #[test]

@@ -38,6 +38,11 @@ impl Work {
         matches!(self.load, Load::Part(_)) || matches!(self.load, Load::Run(arguments) if arguments.contains("--rate"))
     }
 
+    /// Returns whether the load is that of the work before it, but over AMQP 1.0.
+    pub(super) fn is_amqp10(&self) -> bool {
+        matches!(self.load, Load::Run(arguments) if arguments.contains("--protocol amqp10"))
+    }
+
     /// Returns whether the load needs a new cluster of its own.
     pub(super) fn needs_cluster(&self) -> bool {
         matches!(self.load, Load::Idle | Load::Return | Load::Agents(_))
@@ -49,8 +54,9 @@ const fn run(name: &'static str, arguments: &'static str) -> Work {
 }
 
 /// All standard loads. The first takes a new cluster past its first log files; those that leave a disk with much to tidy come late.
-pub(super) static WORKS: [Work; 23] = [
+pub(super) static WORKS: [Work; 24] = [
     run("1 + 1, 1 KiB", "--size 1024"),
+    run("AMQP 1.0, 1 KiB", "--size 1024 --protocol amqp10"),
     run("1 + 1, 1 KiB, 1,000/s", "--size 1024 --rate 1000"),
     run("1 + 1, 1 KiB, one at a time", "--size 1024 --confirm-window 1"),
     run("drain with prefetch 1", "--messages 3000 --fill --drain --prefetch 1 --ack-every 1"),
