@@ -11,8 +11,12 @@ use crate::LoginsOf;
 pub(crate) fn answer(broker: &Broker, what: LoginsOf) -> Value {
     match what {
         LoginsOf::Protocols => {
-            let streams = Some(broker.stream_login_counts()).filter(|counts| *counts != LoginCounts::default());
-            let all = broker.login_counts().into_iter().chain(streams.map(|counts| (LoginProtocol::Stream, counts)));
+            let others = [
+                (LoginProtocol::Stream, broker.stream_login_counts()),
+                (LoginProtocol::Amqp10, broker.amqp10_login_counts()),
+            ];
+            let used = others.into_iter().filter(|(_, counts)| *counts != LoginCounts::default());
+            let all = broker.login_counts().into_iter().chain(used);
             all.map(|(protocol, counts)| counted(protocol, counts)).collect()
         }
         LoginsOf::Sources => {
@@ -37,6 +41,7 @@ fn counted(protocol: LoginProtocol, LoginCounts { succeeded, failed }: LoginCoun
         LoginProtocol::Amqp => "amqp091",
         LoginProtocol::Http => "http",
         LoginProtocol::Stream => "stream",
+        LoginProtocol::Amqp10 => "amqp10",
     };
     json!({
         "protocol": protocol, "auth_attempts": succeeded + failed, "auth_attempts_failed": failed,

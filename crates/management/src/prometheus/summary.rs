@@ -12,8 +12,10 @@ use super::{
 };
 use crate::routes::App;
 
-/// The label of AMQP clients.
+/// The label of AMQP 0-9-1 clients.
 const AMQP: (&str, &str) = ("protocol", "amqp091");
+/// The label of AMQP 1.0 clients.
+const AMQP10: (&str, &str) = ("protocol", "amqp10");
 /// The label of stream protocol clients.
 const STREAM: (&str, &str) = ("protocol", "stream");
 
@@ -35,19 +37,24 @@ pub(crate) fn write_own(text: &mut Text, node: &Node) {
 /// Writes what RabbitMQ always has: numbers of things, and what happens to messages.
 pub(crate) fn write_global(text: &mut Text, node: &Node) {
     node::ALWAYS.write(text, "rabbitmq_", &Row::only(node.clone()));
-    let Totals { amqp, stream, quorum, streams_over_amqp, .. } = node.totals;
-    messages::BY_PROTOCOL.write(text, "rabbitmq_", &by_protocol(amqp, stream));
+    let Totals { amqp, stream, quorum, streams_over_amqp, amqp10, quorum_over_amqp10, streams_over_amqp10, .. } =
+        node.totals;
+    messages::BY_PROTOCOL.write(text, "rabbitmq_", &by_protocol(amqp, stream, amqp10));
     let by_type = |protocol, queue_type, of| Row { labels: labels(&[protocol, ("queue_type", queue_type)]), of };
     let rows = [
         by_type(AMQP, "rabbit_classic_queue", amqp.activity.since(&quorum).since(&streams_over_amqp)),
         by_type(AMQP, "rabbit_quorum_queue", quorum),
         by_type(AMQP, "rabbit_stream_queue", streams_over_amqp),
         by_type(STREAM, "rabbit_stream_queue", stream.activity),
+        by_type(AMQP10, "rabbit_classic_queue", amqp10.activity.since(&quorum_over_amqp10).since(&streams_over_amqp10)),
+        by_type(AMQP10, "rabbit_quorum_queue", quorum_over_amqp10),
+        by_type(AMQP10, "rabbit_stream_queue", streams_over_amqp10),
     ];
     messages::BY_TYPE.write(text, "rabbitmq_", &rows);
     text.begin("rabbitmq_", &MESSAGE_SIZES);
     write_sizes(text, AMQP, &amqp.sizes);
     write_sizes(text, STREAM, &stream.sizes);
+    write_sizes(text, AMQP10, &amqp10.sizes);
 }
 
 /// Writes the wanted families that tell of the node, and those of its replicas.
@@ -59,7 +66,7 @@ pub(crate) fn write_node(text: &mut Text, prefix: &str, wanted: &MetricSelection
         }
     }
     if wanted.has(node::LOGINS.name) {
-        node::LOGINS.write(text, prefix, &by_protocol(node.amqp_logins, node.stream_logins));
+        node::LOGINS.write(text, prefix, &by_protocol(node.amqp_logins, node.stream_logins, node.amqp10_logins));
     }
     if wanted.has(logs::LOGS.name) {
         let groups = &node.logs;
@@ -112,8 +119,8 @@ fn write_activity(
     }
 }
 
-fn by_protocol<T>(amqp: T, stream: T) -> [Row<T>; 2] {
-    [Row { labels: labels(&[AMQP]), of: amqp }, Row { labels: labels(&[STREAM]), of: stream }]
+fn by_protocol<T>(amqp: T, stream: T, amqp10: T) -> [Row<T>; 3] {
+    [(AMQP, amqp), (STREAM, stream), (AMQP10, amqp10)].map(|(protocol, of)| Row { labels: labels(&[protocol]), of })
 }
 
 fn write_sizes(text: &mut Text, protocol: (&str, &str), sizes: &MessageSizes) {
@@ -148,6 +155,9 @@ mod tests {
             node.totals.quorum.add(count, 40);
             node.totals.streams_over_amqp.add(count, 4);
             node.totals.stream.activity.add(count, 9);
+            node.totals.amqp10.activity.add(count, 30);
+            node.totals.quorum_over_amqp10.add(count, 20);
+            node.totals.streams_over_amqp10.add(count, 3);
         }
         [10, 2000].into_iter().for_each(|size| node.totals.amqp.sizes.add(size));
         (node.totals.amqp.publishers, node.totals.amqp.consumers) = (2, 5);
