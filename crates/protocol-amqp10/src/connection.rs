@@ -24,13 +24,11 @@ use crate::{
 const PROTOCOL: ProtocolLabel = ProtocolLabel { name: "AMQP 1-0", counted_as: LoginProtocol::Amqp10 };
 /// The events between two readings of the clock. After a client has used up a time slice, it is read after each.
 const EVENTS_PER_READING: u32 = 8;
-/// The size of the messages that a client may publish under an alarm, with the credit that it still has, before its
-/// socket is not read. Unit: bytes.
-const BLOCKED_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// The server's side of one connection.
 #[derive(Debug)]
 pub struct Amqp10Connection {
+    pub(crate) broker: Arc<Broker>,
     pub(crate) core: broker_core::Connection,
     pub(crate) wire: Wire,
     pub(crate) config: Arc<Config>,
@@ -59,6 +57,7 @@ impl Amqp10Connection {
     /// When the broker is not attached yet.
     pub fn new(broker: &Arc<Broker>, config: Arc<Config>, peer: SocketAddr, local: SocketAddr, now: Timestamp) -> Self {
         Amqp10Connection {
+            broker: Arc::clone(broker),
             core: broker_core::Connection::new(Client::new(broker, PROTOCOL, peer, local)),
             wire: Wire::new(amqp10_connection::Connection::new(Arc::clone(&config.connection), now)),
             config,
@@ -198,8 +197,8 @@ impl ProtocolConnection for Amqp10Connection {
     }
 
     fn wants_input(&self) -> bool {
-        // Credit holds publishers back. These limits are for one whose messages have grown since it got its credit.
-        let is_within_limits = !self.client().is_far_over_limit() && self.blocked_bytes < BLOCKED_BYTES_MAX;
+        // Credit holds publishers back. This limit is for one whose messages have grown since it got its credit.
+        let is_within_limits = !self.client().is_far_over_limit();
         let has_room = self.wire.conn.wants_input() && is_within_limits && self.unsent_bytes() < UNREAD_MAX;
         // Input is skipped at the end: a client that is stopped from writing may never read why it is closed.
         !self.is_behind && (has_room || self.wire.conn.close_reason().is_some())

@@ -11,12 +11,11 @@ use crate::{
     link::{Role, Step},
 };
 
-/// The tag of the one consumer that a link's session has.
-pub(crate) const CONSUMER_TAG: ShortStr = ShortStr::from_static("link");
-
 /// The state of a link that consumes from a queue or a stream.
 #[derive(Debug, Default)]
 pub(crate) struct Consumer {
+    /// Its name in the session and in listings, which is that of the link.
+    pub(crate) tag: ShortStr,
     /// Counts the client's flows, so that the answer to an earlier drain is not taken for that to the last.
     flows: u32,
     /// The outcomes that the next commit takes, and for which the client waits.
@@ -26,6 +25,12 @@ pub(crate) struct Consumer {
     pub(crate) in_transactions: usize,
     /// Set if the queue has taken back the messages that the client holds.
     pub(crate) has_lost_deliveries: bool,
+}
+
+impl Consumer {
+    pub(crate) fn new(tag: ShortStr) -> Self {
+        Consumer { tag, ..Consumer::default() }
+    }
 }
 
 impl Amqp10Connection {

@@ -8,7 +8,6 @@ use types::SeqRange;
 
 use crate::{
     Amqp10Connection,
-    consume::CONSUMER_TAG,
     link::{Role, Step},
 };
 
@@ -78,15 +77,16 @@ impl Amqp10Connection {
 
     fn clean_up(&mut self, id: LinkId, is_closed: bool) -> Step {
         let Some(link) = self.links.get_mut(&id) else { return Ok(()) };
-        let is_consuming = matches!(link.role, Role::Consumer(_));
+        let tag = if let Role::Consumer(consumer) = &link.role { Some(consumer.tag.clone()) } else { None };
+        let is_consuming = tag.is_some();
         let unsubscribed = link
             .subscription
             .take()
             .filter(|queue| (is_closed && is_consuming) || link.owned_queue.as_ref() == Some(queue));
         // A subscription may have other consumers, also one that this link has only just created.
         let (if_unused, queue) = (unsubscribed.is_some(), unsubscribed.or_else(|| link.owned_queue.take()));
-        if is_consuming && link.channel.is_some() {
-            self.call(id, Call::Cancel(Cancel { consumer_tag: CONSUMER_TAG, no_wait: false }), |_, _| Ok(()))?;
+        if let Some(consumer_tag) = tag.filter(|_| link.channel.is_some()) {
+            self.call(id, Call::Cancel(Cancel { consumer_tag, no_wait: false }), |_, _| Ok(()))?;
         }
         let Some(queue) = queue else { return Ok(()) };
         self.call(id, Call::DeleteQueue(DeleteQueue { queue, if_unused, ..DeleteQueue::default() }), |_, _| Ok(()))

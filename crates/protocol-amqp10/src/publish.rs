@@ -4,7 +4,7 @@ use amqp10_codec::{Error, Outcome, Value, address::Address, condition};
 use amqp10_connection::{LinkId, Message};
 use broker_core::{
     Failure,
-    request::{Publish, Request},
+    request::{Call, DeclareQueue, Publish, Request},
 };
 use bytes::Bytes;
 use message::{
@@ -18,6 +18,10 @@ use crate::{
     link::{Role, Step},
     target::TOPICS,
 };
+
+/// The size of the messages that a client may publish under an alarm, with the credit that it still has. Later ones are
+/// rejected, since a socket that is not read would stop the client's consumers, too. Unit: bytes.
+const BLOCKED_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// The state of a link on which the client publishes.
 #[derive(Debug)]
@@ -74,15 +78,18 @@ impl Destination {
         self.routing_key.as_ref().filter(|_| self.exchange.is_empty())
     }
 
-    fn named_by(message: &Parts<'_>) -> Result<Self, Error> {
+    /// Returns the destination in `to`, and whether it is a queue of JMS that is declared on first use.
+    fn named_by(message: &Parts<'_>) -> Result<(Self, bool), Error> {
         let refused = |why: &str| Error::new(condition::PRECONDITION_FAILED, format!("invalid field 'to': {why}"));
         let to = message.to.as_bytes().and_then(|to| str::from_utf8(to).ok());
         let to = to.ok_or_else(|| refused("a message to the anonymous terminus needs an address"))?;
         let address = Address::parse(to).map_err(|invalid| refused(&invalid.to_string()))?;
-        // Qpid JMS writes 1 for a topic, and 3 for a temporary one.
+        // Qpid JMS writes 0 for a queue, 1 for a topic, and 3 for a temporary topic.
         let [kind] = Section::items(message.annotations).lookup(["x-opt-jms-dest"]).unwrap_or_default();
-        let is_topic = matches!(kind.and_then(Value::as_integer::<u8>), Some(1 | 3));
-        Destination::of(address, is_topic).ok_or_else(|| refused("/management needs a link pair"))
+        let kind = kind.and_then(Value::as_integer::<u8>);
+        let may_declare = kind == Some(0) && matches!(address, Address::Name(_) | Address::DeclaredQueue(_));
+        let destination = Destination::of(address, matches!(kind, Some(1 | 3)));
+        Ok((destination.ok_or_else(|| refused("/management needs a link pair"))?, may_declare))
     }
 }
 
@@ -133,11 +140,12 @@ fn may_follow(last: Option<SectionKind>, next: SectionKind) -> bool {
 }
 
 impl Publisher {
+    /// Returns the request for a message, and whether its queue is to be declared if it is missing.
     #[inline]
-    fn publish(&self, message: &Message) -> Result<Publish, Error> {
+    fn publish(&self, message: &Message) -> Result<(Publish, bool), Error> {
         let parts = Parts::read(&message.payload)?;
-        let Destination { exchange, routing_key, is_topic } = match &self.destination {
-            Some(destination) => destination.clone(),
+        let (Destination { exchange, routing_key, is_topic }, may_declare) = match &self.destination {
+            Some(destination) => (destination.clone(), false),
             None => Destination::named_by(&parts)?,
         };
         let routing_key = match routing_key {
@@ -146,7 +154,7 @@ impl Publisher {
                 .map_err(|_| errors::invalid("a subject that is the routing key has at most 255 bytes"))?,
         };
         let transactional = message.txn_id.is_some();
-        Ok(Publish {
+        let publish = Publish {
             exchange,
             routing_key,
             mandatory: !is_topic,
@@ -155,7 +163,8 @@ impl Publisher {
             body: parts.bare.into(),
             confirm_seq: message.seq.filter(|_| !transactional),
             transactional,
-        })
+        };
+        Ok((publish, may_declare))
     }
 }
 
@@ -166,16 +175,17 @@ impl Amqp10Connection {
         let Some(link) = self.links.get(&id) else { return };
         let step = match (&link.role, link.channel) {
             (Role::Publisher(publisher), channel) => {
-                if self.core.client().is_blocked() {
-                    self.blocked_bytes += message.payload.len();
-                }
-                match (publisher.publish(&message), &message.txn_id, channel) {
+                let publish = publisher.publish(&message);
+                match (self.check_alarm(&message).and(publish), &message.txn_id, channel) {
                     (publish, Some(txn_id), _) => self.publish_in_transaction(id, message.seq, txn_id, publish),
                     (Ok(publish), None, Some(number)) => {
                         if let Some(channel) = self.wire.channel_mut(number) {
                             channel.unconfirmed += u64::from(message.seq.is_some());
                         }
-                        return self.core.request(&mut self.wire, number, Request::Publish(publish));
+                        match self.publish(id, number, publish) {
+                            Ok(()) => return,
+                            failed => failed,
+                        }
                     }
                     // The link is being detached with the failure of its session.
                     (Ok(_), None, None) => return,
@@ -190,6 +200,33 @@ impl Amqp10Connection {
             (Role::Attaching | Role::Consumer(_) | Role::Direct(_), _) => return,
         };
         self.proceed(id, step);
+    }
+
+    /// Passes a message to the session of a link, behind the declaration of its queue if that is wanted and missing.
+    #[inline]
+    pub(crate) fn publish(&mut self, id: LinkId, channel: u16, (publish, may_declare): (Publish, bool)) -> Step {
+        let (vhost, queue) = (self.core.client().vhost().as_bytes(), &publish.routing_key);
+        if may_declare && self.broker.read_metadata().queue(vhost, queue.as_bytes()).is_none() {
+            let declare = DeclareQueue { queue: queue.clone(), durable: true, ..DeclareQueue::default() };
+            // A failure ends the session, and with it the link or the transaction.
+            self.try_call(id, Call::DeclareQueue(declare), |_, _| Ok(()))?;
+        }
+        self.core.request(&mut self.wire, channel, Request::Publish(publish));
+        Ok(())
+    }
+
+    /// Refuses a message if the client has used too much of its remaining credit under an alarm.
+    #[inline]
+    fn check_alarm(&mut self, message: &Message) -> Step {
+        if self.core.client().is_blocked() {
+            if self.blocked_bytes >= BLOCKED_BYTES_MAX {
+                return Err(errors::over_limit(
+                    "the node is low on memory or disk space; send the message again later",
+                ));
+            }
+            self.blocked_bytes += message.payload.len();
+        }
+        Ok(())
     }
 
     /// Rejects one message. One that was sent settled can have no outcome, so its link ends with the error.

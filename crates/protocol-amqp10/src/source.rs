@@ -6,14 +6,14 @@ use amqp10_codec::{
 };
 use amqp10_connection::{LinkId, LinkOptions};
 use broker_core::{
-    QueueDescription,
+    QueueDescription, Response,
     request::{Browse, Call, FindQueue, Purpose, Subscribe},
 };
 use types::ShortStr;
 
 use crate::{
     Amqp10Connection,
-    consume::{CONSUMER_TAG, Consumer},
+    consume::Consumer,
     direct::Direct,
     errors,
     filters::Filters,
@@ -140,7 +140,7 @@ impl Amqp10Connection {
         }
         let subscribe = Subscribe {
             queue: queue.clone(),
-            consumer_tag: CONSUMER_TAG,
+            consumer_tag: ShortStr::truncated(&link.attach.name),
             no_ack: link.attach.snd_settle_mode == SenderSettleMode::Settled,
             exclusive: link.is_exclusive,
             arguments,
@@ -148,13 +148,14 @@ impl Amqp10Connection {
             explicit_credit: true,
             selector: link.filters.selector(),
         };
-        self.call(id, Call::Subscribe(subscribe), move |this, _| {
+        self.call(id, Call::Subscribe(subscribe), move |this, response| {
+            let Response::Subscribed(tag) = response else { return Err(errors::unexpected_response()) };
             let channel = this.session(id)?;
             let reply_queue = this.core.reply_queue(channel);
             if let Some(queue) = &reply_queue {
                 link.source.address = Some(address::of_queue(queue));
             }
-            this.accept_receiver(link, reply_queue.or(Some(queue)), Role::Consumer(Consumer::default()));
+            this.accept_receiver(link, reply_queue.or(Some(queue)), Role::Consumer(Consumer::new(tag)));
             Ok(())
         })
     }

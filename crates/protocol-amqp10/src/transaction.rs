@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use amqp10_codec::{Attach, Control, Declared, Error, Outcome, Symbol, TransactionalState, condition};
 use amqp10_connection::{LinkId, LinkOptions, Message, Receipt, Settlement};
-use broker_core::request::{Call, Disposition, Publish, Request, RequestKind};
+use broker_core::request::{Call, Disposition, Publish, RequestKind};
 use bytes::Bytes;
 use types::SeqRange;
 
@@ -105,14 +105,13 @@ impl Amqp10Connection {
         link: LinkId,
         seq: Option<u64>,
         txn_id: &Bytes,
-        publish: Result<Publish, Error>,
+        publish: Result<(Publish, bool), Error>,
     ) -> Step {
         let Some(&id) = self.transactions.coordinators.get(txn_id) else { return Err(unknown()) };
         let earlier = self.open_transaction(id).and_then(|transaction| transaction.error.clone());
         let kept = earlier.map_or(publish, Err).and_then(|publish| {
             let channel = self.session(id)?;
-            self.core.request(&mut self.wire, channel, Request::Publish(publish));
-            Ok(())
+            self.publish(id, channel, publish)
         });
         if let (Err(error), Some(coordinator)) = (&kept, self.coordinator(id)) {
             coordinator.fail_open_transaction(error.clone());
@@ -218,7 +217,7 @@ impl Amqp10Connection {
         self.try_call(id, if commits { Call::Commit } else { Call::Rollback }, move |this, result| {
             let error = result.err().filter(|_| commits).map(|failed| match failed.request {
                 // The session has failed before it came to the commit.
-                Some(RequestKind::Publish) => rolled_back(failed.into()),
+                Some(RequestKind::Publish | RequestKind::DeclareQueue) => rolled_back(failed.into()),
                 _ => in_doubt(&failed.into()),
             });
             if commits && error.is_none() {
@@ -273,6 +272,10 @@ impl Amqp10Connection {
             commit.due == 0
         });
         let Some(Commit { seq, error, .. }) = done else { return Ok(()) };
+        // Qpid JMS reports any rejected commit as rolled back, and an application would repeat it.
+        if let Some(error) = error.as_ref().filter(|error| error.condition != condition::TRANSACTION_ROLLBACK) {
+            return Err(error.clone());
+        }
         self.wire.conn.confirm(id, SeqRange::one(seq), error.map_or(Outcome::ACCEPTED, Outcome::rejected).into());
         self.run_controls(id)
     }

@@ -159,3 +159,18 @@ async fn a_temporary_topic_takes_publishers_until_its_link_ends() {
     let late = peer.sender(topic).await;
     assert_eq!(peer.condition(late).unwrap(), "amqp:not-found");
 }
+
+#[tokio::test]
+async fn credit_that_is_left_under_an_alarm_buys_16_mib_and_the_socket_is_still_read() {
+    let (_fake, broker, _client, mut peer) = start().await;
+    let link = peer.sender(target("/queues/q")).await;
+    let large = data(&"m".repeat(100_000));
+    // After a small message the link has a large credit.
+    peer.publish(link, data("small")).await;
+    broker.set_alarm(Some("low on disk"));
+    peer.sync().await;
+    let ids: Vec<_> = (0..170).map(|_| peer.transfer(link, large.clone(), None)).collect();
+    peer.sync().await;
+    assert_eq!([peer.outcome(ids[167]), peer.outcome(ids[168])], ["accepted", "amqp:resource-limit-exceeded"]);
+    assert!(peer.server.wants_input());
+}

@@ -1,9 +1,11 @@
 //! Local transactions.
 
 use amqp10_codec::{
-    Control, Coordinator, Declare, DeliveryState, Discharge, Flow, Map, Outcome, Target, TransactionalState, Value,
+    Control, Coordinator, Declare, DeliveryState, Discharge, Encode, Flow, Map, Outcome, Target, TransactionalState,
+    Value,
 };
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
+use message::amqp10::{SectionKind, put_section};
 
 use super::{Peer, addressed, data, ready, source, start, target};
 
@@ -81,11 +83,11 @@ async fn nothing_is_settled_when_the_messages_of_a_commit_may_be_lost() {
     peer.settle(&message, within(&txn, Some(Outcome::ACCEPTED)), true);
     peer.transfer(sender, data("output"), Some(within(&txn, None)));
     fake.hold();
-    let id = peer.transfer(coordinator, discharge(&txn, false), None);
+    peer.transfer(coordinator, discharge(&txn, false), None);
     fake.fail_held();
     fake.release();
     assert_eq!(peer.bodies(link, 5).await, ["input"]);
-    assert_eq!(peer.outcome(id), "amqp:internal-error");
+    assert_eq!(peer.condition(coordinator).unwrap(), "amqp:internal-error");
 }
 
 #[tokio::test]
@@ -109,4 +111,25 @@ async fn acquiring_messages_in_a_transaction_is_refused() {
     peer.send(&Flow { handle: Some(link), link_credit: Some(1), incoming_window: 9, properties, ..Flow::default() });
     assert!(peer.take(link).await.is_empty());
     assert_eq!(peer.condition(link).unwrap(), "amqp:not-implemented");
+}
+
+#[tokio::test]
+async fn an_anonymous_producer_of_jms_declares_its_queue_in_and_outside_a_transaction() {
+    let (_fake, _broker, _client, mut peer) = start().await;
+    let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.sender(Target::default()).await);
+    let to_queue = |name| -> Bytes {
+        let mut head = BytesMut::new();
+        Map::of_symbols([("x-opt-jms-dest", Value::Byte(0))])
+            .encode(put_section(&mut head, SectionKind::MessageAnnotations));
+        [&head[..], &addressed(name)].concat().into()
+    };
+    assert_eq!(peer.publish(link, addressed("one")).await, "released");
+    assert_eq!(peer.publish(link, to_queue("one")).await, "accepted");
+    let txn = declare(&mut peer, coordinator).await;
+    peer.transfer(link, to_queue("two"), Some(within(&txn, None)));
+    assert_eq!(peer.publish(coordinator, discharge(&txn, false)).await, "accepted");
+    for queue in ["/queues/one", "/queues/two"] {
+        let receiver = peer.receiver(source(queue)).await;
+        assert_eq!(peer.bodies(receiver, 5).await, ["m"]);
+    }
 }
