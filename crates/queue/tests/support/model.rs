@@ -246,6 +246,16 @@ impl Queue {
         self.find(key)?.held.iter_mut().find(|(held, _)| *held == seq).map(|(_, message)| message)
     }
 
+    /// The new record takes the place of the old one, also in the order of publishing.
+    fn replace(&mut self, key: ConsumerKey, seq: u64, new: MessageRef) {
+        let Some(held) = self.held(key, seq) else { return };
+        let (place, old) = (held.place, std::mem::replace(&mut held.reference, new));
+        let mut published = self.enqueued.iter_mut();
+        if let Some(message) = published.find(|message| (message.place, message.reference) == (place, old)) {
+            message.reference = new;
+        }
+    }
+
     fn stop(&mut self, key: ConsumerKey, keep_up_to: u64, now: u64) -> Reply {
         let last_seq = self.find(key).map_or(0, |consumer| {
             consumer.credit = consumer.next_seq - 1;
@@ -736,9 +746,8 @@ impl Model {
                 Reply::Peeked(Peeked { messages: held.map(|held| held.reference).into_iter().collect(), next: None })
             }
             Command::Replace { queue, number, seq, slot } => {
-                let held = self.at(*queue, effects).and_then(|queue| queue.held(chunk.consumer(*number), *seq));
-                if let Some(held) = held.filter(|_| *slot < chunk.slots) {
-                    held.reference = MessageRef { index, slot: base + slot };
+                if let Some(queue) = self.at(*queue, effects).filter(|_| *slot < chunk.slots) {
+                    queue.replace(chunk.consumer(*number), *seq, MessageRef { index, slot: base + slot });
                 }
                 Reply::Done
             }
