@@ -1,6 +1,6 @@
 //! The events for the broker, and the types of its answers.
 
-use amqp10_codec::{Attach, Error, Map, Open, Outcome, Source, Symbol, TargetKind};
+use amqp10_codec::{Attach, DeliveryTag, Error, Map, Open, Outcome, Source, Symbol, TargetKind};
 use bytes::Bytes;
 use types::SeqRange;
 
@@ -63,6 +63,8 @@ pub struct Message {
     /// The number under which the client waits for [an outcome](crate::Connection::confirm); `None` if it was sent
     /// settled. The numbers of a link count from 1.
     pub seq: Option<u64>,
+    /// The client's name for the delivery.
+    pub tag: DeliveryTag,
     /// The transaction in which it was sent.
     pub txn_id: Option<Bytes>,
     /// Its sections, not checked. They may be a slice of the receive buffer.
@@ -177,7 +179,7 @@ impl std::fmt::Debug for Event {
 impl std::fmt::Debug for Message {
     /// Shows only the size of the payload.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Message { link, seq, txn_id, payload } = self;
+        let Message { link, seq, txn_id, payload, .. } = self;
         write!(f, "Message({link:?}, {seq:?}, {txn_id:?}, {} bytes)", payload.len())
     }
 }

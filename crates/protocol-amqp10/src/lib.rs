@@ -6,11 +6,13 @@
 //!
 //! Architecture invariant: this crate only translates. It decides nothing about users, queues or messages.
 
+mod anonymous;
 mod config;
 mod connection;
 mod consume;
 mod detach;
 mod direct;
+mod dynamic;
 mod errors;
 mod filters;
 mod handshake;

@@ -14,7 +14,9 @@ use message::{
 use types::{SeqRange, ShortStr, limits::NAME_BYTES_MAX};
 
 use crate::{
-    Amqp10Connection, errors,
+    Amqp10Connection,
+    anonymous::with_tag,
+    errors,
     link::{Role, Step},
     target::TOPICS,
 };
@@ -38,6 +40,17 @@ pub(crate) struct Destination {
     pub(crate) routing_key: Option<ShortStr>,
     /// Set for a topic of JMS, which accepts a message that no subscription wants.
     is_topic: bool,
+}
+
+/// The handling of a message whose queue or exchange does not exist.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum IfMissing {
+    /// It is up to the core and the link's target.
+    Route,
+    /// The queue is declared, as JMS expects.
+    Declare,
+    /// The error names the delivery.
+    Report,
 }
 
 /// The parts of a message that publishing needs.
@@ -78,8 +91,8 @@ impl Destination {
         self.routing_key.as_ref().filter(|_| self.exchange.is_empty())
     }
 
-    /// Returns the destination in `to`, and whether it is a queue of JMS that is declared on first use.
-    fn named_by(message: &Parts<'_>) -> Result<(Self, bool), Error> {
+    /// Returns the destination in `to`, and what to do if it is missing.
+    fn named_by(message: &Parts<'_>) -> Result<(Self, IfMissing), Error> {
         let refused = |why: &str| Error::new(condition::PRECONDITION_FAILED, format!("invalid field 'to': {why}"));
         let to = message.to.as_bytes().and_then(|to| str::from_utf8(to).ok());
         let to = to.ok_or_else(|| refused("a message to the anonymous terminus needs an address"))?;
@@ -87,9 +100,17 @@ impl Destination {
         // Qpid JMS writes 0 for a queue, 1 for a topic, and 3 for a temporary topic.
         let [kind] = Section::items(message.annotations).lookup(["x-opt-jms-dest"]).unwrap_or_default();
         let kind = kind.and_then(Value::as_integer::<u8>);
-        let may_declare = kind == Some(0) && matches!(address, Address::Name(_) | Address::DeclaredQueue(_));
+        let if_missing = match address {
+            Address::Name(_) | Address::DeclaredQueue(_) if kind == Some(0) => IfMissing::Declare,
+            // RabbitMQ's clients expect `released`.
+            Address::Queue(_) | Address::DeclaredQueue(_) => IfMissing::Route,
+            Address::Exchange { ref exchange, .. } | Address::BySubject(ref exchange) if exchange.is_empty() => {
+                IfMissing::Route
+            }
+            _ => IfMissing::Report,
+        };
         let destination = Destination::of(address, matches!(kind, Some(1 | 3)));
-        Ok((destination.ok_or_else(|| refused("/management needs a link pair"))?, may_declare))
+        Ok((destination.ok_or_else(|| refused("/management needs a link pair"))?, if_missing))
     }
 }
 
@@ -140,13 +161,13 @@ fn may_follow(last: Option<SectionKind>, next: SectionKind) -> bool {
 }
 
 impl Publisher {
-    /// Returns the request for a message, and whether its queue is to be declared if it is missing.
+    /// Returns the request for a message, and what to do if its destination is missing.
     #[inline]
-    fn publish(&self, message: &Message) -> Result<(Publish, bool), Error> {
+    fn publish(&self, message: &Message) -> Result<(Publish, IfMissing), Error> {
         let parts = Parts::read(&message.payload)?;
-        let (Destination { exchange, routing_key, is_topic }, may_declare) = match &self.destination {
-            Some(destination) => (destination.clone(), false),
-            None => Destination::named_by(&parts)?,
+        let (Destination { exchange, routing_key, is_topic }, if_missing) = match &self.destination {
+            Some(destination) => (destination.clone(), IfMissing::Route),
+            None => Destination::named_by(&parts).map_err(|error| with_tag(error, &message.tag))?,
         };
         let routing_key = match routing_key {
             Some(key) => key,
@@ -164,7 +185,7 @@ impl Publisher {
             confirm_seq: message.seq.filter(|_| !transactional),
             transactional,
         };
-        Ok((publish, may_declare))
+        Ok((publish, if_missing))
     }
 }
 
@@ -181,6 +202,9 @@ impl Amqp10Connection {
                     (Ok(publish), None, Some(number)) => {
                         if let Some(channel) = self.wire.channel_mut(number) {
                             channel.unconfirmed += u64::from(message.seq.is_some());
+                        }
+                        if publish.1 == IfMissing::Report {
+                            self.note_unknown_target(number, &message, &publish.0);
                         }
                         match self.publish(id, number, publish) {
                             Ok(()) => return,
@@ -204,15 +228,28 @@ impl Amqp10Connection {
 
     /// Passes a message to the session of a link, behind the declaration of its queue if that is wanted and missing.
     #[inline]
-    pub(crate) fn publish(&mut self, id: LinkId, channel: u16, (publish, may_declare): (Publish, bool)) -> Step {
+    pub(crate) fn publish(&mut self, id: LinkId, channel: u16, (publish, if_missing): (Publish, IfMissing)) -> Step {
         let (vhost, queue) = (self.core.client().vhost().as_bytes(), &publish.routing_key);
-        if may_declare && self.broker.read_metadata().queue(vhost, queue.as_bytes()).is_none() {
+        if if_missing == IfMissing::Declare && self.broker.read_metadata().queue(vhost, queue.as_bytes()).is_none() {
             let declare = DeclareQueue { queue: queue.clone(), durable: true, ..DeclareQueue::default() };
             // A failure ends the session, and with it the link or the transaction.
             self.try_call(id, Call::DeclareQueue(declare), |_, _| Ok(()))?;
         }
         self.core.request(&mut self.wire, channel, Request::Publish(publish));
         Ok(())
+    }
+
+    /// Keeps the tag of a message if this node does not know its queue or exchange.
+    fn note_unknown_target(&mut self, channel: u16, message: &Message, publish: &Publish) {
+        let (metadata, vhost) = (self.broker.read_metadata(), self.core.client().vhost().as_bytes());
+        let (name, is_known) = if publish.exchange.is_empty() {
+            (&publish.routing_key, metadata.queue(vhost, publish.routing_key.as_bytes()).is_some())
+        } else {
+            (&publish.exchange, metadata.exchange(vhost, publish.exchange.as_bytes()).is_some())
+        };
+        if !is_known && let Some(channel) = self.wire.channel_mut(channel) {
+            channel.unknown_targets.insert(message.seq, name.clone(), message.tag);
+        }
     }
 
     /// Refuses a message if the client has used too much of its remaining credit under an alarm.
@@ -238,7 +275,11 @@ impl Amqp10Connection {
 
     /// Rejects a message that the core has refused. A link with a fixed target also ends if that is gone or forbidden.
     pub(crate) fn on_refused(&mut self, id: LinkId, seq: Option<u64>, failure: &Failure) -> Step {
-        let (error, Some(link)) = (errors::of_failure(failure), self.links.get(&id)) else { return Ok(()) };
+        let (mut error, Some(link)) = (errors::of_failure(failure), self.links.get(&id)) else { return Ok(()) };
+        let unknown = link.channel.and_then(|channel| self.wire.channel(channel)?.unknown_targets.get(seq));
+        if let Some((_, tag)) = unknown.filter(|_| error.condition == condition::NOT_FOUND) {
+            error = with_tag(error, tag);
+        }
         let is_anonymous = matches!(link.role, Role::Publisher(Publisher { destination: None }));
         let (Some(seq), Some(channel)) = (seq, link.channel) else { return Err(error) };
         self.wire.conclude(channel, SeqRange::one(seq), Outcome::rejected(error.clone()));

@@ -15,7 +15,7 @@ use crate::{
     Amqp10Connection,
     consume::Consumer,
     direct::Direct,
-    errors,
+    dynamic, errors,
     filters::Filters,
     handshake::table_of,
     link::{Role, Step},
@@ -28,6 +28,11 @@ const ARGUMENTS: [(&str, &str); 3] = [
     ("rabbitmq:consumer-timeout", "x-consumer-timeout"),
     ("x-sender-identity", "x-sender-identity"),
 ];
+
+/// The outcomes that a receiver may give.
+const OUTCOMES: [&str; 4] = ["amqp:accepted:list", "amqp:rejected:list", "amqp:released:list", "amqp:modified:list"];
+/// The start of the names that the broker gives to queues, and so to temporary topics.
+const TEMPORARY_PREFIX: &[u8] = b"amq.gen-";
 
 /// A link on which the client wants to receive, until it is answered.
 #[derive(Debug)]
@@ -84,6 +89,11 @@ impl Amqp10Connection {
             Address::Name(topic) if is_topic(&link.source.capabilities) => return self.subscribe(link, TOPICS, topic),
             Address::Exchange { exchange, routing_key } => {
                 let key = link.filters.binding_key.take().unwrap_or(routing_key);
+                if exchange == TOPICS && key.as_bytes().starts_with(TEMPORARY_PREFIX) {
+                    // Only the connection that owns a temporary topic's queue may subscribe, and only while that exists.
+                    let find = FindQueue { queue: key.clone(), purpose: Purpose::Consume };
+                    return self.find_queue(id, find, false, |this, _| this.subscribe(link, exchange, key));
+                }
                 return self.subscribe(link, exchange, key);
             }
             Address::BySubject(exchange) => {
@@ -119,6 +129,7 @@ impl Amqp10Connection {
         if link.source.address.is_some() {
             return Err(errors::invalid("a dynamic source must not have an address"));
         }
+        link.source.dynamic_node_properties = dynamic::actual_properties(&link.source.dynamic_node_properties)?;
         if !has(&link.source.capabilities, "rabbitmq:volatile-queue") {
             return self.declare_temporary(link.id, |this, queue| {
                 link.source.address = Some(address::of_queue(&queue));
@@ -161,7 +172,10 @@ impl Amqp10Connection {
     }
 
     pub(crate) fn accept_receiver(&mut self, link: Receiving, queue: Option<ShortStr>, role: Role) {
-        let Receiving { id, attach, source, filters, offers, .. } = link;
+        let Receiving { id, attach, mut source, filters, offers, .. } = link;
+        if source.outcomes.is_empty() {
+            source.outcomes = OUTCOMES.map(Symbol::from_static).into();
+        }
         self.change(id, |link| {
             link.description.set_node(source.address.as_deref(), queue);
             link.description.filters = filters.listed;

@@ -13,7 +13,7 @@ use broker_core::{
 use types::ShortStr;
 
 use crate::{
-    Amqp10Connection, errors,
+    Amqp10Connection, dynamic, errors,
     link::{Role, Step},
     publish::{Destination, Publisher},
 };
@@ -45,6 +45,7 @@ impl Amqp10Connection {
             return Err(errors::invalid("a dynamic target must not have an address"));
         }
         if target.dynamic {
+            target.dynamic_node_properties = dynamic::actual_properties(&target.dynamic_node_properties)?;
             // A temporary topic is the key that is named like the queue, and exists as long as that does.
             return self.declare_temporary(id, move |this, queue| {
                 let (address, destination) = if is_topic {

@@ -14,6 +14,7 @@ use types::SeqRange;
 use crate::{
     Amqp10Connection, errors,
     link::{Role, Step},
+    publish::IfMissing,
 };
 
 /// The most declares and discharges that may wait behind a commit.
@@ -105,7 +106,7 @@ impl Amqp10Connection {
         link: LinkId,
         seq: Option<u64>,
         txn_id: &Bytes,
-        publish: Result<(Publish, bool), Error>,
+        publish: Result<(Publish, IfMissing), Error>,
     ) -> Step {
         let Some(&id) = self.transactions.coordinators.get(txn_id) else { return Err(unknown()) };
         let earlier = self.open_transaction(id).and_then(|transaction| transaction.error.clone());

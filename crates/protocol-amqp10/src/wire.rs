@@ -13,7 +13,10 @@ use bytes::{Bytes, BytesMut};
 use message::{Acquisition, Format};
 use types::{QueueId, SeqRange, ShortStr};
 
-use crate::errors;
+use crate::{
+    anonymous::{UnknownTargets, with_tag},
+    errors,
+};
 
 /// The room for the headers and annotations of a batch of deliveries. Unit: bytes.
 const ROOM_BYTES: usize = 4096;
@@ -44,6 +47,7 @@ pub(crate) struct Channel {
     pub(crate) awaits_confirms: bool,
     pub(crate) confirms: bool,
     pub(crate) is_transactional: bool,
+    pub(crate) unknown_targets: UnknownTargets,
 }
 
 /// A result of the core that the connection has to act on.
@@ -95,6 +99,7 @@ impl Wire {
             awaits_confirms: false,
             confirms: false,
             is_transactional: false,
+            unknown_targets: UnknownTargets::default(),
         });
         Some(number)
     }
@@ -118,6 +123,7 @@ impl Wire {
     pub(crate) fn conclude(&mut self, number: u16, seqs: SeqRange, outcome: Outcome) {
         let Some(channel) = self.channel_mut(number) else { return };
         channel.unconfirmed = channel.unconfirmed.saturating_sub(seqs.count());
+        channel.unknown_targets.remove(seqs);
         let (link, is_awaited) = (channel.link, channel.awaits_confirms && channel.unconfirmed == 0);
         self.conn.confirm(link, seqs, outcome.into());
         self.notices.extend(is_awaited.then_some(Notice::Confirmed(link)));
@@ -168,16 +174,26 @@ impl Protocol for Wire {
     }
 
     fn return_message(&mut self, channel: u16, publish: &Publish) {
-        let Some(&Channel { link, has_queue_target, .. }) = self.channel(channel) else { return };
+        let Some(&Channel { link, has_queue_target, ref unknown_targets, .. }) = self.channel(channel) else { return };
+        let queue = &publish.routing_key;
+        let unknown = unknown_targets.get(publish.confirm_seq);
+        let not_found = unknown.filter(|(name, _)| publish.exchange.is_empty() && name == queue).map(|(_, tag)| {
+            with_tag(Error::new(condition::NOT_FOUND, format!("no queue '{queue}' for the field 'to'")), tag)
+        });
         // The confirm that follows changes nothing: the link has ended, or the message keeps its first outcome.
-        if has_queue_target {
-            let description = format!("queue '{}' has been deleted", publish.routing_key);
-            let error = Error::new(condition::RESOURCE_DELETED, description);
-            self.conn.detach(link, error.clone());
-            self.notices.push_back(Notice::Ended(link, error));
-        } else if let Some(seq) = publish.confirm_seq {
-            self.conn.confirm(link, SeqRange::one(seq), Outcome::RELEASED.into());
-        }
+        let error = match (publish.confirm_seq, not_found) {
+            _ if has_queue_target => {
+                Error::new(condition::RESOURCE_DELETED, format!("queue '{queue}' has been deleted"))
+            }
+            (Some(seq), not_found) => {
+                let outcome = not_found.map_or(Outcome::RELEASED, Outcome::rejected);
+                return self.conn.confirm(link, SeqRange::one(seq), outcome.into());
+            }
+            (None, Some(not_found)) => not_found,
+            (None, None) => return,
+        };
+        self.conn.detach(link, error.clone());
+        self.notices.push_back(Notice::Ended(link, error));
     }
 
     fn consumer_ended(&mut self, channel: u16, _: &ShortStr) {

@@ -63,6 +63,9 @@ impl Connection {
         let performative =
             Performative::decode(&mut body).map_err(|error| Error::new(error.condition(), error.to_string()))?;
         match (self.phase, performative) {
+            (Phase::AwaitingOpen, Performative::Open(_)) if channel != 0 => {
+                Err(Error::new(condition::FRAMING_ERROR, "open must be sent on channel 0"))
+            }
             (Phase::AwaitingOpen, Performative::Open(open)) => self.on_open(open),
             (Phase::AwaitingOpen, _) => Err(Error::new(condition::ILLEGAL_STATE, "the first frame must be open")),
             (_, Performative::Open(_)) => Err(Error::new(condition::ILLEGAL_STATE, "the connection is open already")),

@@ -5,8 +5,10 @@
 
 use crate::numbers::window_left;
 
-/// The credit before the size of a link's messages is known. The first message corrects it upwards.
+/// The credit before the size of a link's messages is known.
 const CREDIT_FIRST: u32 = 128;
+/// The number of messages after which it is known.
+const SAMPLES: u8 = 8;
 /// Enough for a gigabit link over a commit's latency of some 30 ms. Unit: bytes.
 const CREDIT_BYTES: u64 = 4 * 1024 * 1024;
 const CREDIT_MIN: u32 = 4;
@@ -18,11 +20,13 @@ pub(super) struct Credit {
     pub(super) left: u32,
     /// A moving average over some eight messages. Unit: bytes.
     message_bytes: Option<u64>,
+    /// Counts the messages, up to [`SAMPLES`].
+    samples: u8,
 }
 
 impl Credit {
     pub(super) fn new(delivery_count: u32) -> Self {
-        Credit { delivery_count, left: 0, message_bytes: None }
+        Credit { delivery_count, left: 0, message_bytes: None, samples: 0 }
     }
 
     /// Counts a delivery that begins. Returns whether there was credit for it.
@@ -36,6 +40,7 @@ impl Credit {
     #[inline]
     pub(super) fn note_size(&mut self, bytes: u64) {
         self.message_bytes = Some(self.message_bytes.map_or(bytes, |average| (average * 7 + bytes) / 8));
+        self.samples = (self.samples + 1).min(SAMPLES);
     }
 
     /// Follows a sender that has advanced its delivery count without sending.
@@ -48,7 +53,8 @@ impl Credit {
     #[inline]
     pub(super) fn renew(&mut self) -> bool {
         let by_size = |bytes: u64| u32::try_from(CREDIT_BYTES / bytes.max(1)).unwrap_or(u32::MAX);
-        let full = self.message_bytes.map_or(CREDIT_FIRST, by_size).clamp(CREDIT_MIN, CREDIT_MAX);
+        let known = self.message_bytes.filter(|_| self.samples == SAMPLES);
+        let full = known.map_or(CREDIT_FIRST, by_size).clamp(CREDIT_MIN, CREDIT_MAX);
         let is_due = self.left <= full / 2;
         if is_due {
             self.left = full;
@@ -76,8 +82,8 @@ mod tests {
 
     #[test]
     fn credit_follows_the_size_of_messages() {
-        assert_eq!(renewals(0, 5000), [(0, 128), (1, 8192), (4097, 8192)]);
-        assert_eq!(renewals(1024, 3000), [(0, 128), (1, 4096), (2049, 4096)]);
+        assert_eq!(renewals(0, 5000), [(0, 128), (8, 8192), (4104, 8192)]);
+        assert_eq!(renewals(1024, 3000), [(0, 128), (8, 4096), (2056, 4096)]);
         assert_eq!(renewals(16 << 20, 128), [(0, 128), (126, 4), (128, 4)]);
     }
 }

@@ -192,7 +192,8 @@ impl Session {
             run.key
         });
         if delivery.format == 0 {
-            shared.emit(Event::Message(Message { link: id, seq, txn_id: delivery.txn_id, payload }));
+            let Delivery { tag, txn_id, .. } = delivery;
+            shared.emit(Event::Message(Message { link: id, seq, tag, txn_id, payload }));
             return Ok(());
         }
         let description = format!("message-format {:#x} is not supported; use 0", delivery.format);

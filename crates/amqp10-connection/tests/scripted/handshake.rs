@@ -153,3 +153,12 @@ fn a_refused_open_gets_an_open_and_a_close_with_the_reason() {
         assert_eq!(close.error.as_ref().unwrap().condition, expected);
     }
 }
+
+#[test]
+fn an_open_on_another_channel_than_0_is_a_framing_error() {
+    let mut client = Client::logged_in(Config::default());
+    client.send_bytes(&frame(FrameKind::Amqp, 1, &Open::default(), &[]));
+    client.server.release();
+    let [Performative::Open(_), Performative::Close(close)] = &client.frames()[..] else { panic!() };
+    assert_eq!(close.error.as_ref().unwrap().condition, condition::FRAMING_ERROR);
+}

@@ -12,6 +12,10 @@ fn sender() -> Attach {
     attach(0, Role::Sender)
 }
 
+fn tag() -> amqp10_codec::DeliveryTag {
+    transfer(0, 0).delivery_tag.unwrap()
+}
+
 fn more(handle: u32) -> Transfer {
     Transfer { handle, more: true, ..Transfer::default() }
 }
@@ -23,7 +27,8 @@ fn a_batch_is_confirmed_by_one_disposition_for_each_run_of_ids() {
     for (handle, id) in [(0, u32::MAX - 1), (0, u32::MAX), (0, 0), (0, 1), (0, 2), (0, 3), (1, 4), (0, 5)] {
         client.publish(transfer(handle, id), b"x");
     }
-    assert_eq!(client.events()[7], Event::Message(Message { link, seq: Some(7), txn_id: None, payload: "x".into() }));
+    let message = Message { link, seq: Some(7), tag: tag(), txn_id: None, payload: "x".into() };
+    assert_eq!(client.events()[7], Event::Message(message));
     client.skip();
     client.server.confirm(link, seqs(4, 4), Outcome::RELEASED.into());
     client.server.confirm(link, seqs(1, 7), Outcome::ACCEPTED.into());
@@ -56,7 +61,7 @@ fn the_frames_of_two_links_are_joined_apart_and_an_aborted_message_is_dropped() 
     assert_eq!((client.events(), client.server.unfinished_bytes()), (vec![], 9));
     client.publish(Transfer { aborted: true, ..more(1) }, b"");
     client.publish(Transfer { more: false, ..more(0) }, b"c");
-    let message = Message { link, seq: None, txn_id: Some("t".into()), payload: "abc".into() };
+    let message = Message { link, seq: None, tag: tag(), txn_id: Some("t".into()), payload: "abc".into() };
     assert_eq!((client.event(), client.server.unfinished_bytes()), (Event::Message(message), 0));
 }
 

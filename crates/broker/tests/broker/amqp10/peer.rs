@@ -188,11 +188,15 @@ impl Peer {
     }
 
     /// Sends an unsettled message without waiting for anything. Returns its delivery id.
-    pub(crate) fn transfer(&mut self, handle: u32, mut message: Bytes, state: Option<DeliveryState>) -> u32 {
+    pub(crate) fn transfer(&mut self, handle: u32, message: Bytes, state: Option<DeliveryState>) -> u32 {
+        let delivery_tag = DeliveryTag::new(&self.next_delivery.to_be_bytes());
+        self.transfer_as(Transfer { handle, delivery_tag, state, ..Transfer::default() }, message)
+    }
+
+    pub(crate) fn transfer_as(&mut self, mut transfer: Transfer, mut message: Bytes) -> u32 {
         let id = self.next_delivery;
         self.next_delivery += 1;
-        let (delivery_id, delivery_tag) = (Some(id), DeliveryTag::new(&id.to_be_bytes()));
-        let mut transfer = Transfer { handle, delivery_id, delivery_tag, state, ..Transfer::default() };
+        transfer.delivery_id = Some(id);
         self.write(|out| out.put_transfer(0, &mut transfer, &mut message, usize::MAX).unwrap());
         id
     }

@@ -1,6 +1,6 @@
 //! Targets, and the outcomes of published messages.
 
-use amqp10_codec::{Attach, Source, Target, Value};
+use amqp10_codec::{Attach, DeliveryTag, Error, Map, Source, Target, TargetKind, Transfer, Value};
 use broker::ProtocolConnection;
 use bytes::Bytes;
 
@@ -57,6 +57,8 @@ async fn a_bad_message_costs_neither_its_link_nor_the_messages_behind_it() {
     let cases = [
         (addressed("/exchanges/none"), "amqp:not-found"),
         (addressed("/queues/none"), "released"),
+        (addressed("none"), "amqp:not-found"),
+        (addressed("q"), "accepted"),
         (addressed("/nonsense"), "amqp:precondition-failed"),
         (data("no address"), "amqp:precondition-failed"),
         (Bytes::from_static(b"no sections"), "amqp:decode-error"),
@@ -124,7 +126,7 @@ async fn an_alarm_withholds_credit_while_consumers_and_management_go_on() {
 async fn a_dynamic_target_is_a_queue_that_ends_with_its_link() {
     let (_fake, _broker, _client, mut peer) = start().await;
     let link = peer.sender(Target { dynamic: true, ..Target::default() }).await;
-    let Some(amqp10_codec::TargetKind::Node(made)) = peer.link(link).answer.clone().unwrap().target else { panic!() };
+    let Some(TargetKind::Node(made)) = peer.link(link).answer.clone().unwrap().target else { panic!() };
     let address = made.address.unwrap();
     assert_eq!(peer.publish(link, data("m")).await, "accepted");
     let receiver = peer.receiver(source(&address)).await;
@@ -144,20 +146,24 @@ async fn a_source_without_the_outcome_rejected_is_detached_instead() {
 }
 
 #[tokio::test]
-async fn a_temporary_topic_takes_publishers_until_its_link_ends() {
-    let (_fake, _broker, _client, mut peer) = start().await;
+async fn a_temporary_topic_takes_any_publisher_and_its_owner_as_subscriber_until_its_link_ends() {
+    let (_fake, broker, _client, mut peer) = start().await;
     let capabilities = symbols(&["temporary-topic"]);
     let owner = peer.sender(Target { dynamic: true, capabilities, ..Target::default() }).await;
     let made = peer.link(owner).answer.clone().unwrap().target.unwrap();
-    let amqp10_codec::TargetKind::Node(topic) = made else { panic!() };
+    let TargetKind::Node(topic) = made else { panic!() };
     let topic = Target { dynamic: false, ..topic };
     let (link, subscriber) =
         (peer.sender(topic.clone()).await, peer.receiver(source(topic.address.as_ref().unwrap())).await);
     peer.publish(link, data("m")).await;
     assert_eq!(peer.bodies(subscriber, 1).await, ["m"]);
+    let (mut other, subscription) = (Peer::connect(&broker).await, source(topic.address.as_ref().unwrap()));
+    let stranger = other.receiver(subscription.clone()).await;
+    assert_eq!(other.condition(stranger).unwrap(), "amqp:resource-locked");
     peer.detach(owner, true).await;
-    let late = peer.sender(topic).await;
-    assert_eq!(peer.condition(late).unwrap(), "amqp:not-found");
+    for late in [peer.sender(topic).await, peer.receiver(subscription).await] {
+        assert_eq!(peer.condition(late).unwrap(), "amqp:not-found");
+    }
 }
 
 #[tokio::test]
@@ -165,12 +171,46 @@ async fn credit_that_is_left_under_an_alarm_buys_16_mib_and_the_socket_is_still_
     let (_fake, broker, _client, mut peer) = start().await;
     let link = peer.sender(target("/queues/q")).await;
     let large = data(&"m".repeat(100_000));
-    // After a small message the link has a large credit.
-    peer.publish(link, data("small")).await;
+    // After some small messages the link has a large credit.
+    for _ in 0..8 {
+        peer.publish(link, data("small")).await;
+    }
     broker.set_alarm(Some("low on disk"));
     peer.sync().await;
     let ids: Vec<_> = (0..170).map(|_| peer.transfer(link, large.clone(), None)).collect();
     peer.sync().await;
     assert_eq!([peer.outcome(ids[167]), peer.outcome(ids[168])], ["accepted", "amqp:resource-limit-exceeded"]);
     assert!(peer.server.wants_input());
+}
+
+#[tokio::test]
+async fn a_routing_error_of_the_anonymous_terminus_names_its_delivery() {
+    let (_fake, _broker, _client, mut peer) = start().await;
+    let cases = [("none", "amqp:not-found"), ("/exchanges/none", "amqp:not-found"), ("/", "amqp:precondition-failed")];
+    for ((to, expected), settled) in cases.into_iter().flat_map(|case| [(case, false), (case, true)]) {
+        let source = Some(Source { outcomes: symbols(&["amqp:accepted:list"]), ..Source::default() });
+        let handle = peer.attach(Attach { source, target: Some(Target::default().into()), ..Attach::default() }).await;
+        let (delivery_tag, settled) = (DeliveryTag::new(b"mine"), Some(settled));
+        peer.transfer_as(Transfer { handle, delivery_tag, settled, ..Transfer::default() }, addressed(to));
+        peer.sync().await;
+        assert_eq!(peer.condition(handle).unwrap(), expected, "{to}");
+        let Error { info, .. } = peer.link(handle).detach.clone().unwrap().error.unwrap();
+        assert_eq!(info.get("delivery-tag"), Some(Value::Binary(b"mine")), "{to}");
+    }
+}
+
+#[tokio::test]
+async fn a_dynamic_node_is_answered_with_its_actual_properties() {
+    let (_fake, _broker, _client, mut peer) = start().await;
+    let policy = |code: &'static [u8]| Map::of_symbols([("lifetime-policy", Value::read(&mut &*code).unwrap())]);
+    let wanted = |dynamic_node_properties| Target { dynamic: true, dynamic_node_properties, ..Target::default() };
+    let link = peer.sender(wanted(policy(b"\x00\x53\x2c\x45"))).await;
+    let Some(TargetKind::Node(made)) = peer.link(link).answer.clone().unwrap().target else { panic!() };
+    assert_eq!(made.dynamic_node_properties, policy(b"\x00\x53\x2b\x45"));
+    for key in ["lifetime-policy", "supported-dist-modes"] {
+        let dynamic_node_properties = Map::of_symbols([(key, Value::Uint(0))]);
+        let sender = peer.sender(wanted(dynamic_node_properties.clone())).await;
+        let receiver = peer.receiver(Source { dynamic: true, dynamic_node_properties, ..Source::default() }).await;
+        assert_eq!([sender, receiver].map(|link| peer.condition(link).unwrap()), ["amqp:invalid-field"; 2]);
+    }
 }

@@ -123,7 +123,7 @@ async fn an_anonymous_producer_of_jms_declares_its_queue_in_and_outside_a_transa
             .encode(put_section(&mut head, SectionKind::MessageAnnotations));
         [&head[..], &addressed(name)].concat().into()
     };
-    assert_eq!(peer.publish(link, addressed("one")).await, "released");
+    assert_eq!(peer.publish(link, addressed("one")).await, "amqp:not-found");
     assert_eq!(peer.publish(link, to_queue("one")).await, "accepted");
     let txn = declare(&mut peer, coordinator).await;
     peer.transfer(link, to_queue("two"), Some(within(&txn, None)));
