@@ -151,8 +151,11 @@ fn consumers(over_amqp: &[Value], subscriptions: &[Value]) -> Vec<Value> {
         })
     };
     let over_amqp = over_amqp.iter().filter(|one| one.get("offset").is_some());
-    let over_amqp =
-        over_amqp.map(|one| row(one, "AMQP 0-9-1", &one["consumer_tag"], &one["channel_details"]["connection_name"]));
+    let over_amqp = over_amqp.map(|one| {
+        // A node of a release without AMQP 1.0 does not name the protocol.
+        let protocol = one["protocol"].as_str().unwrap_or("AMQP 0-9-1");
+        row(one, protocol, &one["consumer_tag"], &one["channel_details"]["connection_name"])
+    });
     let subscriptions = subscriptions
         .iter()
         .map(|one| row(one, "stream", &one["properties"]["name"], &one["connection_details"]["name"]));
@@ -203,10 +206,13 @@ mod tests {
 
     #[test]
     fn consumers_of_queues_are_not_listed_with_those_of_streams() {
-        let over_amqp =
-            [json!({"consumer_tag": "of a queue"}), json!({"consumer_tag": "tag", "offset": null, "offset_lag": 7})];
+        let over_amqp = [
+            json!({"consumer_tag": "of a queue"}),
+            json!({"consumer_tag": "tag", "offset": null, "offset_lag": 7}),
+            json!({"consumer_tag": "link", "protocol": "AMQP 1-0", "offset": 1, "offset_lag": 2}),
+        ];
         let all = consumers(&over_amqp, &[json!({"properties": {"name": "billing"}, "offset_lag": 0})]);
         let shown = output::list(&all, &columns(&["name", "protocol", "offset_lag"]), Format::Csv);
-        assert_eq!(shown, "name,protocol,offset_lag\ntag,AMQP 0-9-1,7\nbilling,stream,0\n");
+        assert_eq!(shown, "name,protocol,offset_lag\ntag,AMQP 0-9-1,7\nlink,AMQP 1-0,2\nbilling,stream,0\n");
     }
 }

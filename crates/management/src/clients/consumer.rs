@@ -31,7 +31,8 @@ pub(super) const FIELDS: &[Field<Of>] = &[
         })
     }),
     ("prefetch_count", |of, _| Some(of.consumer.prefetch.into())),
-    // RabbitMQ has no such field.
+    // RabbitMQ has neither of these two.
+    ("protocol", |of, _| Some(of.client.protocol().into())),
     ("messages_unacknowledged", |of, _| Some(of.consumer.unacknowledged().into())),
     // Zero, as in the settings: it may hold a message for ever.
     ("consumer_timeout", |of, _| Some(of.consumer.timeout_ms.unwrap_or(0).into())),

@@ -159,6 +159,7 @@ async fn a_connection_and_its_channels_have_rabbitmqs_fields() {
                     messages_unacknowledged prefetch_count priority queue user";
     assert_eq!(fields(consumer).join(" "), expected);
     assert_eq!((&consumer["queue"], &consumer["consumer_timeout"]), (&json!({"name": "q", "vhost": "/"}), &json!(0)));
+    assert_eq!(consumer["protocol"], "AMQP 0-9-1");
     assert_eq!((&consumer["active"], &consumer["activity_status"]), (&json!(true), &json!("up")));
     assert_eq!(consumer["messages_unacknowledged"], 1);
 }

@@ -145,6 +145,8 @@ export interface PageOf<T> {
 
 export interface Consumer {
   consumer_tag: string;
+  /** Missing on a node of a release that has only AMQP 0-9-1. */
+  protocol?: string;
   queue: { name: string; vhost: string };
   ack_required: boolean;
   exclusive: boolean;

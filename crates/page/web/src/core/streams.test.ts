@@ -9,7 +9,7 @@ function subscription(id: number, fields: Partial<StreamConsumer>): StreamConsum
   return { queue, connection_details, subscription_id: id, activity_status: "up", properties: {}, ...fields };
 }
 
-test("consumers of both protocols are ordered by lag, and one without a position comes last", () => {
+test("consumers of all protocols are ordered by lag, and one without a position comes last", () => {
   const consumer: Consumer = {
     queue,
     consumer_tag: "tag",
@@ -30,6 +30,8 @@ test("consumers of both protocols are ordered by lag, and one without a position
     ["subscription 1", 0],
     ["subscription 0", undefined],
   ]);
+  const protocols = readers([consumer, { ...consumer, protocol: "AMQP 1-0" }], []).map(({ protocol }) => protocol);
+  expect(protocols).toEqual(["AMQP 0-9-1", "AMQP 1-0"]);
 });
 
 test("the last offset is the one before the next, and an empty stream has none", () => {

@@ -1,4 +1,4 @@
-/** A stream's offsets, and its consumers of both protocols as one list. */
+/** A stream's offsets, and its consumers of all protocols as one list. */
 
 import type { Consumer, Queue, StreamConsumer, Totals } from "./documents";
 import { count } from "./format";
@@ -8,7 +8,7 @@ export interface Reader {
   id: string;
   /** The consumer tag, or the name that a subscription has given itself. */
   name: string;
-  protocol: "AMQP 0-9-1" | "stream";
+  protocol: string;
   state: string | undefined;
   offset: number | null | undefined;
   lag: number | undefined;
@@ -17,12 +17,12 @@ export interface Reader {
   settings: Record<string, unknown> | undefined;
 }
 
-/** Merges the consumers of both protocols. The one that is furthest behind comes first. */
+/** Merges the consumers of all protocols. The one that is furthest behind comes first. */
 export function readers(consumers: readonly Consumer[], subscriptions: readonly StreamConsumer[]): Reader[] {
   const overAmqp = consumers.map(({ consumer_tag: name, channel_details: channel, ...consumer }): Reader => ({
     id: `${channel.name ?? ""}\n${name}`,
     name,
-    protocol: "AMQP 0-9-1",
+    protocol: consumer.protocol ?? "AMQP 0-9-1",
     state: consumer.activity_status,
     offset: consumer.offset,
     lag: consumer.offset_lag,
