@@ -1,6 +1,8 @@
 //! The metrics of this crate: their names and help texts.
 
-use metrics::{Unit, counter};
+use std::sync::LazyLock;
+
+use metrics::{Counter, Unit, counter};
 use telemetry::metrics::Metric;
 
 /// Name of the counter of bytes that were read from clients.
@@ -30,11 +32,13 @@ pub fn describe() {
 }
 
 pub(crate) fn read(bytes: usize) {
-    counter!(READ_BYTES).increment(u64::try_from(bytes).unwrap_or(u64::MAX));
+    static COUNTER: LazyLock<Counter> = LazyLock::new(|| counter!(READ_BYTES));
+    COUNTER.increment(u64::try_from(bytes).unwrap_or(u64::MAX));
 }
 
 pub(crate) fn written(bytes: usize) {
-    counter!(WRITTEN_BYTES).increment(u64::try_from(bytes).unwrap_or(u64::MAX));
+    static COUNTER: LazyLock<Counter> = LazyLock::new(|| counter!(WRITTEN_BYTES));
+    COUNTER.increment(u64::try_from(bytes).unwrap_or(u64::MAX));
 }
 
 pub(crate) fn turned_away() {

@@ -1,6 +1,8 @@
 //! The broker's metrics. Counted per batch, never with labels per message.
 
-use metrics::{Unit, counter, gauge};
+use std::sync::OnceLock;
+
+use metrics::{Counter, Unit, counter, gauge};
 use queue::DeathReason;
 use telemetry::metrics::Metric;
 use types::{QueueId, ShortStr};
@@ -222,10 +224,12 @@ impl Tally {
 
     /// Adds what was counted to the node's metrics and starts anew. What the channels have done stays.
     pub(crate) fn publish(&mut self) {
+        /// Looked up once: finding a counter by its name costs a hash and a lock.
+        static COUNTERS: OnceLock<[Counter; 8]> = OnceLock::new();
         let (doings, sizes) = (std::mem::take(&mut self.doings), self.sizes);
         let Tally { published, published_bytes, unroutable, confirmed, refused, delivered, repeated, settled, .. } =
             std::mem::replace(self, Tally { doings, sizes, ..Tally::default() });
-        for (name, count) in [
+        let counts = [
             (PUBLISHED, published),
             (PUBLISHED_BYTES, published_bytes),
             (UNROUTABLE, unroutable),
@@ -234,9 +238,11 @@ impl Tally {
             (DELIVERED, delivered),
             (REPEATED, repeated),
             (SETTLED, settled),
-        ] {
+        ];
+        let counters = COUNTERS.get_or_init(|| counts.map(|(name, _)| counter!(name)));
+        for (counter, (_, count)) in counters.iter().zip(counts) {
             if count > 0 {
-                counter!(name).increment(count);
+                counter.increment(count);
             }
         }
     }

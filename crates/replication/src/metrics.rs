@@ -1,8 +1,8 @@
 //! The metrics of replication: names, units and help texts.
 
-use std::time::Duration;
+use std::{sync::LazyLock, time::Duration};
 
-use metrics::{Unit, counter, gauge};
+use metrics::{Counter, Unit, counter, gauge};
 use telemetry::metrics::Metric;
 
 const APPLIED: &str = "quorate_replication_applied_entries_total";
@@ -85,12 +85,15 @@ pub fn describe() {
 }
 
 pub(crate) fn applied(messages: u32) {
-    counter!(APPLIED).increment(1);
-    counter!(APPLIED_MESSAGES).increment(u64::from(messages));
+    static ENTRIES: LazyLock<Counter> = LazyLock::new(|| counter!(APPLIED));
+    static MESSAGES: LazyLock<Counter> = LazyLock::new(|| counter!(APPLIED_MESSAGES));
+    ENTRIES.increment(1);
+    MESSAGES.increment(u64::from(messages));
 }
 
 pub(crate) fn delivered(messages: usize) {
-    counter!(DELIVERED).increment(u64::try_from(messages).unwrap_or(u64::MAX));
+    static MESSAGES: LazyLock<Counter> = LazyLock::new(|| counter!(DELIVERED));
+    MESSAGES.increment(u64::try_from(messages).unwrap_or(u64::MAX));
 }
 
 pub(crate) fn replayed(messages: usize) {
