@@ -203,8 +203,10 @@ impl BlobBuilder {
         let mark = bit(is_dead_letter, DEAD_LETTER) | bit(!stamp.is_empty(), STAMPED) | bit(has_format, HAS_FORMAT);
         let body_len: usize = parts.body.iter().map(Bytes::len).sum();
         let meta_len = 12 + stamp.len() + filter.map_or(0, <[u8]>::len);
-        self.records
-            .reserve(meta_len + parts.exchange.len() + parts.routing_key.len() + parts.properties.len() + body_len);
+        let names_len = parts.exchange.len() + parts.routing_key.len();
+        // With room for the table, so that `finish` does not copy a blob of one record into twice its size.
+        let table_len = 4 * (self.ends.len() + 2);
+        self.records.reserve(meta_len + names_len + parts.properties.len() + body_len + table_len);
         self.put_short(parts.exchange);
         self.put_short(parts.routing_key);
         let properties_len = u32::try_from(parts.properties.len()).ok().filter(|len| *len < HAS_FORMAT);
