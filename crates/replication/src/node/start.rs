@@ -330,6 +330,7 @@ impl Inner {
             Arc::clone(&queue),
             Arc::clone(&deadlines),
             Arc::clone(&context.store),
+            Arc::clone(&cache),
         );
         let blobs = Arc::new(StoredBlobs { group: id, store: Arc::clone(&context.store) });
         let effects = self.effects(id, Arc::clone(&queue), blobs, Arc::clone(&cache));

@@ -55,7 +55,9 @@ pub(crate) fn entry_from(entry: p::Entry) -> Result<Entry, DecodeError> {
     let damaged = DecodeError::new("log entry");
     let log_id = log_id_from(entry.log_id.ok_or(damaged)?);
     let kind = u8::try_from(entry.kind).map_err(|_| damaged)?;
-    Ok(Entry { log_id, payload: log_codec::payload(kind, entry.head, entry.blob)? })
+    // The entry cache keeps the head longer than the blob, and a slice would keep the whole network buffer in memory.
+    let head = Bytes::copy_from_slice(&entry.head);
+    Ok(Entry { log_id, payload: log_codec::payload(kind, head, entry.blob)? })
 }
 
 pub(crate) fn cancelled(cancelled: &Cancelled) -> p::Message {

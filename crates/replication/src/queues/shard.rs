@@ -19,7 +19,10 @@ use crate::{
         effects::{Effect, EffectQueue, MESSAGE_OVERHEAD, PART_BYTES},
         trim::Ledger,
     },
-    raft::batcher::{self, Batcher},
+    raft::{
+        batcher::{self, Batcher},
+        entry_cache::EntryCache,
+    },
     raft_types::Batch,
 };
 
@@ -30,6 +33,7 @@ pub(crate) struct ShardMachine {
     effects: Arc<EffectQueue>,
     deadlines: Arc<Deadlines>,
     store: Arc<dyn LogStore>,
+    cache: Arc<EntryCache>,
     /// The entries whose blobs may need trimming.
     ledger: Arc<Ledger>,
     /// The streams at whose ends readers wait. These wake when the sender is dropped.
@@ -61,6 +65,7 @@ impl ShardMachine {
         effects: Arc<EffectQueue>,
         deadlines: Arc<Deadlines>,
         store: Arc<dyn LogStore>,
+        cache: Arc<EntryCache>,
     ) -> Self {
         ShardMachine {
             group,
@@ -69,6 +74,7 @@ impl ShardMachine {
             effects,
             deadlines,
             store,
+            cache,
             ledger: Arc::default(),
             awaited: BTreeMap::new(),
             watched: BTreeMap::new(),
@@ -196,12 +202,13 @@ impl Machine for ShardMachine {
         self.cost = costs.fold(self.cost, usize::saturating_add);
         let slots = chunks.iter().fold(0, |slots, chunk| chunk.slots.saturating_add(slots));
         self.ledger.applied(at.index, slots, &batch.blob);
-        metrics::applied(batch.blob.slot_count());
+        metrics::applied(slots);
         if at.leading {
             self.effects.push(Effect::Outcome(outcome));
             self.batcher.applied();
             self.deadlines.applied(deadlines::due(&self.queues), chunks.iter().any(deadlines::is_tick));
         } else if !outcome.dead.is_empty() {
+            self.cache.delete_blobs(&outcome.dead);
             self.store.delete_blobs(self.group, outcome.dead);
         }
     }

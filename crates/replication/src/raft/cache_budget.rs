@@ -32,6 +32,9 @@ pub(crate) struct CacheBudget {
     appended: AtomicU64,
     /// Durable entries before this position have been evicted.
     evicted_up_to: AtomicU64,
+    /// The position at the last call of [`CacheBudget::expire`].
+    #[cfg(any(test, feature = "rocks"))]
+    expiring: AtomicU64,
     /// Locked before any of the caches.
     caches: Mutex<Vec<Weak<EntryCache>>>,
 }
@@ -39,7 +42,15 @@ pub(crate) struct CacheBudget {
 impl Default for CacheBudget {
     fn default() -> Self {
         let (used, appended, evicted_up_to, caches) = Default::default();
-        CacheBudget { limit: AtomicUsize::new(LIMIT_DEFAULT), used, appended, evicted_up_to, caches }
+        CacheBudget {
+            limit: AtomicUsize::new(LIMIT_DEFAULT),
+            used,
+            appended,
+            evicted_up_to,
+            #[cfg(any(test, feature = "rocks"))]
+            expiring: AtomicU64::new(0),
+            caches,
+        }
     }
 }
 
@@ -58,6 +69,18 @@ impl CacheBudget {
     pub(crate) fn set_limit(&self, bytes: usize) {
         self.limit.store(bytes, Relaxed);
         self.enforce();
+    }
+
+    /// Evicts what was added before the previous call, so that an idle node returns its memory.
+    #[cfg(any(test, feature = "rocks"))]
+    pub(crate) fn expire(&self) {
+        // Advancing the position separates blobs that were read before this call from those read after it.
+        let first_kept = self.expiring.swap(self.appended.fetch_add(1, Relaxed) + 1, Relaxed);
+        for cache in self.caches.lock().iter().filter_map(Weak::upgrade) {
+            while cache.oldest_addition().is_some_and(|position| position < first_kept) {
+                cache.evict_oldest();
+            }
+        }
     }
 
     /// Returns what the caches hold. Unit: bytes.
@@ -179,6 +202,22 @@ mod tests {
             fill(&busy, entries);
             busy.reset(0);
             assert_eq!(kept(&quiet), left);
+        }
+    }
+
+    #[test]
+    fn durable_entries_and_loaded_blobs_expire_in_the_second_round() {
+        let budget = budget(1000 * KIB);
+        let cache = budget.new_cache();
+        fill(&cache, 10);
+        cache.keep_loaded([(7, None)].into());
+        budget.expire();
+        append(&cache, 11..16);
+        cache.durable(13);
+        assert_eq!(kept(&cache), 15);
+        for left in [5, 2, 2] {
+            budget.expire();
+            assert_eq!((kept(&cache), budget.used(), cache.take_loaded().len()), (left, left * KIB, 0));
         }
     }
 

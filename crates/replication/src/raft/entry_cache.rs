@@ -134,6 +134,20 @@ impl EntryCache {
         }
     }
 
+    /// Drops the blobs of entries whose messages are all gone. Their heads stay, as they do in the store.
+    pub(crate) fn delete_blobs(&self, indexes: &[u64]) {
+        let mut inner = self.inner.lock();
+        let Some(first) = inner.entries.front().map(|(_, entry)| entry.log_id.index) else { return };
+        let mut freed = 0;
+        for at in indexes.iter().filter_map(|index| usize::try_from(index.checked_sub(first)?).ok()) {
+            if let Some((_, Entry { payload: EntryPayload::Normal(batch), .. })) = inner.entries.get_mut(at) {
+                freed += std::mem::take(&mut batch.blob).as_bytes().len();
+            }
+        }
+        inner.bytes -= freed;
+        self.budget.release(freed);
+    }
+
     /// Keeps blobs that the next delivery may need, in place of those that were kept before.
     pub(crate) fn keep_loaded(&self, blobs: LoadedBlobs) {
         let bytes = blobs.values().flatten().map(|blob| blob.as_bytes().len()).sum();

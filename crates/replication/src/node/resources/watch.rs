@@ -21,6 +21,8 @@ const ROUND: Duration = Duration::from_millis(100);
 const AMPLE_BYTES: u64 = 8 << 30;
 /// How often memory is looked at. The allocator gives pages back with some delay, so more often would only flap.
 const MEMORY_ROUND: Duration = Duration::from_secs(1);
+/// A log entry stays in the cache for between one and two of these periods, unless the cache is full.
+const CACHE_PERIOD: Duration = Duration::from_secs(5);
 /// How long the disk alarm stands at least: at the edge it would come and go with each look.
 const DISK_ALARM_MIN: Duration = Duration::from_secs(1);
 
@@ -78,8 +80,13 @@ impl Replication {
         let mut low_since: Option<Instant> = None;
         let mut memory_seen: Option<Instant> = None;
         let mut limit = LimitBytes::default();
+        let mut expired_at = Instant::now();
         loop {
             let before = alarms;
+            if expired_at.elapsed() >= CACHE_PERIOD {
+                expired_at = Instant::now();
+                self.0.caches.expire();
+            }
             if resources.limits() != limit {
                 limit = resources.limits();
                 memory_seen = None;

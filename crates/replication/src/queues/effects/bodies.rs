@@ -100,6 +100,7 @@ impl Bodies {
 
     /// Deletes the bodies of entries that nobody needs any more.
     pub(crate) fn delete(&self, indexes: Vec<u64>) {
+        self.cache.delete_blobs(&indexes);
         self.blobs.delete(indexes);
     }
 

@@ -70,7 +70,14 @@ impl Shard {
 
     fn open(store: Arc<Counting>, published: Vec<Blob>) -> Self {
         let effects = Arc::<EffectQueue>::default();
-        let machine = ShardMachine::new(GROUP, Arc::default(), Arc::clone(&effects), Arc::default(), store.clone());
+        let machine = ShardMachine::new(
+            GROUP,
+            Arc::default(),
+            Arc::clone(&effects),
+            Arc::default(),
+            store.clone(),
+            Arc::default(),
+        );
         let machine = Arc::new(Mutex::new(machine));
         let replica = Replica::Stored { machine: Arc::clone(&machine), store: store.clone() };
         Shard { store, machine, trimmer: Trimmer { group: GROUP, replica, effects, is_inline: true }, published }

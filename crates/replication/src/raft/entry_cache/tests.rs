@@ -119,3 +119,19 @@ fn a_blob_is_found_by_its_entry_and_empty_ones_are_not() {
         assert_eq!(cache.blob(index), None, "entry {index}");
     }
 }
+
+#[test]
+fn a_deleted_blob_leaves_the_cache_and_its_entry_stays() {
+    let mut blob = BlobBuilder::default();
+    blob.push(&RecordParts { exchange: b"", routing_key: b"", properties: b"", body: &[vec![0; MIB].into()] });
+    let batch = Batch { head: Bytes::from_static(b"head"), blob: blob.finish() };
+    let cache = EntryCache::default();
+    cache.append(&[5, 6, 7].map(|index| entry(1, index, EntryPayload::Normal(batch.clone()))));
+    let before = cache.budget.used();
+    cache.delete_blobs(&[4, 6, 6, 8]);
+    assert_eq!([5, 6, 7].map(|index| cache.blob(index).is_some()), [true, false, true]);
+    assert_eq!(found(&cache, 5..8), (5, vec![(1, 5), (1, 6), (1, 7)]));
+    assert_eq!(before - cache.budget.used(), batch.blob.as_bytes().len());
+    cache.reset(7);
+    assert_eq!(cache.budget.used(), 0);
+}
