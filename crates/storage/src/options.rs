@@ -39,7 +39,7 @@ pub trait Fault: Send + Sync {
 /// Settings of a store.
 #[derive(Clone)]
 pub struct Options {
-    /// Memory for data that is not in table files yet. The more there is, the more messages are consumed before they
+    /// Most memory for data that is not in table files yet. The more there is, the more messages are consumed before they
     /// are written a second time. Unit: bytes; at least [`Options::MEMORY_BYTES_MIN`] is used, and on a small disk less
     /// than is set here.
     pub memory_bytes: usize,

@@ -5,6 +5,7 @@
 mod collector;
 mod compactor;
 mod disk;
+mod flush_size;
 mod mark;
 mod open;
 mod reads;
@@ -24,8 +25,11 @@ use std::{
 use parking_lot::Mutex;
 use rocksdb::Cache;
 
-pub(crate) use self::disk::{Disk, Families};
 use self::{compactor::Compactor, space::Pace};
+pub(crate) use self::{
+    disk::{Disk, Families},
+    flush_size::FlushSize,
+};
 pub use self::{space::Space, statistics::StorageStatistics};
 use crate::{
     Error, Options,
@@ -62,7 +66,7 @@ impl RocksStore {
     pub fn open(path: impl AsRef<Path>, options: Options) -> Result<Arc<Self>, Error> {
         let path = path.as_ref().to_path_buf();
         let cache = Cache::new_lru_cache(options.cache_bytes);
-        let (disk, format) = open::open(&path, &options, &cache)?;
+        let (disk, flush_size, format) = open::open(&path, &options, &cache)?;
         let disk = Arc::new(disk);
         let watch = Arc::new(Watch::new(options.on_fatal));
         // No call may wait for the disk: it may come from a thread that everything else runs on. What is large is held back by who
@@ -86,7 +90,7 @@ impl RocksStore {
         store.start("storage-compact", move || compactor.run())?;
         store.compacting = Some(compacting);
         let syncer = Arc::new(Syncer::new(Arc::clone(&disk), Arc::clone(&watch)));
-        let writer = Writer::new(disk, watch, to_write, to_syncer, Arc::clone(&syncer));
+        let writer = Writer::new(disk, flush_size, watch, to_write, to_syncer, Arc::clone(&syncer));
         store.start("storage-writer", move || writer.run())?;
         store.start("storage-syncer", move || syncer.run(&written))?;
         Ok(Arc::new(store))

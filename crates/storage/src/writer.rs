@@ -18,7 +18,7 @@ use crate::{
     handoff::{Nothing, Receiver, Sender},
     op::{Op, Queued},
     options::{KIB, MIB},
-    rocks::Disk,
+    rocks::{Disk, FlushSize},
     syncer::{Syncer, Written},
     watch::Watch,
 };
@@ -37,6 +37,7 @@ const PART_POLL: Duration = Duration::from_millis(1);
 
 pub(crate) struct Writer {
     disk: Arc<Disk>,
+    flush_size: FlushSize,
     watch: Arc<Watch>,
     operations: Receiver<Queued>,
     written: Sender<Written>,
@@ -48,12 +49,22 @@ pub(crate) struct Writer {
 impl Writer {
     pub(crate) fn new(
         disk: Arc<Disk>,
+        flush_size: FlushSize,
         watch: Arc<Watch>,
         operations: Receiver<Queued>,
         written: Sender<Written>,
         syncer: Arc<Syncer>,
     ) -> Self {
-        Writer { disk, watch, operations, written, syncer, logs: GroupLogs::default(), lane: Lane::default() }
+        Writer {
+            disk,
+            flush_size,
+            watch,
+            operations,
+            written,
+            syncer,
+            logs: GroupLogs::default(),
+            lane: Lane::default(),
+        }
     }
 
     /// Works until the store is dropped and everything queued is handed over.
@@ -128,7 +139,7 @@ impl Writer {
             self.lane.offer(queued.op, &mut assembler);
         }
         let part = !self.watch.part_unsynced() && self.lane.advance(&mut assembler);
-        let freed_bytes = assembler.freed_bytes();
+        let (batch_bytes, freed_bytes) = (assembler.size(), assembler.freed_bytes());
         let (batch, mut completions) = assembler.finish();
         if part {
             self.watch.set_part_unsynced(true);
@@ -138,6 +149,7 @@ impl Writer {
             completions.extend(self.lane.abandon());
             return Written { completions, sync: false, part: false };
         }
+        self.flush_size.wrote(&self.disk, batch_bytes);
         self.watch.bodies_freed(freed_bytes);
         let sync = part || completions.iter().any(|done| !matches!(done, Done::Refused(..)));
         Written { completions, sync, part }

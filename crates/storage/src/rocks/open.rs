@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use rocksdb::DB;
+use rocksdb::{DB, WriteBufferManager};
 
 use super::{
-    Disk,
+    Disk, FlushSize,
     mark::SyncMark,
     space::{self, Sizes},
     tuning,
@@ -14,14 +14,15 @@ use crate::{Error, Options, keys};
 
 const OPEN: &str = "opening the data directory";
 
-pub(super) fn open(path: &Path, options: &Options, cache: &rocksdb::Cache) -> Result<(Disk, u32), Error> {
+pub(super) fn open(path: &Path, options: &Options, cache: &rocksdb::Cache) -> Result<(Disk, FlushSize, u32), Error> {
     std::fs::create_dir_all(path).map_err(|e| Error::disk(OPEN, e))?;
     let sizes = Sizes::new(options, space::disk_bytes(path)?);
     if sizes.memory < options.memory_bytes {
         let (memory_bytes, wanted_bytes) = (sizes.memory, options.memory_bytes);
         tracing::info!(memory_bytes, wanted_bytes, "the disk is small, so the store uses less memory");
     }
-    let rocks = tuning::database(options, &sizes);
+    let memtables = WriteBufferManager::new_write_buffer_manager(sizes.memory, false);
+    let rocks = tuning::database(options, &sizes, &memtables);
     let mark = SyncMark::open(path).map_err(|e| Error::disk(OPEN, e))?;
     let synced = mark.read().map_err(|e| Error::disk(OPEN, e))?;
     if synced.is_some() && !path.join("CURRENT").exists() {
@@ -36,7 +37,7 @@ pub(super) fn open(path: &Path, options: &Options, cache: &rocksdb::Cache) -> Re
         return Err(damaged(path, format!("write {synced} was synced, but its log ends at write {found}")));
     }
     let format = read_format(path, &db)?;
-    Ok((Disk::new(db, rocks, mark, sizes, options.fault.clone()), format))
+    Ok((Disk::new(db, rocks, mark, sizes, options.fault.clone()), FlushSize::new(memtables), format))
 }
 
 fn damaged(path: &Path, what: String) -> Error {

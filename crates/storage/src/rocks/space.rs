@@ -62,7 +62,7 @@ impl Sizes {
         let disk = usize::try_from(disk_bytes).unwrap_or(usize::MAX);
         let memory = options.memory_bytes.min(disk / 16).max(Options::MEMORY_BYTES_MIN);
         // When the log is longer, the oldest memtables are flushed. A restart has to read all of it and to write what is in it to
-        // tables, so it is no longer than the memory. Bodies fill theirs long before; what is flushed for this is the little of the others.
+        // tables, so it is no longer than the memory.
         let wal = memory.clamp(128 * MIB, 1024 * MIB).min(memory.max(disk / 8));
         Sizes { memory, wal, compaction: memory.min(256 * MIB) }
     }

@@ -1,7 +1,7 @@
 //! RocksDB's options for the database and each column family.
 //!
-//! What matters most: memtables that are large, and merged in pairs before a flush. In a healthy queue a body is deleted
-//! before its memtable is flushed, and then only the write-ahead log ever had it.
+//! In a healthy queue a body is deleted before its memtable is flushed, and then only the write-ahead log ever had it.
+//! The sizes of memtables here are their largest; [`flush_size`](super::flush_size) has them flushed earlier.
 
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamilyDescriptor, CompactionPri, DBCompressionType, DBRecoveryMode, LogLevel,
@@ -14,29 +14,34 @@ use crate::{
     options::{KIB, MIB},
 };
 
-/// Number of equal shares of the memory: four memtables of one share for `rlog`, eight of five shares for `rbody`. Heads are a few
-/// percent of the bodies. Eight, because writers are slowed down when all but one wait for their flush, and then stopped: a flush
-/// takes two, so six may fill while the disk is slow.
-const SHARES: usize = 44;
-/// Shares of one memtable of `rbody`.
-const BODY_SHARES: usize = 5;
-/// Memtables of `rbody`.
-const BODY_MEMTABLES: i32 = 8;
+/// Memtables of each family. Writers stop when all wait for their flush; with more than three, RocksDB would also
+/// throttle them before that.
+const MEMTABLES: u8 = 3;
+/// Number of equal shares into which one memtable of each family divides its part of the memory.
+const SHARES: usize = 32;
+/// Number of files in level 0 at which the small families are compacted. Each flush adds one, however small.
+const SMALL_FILES: i32 = 12;
 
-pub(super) fn database(options: &Options, sizes: &Sizes) -> RocksOptions {
-    let mut db = RocksOptions::default();
+pub(super) fn database(options: &Options, sizes: &Sizes, memtables: &WriteBufferManager) -> RocksOptions {
+    // Preallocated space is freed when a log file is closed, which happens inside a sync. The option has no setter.
+    let db = RocksOptions::default().get_options_from_string("allow_fallocate=false");
+    let mut db = db.expect("RocksDB knows the option");
     db.create_if_missing(true);
     db.create_missing_column_families(true);
     // A torn tail is cut: what was not synced may be lost, what was is a prefix.
     db.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
     // Overwriting an old log file changes no size, which makes fdatasync cheaper.
-    db.set_recycle_log_file_num(4);
+    db.set_recycle_log_file_num(1);
+    // All families are flushed together, so each flush frees one log file for the next. Otherwise the small families
+    // hold many files back, most of which are then deleted or truncated instead of recycled.
+    db.set_atomic_flush(true);
+    // Obsolete files and memtables are deleted in the background, not by the thread that used them last.
+    db.set_avoid_unnecessary_blocking_io(true);
     db.set_max_total_wal_size(as_u64(sizes.wal));
-    db.set_wal_bytes_per_sync(as_u64(512 * KIB));
     db.set_bytes_per_sync(as_u64(MIB));
     db.set_max_background_jobs(i32::from(options.background_jobs.max(2)));
     db.set_max_subcompactions(1);
-    db.set_write_buffer_manager(&WriteBufferManager::new_write_buffer_manager(sizes.memory, false));
+    db.set_write_buffer_manager(memtables);
     db.set_max_open_files(i32::try_from(options.open_files).unwrap_or(i32::MAX));
     if options.background_bytes_per_second > 0 {
         db.set_auto_tuned_ratelimiter(i64::from(options.background_bytes_per_second), 100_000, 10);
@@ -56,14 +61,13 @@ pub(super) fn database(options: &Options, sizes: &Sizes) -> RocksOptions {
 }
 
 pub(super) fn families(cache: &Cache, sizes: &Sizes) -> Vec<ColumnFamilyDescriptor> {
-    let share = sizes.memory / SHARES;
-    let small = (share / 4).min(16 * MIB);
+    let share = sizes.memory / usize::from(MEMTABLES) / SHARES;
     vec![
         ColumnFamilyDescriptor::new(keys::CF_DEFAULT, family(cache, MIB)),
-        ColumnFamilyDescriptor::new(keys::CF_LOG, queue_family(cache, share, sizes)),
-        ColumnFamilyDescriptor::new(keys::CF_BODY, body_family(cache, BODY_SHARES * share, sizes)),
-        ColumnFamilyDescriptor::new(keys::CF_META, family(cache, small)),
-        ColumnFamilyDescriptor::new(keys::CF_CHECKPOINT, checkpoint_family(cache, small)),
+        ColumnFamilyDescriptor::new(keys::CF_LOG, queue_family(cache, 4 * share, sizes)),
+        ColumnFamilyDescriptor::new(keys::CF_BODY, body_family(cache, 24 * share, sizes)),
+        ColumnFamilyDescriptor::new(keys::CF_META, family(cache, share)),
+        ColumnFamilyDescriptor::new(keys::CF_CHECKPOINT, checkpoint_family(cache, 3 * share)),
     ]
 }
 
@@ -74,6 +78,11 @@ fn family(cache: &Cache, write_buffer_bytes: usize) -> RocksOptions {
     let mut family = RocksOptions::default();
     family.set_block_based_table_factory(&table);
     family.set_write_buffer_size(write_buffer_bytes);
+    family.set_max_write_buffer_number(MEMTABLES.into());
+    family.set_level_zero_file_num_compaction_trigger(SMALL_FILES);
+    // One long compaction of bodies holds up those of all families, and must not throttle writers.
+    family.set_level_zero_slowdown_writes_trigger(5 * SMALL_FILES);
+    family.set_level_zero_stop_writes_trigger(8 * SMALL_FILES);
     family.set_level_compaction_dynamic_level_bytes(true);
     family.set_compression_type(DBCompressionType::None);
     family
@@ -86,8 +95,6 @@ fn queue_family(cache: &Cache, write_buffer_bytes: usize, sizes: &Sizes) -> Rock
     family.set_max_bytes_for_level_base(as_u64(sizes.compaction));
     family.set_target_file_size_base(as_u64(sizes.compaction / 4));
     family.set_max_compaction_bytes(as_u64(sizes.compaction));
-    family.set_max_write_buffer_number(4);
-    family.set_min_write_buffer_number_to_merge(2);
     family.set_compression_per_level(&[
         DBCompressionType::None,
         DBCompressionType::None,
@@ -105,7 +112,6 @@ fn queue_family(cache: &Cache, write_buffer_bytes: usize, sizes: &Sizes) -> Rock
 
 fn body_family(cache: &Cache, write_buffer_bytes: usize, sizes: &Sizes) -> RocksOptions {
     let mut family = queue_family(cache, write_buffer_bytes, sizes);
-    family.set_max_write_buffer_number(BODY_MEMTABLES);
     family.set_enable_blob_files(true);
     family.set_min_blob_size(as_u64(4 * KIB));
     family.set_blob_file_size(as_u64(sizes.compaction / 2));
@@ -124,6 +130,8 @@ fn body_family(cache: &Cache, write_buffer_bytes: usize, sizes: &Sizes) -> Rocks
 fn checkpoint_family(cache: &Cache, write_buffer_bytes: usize) -> RocksOptions {
     let mut family = family(cache, write_buffer_bytes);
     family.set_compression_type(DBCompressionType::Lz4);
+    // Its files can be large, and each checkpoint makes the one before it garbage.
+    family.set_level_zero_file_num_compaction_trigger(4);
     family
 }
 

@@ -48,6 +48,22 @@ fn space_of_consumed_messages_comes_back() {
 }
 
 #[test]
+fn consumed_bodies_are_flushed_long_before_the_memtables_are_full() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut options = options();
+    // A full memtable would have 256 MiB, and the store never counts as quiet.
+    (options.memory_bytes, options.quiet_after) = (1 << 30, 100 * DEADLINE);
+    let store = RocksStore::open(folder.path(), options).unwrap();
+    for index in 1..=120 {
+        append(&*store, A, records(index..index + 1, 256 << 10));
+        store.delete_blobs(A, vec![index]);
+    }
+    until("the memtables are flushed", || store.statistics().memtable_bytes < 20 * MIB);
+    let statistics = store.statistics();
+    assert!(statistics.flush_bytes > 0 && statistics.flush_bytes < statistics.wal_bytes / 10, "{statistics:?}");
+}
+
+#[test]
 fn what_waits_in_memory_needs_room_on_the_disk_until_it_is_in_files() {
     let folder = tempfile::tempdir().unwrap();
     let store = open(folder.path());
