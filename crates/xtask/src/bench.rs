@@ -6,9 +6,13 @@
 
 mod activity;
 mod asking;
+mod floor;
+mod latency_plot;
 mod load;
+mod nats;
 mod outcome;
 mod page;
+mod references;
 mod replay;
 mod senders;
 mod table;
@@ -16,6 +20,7 @@ mod usage;
 mod work;
 
 use std::{
+    collections::BTreeMap,
     env,
     num::NonZeroU32,
     path::{Path, PathBuf},
@@ -26,6 +31,7 @@ use anyhow::{Result, ensure};
 use self::{
     load::Generator,
     outcome::{Figure, Outcome, Spread},
+    references::References,
     work::{Load, WORKS, Work},
 };
 use crate::{
@@ -44,7 +50,8 @@ const OTHER_PORT_OFFSET: u16 = PORT_OFFSET + 20;
 #[derive(Clone, Debug, clap::Args)]
 pub struct BenchArgs {
     /// Another broker to run the same works on, such as amqp://guest:guest@127.0.0.1:7672; several nodes with commas.
-    /// Alone, or with `rabbitmq`: three nodes of RabbitMQ 4 from conda-forge, or from the installation in RABBITMQ_HOME
+    /// Alone, or with `rabbitmq`: three nodes of RabbitMQ 4 from conda-forge, or from the installation in RABBITMQ_HOME,
+    /// and for two works also NATS JetStream and the floor
     #[arg(long, value_name = "URI[,URI...]", num_args = 0..=1, default_missing_value = RABBITMQ)]
     against: Option<String>,
     /// Processes of the other broker, for its CPU time
@@ -78,14 +85,18 @@ pub struct BenchArgs {
     /// Only works whose name contains this; may be given several times
     #[arg(long, value_name = "TEXT")]
     only: Vec<String>,
-    /// Write the figures into docs/reference/performance.md, with a plot; implies --dist
+    /// Leave out works whose name contains this; may be given several times
+    #[arg(long, value_name = "TEXT")]
+    skip: Vec<String>,
+    /// Write the figures into docs/reference/performance.md, with plots; implies --dist
     #[arg(long, requires = "against", conflicts_with = "only")]
     write: bool,
 }
 
 impl BenchArgs {
     fn wants(&self, work: &str) -> bool {
-        self.only.is_empty() || self.only.iter().any(|only| work.contains(only))
+        let is_named = |texts: &[String]| texts.iter().any(|text| work.contains(text));
+        (self.only.is_empty() || is_named(&self.only)) && !is_named(&self.skip)
     }
 }
 
@@ -106,9 +117,15 @@ struct Series {
     work: &'static Work,
     ours: Vec<Outcome>,
     theirs: Vec<Outcome>,
+    /// The outcomes of the load's references, by name.
+    references: BTreeMap<String, Vec<Outcome>>,
 }
 
 impl Series {
+    fn new(work: &'static Work) -> Self {
+        Series { work, ours: Vec::new(), theirs: Vec::new(), references: BTreeMap::new() }
+    }
+
     /// Returns our figure divided by the other broker's of the same round.
     fn ratios(&self, figure: Figure) -> Option<Spread> {
         ratios(&self.ours, &self.theirs, figure)
@@ -137,7 +154,7 @@ pub fn run(args: &BenchArgs) -> Result<()> {
         let last_wanted = works.iter().rposition(|work| args.wants(work.name));
         last_wanted.map_or(&[][..], |last| &works[..=last])
     });
-    let mut series = works.map(|work| Series { work, ours: Vec::new(), theirs: Vec::new() }).collect::<Vec<_>>();
+    let mut series = works.map(Series::new).collect::<Vec<_>>();
     ensure!(!series.is_empty(), "no work has such a name");
     if args.senders {
         return senders::run(&root, &binary, args, &series.iter().map(|one| one.work).collect::<Vec<_>>());
@@ -175,6 +192,8 @@ fn compare(
     comparison: &mut String,
 ) -> Result<()> {
     let rabbitmq = start_rabbitmq(cluster, args)?;
+    let folder = cluster.spec().folder.with_file_name("bench-references");
+    let references = rabbitmq.is_some().then(|| References::prepare(folder, series)).transpose()?;
     let own = Broker::found(cluster, binary, args.tls)?;
     let named = |name: &str| Broker { name: name.to_owned(), ..own.clone() };
     let (ours, theirs) = if args.tls {
@@ -202,6 +221,7 @@ fn compare(
                     println!("\n{}", one.work.name);
                 }
                 take_turns(cluster, args, &ours, theirs.as_ref(), one)?;
+                references.iter().try_for_each(|references| references.measure(one, args.seconds))?;
             }
         }
     }

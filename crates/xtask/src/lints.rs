@@ -5,15 +5,28 @@
 use std::{
     io::{BufRead, BufReader},
     path::Path,
-    process::Stdio,
+    process::{Command, Stdio},
 };
 
 use anyhow::{Context, Result, ensure};
 
-use crate::{cargo, faults};
+use crate::{cargo, faults, shell};
 
 /// The workspaces of the checkout.
 const MANIFESTS: [&str; 2] = ["Cargo.toml", faults::SHIM];
+/// The benchmark's load generator for NATS, in Go.
+pub(crate) const NATS_LOAD: &str = "cluster-tests/nats";
+
+/// Checks the format and the lints of [`NATS_LOAD`].
+pub(crate) fn check_go(root: &Path) -> Result<()> {
+    if shell::which("go").is_none() {
+        println!("skipped: no go");
+        return Ok(());
+    }
+    let changes = shell::capture(Command::new("gofmt").args(["-l", NATS_LOAD]).current_dir(root))?;
+    ensure!(changes.trim().is_empty(), "a file is not formatted: run gofmt -w {NATS_LOAD}");
+    shell::run(Command::new("go").arg("vet").current_dir(root.join(NATS_LOAD)))
+}
 
 /// Checks the format.
 ///

@@ -1,9 +1,9 @@
-//! Processes that outlive the task that starts them.
+//! Processes that run in the background, also beyond the task that starts them.
 
 use std::{
     fs::{self, File},
     path::Path,
-    process::{Command, Stdio},
+    process::{Child, Command, Stdio},
     thread,
     time::{Duration, Instant},
 };
@@ -17,6 +17,17 @@ use crate::shell;
 
 /// The pause between two looks at a process that is to end.
 const POLL: Duration = Duration::from_millis(20);
+
+/// A child process that is killed when this is dropped.
+pub(crate) struct KillOnDrop(pub(crate) Child);
+
+impl Drop for KillOnDrop {
+    fn drop(&mut self) {
+        // It may have ended by itself.
+        self.0.kill().ok();
+        self.0.wait().ok();
+    }
+}
 
 /// Starts a program in a process group of its own, with its output appended to a file; returns its process id.
 ///

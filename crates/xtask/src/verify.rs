@@ -14,6 +14,7 @@ pub fn run() -> Result<()> {
     let root = paths::root()?;
     step("format", || lints::check_format(&root))?;
     step("tidy", || tidy::check(&root))?;
+    step("Go lints", || lints::check_go(&root))?;
     step("dependencies", || dependencies(&root))?;
     step("RocksDB", || rocksdb::ensure(&root))?;
     step("lints", || lints::check(&root))?;

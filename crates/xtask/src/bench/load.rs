@@ -3,7 +3,7 @@
 use std::{
     fs,
     io::{BufRead, BufReader},
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     thread,
     time::Duration,
 };
@@ -11,7 +11,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 
 use super::{Broker, activity::Activity, asking::Asking, outcome::Outcome, usage::Usage, work::Load};
-use crate::{cluster::Cluster, shell};
+use crate::{cluster::Cluster, process::KillOnDrop, shell};
 
 /// How many queues one client declares or deletes.
 const FEW_QUEUES: &str = "declare --connections 1 --count 100";
@@ -26,17 +26,6 @@ pub(super) struct Generator<'a> {
     pub(super) cluster: &'a Cluster,
     /// How long a load runs, with its warm-up.
     pub(super) seconds: u32,
-}
-
-/// A load generator that holds connections until this is dropped.
-struct Holding(Child);
-
-impl Drop for Holding {
-    fn drop(&mut self) {
-        // It has ended by itself when all its connections were lost.
-        self.0.kill().ok();
-        self.0.wait().ok();
-    }
 }
 
 impl Generator<'_> {
@@ -97,9 +86,9 @@ impl Generator<'_> {
     }
 
     /// Returns when all connections are open.
-    fn hold(&self, arguments: &str, uris: &str) -> Result<Holding> {
+    fn hold(&self, arguments: &str, uris: &str) -> Result<KillOnDrop> {
         let mut perf = self.command(arguments, uris);
-        let mut holding = Holding(perf.args(["--hold", "3600"]).stdout(Stdio::piped()).spawn()?);
+        let mut holding = KillOnDrop(perf.args(["--hold", "3600"]).stdout(Stdio::piped()).spawn()?);
         let mut line = String::new();
         BufReader::new(holding.0.stdout.as_mut().context("the load generator has no output")?).read_line(&mut line)?;
         ensure!(line.starts_with("opened"), "`quorate perf {arguments}` has not opened its connections");

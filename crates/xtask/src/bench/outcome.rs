@@ -109,6 +109,11 @@ impl Outcome {
         Ok(Outcome { cpu_us: pass.cpu_us, ..Outcome::timed(pass.per_second, pass.latency.as_ref()) })
     }
 
+    /// Adds the cores that were busy, and the CPU time per message that follows from them.
+    pub(super) fn with_cores(self, cores: Option<f64>) -> Self {
+        Outcome { cores, cpu_us: cores.zip(self.rate).map(|(cores, rate)| cores / rate * 1e6), ..self }
+    }
+
     fn timed(rate: f64, latency: Option<&Latency>) -> Self {
         Outcome {
             rate: Some(rate),

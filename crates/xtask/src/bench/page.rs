@@ -1,4 +1,4 @@
-//! Writes the figures of a run into the manual: the tables with command, host and date, and a plot.
+//! Writes the figures of a run into the manual: the tables with command, host and date, and two plots.
 
 use std::{
     env,
@@ -12,22 +12,24 @@ use std::{
 
 use anyhow::{Context, Result};
 
-use super::{Series, outcome::Spread, table};
+use super::{Series, latency_plot, outcome::Spread, table};
 use crate::shell;
 
 const PAGE: &str = "docs/reference/performance.md";
 const PLOT: &str = "docs/images/performance.svg";
+const LATENCY_PLOT: &str = "docs/images/latency.svg";
 /// The lines between which the page has the figures.
 const MARKS: [&str; 2] = ["<!-- figures: written by cargo xtask bench --write -->\n", "<!-- end of figures -->\n"];
 /// Where a ratio of 1 lies in the plot, and how far from it one of 10. Unit: pixels.
 const AXIS: (f64, f64) = (340.0, 200.0);
 
-/// Replaces the figures of the page and the plot.
+/// Replaces the figures of the page and the plots.
 pub(super) fn write(root: &Path, series: &[Series], comparison: &str) -> Result<()> {
     let words: Vec<String> = env::args().skip(1).map(|word| without_login(&word)).collect();
     let date = shell::capture(Command::new("date").args(["-u", "+%F"]))?;
     let figures = format!(
-        "\n`cargo xtask {}`, {}, on {}.\n\n![Rates, {comparison}](../images/performance.svg)\n\n{}\n",
+        "\n`cargo xtask {}`, {}, on {}.\n\n![Rates, {comparison}](../images/performance.svg)\n\n\
+         ![Confirm latency against load](../images/latency.svg)\n\n{}\n",
         words.join(" "),
         date.trim(),
         host(&root.join("target"))?,
@@ -37,7 +39,8 @@ pub(super) fn write(root: &Path, series: &[Series], comparison: &str) -> Result<
     let page = replace(&page, &figures).with_context(|| format!("{PAGE} lacks the lines {MARKS:?}"))?;
     fs::write(root.join(PAGE), page)?;
     fs::write(root.join(PLOT), plot(series, comparison))?;
-    println!("wrote {PAGE} and {PLOT}");
+    fs::write(root.join(LATENCY_PLOT), latency_plot::draw(series, comparison))?;
+    println!("wrote {PAGE}, {PLOT} and {LATENCY_PLOT}");
     Ok(())
 }
 

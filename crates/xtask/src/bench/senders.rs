@@ -49,7 +49,10 @@ fn compare([with, without]: [&Cluster; 2], binary: &Path, args: &BenchArgs, work
     for (view, ours) in [("off", off), ("headers", headers), ("signed", signed)] {
         println!(
             "\n{}",
-            table::render(&[Series { work, ours, theirs: none.clone() }], &format!("{view} : not recorded"))
+            table::render(
+                &[Series { ours, theirs: none.clone(), ..Series::new(work) }],
+                &format!("{view} : not recorded")
+            )
         );
     }
     Ok(())

@@ -1,10 +1,12 @@
 //! Prints the figures of all loads as tables, which are Markdown too.
 
+use std::collections::BTreeSet;
+
 use comfy_table::{Table, presets::ASCII_MARKDOWN};
 
 use super::{
     Series,
-    outcome::{Figure, Spread},
+    outcome::{Figure, Outcome, Spread},
     ratios,
 };
 
@@ -39,7 +41,28 @@ pub(super) fn render(series: &[Series], comparison: &str) -> String {
         }
         format!("{table}\n")
     };
-    TABLES.map(render).into_iter().chain(protocols(series)).collect::<Vec<_>>().join("\n")
+    let tables = TABLES.map(render).into_iter().chain(references(series, comparison));
+    tables.chain(protocols(series)).collect::<Vec<_>>().join("\n")
+}
+
+/// Formats the loads that have references, with a column for each broker and each reference.
+fn references(series: &[Series], comparison: &str) -> Option<String> {
+    let names: BTreeSet<&str> = series.iter().flat_map(|one| one.references.keys().map(String::as_str)).collect();
+    let mut table = Table::new();
+    table.load_preset(ASCII_MARKDOWN);
+    table.set_header(["Load", "Median"].into_iter().chain(comparison.split(" : ")).chain(names.iter().copied()));
+    for one in series.iter().filter(|one| !one.references.is_empty()) {
+        for (title, figure, decimals) in TABLES[..2].iter().flat_map(|columns| &columns[..2]) {
+            let median = |rounds: Option<&Vec<Outcome>>| {
+                let spread = Spread::of(rounds.into_iter().flatten().filter_map(figure));
+                spread.map_or_else(String::new, |spread| format!("{:.decimals$}", spread.median))
+            };
+            let others = names.iter().map(|name| one.references.get(*name));
+            let cells = [Some(&one.ours), Some(&one.theirs)].into_iter().chain(others).map(median);
+            table.add_row([one.work.name, title].map(str::to_owned).into_iter().chain(cells));
+        }
+    }
+    (!names.is_empty()).then(|| format!("{table}\n"))
 }
 
 /// Compares our rate over AMQP 1.0 with that of the same load over AMQP 0-9-1.
@@ -67,12 +90,12 @@ fn cell(series: &Series, figure: Figure, decimals: usize) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bench::{outcome::Outcome, work::WORKS};
+    use crate::bench::work::WORKS;
 
     fn rates(ours: &[f64], theirs: &[f64]) -> Option<String> {
         let all =
             |rates: &[f64]| rates.iter().map(|rate| Outcome { rate: Some(*rate), ..Outcome::default() }).collect();
-        cell(&Series { work: &WORKS[0], ours: all(ours), theirs: all(theirs) }, |o| o.rate, 0)
+        cell(&Series { ours: all(ours), theirs: all(theirs), ..Series::new(&WORKS[0]) }, |o| o.rate, 0)
     }
 
     #[test]
@@ -85,14 +108,26 @@ mod tests {
 
     #[test]
     fn amqp10_is_compared_with_the_load_before_it() {
-        let series = |work, rate| Series {
-            work,
-            ours: vec![Outcome { rate: Some(rate), ..Outcome::default() }],
-            theirs: Vec::new(),
-        };
+        let series =
+            |work, rate| Series { ours: vec![Outcome { rate: Some(rate), ..Outcome::default() }], ..Series::new(work) };
         let text = protocols(&[series(&WORKS[0], 100.0), series(&WORKS[1], 85.0)]).unwrap();
         assert!(text.ends_with("\"1 + 1, 1 KiB\" over AMQP 0-9-1: 0.85.\n"), "{text}");
         assert_eq!(protocols(&[series(&WORKS[0], 100.0), series(&WORKS[2], 85.0)]), None);
+    }
+
+    #[test]
+    fn a_reference_has_its_own_column_which_is_empty_for_other_loads() {
+        let rounds = |rate| vec![Outcome { rate: Some(rate), ..Outcome::default() }];
+        let series = |name: &str, rate| Series {
+            ours: rounds(1.0),
+            references: [(name.to_owned(), rounds(rate))].into(),
+            ..Series::new(&WORKS[0])
+        };
+        let table = references(&[series("NATS", 3.0), series("Floor", 4.0)], "A : B").unwrap().replace(' ', "");
+        for row in ["|Median|A|B|Floor|NATS|", "|persecond|1|||3|", "|persecond|1||4||"] {
+            assert!(table.contains(row), "{table}");
+        }
+        assert_eq!(references(&[Series::new(&WORKS[0])], "A : B"), None);
     }
 
     #[test]

@@ -7,6 +7,16 @@ pub(super) struct Work {
     /// The load's name in the table.
     pub(super) name: &'static str,
     pub(super) load: Load,
+    pub(super) references: &'static [Reference],
+}
+
+/// The same load on something that is no AMQP broker.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Reference {
+    /// Only the network writes and syncs that a confirm needs.
+    Floor,
+    /// NATS JetStream, with this many unconfirmed messages.
+    Nats { window: u32 },
 }
 
 /// A task of the load generator.
@@ -49,34 +59,44 @@ impl Work {
     }
 }
 
+const fn work(name: &'static str, load: Load) -> Work {
+    Work { name, load, references: &[] }
+}
+
 const fn run(name: &'static str, arguments: &'static str) -> Work {
-    Work { name, load: Load::Run(arguments) }
+    work(name, Load::Run(arguments))
 }
 
 /// All standard loads. The first takes a new cluster past its first log files; those that leave a disk with much to tidy come late.
-pub(super) static WORKS: [Work; 24] = [
-    run("1 + 1, 1 KiB", "--size 1024"),
+pub(super) static WORKS: [Work; 27] = [
+    Work { references: &[Reference::Nats { window: 1000 }], ..run("1 + 1, 1 KiB", "--size 1024") },
     run("AMQP 1.0, 1 KiB", "--size 1024 --protocol amqp10"),
     run("1 + 1, 1 KiB, 1,000/s", "--size 1024 --rate 1000"),
-    run("1 + 1, 1 KiB, one at a time", "--size 1024 --confirm-window 1"),
+    run("1 + 1, 1 KiB, 5,000/s", "--size 1024 --rate 5000"),
+    run("1 + 1, 1 KiB, 20,000/s", "--size 1024 --rate 20000"),
+    Work {
+        references: &[Reference::Floor, Reference::Nats { window: 1 }],
+        ..run("1 + 1, 1 KiB, one at a time", "--size 1024 --confirm-window 1")
+    },
     run("drain with prefetch 1", "--messages 3000 --fill --drain --prefetch 1 --ack-every 1"),
-    Work { name: "declare a new queue", load: Load::Declare },
-    Work { name: "declare a queue that is there", load: Load::DeclareAgain },
-    Work { name: "delete a queue", load: Load::Delete },
+    work("declare a new queue", Load::Declare),
+    work("declare a queue that is there", Load::DeclareAgain),
+    work("delete a queue", Load::Delete),
     run("500 publishers that wait", "--publishers 500 --consumers 6 --queues 6 --confirm-window 1"),
     run("5,000 publishers that wait", "--publishers 5000 --consumers 6 --queues 6 --confirm-window 1"),
-    Work { name: "10 % of the most", load: Load::Part(0.1) },
-    Work { name: "50 % of the most", load: Load::Part(0.5) },
-    Work { name: "80 % of the most", load: Load::Part(0.8) },
+    work("10 % of the most", Load::Part(0.1)),
+    work("50 % of the most", Load::Part(0.5)),
+    work("80 % of the most", Load::Part(0.8)),
     run("4 + 4 on 4 queues, 1 KiB", "--publishers 4 --consumers 4 --queues 4 --size 1024"),
     run("1 + 1, 16 B", "--size 16"),
     run("1 + 1, 16 KiB", "--size 16k"),
-    Work { name: "stream, 1 reader", load: Load::Stream("--readers 1 --messages 400000") },
-    Work { name: "stream, 10 readers", load: Load::Stream("--readers 10 --messages 200000") },
-    Work { name: "stream, 1,000 readers", load: Load::Stream("--readers 1000 --messages 3000") },
+    work("stream, 1 reader", Load::Stream("--readers 1 --messages 400000")),
+    work("stream, 10 readers", Load::Stream("--readers 10 --messages 200000")),
+    work("stream, 1,000 readers", Load::Stream("--readers 1000 --messages 3000")),
+    run("1 + 1, 1 MiB", "--size 1M --confirm-window 16 --prefetch 16 --ack-every 1"),
     run("20 + 4, 8 MiB", "--publishers 20 --consumers 4 --size 8M --confirm-window 1 --prefetch 4 --ack-every 1"),
-    Work { name: "idle: 10,000 queues, 1,000 connections", load: Load::Idle },
-    Work { name: "10,000 clients return after a kill", load: Load::Return },
-    Work { name: "2,000 agents return: transient", load: Load::Agents("") },
-    Work { name: "2,000 agents return: replicated", load: Load::Agents("--replicated") },
+    work("idle: 10,000 queues, 1,000 connections", Load::Idle),
+    work("10,000 clients return after a kill", Load::Return),
+    work("2,000 agents return: transient", Load::Agents("")),
+    work("2,000 agents return: replicated", Load::Agents("--replicated")),
 ];

@@ -55,7 +55,7 @@ pub(super) fn stages(is_full: bool) -> Vec<Stage> {
     ];
     builds.extend(is_full.then(|| build("packages", shipped::check_packages).in_background()));
     vec![
-        vec![vec![step("format", lints::check_format), step("tidy", tidy::check)]],
+        vec![vec![step("format", lints::check_format), step("tidy", tidy::check), step("Go lints", lints::check_go)]],
         alone(build("RocksDB", rocksdb::ensure)),
         alone(build("build and lint the tests", lints::check)),
         vec![
