@@ -193,7 +193,7 @@ fn compare(
 ) -> Result<()> {
     let rabbitmq = start_rabbitmq(cluster, args)?;
     let folder = cluster.spec().folder.with_file_name("bench-references");
-    let references = rabbitmq.is_some().then(|| References::prepare(folder, series)).transpose()?;
+    let references = rabbitmq.is_some().then(|| References::prepare(folder, series));
     let own = Broker::found(cluster, binary, args.tls)?;
     let named = |name: &str| Broker { name: name.to_owned(), ..own.clone() };
     let (ours, theirs) = if args.tls {

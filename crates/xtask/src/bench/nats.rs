@@ -13,7 +13,7 @@ use super::{activity::Activity, outcome::Outcome};
 use crate::{cluster::NODES, lints::NATS_LOAD, paths, process::KillOnDrop, shell};
 
 /// The server's version. Debian 12's cannot sync each write.
-pub(super) const VERSION: &str = "2.15.4";
+pub(super) const VERSION: &str = "2.15.3";
 /// Node N listens for clients at this port plus N.
 const CLIENT_PORT: usize = 8781;
 /// Node N listens for the others at this port plus N.
@@ -25,17 +25,13 @@ pub(super) struct Nats {
 }
 
 impl Nats {
-    /// Builds both from Go modules. Without Go it says so and returns `None`.
-    pub(super) fn install() -> Result<Option<Self>> {
-        if shell::which("go").is_none() {
-            println!("skipped: NATS is built with Go, which is not on PATH");
-            return Ok(None);
-        }
+    /// Builds both from Go modules.
+    pub(super) fn install() -> Result<Self> {
         let (programs, sources) = (paths::cache()?.join("nats"), paths::root()?.join(NATS_LOAD));
         for package in [&format!("github.com/nats-io/nats-server/v2@v{VERSION}"), "."] {
             shell::quiet(Command::new("go").args(["install", package]).env("GOBIN", &programs).current_dir(&sources))?;
         }
-        Ok(Some(Nats { programs }))
+        Ok(Nats { programs })
     }
 
     /// Starts a new cluster in the empty `folder`, and runs a publisher with `window` unconfirmed messages.

@@ -17,10 +17,11 @@ pub(super) struct References {
 }
 
 impl References {
-    /// Installs what these loads need. The references keep their data in `folder`.
-    pub(super) fn prepare(folder: PathBuf, series: &[Series]) -> Result<Self> {
+    /// Installs what these loads need, as far as possible. The references keep their data in `folder`.
+    pub(super) fn prepare(folder: PathBuf, series: &[Series]) -> Self {
         let is_needed = series.iter().any(|one| !one.work.references.is_empty());
-        Ok(References { folder, nats: if is_needed { Nats::install()? } else { None } })
+        let install = || Nats::install().inspect_err(|error| println!("skipped: NATS needs Go 1.26: {error:#}")).ok();
+        References { folder, nats: is_needed.then(install).flatten() }
     }
 
     /// Runs one round of a load's references. A failure is reported, and does not end the benchmark.
