@@ -25,7 +25,8 @@ const AXIS: (f64, f64) = (340.0, 200.0);
 
 /// Replaces the figures of the page and the plots.
 pub(super) fn write(root: &Path, series: &[Series], comparison: &str) -> Result<()> {
-    let words: Vec<String> = env::args().skip(1).map(|word| without_login(&word)).collect();
+    let quoted = |word: String| if word.contains(' ') { format!("'{word}'") } else { word };
+    let words: Vec<String> = env::args().skip(1).map(|word| quoted(without_login(&word))).collect();
     let date = shell::capture(Command::new("date").args(["-u", "+%F"]))?;
     let figures = format!(
         "\n`cargo xtask {}`, {}, on {}.\n\n![Rates, {comparison}](../images/performance.svg)\n\n\
