@@ -33,9 +33,9 @@ struct Policy {
     /// All memory for memtables. With this limit, they are flushed when one of them is full.
     memory: usize,
     jitter_percent: usize,
-    /// What all finished flushes have written.
+    /// The output of all finished flushes.
     flushed: u64,
-    /// What the last of them wrote.
+    /// The output of the last one.
     last_flush: usize,
 }
 

@@ -1,4 +1,4 @@
-//! What a few loads are compared with besides the other broker: the floor, and NATS JetStream.
+//! Runs some loads on references besides the other broker: the floor, and NATS JetStream.
 
 use std::{fs, path::PathBuf, time::Duration};
 
