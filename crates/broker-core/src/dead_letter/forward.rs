@@ -93,6 +93,7 @@ impl Worker {
     /// Takes letters in hand, but for those that are in hand already.
     fn begin(&mut self, backend: &Backend, group: GroupId, batch: DeadLetterBatch) {
         let DeadLetterBatch { queue, letters } = batch;
+        self.retries.forget(queue, &Vec::from_iter(letters.iter().map(|(letter, _)| letter.number)));
         let at_least_once =
             Settings::of(&backend.metadata.read(), queue).is_some_and(|settings| settings.at_least_once);
         let source = Source { group, queue, at_least_once };

@@ -10,6 +10,9 @@ const PAUSE_FIRST: Duration = Duration::from_millis(250);
 /// The longest pause: what an operator who mends it has to wait for.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 
+/// The time that a new leader gets for the letters that this node was about to put back.
+const HANDOVER: Duration = Duration::from_secs(30);
+
 /// A dead letter that waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Waiting {
@@ -27,6 +30,9 @@ pub(crate) struct Waiting {
 #[derive(Debug, Default)]
 pub(crate) struct Retries {
     waiting: Vec<Waiting>,
+    /// Those whose group this node did not lead when they were due. The new leader sends them again under their numbers,
+    /// and if they got new numbers meanwhile they would arrive twice. Later, putting them back changes nothing.
+    handed_over: Vec<Waiting>,
     /// Of queues whose last dead letter could not be delivered.
     pauses: HashMap<QueueId, Duration>,
 }
@@ -45,6 +51,13 @@ impl Retries {
         }
     }
 
+    /// Forgets letters that are in flight again, because this node has become the leader again. `numbers` ascend.
+    pub(crate) fn forget(&mut self, queue: QueueId, numbers: &[u64]) {
+        for list in [&mut self.waiting, &mut self.handed_over] {
+            list.retain(|waiting| waiting.queue != queue || numbers.binary_search(&waiting.number).is_err());
+        }
+    }
+
     /// Shortens all pauses: what is in the way may be gone.
     pub(crate) fn hasten(&mut self, now: Instant) {
         self.pauses.clear();
@@ -54,8 +67,11 @@ impl Retries {
     }
 
     /// Takes what is due. The next pause of its queues is longer.
-    pub(crate) fn take_due(&mut self, now: Instant) -> Vec<Waiting> {
-        let due: Vec<Waiting> = self.waiting.extract_if(.., |waiting| waiting.due <= now).collect();
+    pub(crate) fn take_due(&mut self, now: Instant, is_led: impl Fn(GroupId) -> bool) -> Vec<Waiting> {
+        let due = self.waiting.extract_if(.., |waiting| waiting.due <= now);
+        let (mut due, others): (Vec<Waiting>, Vec<Waiting>) = due.partition(|waiting| is_led(waiting.group));
+        self.handed_over.extend(others.into_iter().map(|waiting| Waiting { due: now + HANDOVER, ..waiting }));
+        due.extend(self.handed_over.extract_if(.., |waiting| waiting.due <= now));
         let mut queues: Vec<QueueId> = due.iter().map(|waiting| waiting.queue).collect();
         queues.sort_unstable();
         queues.dedup();
@@ -68,7 +84,7 @@ impl Retries {
 
     /// Returns when the first is due.
     pub(crate) fn next(&self) -> Option<Instant> {
-        self.waiting.iter().map(|waiting| waiting.due).min()
+        self.waiting.iter().chain(&self.handed_over).map(|waiting| waiting.due).min()
     }
 }
 
@@ -85,8 +101,8 @@ mod tests {
             retries.add(now, queue, group, number);
             let due = retries.next().unwrap();
             pauses.push(due - now);
-            assert_eq!(retries.take_due(due - Duration::from_millis(1)), []);
-            assert_eq!(retries.take_due(due), [Waiting { due, queue, group, number }]);
+            assert_eq!(retries.take_due(due - Duration::from_millis(1), |_| true), []);
+            assert_eq!(retries.take_due(due, |_| true), [Waiting { due, queue, group, number }]);
             now = due;
         }
         assert_eq!(pauses[..3], [250, 500, 1000].map(Duration::from_millis));
@@ -97,11 +113,26 @@ mod tests {
     }
 
     #[test]
+    fn a_letter_that_a_new_leader_sends_again_is_not_put_back_meanwhile() {
+        let (mut retries, now) = (Retries::default(), Instant::now());
+        (1..=2).for_each(|number| retries.add(now, QueueId(1), GroupId(1), number));
+        assert_eq!(retries.take_due(now + PAUSE_FIRST, |_| false), []);
+        retries.hasten(now);
+        retries.forget(QueueId(1), &[1]);
+        let due = now + PAUSE_FIRST + HANDOVER;
+        assert_eq!(retries.next(), Some(due));
+        assert_eq!(
+            retries.take_due(due, |_| false),
+            [Waiting { due, queue: QueueId(1), group: GroupId(1), number: 2 }]
+        );
+    }
+
+    #[test]
     fn a_change_of_topology_shortens_what_waits() {
         let (mut retries, now) = (Retries::default(), Instant::now());
         for _ in 0..6 {
             retries.add(now, QueueId(1), GroupId(1), 1);
-            retries.take_due(now + PAUSE_MAX);
+            retries.take_due(now + PAUSE_MAX, |_| true);
         }
         retries.add(now, QueueId(1), GroupId(1), 2);
         assert_eq!(retries.next(), Some(now + PAUSE_MAX));

@@ -21,7 +21,8 @@ impl Worker {
     /// Puts back what has waited long enough.
     pub(crate) fn retry(&mut self, backend: &Backend, now: Instant) {
         let mut numbers: BTreeMap<(GroupId, QueueId), Vec<u64>> = BTreeMap::new();
-        for waiting in self.retries.take_due(now) {
+        let is_led = |group: GroupId| group.local_node().is_some() || backend.groups.is_leader(group);
+        for waiting in self.retries.take_due(now, is_led) {
             numbers.entry((waiting.group, waiting.queue)).or_default().push(waiting.number);
         }
         for ((group, queue), numbers) in numbers {
