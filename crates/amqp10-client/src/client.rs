@@ -15,6 +15,7 @@ use crate::{Config, Error, Event, Login, Session, scan::Part};
 pub struct Client {
     config: Config,
     state: State,
+    hostname: Option<String>,
     input: BytesMut,
     session: Session,
     heartbeat_interval: Option<Duration>,
@@ -35,7 +36,13 @@ impl Client {
     pub fn new(config: Config) -> Self {
         let mut session = Session::new(config.incoming_window);
         session.output.put_header(ProtocolHeader::Sasl);
-        Client { config, state: State::SaslHeader, input: BytesMut::new(), session, heartbeat_interval: None }
+        let hostname = config.vhost.as_ref().map(|vhost| format!("vhost:{vhost}"));
+        Client { config, hostname, state: State::SaslHeader, input: BytesMut::new(), session, heartbeat_interval: None }
+    }
+
+    /// Names the host to the server, in place of a virtual host. To be called before anything is received.
+    pub fn set_hostname(&mut self, hostname: String) {
+        self.hostname = Some(hostname);
     }
 
     /// Returns the session, which may be used after [`Event::Opened`].
@@ -115,6 +122,7 @@ impl Client {
                 let (mechanism, response) = match &self.config.login {
                     Login::Plain { user, password } => ("PLAIN", format!("\0{user}\0{password}")),
                     Login::External => ("EXTERNAL", String::new()),
+                    Login::Anonymous => ("ANONYMOUS", String::new()),
                 };
                 let (mechanism, initial_response) = (Symbol::from_static(mechanism), Some(response.into()));
                 let init = sasl::Init { mechanism, initial_response, hostname: None };
@@ -128,11 +136,11 @@ impl Client {
     }
 
     fn open(&mut self) {
-        let Config { name, vhost, frame_bytes_max, idle_timeout_ms, .. } = &self.config;
+        let Config { name, frame_bytes_max, idle_timeout_ms, .. } = &self.config;
         self.session.output.put_header(ProtocolHeader::Amqp);
         self.session.output.put(&Open {
             container_id: name.clone(),
-            hostname: vhost.as_ref().map(|vhost| format!("vhost:{vhost}")),
+            hostname: self.hostname.clone(),
             max_frame_size: *frame_bytes_max,
             channel_max: 0,
             idle_time_out: *idle_timeout_ms,

@@ -31,6 +31,8 @@ pub enum Login {
     },
     /// `EXTERNAL`: the TLS certificate names the user.
     External,
+    /// `ANONYMOUS`
+    Anonymous,
 }
 
 impl Default for Config {
@@ -52,6 +54,7 @@ impl fmt::Debug for Login {
         match self {
             Login::Plain { user, .. } => write!(f, "Plain({user})"),
             Login::External => f.write_str("External"),
+            Login::Anonymous => f.write_str("Anonymous"),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The client side of one AMQP 1.0 connection with one session, without IO. The load generator, the fault tests and
-//! the simulation use it.
+//! The client side of one AMQP 1.0 connection with one session, without IO. Shovels, the load generator, the fault
+//! tests and the simulation use it.
 //!
 //! The caller passes what it reads to [`Client::receive`], calls [`Client::poll_event`] until there is none, and writes
 //! what [`Client::transmit`] returns. After [`Event::Opened`] it attaches links to the [`Session`].

@@ -1,6 +1,6 @@
 //! One link: its settle modes, and its credit (part 2, section 2.6.7).
 
-use amqp10_codec::{Attach, Flow, ReceiverSettleMode, Role, SenderSettleMode, Source, Target};
+use amqp10_codec::{Attach, Flow, Map, ReceiverSettleMode, Role, SenderSettleMode, Source, Target};
 use bytes::BytesMut;
 
 use crate::Delivery;
@@ -47,7 +47,7 @@ impl Link {
     }
 
     /// Returns the frame that attaches it to the node with this address.
-    pub(crate) fn attach(&self, id: LinkId, address: &str) -> Attach {
+    pub(crate) fn attach(&self, id: LinkId, address: &str, filter: Map) -> Attach {
         let address = |role| (self.role == role).then(|| address.to_owned());
         let (snd_settle_mode, rcv_settle_mode) = match self.settling {
             Settling::Presettled => (SenderSettleMode::Settled, ReceiverSettleMode::First),
@@ -60,7 +60,7 @@ impl Link {
             role: self.role,
             snd_settle_mode,
             rcv_settle_mode,
-            source: Some(Source { address: address(Role::Receiver), ..Source::default() }),
+            source: Some(Source { address: address(Role::Receiver), filter, ..Source::default() }),
             target: Some(Target { address: address(Role::Sender), ..Target::default() }.into()),
             initial_delivery_count: self.delivery_count,
             ..Attach::default()

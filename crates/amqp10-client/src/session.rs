@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
-use amqp10_codec::{Attach, Begin, DeliveryState, Detach, Disposition, Flow, Outcome, Role};
+use amqp10_codec::{Attach, Begin, DeliveryState, Detach, Disposition, Flow, Map, Outcome, Role};
 use bytes::{Bytes, BytesMut};
 
 use crate::{
@@ -50,9 +50,23 @@ impl Session {
     /// # Errors
     /// When the server allows no more links.
     pub fn attach(&mut self, role: Role, address: &str, settling: Settling) -> Result<LinkId, Error> {
+        self.attach_filtered(role, address, settling, Map::default())
+    }
+
+    /// Does as [`Session::attach`], with filters for the link's source.
+    ///
+    /// # Errors
+    /// When the server allows no more links.
+    pub fn attach_filtered(
+        &mut self,
+        role: Role,
+        address: &str,
+        settling: Settling,
+        filter: Map,
+    ) -> Result<LinkId, Error> {
         let handle = u16::try_from(self.links.len()).ok().filter(|handle| u32::from(*handle) <= self.handle_max);
         let (id, link) = (LinkId(handle.ok_or(Error::TooManyLinks(self.links.len()))?), Link::new(role, settling));
-        self.output.put(&link.attach(id, address));
+        self.output.put(&link.attach(id, address, filter));
         self.links.push(link);
         Ok(id)
     }
@@ -67,6 +81,11 @@ impl Session {
     #[inline]
     pub fn credit(&self, link: LinkId) -> u32 {
         self.links[usize::from(link.0)].credit
+    }
+
+    /// Returns how much has arrived of a link's delivery that is not complete. Unit: bytes.
+    pub fn partial_bytes(&self, link: LinkId) -> usize {
+        self.links[usize::from(link.0)].partial.as_ref().map_or(0, |(_, bytes)| bytes.len())
     }
 
     /// Sets the credit of a receiving link. With `drain`, the server uses it up even if it has too few messages.

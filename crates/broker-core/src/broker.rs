@@ -22,6 +22,7 @@ use queue::{Cancelled, Command, DeathReason, QueueEnded};
 use replication::{
     AlarmKind, ChunkReplies, Counts, DeadLetterBatch, Groups, Metadata, MetadataObserver, SessionDelivery, Sessions,
 };
+use tokio::sync::watch;
 use tracing::{debug, info, warn};
 use types::{GroupId, NodeId, QueueId, SessionId, ShortStr};
 
@@ -52,6 +53,7 @@ pub struct Broker {
     ended: Arc<EndedQueues>,
     dead_letters: Arc<Inbox>,
     events: Events,
+    metadata_changes: watch::Sender<()>,
     queue_warnings: queue_warnings::QueueWarnings,
 }
 
@@ -74,6 +76,7 @@ impl Broker {
             ended: Arc::default(),
             dead_letters: Arc::default(),
             events: Events::default(),
+            metadata_changes: watch::Sender::new(()),
             queue_warnings: queue_warnings::QueueWarnings::default(),
         })
     }
@@ -111,6 +114,16 @@ impl Broker {
     /// Returns the settings for logins and senders.
     pub fn security(&self) -> &Security {
         self.services.security()
+    }
+
+    /// Returns the groups, through which queues are reached.
+    pub fn groups(&self) -> &dyn Groups {
+        &*self.services.backend().groups
+    }
+
+    /// Returns a receiver that is notified after this node has applied a change of metadata.
+    pub fn metadata_changes(&self) -> watch::Receiver<()> {
+        self.metadata_changes.subscribe()
     }
 
     /// Raises (or, with `None`, clears) the node's alarm: while it stands, connections that publish are told
@@ -239,6 +252,7 @@ impl MetadataObserver for Broker {
         }
         self.events.tell_changes(&self.services, machine, events);
         self.dead_letters.topology_changed();
+        self.metadata_changes.send_replace(());
     }
 
     fn replaced(&self, machine: &Machine) {
@@ -250,6 +264,7 @@ impl MetadataObserver for Broker {
         self.services.traced_vhosts().follow(machine);
         self.events.rebuild(machine);
         self.dead_letters.topology_changed();
+        self.metadata_changes.send_replace(());
     }
 }
 

@@ -8,6 +8,9 @@ mod placement;
 mod propose;
 
 pub(crate) use self::{
-    ended_queues::EndedQueues, exclusive_queues::delete_exclusive, history::Follow, placement::place_queue,
+    ended_queues::EndedQueues,
+    exclusive_queues::delete_exclusive,
+    history::Follow,
+    placement::{place_queue, spread_queue},
     propose::propose,
 };

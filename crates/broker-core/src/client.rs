@@ -107,6 +107,8 @@ pub struct Client {
     is_open: bool,
     /// Set for a client that acts for a user of the HTTP API.
     is_of_api: bool,
+    /// Set for a link that an operator has started without a user. Permissions do not apply to it.
+    has_all_rights: bool,
     /// Grows when its own rights may have changed.
     rights_version: u64,
     /// The permissions of an internal user, and the version at which they were looked up.
@@ -154,6 +156,7 @@ impl Client {
             tuning: Tuning::default(),
             is_open: false,
             is_of_api: false,
+            has_all_rights: false,
             rights_version: 0,
             grants: None,
         }

@@ -222,7 +222,7 @@ impl Connection {
     }
 
     /// Ends the consumers of queues that the user may not read any more.
-    fn recheck(&mut self, protocol: &mut impl Protocol) {
+    pub fn recheck(&mut self, protocol: &mut impl Protocol) {
         self.shared.client.set_rechecking(true);
         for session in self.channels.values_mut() {
             session.touch(&mut self.shared.touched);

@@ -29,7 +29,7 @@ impl TimeSlice {
     }
 
     /// Yields to other tasks, and begins a new slice.
-    pub(crate) async fn pass(&mut self) {
+    pub async fn pass(&mut self) {
         tokio::task::yield_now().await;
         *self = TimeSlice::default();
     }

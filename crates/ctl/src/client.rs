@@ -77,6 +77,7 @@ pub struct Client {
     /// The URL as it is shown.
     node: String,
     authorization: Option<String>,
+    shows_warnings: bool,
     data_dir: String,
 }
 
@@ -112,8 +113,14 @@ impl Client {
             base: url.trim_end_matches('/').to_owned(),
             node: node.trim_end_matches('/').to_owned(),
             authorization: target.authorization(),
+            shows_warnings: true,
             data_dir: target.data_dir.display().to_string(),
         })
+    }
+
+    /// Returns a client that does not print the warnings in the headers of answers.
+    pub(crate) fn without_warnings(self) -> Self {
+        Client { shows_warnings: false, ..self }
     }
 
     /// The node's address, without the scheme.
@@ -203,7 +210,7 @@ impl Client {
             ureq::Error::BadUri(_) => unreachable("the URL is not valid".to_owned()),
             other => unreachable(other.to_string()),
         })?;
-        for warning in answer.headers().get_all("warning") {
+        for warning in answer.headers().get_all("warning").iter().filter(|_| self.shows_warnings) {
             terminal::complain(&format!("Warning: {}", warning_text(&String::from_utf8_lossy(warning.as_bytes()))));
         }
         let status = answer.status().as_u16();

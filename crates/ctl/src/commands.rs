@@ -3,6 +3,8 @@
 mod actions;
 mod arguments;
 mod cluster;
+mod links;
+mod migrate;
 mod senders;
 mod status;
 mod streams;
@@ -104,6 +106,12 @@ pub(crate) enum Topic {
     /// Exports and imports definitions in RabbitMQ's JSON format
     #[command(subcommand)]
     Definitions(Definitions),
+    /// Lists, starts and stops shovels and federation links
+    #[command(subcommand)]
+    Links(links::Links),
+    /// Moves definitions, queues and streams from a running RabbitMQ to this cluster, or back
+    #[command(subcommand)]
+    Migrate(migrate::Migrate),
     /// Manages the keys that sign deliveries
     #[command(subcommand)]
     Keys(senders::Keys),
@@ -142,6 +150,8 @@ impl Topic {
             | Topic::Bindings(_)
             | Topic::Channels(_)
             | Topic::Consumers(_)
+            | Topic::Links(_)
+            | Topic::Migrate(_)
             | Topic::Definitions(_) => true,
         }
     }

@@ -70,6 +70,8 @@ impl Missing {
             ["quorate", "streams", vhost, name, _, entry] => {
                 of_stream(vhost, name, format!("stream '{name}' in virtual host '{vhost}' has no entry '{entry}'"))
             }
+            ["quorate", "links", component, vhost, name, _] => inside(vhost, format!("{component} '{name}'")),
+            ["shovels", "vhost", vhost, name, ..] => inside(vhost, format!("shovel '{name}'")),
             ["exchanges", vhost, name] => inside(vhost, format!("exchange '{name}'")),
             ["policies", vhost, name] => inside(vhost, format!("policy '{name}'")),
             ["operator-policies", vhost, name] => inside(vhost, format!("operator policy '{name}'")),

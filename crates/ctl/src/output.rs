@@ -95,6 +95,11 @@ pub(crate) fn look_up<'a>(item: &'a Value, path: &str) -> &'a Value {
     path.split('.').fold(item, |value, key| &value[key])
 }
 
+/// Returns the items of a JSON array, and none for any other value.
+pub(crate) fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
 /// A JSON value as the text of a cell.
 pub(crate) fn text(value: &Value) -> String {
     match value {

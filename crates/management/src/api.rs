@@ -13,7 +13,6 @@ pub(crate) mod certificates;
 mod clients;
 mod cluster;
 mod columns;
-mod components;
 mod documents;
 pub(crate) mod events;
 mod exchanges;

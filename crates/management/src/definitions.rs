@@ -11,6 +11,7 @@ mod hash;
 mod idle;
 mod import;
 mod lenient;
+pub(crate) mod link_mode;
 pub(crate) mod parameters;
 mod read;
 pub(crate) mod run;
@@ -20,13 +21,13 @@ pub(crate) mod turn;
 pub(crate) use bounds::{check_permission, check_tags, check_topic_permission};
 pub(crate) use export::{exchange, export, policy, queue, refused_by_rabbitmq, user, vhost};
 pub(crate) use hash::{USELESS as USELESS_HASH, read as read_hash};
-pub(crate) use idle::{parameter as idle_parameter, policy as idle_policy};
+pub(crate) use idle::policy as idle_policy;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) use import::plan;
 pub(crate) use import::{Planned, QueueDefinition, Step};
 pub use read::read as read_definitions;
 pub(crate) use read::{text as read_text, to_utf8};
-pub(crate) use run::{ImportError, Refused, import_text};
+pub(crate) use run::{ImportError, Refused, import_text, preview};
 
 /// Name of the global parameter that holds the hash of the definitions file that a node imported last when it started.
 /// Exports and imports leave it out, since it describes this cluster.

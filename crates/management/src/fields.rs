@@ -1,24 +1,8 @@
 //! Field tables as JSON and back, in the form of RabbitMQ's HTTP API and definitions.
 
-use bytes::Bytes;
-use serde_json::{Map, Number, Value};
-use types::{FieldTable, FieldValue, ShortStr};
-
-/// Deepest nesting that is read. AMQP's tables have such a limit too.
-const DEPTH_MAX: usize = 32;
-
-/// The reason why a JSON value does not fit into a field table.
-#[derive(Debug, thiserror::Error, PartialEq, Eq)]
-pub(crate) enum FieldsError {
-    #[error("arguments have to be a JSON object")]
-    NotAnObject,
-    #[error("the name of an argument is longer than 255 bytes")]
-    LongName,
-    #[error("arguments are nested too deeply")]
-    Depth,
-    #[error("a number is too large")]
-    Number,
-}
+pub(crate) use links::tables::from_json;
+use serde_json::{Number, Value};
+use types::{FieldTable, FieldValue};
 
 /// Returns a table as a JSON object.
 pub(crate) fn to_json(table: &FieldTable) -> Value {
@@ -50,68 +34,13 @@ pub(crate) fn value_to_json(value: &FieldValue) -> Value {
     }
 }
 
-/// Reads a table from a JSON object.
-pub(crate) fn from_json(value: &Value) -> Result<FieldTable, FieldsError> {
-    match value {
-        Value::Object(fields) => table(fields, 0),
-        // RabbitMQ's older exports write some tables as a list of pairs.
-        Value::Array(items) => table_of_pairs(items),
-        Value::Null => Ok(FieldTable::default()),
-        _ => Err(FieldsError::NotAnObject),
-    }
-}
-
-fn table_of_pairs(items: &[Value]) -> Result<FieldTable, FieldsError> {
-    let mut table = FieldTable::default();
-    for item in items {
-        let Some([Value::String(name), value]) = item.as_array().map(Vec::as_slice) else {
-            return Err(FieldsError::NotAnObject);
-        };
-        table.push(ShortStr::copy_from(name).map_err(|_| FieldsError::LongName)?, field(value, 0)?);
-    }
-    Ok(table)
-}
-
-fn table(fields: &Map<String, Value>, depth: usize) -> Result<FieldTable, FieldsError> {
-    let mut table = FieldTable::default();
-    for (name, value) in fields {
-        let name = ShortStr::copy_from(name).map_err(|_| FieldsError::LongName)?;
-        table.push(name, field(value, depth)?);
-    }
-    Ok(table)
-}
-
-fn field(value: &Value, depth: usize) -> Result<FieldValue, FieldsError> {
-    if depth >= DEPTH_MAX {
-        return Err(FieldsError::Depth);
-    }
-    Ok(match value {
-        Value::Null => FieldValue::Void,
-        Value::Bool(value) => FieldValue::Bool(*value),
-        Value::Number(value) => match (value.as_i64(), value.as_f64()) {
-            (Some(value), _) => FieldValue::I64(value),
-            (None, Some(value)) if !number_is_whole(value) => FieldValue::F64(value),
-            _ => return Err(FieldsError::Number),
-        },
-        Value::String(text) => FieldValue::LongStr(Bytes::copy_from_slice(text.as_bytes())),
-        Value::Array(items) => {
-            FieldValue::Array(items.iter().map(|item| field(item, depth + 1)).collect::<Result<_, _>>()?)
-        }
-        Value::Object(fields) => FieldValue::Table(table(fields, depth + 1)?),
-    })
-}
-
 fn number(value: f64) -> Value {
     Number::from_f64(value).map_or(Value::Null, Value::Number)
 }
 
-/// Returns whether a number that does not fit into an i64 was written as an integer. As a float it would be changed.
-fn number_is_whole(value: f64) -> bool {
-    value.fract() == 0.0 && value.abs() > 1e15
-}
-
 #[cfg(test)]
 mod tests {
+    use links::tables::FieldsError;
     use serde_json::json;
 
     use super::*;

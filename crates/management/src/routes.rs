@@ -30,6 +30,8 @@ const JSON: HeaderValue = HeaderValue::from_static("application/json");
 pub(crate) struct App {
     pub(crate) view: Arc<dyn NodeAccess>,
     pub(crate) broker: Arc<Broker>,
+    /// `None` for a server whose node runs no links.
+    pub(crate) links: Option<Arc<links::Links>>,
     /// Bearer token with administrator rights.
     pub(crate) token: Arc<str>,
     pub(crate) prometheus: PrometheusHandle,

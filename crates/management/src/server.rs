@@ -52,6 +52,7 @@ pub struct Server {
     configuration: Arc<str>,
     cluster_id: Arc<str>,
     clients_max: Option<usize>,
+    links: Option<Arc<links::Links>>,
 }
 
 impl Server {
@@ -73,6 +74,7 @@ impl Server {
             configuration: Arc::default(),
             cluster_id: Arc::default(),
             clients_max: None,
+            links: None,
         }
     }
 
@@ -108,6 +110,11 @@ impl Server {
     /// Sets how many AMQP connections the node's listeners accept, for the check whether there is room for more.
     pub fn with_clients_max(self, clients_max: usize) -> Self {
         Server { clients_max: Some(clients_max), ..self }
+    }
+
+    /// Sets the shovels and federation links that the server lists and restarts.
+    pub fn with_links(self, links: &Arc<links::Links>) -> Self {
+        Server { links: Some(Arc::clone(links)), ..self }
     }
 
     /// Sets where the server counts what clients do, so that others can be told of it.
@@ -147,6 +154,7 @@ impl Server {
             configuration: Arc::clone(&self.configuration),
             cluster_id: Arc::clone(&self.cluster_id),
             clients_max: self.clients_max,
+            links: self.links.clone(),
             budgets: Arc::default(),
         }
     }

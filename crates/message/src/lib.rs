@@ -16,6 +16,7 @@ mod edit;
 mod encoded;
 mod expiration;
 mod format;
+mod forward;
 mod legacy;
 mod options;
 mod stored;

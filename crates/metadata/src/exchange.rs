@@ -25,6 +25,8 @@ pub enum ExchangeKind {
     RecentHistory,
     /// As the type that the argument `x-delayed-type` names, after a delay.
     DelayedMessage,
+    /// All bindings, unless the message has crossed too many federation links, or has been in the downstream.
+    FederationUpstream,
 }
 
 /// An exchange, as it was declared.
@@ -50,7 +52,7 @@ pub struct Exchange {
 }
 
 impl ExchangeKind {
-    /// All exchange types.
+    /// The exchange types that applications use: all but [`ExchangeKind::FederationUpstream`].
     pub const ALL: [ExchangeKind; 10] = [
         ExchangeKind::Direct,
         ExchangeKind::Fanout,
@@ -66,7 +68,10 @@ impl ExchangeKind {
 
     /// Returns the type that has this name in `exchange.declare`.
     pub fn parse(text: &[u8]) -> Option<Self> {
-        ExchangeKind::ALL.into_iter().find(|kind| kind.as_str().as_bytes() == text)
+        ExchangeKind::ALL
+            .into_iter()
+            .chain([ExchangeKind::FederationUpstream])
+            .find(|kind| kind.as_str().as_bytes() == text)
     }
 
     /// Returns the type's name in `exchange.declare`.
@@ -82,6 +87,7 @@ impl ExchangeKind {
             ExchangeKind::ModulusHash => "x-modulus-hash",
             ExchangeKind::RecentHistory => "x-recent-history",
             ExchangeKind::DelayedMessage => "x-delayed-message",
+            ExchangeKind::FederationUpstream => "x-federation-upstream",
         }
     }
 
@@ -98,6 +104,7 @@ impl ExchangeKind {
             | ExchangeKind::Random
             | ExchangeKind::LocalRandom
             | ExchangeKind::ModulusHash
+            | ExchangeKind::FederationUpstream
             | ExchangeKind::RecentHistory => self,
         }
     }

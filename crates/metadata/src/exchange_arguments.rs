@@ -34,6 +34,7 @@ pub(crate) fn check(resource: &Resource, kind: ExchangeKind, arguments: &FieldTa
         | ExchangeKind::Random
         | ExchangeKind::LocalRandom
         | ExchangeKind::ModulusHash
+        | ExchangeKind::FederationUpstream
         | ExchangeKind::RecentHistory => check_plain(resource, kind, arguments),
     }
 }
@@ -49,6 +50,7 @@ fn check_plain(resource: &Resource, kind: ExchangeKind, arguments: &FieldTable) 
         | ExchangeKind::Random
         | ExchangeKind::LocalRandom
         | ExchangeKind::ModulusHash
+        | ExchangeKind::FederationUpstream
         | ExchangeKind::DelayedMessage => Ok(()),
     }
 }
@@ -57,7 +59,7 @@ fn delayed_type(arguments: &FieldTable) -> Result<ExchangeKind, Refusal> {
     let wrong = Refusal::ExchangeInvalid(ExchangeInvalid::DelayedType);
     let Some(FieldValue::LongStr(name)) = arguments.get(DELAYED_TYPE) else { return Err(wrong) };
     match ExchangeKind::parse(name) {
-        Some(ExchangeKind::DelayedMessage) => Err(wrong),
+        Some(ExchangeKind::DelayedMessage | ExchangeKind::FederationUpstream) => Err(wrong),
         Some(kind) => Ok(kind),
         None => Err(Refusal::UnknownExchangeType(ShortStr::truncated(&String::from_utf8_lossy(name)))),
     }
@@ -112,6 +114,7 @@ pub(crate) fn check_binding(
         | ExchangeKind::Topic
         | ExchangeKind::Random
         | ExchangeKind::ModulusHash
+        | ExchangeKind::FederationUpstream
         | ExchangeKind::RecentHistory
         | ExchangeKind::DelayedMessage => Ok(()),
     };

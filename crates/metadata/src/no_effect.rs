@@ -7,9 +7,8 @@ const NOT_REPLICATED: &str = "the queue is not replicated";
 const LOCATOR: &str = "x-queue-leader-locator";
 
 /// Prefixes of the policy keys that have no effect, each group with its reason.
-pub const POLICY_KEYS_WITHOUT_EFFECT: [(&[&str], &str); 7] = [
+pub const POLICY_KEYS_WITHOUT_EFFECT: [(&[&str], &str); 6] = [
     (&["ha-"], "durable queues are always replicated"),
-    (&["federation-"], "federation is not supported"),
     (&["stream-filter-size-bytes"], EXACT_FILTERS),
     (&["shards-per-node", "routing-key"], "sharded exchanges are not supported"),
     (&["queue-mode", "queue-version", "max-in-memory-"], "messages of durable queues are always on disk"),

@@ -14,7 +14,8 @@ pub const KEY_PREFIX: &[u8] = b"\xffsigning-key/";
 /// The parameter by which a node tells all others which logins to check again.
 pub const DOUBTS: &[u8] = b"\xffdoubts";
 
-/// Returns whether a global parameter is for nodes only. Its name is not UTF-8, so that no request can name it.
+/// Returns whether a global parameter or a component is for nodes only. Its name is not UTF-8, so that no request can
+/// name it.
 pub fn is_hidden(name: &ShortStr) -> bool {
     name.as_bytes().first() == Some(&0xff)
 }

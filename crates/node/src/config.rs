@@ -5,6 +5,7 @@ mod amqp10;
 mod convert;
 mod defaults;
 mod file;
+mod links;
 mod load;
 mod names;
 mod nesting;
@@ -39,6 +40,7 @@ pub(crate) use self::{
     address::NOWHERE,
     amqp10::{Amqp10Section, WebSocketSection},
     convert::Command,
+    links::LinksSection,
     rabbitmq_variables::PREFIX as RABBITMQ_PREFIX,
     security::SendersSection,
     spelling::is_slip,
@@ -66,6 +68,7 @@ pub(crate) struct Config {
     pub senders: SendersSection,
     pub amqp10: Amqp10Section,
     pub websocket: WebSocketSection,
+    pub links: LinksSection,
     pub stream: StreamSection,
     pub defaults: DefaultsSection,
     pub definitions: DefinitionsSection,
@@ -427,6 +430,7 @@ impl Config {
         self.check_tls()?;
         self.check_stream()?;
         self.check_websocket()?;
+        self.links.hosts()?;
         self.proxy_protocol.networks()?;
         self.defaults.queue_type()?;
         self.vhost_templates()?;

@@ -205,6 +205,11 @@ pub(crate) const KEYS: &[Key] = &[
         "Origins of the web pages that may open a WebSocket, such as https://app.example, comma-separated",
     ),
     key(
+        "links.hosts",
+        "Hosts that shovels and federation may connect to: names with *, addresses and networks, comma-separated; empty: none",
+    ),
+    key("links.count_max", "Maximum number of shovels and federation links in the cluster; set it alike on all nodes"),
+    key(
         "stream.advertised_host",
         "Host advertised to stream clients, such as a load balancer; empty: the host that the client connected to",
     ),

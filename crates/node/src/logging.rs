@@ -31,7 +31,7 @@ const LEVELS: [(&str, &str); 8] = [
     ("none", "off"),
 ];
 /// What logs: our parts, and the libraries that may have something to say.
-const TARGETS: [&str; 49] = [
+const TARGETS: [&str; 50] = [
     "amqp10_client",
     "amqp10_codec",
     "amqp10_connection",
@@ -51,6 +51,7 @@ const TARGETS: [&str; 49] = [
     "hyper_util",
     "identity",
     "kubernetes",
+    "links",
     "management",
     "message",
     "metadata",

@@ -13,10 +13,11 @@ const METRICS: &[Metric] =
     &[Metric::gauge(CONNECTIONS_MAX, Unit::Count, "Maximum number of AMQP client connections that the node accepts")];
 
 /// The crates' tables under their headings, in the order of the reference.
-pub(crate) const TABLES: [(&str, &[Metric]); 10] = [
+pub(crate) const TABLES: [(&str, &[Metric]); 11] = [
     ("Messages and clients", broker_core::metrics::METRICS),
     ("Sockets of clients", amqp_server::metrics::METRICS),
     ("Errors of stream clients", protocol_stream::metrics::METRICS),
+    ("Shovels and federation", links::metrics::METRICS),
     ("Replication", replication::metrics::METRICS),
     ("Disk", storage::metrics::METRICS),
     ("HTTP", management::metrics::METRICS),

@@ -12,6 +12,7 @@ use std::{
 use anyhow::Context;
 use auth::{LoopbackUsers, Mechanism};
 use broker_core::Broker;
+use links::Links;
 use management::{Answers, Definitions, ImportProgress, Informed, Node, Process, ProductView, Server, Statistics};
 use replication::{
     Checkpoints, Counts, Environment, Founder, Groups, Hints, Joined, Metadata, OwnState, PeerTls, Replication,
@@ -102,7 +103,8 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     watch(&config, &broker, &store, &replication, &resources, &root)?;
     release::watch(&config.kubernetes, &cluster_id, &replication, &root);
     let answers = Answers { name: config.node.name.clone(), broker: Arc::clone(&broker), turn: Arc::clone(&turn) };
-    replication.answer_with(Arc::new(Informed { answers, statistics }));
+    let links = links(&config, &broker, &replication, &cluster_id)?;
+    replication.answer_with(links.answering(Arc::new(Informed { answers, statistics })));
     let is_serving = Arc::new(AtomicBool::new(false));
     let (gauged, formatted) = (Arc::clone(&store), Arc::clone(&store));
     let node = Node {
@@ -114,7 +116,7 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
         refresh_store_metrics: Box::new(move || gauged.publish_metrics()),
         data_format: Box::new(move || formatted.data_format()),
     };
-    front.of_cluster(&release::hex(&cluster_id)).open_node(Arc::new(node), Arc::clone(&broker), admin_token);
+    front.of_cluster(links.cluster_id()).with_links(&links).open_node(Arc::new(node), Arc::clone(&broker), admin_token);
     let ready = async {
         replication.caught_up().await;
         Keeper::new(&config, &broker, &replication, &store).start(&root).await;
@@ -128,7 +130,7 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
         () = rejoin::is_removed(&replication), if config.cluster.rejoin => return rejoin::stop(&config.node.data_dir),
         () = stop_signal.come(&root) => return Ok(exit_code(&root)),
     }
-    let clients = Clients { config: &config, certificates: &certificates, broker: &broker };
+    let clients = Clients { config: &config, certificates: &certificates, broker: &broker, links: &links };
     serving::serve(&clients, &replication, &is_serving, stop_signal.come(&root), &root).await?;
     prepare_rejoin(&config, &replication)?;
     stop(&store, &replication, &root).await;
@@ -141,6 +143,10 @@ fn prepare_rejoin(config: &Config, replication: &Replication) -> anyhow::Result<
         rejoin::prepare(&config.node.data_dir)?;
     }
     Ok(())
+}
+
+fn links(config: &Config, broker: &Arc<Broker>, peers: &Replication, cluster_id: &[u8]) -> anyhow::Result<Arc<Links>> {
+    Ok(Links::new(Arc::clone(broker), Arc::new(peers.clone()), config.for_links(release::hex(cluster_id))?))
 }
 
 /// Gives the broker its groups, its metadata and what is counted over all nodes.

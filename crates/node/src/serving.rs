@@ -12,6 +12,7 @@ use std::{
 use amqp_server::SecureClients;
 use auth::Mechanism;
 use broker_core::Broker;
+use links::Links;
 use replication::Replication;
 use telemetry::{Shutdown, task::TaskKind};
 use tokio::net::TcpListener;
@@ -34,6 +35,8 @@ pub(crate) struct Clients<'a> {
     pub(crate) config: &'a Config,
     pub(crate) certificates: &'a Certificates,
     pub(crate) broker: &'a Arc<Broker>,
+    /// They are clients too, and run while the others are served.
+    pub(crate) links: &'a Arc<Links>,
 }
 
 /// Serves clients until `stop` comes; then hands over what it leads, and says goodbye.
@@ -65,7 +68,8 @@ pub(crate) async fn serve(
         );
         supervisor::status("serving clients");
         supervisor::started();
-        let clients = root.child();
+        let (links, clients) = (Arc::clone(clients.links), root.child());
+        let links = telemetry::task::spawn(TaskKind::Critical(clients.clone()), "links", links.run(clients.clone()));
         let serving = listener.run(clients.clone());
         let serving = telemetry::task::spawn(TaskKind::Background, "amqp listener", serving);
         let is_stopping = tokio::select! {
@@ -82,7 +86,7 @@ pub(crate) async fn serve(
             replication.hand_over(HAND_OVER).await;
         }
         clients.request("shutdown");
-        if tokio::time::timeout(GOODBYE, serving).await.is_err() {
+        if tokio::time::timeout(GOODBYE, async { (serving.await, links.await) }).await.is_err() {
             tracing::warn!("some clients did not close their connections in time");
         }
         if is_stopping {
@@ -102,12 +106,13 @@ async fn until(replication: &Replication, serves: bool) {
 
 impl Clients<'_> {
     fn listen(&self) -> anyhow::Result<amqp_server::Listener> {
-        let Clients { config, certificates, broker } = *self;
+        let Clients { config, certificates, broker, links } = *self;
         let mut properties = FieldTable::default();
         let text = |text: &str| FieldValue::LongStr(bytes::Bytes::copy_from_slice(text.as_bytes()));
         properties
             .push(ShortStr::from_static("capabilities"), FieldValue::Table(amqp_connection::server_capabilities()));
         properties.push(ShortStr::from_static("cluster_name"), text(&config.cluster.name));
+        properties.push(ShortStr::from_static("cluster_id"), text(links.cluster_id()));
         properties.push(ShortStr::from_static("product"), text(&config.product.name));
         properties.push(ShortStr::from_static("version"), text(&config.product.version));
         properties.push(ShortStr::from_static("platform"), text("Rust"));

@@ -5,7 +5,9 @@ mod fan_out;
 
 use bytes::Bytes;
 use prost::Message;
-use queue::{Chunk, Command, ConsumerOptions, DeadLetterSource, Delay, Enqueue, EnqueueOptions, EnqueueRun, Producer};
+use queue::{
+    Chunk, Command, ConsumerOptions, DeadLetterSource, Delay, Enqueue, EnqueueOptions, EnqueueRun, Producer, Provenance,
+};
 use types::{NodeId, QueueId, SeqRange, SessionId, Timestamp};
 
 use self::config::{config_from_wire, config_to_wire};
@@ -126,6 +128,10 @@ fn command_to_wire(command: &Command) -> wire::Command {
         &Command::PeekHeld { queue: QueueId(queue), number, seq } => {
             W::PeekHeld(wire::HeldMessage { queue, number, seq })
         }
+        &Command::Locate { queue: QueueId(queue), number, range: SeqRange { first, last } } => {
+            W::Locate(wire::Locate { queue, number, first, last })
+        }
+        Command::EnqueueOnce(enqueue, provenance) => W::EnqueueOnce(once_to_wire(enqueue, provenance)),
         &Command::Replace { queue: QueueId(queue), number, seq, slot } => {
             W::Replace(wire::Replace { queue, number, seq, slot })
         }
@@ -146,6 +152,11 @@ fn enqueue_to_wire(enqueue: &Enqueue, runs: &[EnqueueRun]) -> wire::Enqueue {
             .as_ref()
             .map(|source| wire::DeadLetterSource { queue: source.queue.0, numbers: source.numbers.clone() }),
     }
+}
+
+fn once_to_wire(enqueue: &Enqueue, Provenance { source, positions }: &Provenance) -> wire::EnqueueOnce {
+    let messages = Some(enqueue_to_wire(enqueue, &enqueue.runs));
+    wire::EnqueueOnce { messages, source: *source, positions: positions.clone() }
 }
 
 fn run_to_wire(run: &EnqueueRun) -> wire::EnqueueRun {
@@ -220,6 +231,10 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
         }
         W::PeekHeld(c) => Command::PeekHeld { queue: QueueId(c.queue), number: c.number, seq: c.seq },
         W::Replace(c) => Command::Replace { queue: QueueId(c.queue), number: c.number, seq: c.seq, slot: c.slot },
+        W::Locate(wire::Locate { queue, number, first, last }) => {
+            Command::Locate { queue: QueueId(queue), number, range: SeqRange { first, last } }
+        }
+        W::EnqueueOnce(c) => once_from_wire(c)?,
         W::CloseSession(_) => Command::CloseSession,
         W::NodeDown(c) => Command::NodeDown { node: NodeId(c.node), boot: c.boot, sessions_up_to: c.sessions_up_to },
         W::Tick(_) => Command::Tick,
@@ -246,6 +261,7 @@ fn enqueue_count(command: &wire::Command) -> u64 {
     match &command.command {
         Some(wire::command::Command::Enqueue(enqueue)) => u64::from(enqueue.count),
         Some(wire::command::Command::FanOut(fan_out)) => fan_out.messages.as_ref().map_or(0, |all| all.count.into()),
+        Some(wire::command::Command::EnqueueOnce(once)) => once.messages.as_ref().map_or(0, |all| all.count.into()),
         _ => 0,
     }
 }
@@ -264,6 +280,16 @@ fn enqueue_from_wire(c: wire::Enqueue) -> Result<Enqueue, DecodeError> {
         runs: runs.map(run_from_wire).collect::<Result<_, _>>()?,
         source: c.source.map(|source| DeadLetterSource { queue: QueueId(source.queue), numbers: source.numbers }),
     })
+}
+
+fn once_from_wire(
+    wire::EnqueueOnce { messages, source, positions }: wire::EnqueueOnce,
+) -> Result<Command, DecodeError> {
+    let enqueue = enqueue_from_wire(messages.unwrap_or_default())?;
+    if enqueue.sizes.len() != positions.len() {
+        return Err(DecodeError::new("enqueue positions"));
+    }
+    Ok(Command::EnqueueOnce(enqueue, Box::new(Provenance { source, positions })))
 }
 
 fn run_from_wire(run: wire::EnqueueRun) -> Result<EnqueueRun, DecodeError> {

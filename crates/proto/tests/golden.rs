@@ -305,3 +305,31 @@ fn commands_for_links_are_written_and_read_as_ever() {
     let kept = golden("format-3-links.bin", &[chunk::encode_with_target_sets(&written)]);
     assert_eq!(chunk::decode(kept[0].clone()), Ok(written));
 }
+
+#[test]
+fn commands_and_receipts_of_shovels_are_written_and_read_as_ever() {
+    let (queue, config) = (QueueId(5), QueueConfig::default());
+    let runs = vec![EnqueueRun { queue, count: 3, ..EnqueueRun::default() }];
+    let provenance = queue::Provenance { source: u64::MAX - 1, positions: vec![9, 4, 5] };
+    let commands = vec![
+        Command::CreateQueue { queue, config },
+        Command::Locate { queue, number: 2, range: SeqRange { first: 3, last: 7 } },
+        Command::EnqueueOnce(Enqueue { sizes: vec![1, 2, 3], runs, ..Enqueue::default() }, Box::new(provenance)),
+    ];
+    let written = [Chunk { slots: 3, commands, ..Chunk::default() }];
+    let apply = |machine: &mut queue::Machine, index| {
+        machine.apply_entry(
+            queue::At { index, proposed_at: Timestamp(1000) },
+            &written,
+            &mut queue::Outcome::default(),
+        );
+        machine.stats(queue).unwrap().ready
+    };
+    let mut machine = queue::Machine::new();
+    assert_eq!(apply(&mut machine, 1), 3);
+    let segments = machine.snapshot().into_iter().map(|(_, segment)| segment);
+    let parts: Vec<_> = [chunk::encode(&written[0])].into_iter().chain(segments).collect();
+    let kept = golden("format-3-receipts.bin", &parts);
+    assert_eq!(chunk::decode(kept[0].clone()).as_ref(), Ok(&written[0]));
+    assert_eq!(apply(&mut queue::Machine::restore((0..).zip(kept[1..].to_vec())).unwrap(), 2), 3);
+}

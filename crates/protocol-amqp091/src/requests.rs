@@ -14,7 +14,17 @@ pub(crate) fn publish(publish: amqp_connection::Publish) -> Request {
         publish;
     let body = body.try_into_bytes().map_or_else(Body::from, Body::from);
     let format = Format::Amqp091;
-    Request::Publish(Publish { exchange, routing_key, mandatory, format, properties, body, confirm_seq, transactional })
+    Request::Publish(Publish {
+        exchange,
+        routing_key,
+        mandatory,
+        format,
+        properties,
+        body,
+        confirm_seq,
+        transactional,
+        forward: None,
+    })
 }
 
 pub(crate) fn disposition(verb: Verb) -> Disposition {

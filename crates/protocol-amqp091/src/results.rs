@@ -64,7 +64,11 @@ impl Protocol for Results<'_> {
             Response::Cancelled(consumer_tag) => basic::CancelOk { consumer_tag }.into(),
             Response::Empty => basic::GetEmpty.into(),
             // No method asks for these.
-            Response::Queue(_) | Response::Bindings(_) | Response::Page { .. } | Response::Flow(_) => return,
+            Response::Queue(_)
+            | Response::Bindings(_)
+            | Response::Page { .. }
+            | Response::Positions(_)
+            | Response::Flow(_) => return,
         };
         self.0.send(channel, method);
     }
@@ -130,7 +134,7 @@ impl Protocol for Results<'_> {
 
 #[inline]
 fn tagged(consumer_tag: ShortStr, delivery: Delivery) -> amqp_connection::Delivery {
-    let Delivery { consumer, queue, seq, no_ack, redelivered, delivery_count, message } = delivery;
+    let Delivery { consumer, queue, seq, no_ack, redelivered, delivery_count, message, .. } = delivery;
     let origin = Origin { consumer, queue, seq };
     amqp_connection::Delivery { consumer_tag, origin, no_ack, redelivered, delivery_count, message }
 }
@@ -179,7 +183,8 @@ fn done(request: RequestKind) -> Option<Method> {
         | RequestKind::FindQueue
         | RequestKind::ListBindings
         | RequestKind::Browse
-        | RequestKind::Annotate => return None,
+        | RequestKind::Annotate
+        | RequestKind::Locate => return None,
     })
 }
 
@@ -206,6 +211,7 @@ fn method_of(request: RequestKind) -> Option<&'static MethodInfo> {
         | RequestKind::FindQueue
         | RequestKind::ListBindings
         | RequestKind::Browse
-        | RequestKind::Annotate => return None,
+        | RequestKind::Annotate
+        | RequestKind::Locate => return None,
     })
 }

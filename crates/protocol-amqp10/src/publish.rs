@@ -184,6 +184,7 @@ impl Publisher {
             body: parts.bare.into(),
             confirm_seq: message.seq.filter(|_| !transactional),
             transactional,
+            forward: None,
         };
         Ok((publish, if_missing))
     }

@@ -148,7 +148,7 @@ impl Protocol for Wire {
 
     #[inline]
     fn deliver(&mut self, channel: u16, _: &ShortStr, delivery: Delivery) {
-        let Delivery { consumer, queue, seq, no_ack, redelivered, delivery_count, message } = delivery;
+        let Delivery { consumer, queue, seq, no_ack, redelivered, delivery_count, message, .. } = delivery;
         let Some(channel) = self.channel_mut(channel) else { return };
         channel.origin = (consumer, queue);
         channel.delivered += 1;

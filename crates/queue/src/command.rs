@@ -234,6 +234,27 @@ pub enum Command {
         /// The slot of the new record, in the chunk's blob.
         slot: u32,
     },
+    /// Finds the positions of messages that a consumer holds; changes nothing. A message keeps its position while it is
+    /// in the queue, and no other message of the queue ever gets it. Reply: `Positions`.
+    Locate {
+        /// The queue.
+        queue: QueueId,
+        /// The consumer's number in the session.
+        number: u32,
+        /// Delivery numbers of the messages.
+        range: SeqRange,
+    },
+    /// Does as `Enqueue`, but skips the messages that the group has taken from the same source before.
+    EnqueueOnce(Enqueue, Box<Provenance>),
+}
+
+/// Identifies the messages of a [`Command::EnqueueOnce`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Provenance {
+    /// Stands for the queue or stream that they come from.
+    pub source: u64,
+    /// The position of each message in that source, from the first slot on. They may come in any order.
+    pub positions: Vec<u64>,
 }
 
 /// A batch of published messages, and the queues that each of them goes to.

@@ -9,9 +9,11 @@ mod delete_queue;
 mod detach;
 mod discard;
 mod enqueue;
+mod enqueue_once;
 mod forget;
 mod get;
 mod inspect;
+mod locate;
 mod node_down;
 mod peek;
 mod peek_held;
@@ -92,6 +94,8 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
             stop_deliveries::apply(machine, scope, *queue, *number, *keep_up_to, out)
         }
         Command::PeekHeld { queue, number, seq } => peek_held::apply(machine, scope, *queue, *number, *seq, out),
+        Command::Locate { queue, number, range } => locate::apply(machine, scope, *queue, *number, *range, out),
+        Command::EnqueueOnce(enqueue, provenance) => enqueue_once::apply(machine, scope, enqueue, provenance, out),
         Command::Replace { queue, number, seq, slot } => {
             replace::apply(machine, scope, (*queue, *number), *seq, *slot, out)
         }

@@ -23,7 +23,9 @@ impl Command {
     /// Returns what the command costs, beside the records of its messages. Unit: bytes.
     pub fn cost(&self) -> usize {
         let variable = match self {
-            Command::Enqueue(enqueue) => enqueue.runs.iter().map(EnqueueRun::cost).fold(0, usize::saturating_add),
+            Command::Enqueue(enqueue) | Command::EnqueueOnce(enqueue, _) => {
+                enqueue.runs.iter().map(EnqueueRun::cost).fold(0, usize::saturating_add)
+            }
             Command::Settle { ranges, .. }
             | Command::Return { ranges, .. }
             | Command::Discard { ranges, .. }

@@ -27,6 +27,7 @@ mod number;
 mod outcome;
 mod producers;
 mod queue;
+mod receipts;
 mod references;
 mod rows;
 #[cfg(test)]
@@ -39,7 +40,7 @@ mod steps;
 mod streams;
 
 pub use command::{
-    Chunk, Command, ConsumerOptions, DeadLetterSource, Delay, Enqueue, EnqueueOptions, EnqueueRun, Producer,
+    Chunk, Command, ConsumerOptions, DeadLetterSource, Delay, Enqueue, EnqueueOptions, EnqueueRun, Producer, Provenance,
 };
 pub use config::{DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, RetryKind};
 pub use lanes::PEEKED_MAX;

@@ -20,6 +20,7 @@ use crate::{
     live::{LiveCounts, Releaser},
     producers::Producers,
     queue::{Queue, Work},
+    receipts::Receipts,
     sessions::Sessions,
     sources::Sources,
     streams,
@@ -64,6 +65,7 @@ pub struct Machine {
     pub(crate) ended: BTreeSet<QueueId>,
     /// The queues whose dead letters this group has taken in, and how far.
     pub(crate) sources: Sources,
+    pub(crate) receipts: Receipts,
     pub(crate) deadlines: Deadlines,
     /// Queues that get attention at the end of the entry.
     pub(crate) waiting: Vec<QueueId>,

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use types::{ConsumerKey, MessageRef, QueueId, SessionId, Timestamp};
+use types::{ConsumerKey, MessageRef, QueueId, SeqRange, SessionId, Timestamp};
 
 use crate::Producer;
 
@@ -114,6 +114,9 @@ pub enum Reply {
         /// Number of ready messages.
         ready: u64,
     },
+    /// The answer to `Locate`: runs of consecutive positions, in the order of delivery. They end before the first message
+    /// that the consumer does not hold.
+    Positions(Vec<SeqRange>),
     /// The command was refused and changed nothing.
     Refused(Refusal),
 }

@@ -8,6 +8,8 @@
 //! node     = id | 1 or 0 | fenced boot | 1 or 0 | boot | last seq, where 0 says that what follows is not there
 //! ended    = tag 6 | id (2), for all queues that are over, then
 //! source   = tag 9 | id | greatest number | how many | refused number - number before, each (2), then
+//! receipt  = tag 16 | source | used at | runs | rejections | first position and last - first, for each run | position
+//!                  and queue, for each rejection (3), then
 //! queue    = tag 1 | id | enqueued | delivered | settled | returned | discarded | purged
 //!          | used at (2) | next position (2) | expired (2) | dropped (2) | given up (2) | rejected (2)
 //!          | next consumer's order (2), then in this order its
@@ -41,6 +43,7 @@ mod decode;
 mod encode;
 mod legacy_runs;
 mod letters;
+mod receipts;
 mod values;
 mod varint;
 
@@ -70,6 +73,7 @@ const TAG_RETRY: u8 = 12;
 const TAG_MARK: u8 = 13;
 const TAG_PARKED: u8 = 14;
 const TAG_RUN: u8 = 15;
+const TAG_RECEIPT: u8 = 16;
 
 const FLAG_ATTACHED: u64 = 1;
 const FLAG_NO_ACK: u64 = 2;

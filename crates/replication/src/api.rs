@@ -68,6 +68,11 @@ pub trait Groups: Send + Sync + 'static {
         None
     }
 
+    /// Returns the ready messages of a queue in this node's replica, if it has a consumer whose priority is not negative.
+    fn backlog_of_consumers(&self, _group: GroupId, _queue: QueueId) -> Option<u64> {
+        None
+    }
+
     /// Waits until a stream has messages at that place, however long that takes, and returns some. Cancel safe.
     fn read_stream(&self, _group: GroupId, _queue: QueueId, _start: queue::StreamStart) -> BoxFuture<StreamPage> {
         Box::pin(std::future::pending())

@@ -333,14 +333,25 @@ impl Groups for Replication {
     }
 
     fn active_consumer(&self, group: GroupId, queue: QueueId) -> Option<ConsumerKey> {
-        let first =
-            |machine: &queue::Machine| machine.consumers(queue).find(|there| there.active).map(|there| there.key);
+        self.read_replica(group, |machine| machine.consumers(queue).find(|there| there.active).map(|there| there.key))
+    }
+
+    fn backlog_of_consumers(&self, group: GroupId, queue: QueueId) -> Option<u64> {
+        self.read_replica(group, |machine| {
+            machine.consumers(queue).find(|there| there.active && there.options.priority >= 0)?;
+            Some(machine.stats(queue)?.ready)
+        })
+    }
+}
+
+impl Replication {
+    fn read_replica<T>(&self, group: GroupId, read: impl FnOnce(&queue::Machine) -> Option<T>) -> Option<T> {
         if group == GroupId::local(self.0.identity.node) {
-            return first(&self.0.local_machine.lock());
+            return read(&self.0.local_machine.lock());
         }
         let group = self.0.shards.read().get(&group).cloned()?;
         let machine = group.machine.lock();
-        first(machine.queues())
+        read(machine.queues())
     }
 }
 

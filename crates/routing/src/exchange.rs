@@ -8,6 +8,7 @@ use crate::{
     hash::{StableHash, place},
     hash_on::HashOn,
     headers::Headers,
+    hops::HopLimit,
     message::Message,
     routes::Routes,
     targets::{QueueRef, Target, Targets},
@@ -69,6 +70,7 @@ pub(crate) struct Exchange {
     pub(crate) alternate: Option<ShortStr>,
     /// How many bindings lead to this exchange.
     pub(crate) inbound: usize,
+    pub(crate) hop_limit: Option<Box<HopLimit>>,
     bindings: Bindings,
 }
 
@@ -107,7 +109,7 @@ impl Exchange {
         };
         let alternate = new.alternate.as_ref().map(ShortStr::compact);
         let NewExchange { kind, delayed, internal, history, .. } = *new;
-        Exchange { kind, delayed, internal, history, alternate, inbound: 0, bindings }
+        Exchange { kind, delayed, internal, history, alternate, inbound: 0, hop_limit: None, bindings }
     }
 
     pub(crate) fn bind(&mut self, key: &ShortStr, arguments: &FieldTable, target: &Target) {

@@ -158,6 +158,9 @@ impl Vhost {
 impl Exchange {
     /// Finds where the message goes from here, or goes on with that.
     fn visit(&self, walk: &Walk<'_>, visit: &mut Visit, routes: &mut Routes) -> Visited {
+        if self.hop_limit.as_ref().is_some_and(|limit| !limit.allows(walk.headers())) {
+            return Visited::Bindings;
+        }
         if self.delayed && walk.asks_for_delay() {
             routes.delay();
         }

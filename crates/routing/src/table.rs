@@ -6,6 +6,7 @@ use types::{FieldTable, GroupId, QueueId, ShortStr};
 
 use crate::{
     exchange::{Exchange, ExchangeKind, NewExchange},
+    hops::HopLimit,
     targets::{QueueRef, Target},
 };
 
@@ -140,6 +141,16 @@ impl Table {
         let Some(vhost) = self.vhosts.get_mut(vhost) else { return false };
         let Some(exchange) = vhost.exchanges.get_mut(name) else { return false };
         exchange.alternate = alternate.map(|name| name.compact());
+        true
+    }
+
+    /// Makes an exchange drop the messages that exceed a limit. Returns whether the exchange exists.
+    pub fn set_hop_limit(&mut self, vhost: &ShortStr, name: &ShortStr, limit: HopLimit) -> bool {
+        self.version += 1;
+        let Some(exchange) = self.vhosts.get_mut(vhost).and_then(|vhost| vhost.exchanges.get_mut(name)) else {
+            return false;
+        };
+        exchange.hop_limit = Some(Box::new(limit));
         true
     }
 

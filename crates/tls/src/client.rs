@@ -1,4 +1,4 @@
-//! TLS for the command line tools, which read their files as a node does.
+//! TLS for links and the command line tools, which read their files as a node does.
 
 use std::{path::Path, sync::Arc};
 
@@ -20,6 +20,8 @@ use crate::{AnyServer, Certificate, Error, files::Files, pem, server_keys::Own, 
 pub enum ServerTrust<'a> {
     /// Those whose certificate is signed by a CA in this file, or is itself in the file.
     File(&'a Path),
+    /// Those whose certificate is signed by one of these CAs, which are the system's.
+    System(&'a [CertificateDer<'static>]),
     /// All, so the server is not authenticated.
     Unverified,
 }
@@ -32,6 +34,9 @@ pub fn client_config(trust: ServerTrust<'_>, own: Option<(&Path, &Path)>) -> Res
     let provider = Arc::new(aws_lc_rs::default_provider());
     let verifier: Arc<dyn ServerCertVerifier> = match trust {
         ServerTrust::File(path) => Arc::new(FileVerifier::read(path, &provider)?),
+        ServerTrust::System(trusted) => {
+            Arc::new(FileVerifier::new(trusted.to_vec(), Path::new("/etc/ssl/certs"), &provider)?)
+        }
         ServerTrust::Unverified => Arc::new(AnyServer::new(&provider)),
     };
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions()?;
@@ -52,7 +57,10 @@ struct FileVerifier {
 
 impl FileVerifier {
     fn read(path: &Path, provider: &Arc<CryptoProvider>) -> Result<Self, Error> {
-        let trusted = pem::certificates(path, Files::read([path].into_iter())?.get(path))?;
+        Self::new(pem::certificates(path, Files::read([path].into_iter())?.get(path))?, path, provider)
+    }
+
+    fn new(trusted: Vec<CertificateDer<'static>>, path: &Path, provider: &Arc<CryptoProvider>) -> Result<Self, Error> {
         let mut roots = RootCertStore::empty();
         // A system's bundle can have a few old certificates that cannot be parsed.
         roots.add_parsable_certificates(trusted.iter().cloned());

@@ -6,7 +6,7 @@ use replication::Answer;
 use types::{Blob, FieldTable, GroupId, QueueId, ShortStr};
 
 use super::Broker;
-use crate::changes::{Follow, place_queue};
+use crate::changes::{Follow, place_queue, spread_queue};
 
 /// How often a group is asked whose answers are lost: each time its leader has changed.
 pub(super) const ASKED_MAX: u32 = 8;
@@ -91,11 +91,8 @@ impl Broker {
         self.services.metadata().read()
     }
 
-    /// Declares a queue that is not exclusive. Returns whether it came into being.
-    ///
-    /// # Errors
-    /// When it is refused (also when it is there and differs), or no majority answers.
-    pub async fn declare_queue(&self, new: NewQueue) -> Result<bool, AdminError> {
+    /// Returns the command that adds a queue to the metadata.
+    pub fn queue_declaration(&self, new: NewQueue) -> DeclareQueue {
         let NewQueue { vhost, name, durable, auto_delete, arguments } = new;
         let mut declare = DeclareQueue {
             vhost,
@@ -111,6 +108,28 @@ impl Broker {
             group: GroupId::local(self.config().node),
         };
         place_queue(self.services.groups(), &self.read_metadata(), &mut declare);
+        declare
+    }
+
+    /// Declares a queue that is not exclusive. Returns whether it came into being.
+    ///
+    /// # Errors
+    /// When it is refused (also when it is there and differs), or no majority answers.
+    pub async fn declare_queue(&self, new: NewQueue) -> Result<bool, AdminError> {
+        self.create_queue(self.queue_declaration(new)).await
+    }
+
+    /// Does as [`Broker::declare_queue`], but prefers no node as the leader: the importer is not the queue's client.
+    ///
+    /// # Errors
+    /// As there.
+    pub async fn import_queue(&self, new: NewQueue) -> Result<bool, AdminError> {
+        let mut declare = self.queue_declaration(new);
+        spread_queue(self.services.groups(), &self.read_metadata(), &mut declare);
+        self.create_queue(declare).await
+    }
+
+    async fn create_queue(&self, declare: DeclareQueue) -> Result<bool, AdminError> {
         let reply = self.change(metadata::Command::DeclareQueue(declare)).await?;
         let MetadataReply::Queue { queue, group, created } = reply else { return Err(AdminError::Unavailable) };
         let create = replication::create_command(&self.read_metadata(), queue);

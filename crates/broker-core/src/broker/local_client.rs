@@ -184,6 +184,7 @@ impl LocalClient {
             body: body.into(),
             confirm_seq: Some(self.last_publish),
             transactional: false,
+            forward: None,
         }));
         match self.outcome().await? {
             Outcome::Confirmed { is_routed } => Ok(is_routed),

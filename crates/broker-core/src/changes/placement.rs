@@ -14,6 +14,13 @@ pub(crate) fn place_queue(groups: &dyn Groups, machine: &Machine, declare: &mut 
     }
 }
 
+/// Moves a queue that is about to be declared to any of the groups, if it is replicated.
+pub(crate) fn spread_queue(groups: &dyn Groups, machine: &Machine, declare: &mut DeclareQueue) {
+    if declare.group.local_node().is_none() {
+        declare.group = choose_group(groups, machine, LeaderLocator::Balanced).unwrap_or(declare.group);
+    }
+}
+
 /// Chooses a replicated group: one that this node leads (`client-local`), or any (`balanced`). Of two that are drawn at
 /// random, the one with fewer queues: that is nearly as even as the best of all, and many nodes that choose at once do
 /// not all choose the same.

@@ -21,6 +21,9 @@ use crate::{
     },
 };
 
+/// The name in listings and stamps of a link that has no user.
+const LINK_USER: ShortStr = ShortStr::from_static("quorate-link");
+
 /// An authenticated user.
 #[derive(Clone, Debug)]
 pub(crate) struct User {
@@ -98,6 +101,22 @@ impl Client {
         match identity.map(|identity| self.assume(identity, user.clone())) {
             Some(user) => self.end_login(Ok(user)),
             None => self.admit(Ok(user.clone())),
+        }
+    }
+
+    /// Logs in the local end of a shovel or a federation link. It has the rights of an internal user, or without one all
+    /// rights. An administrator's link may forward the `user_id` of others.
+    pub fn log_in_for_link(&mut self, user: Option<&ShortStr>, client_properties: &FieldTable) {
+        let Some(name) = user else {
+            self.describe(client_properties);
+            (self.has_all_rights, self.is_of_api) = (true, true);
+            self.user = Some(User { name: LINK_USER, is_impersonator: true });
+            return self.emit(ClientEvent::LoggedIn);
+        };
+        self.log_in_as(name, None, client_properties);
+        let machine = self.services.metadata().read();
+        if let (Some(user), Some(stored)) = (&mut self.user, machine.user(name.as_bytes())) {
+            user.is_impersonator |= stored.has_tag("administrator");
         }
     }
 

@@ -119,6 +119,9 @@ impl Client {
     /// Returns the back end's answer for that virtual host, or the open one; `None`: internal permissions decide. An
     /// answer that is not known yet is no, and the question is noted for the caller who tries again.
     fn backend_allows(&mut self, vhost: Option<&ShortStr>, question: impl FnOnce() -> Question) -> Option<bool> {
+        if self.has_all_rights {
+            return Some(true);
+        }
         let external = self.external.as_mut()?;
         if external.has_expired || external.identity.has_internal_rights() {
             return external.has_expired.then_some(false);

@@ -83,6 +83,7 @@ fn tell_change(services: &Services, machine: &Machine, event: &Event) {
         Event::Bound(binding) => services.tell("binding.created", bound(machine, binding)),
         Event::Unbound(binding) => services.tell("binding.deleted", bound(machine, binding)),
         Event::PolicyChanged { vhost, name, operator } => tell_policy(services, machine, vhost, name, *operator),
+        Event::ParameterChanged { component, .. } if metadata::senders::is_hidden(component) => {}
         Event::ParameterChanged { vhost, component, name } => services.tell("parameter.set", |fields| {
             in_vhost("name", name, vhost)(fields);
             fields.text("component", component);

@@ -162,7 +162,9 @@ pub(crate) fn routing_kind(kind: ExchangeKind) -> routing::ExchangeKind {
     match kind {
         ExchangeKind::Direct => routing::ExchangeKind::Direct,
         // A delayed exchange routes as another type; metadata has checked that there is one.
-        ExchangeKind::Fanout | ExchangeKind::DelayedMessage => routing::ExchangeKind::Fanout,
+        ExchangeKind::Fanout | ExchangeKind::DelayedMessage | ExchangeKind::FederationUpstream => {
+            routing::ExchangeKind::Fanout
+        }
         ExchangeKind::ConsistentHash => routing::ExchangeKind::ConsistentHash,
         ExchangeKind::Random => routing::ExchangeKind::Random,
         ExchangeKind::LocalRandom => routing::ExchangeKind::LocalRandom,

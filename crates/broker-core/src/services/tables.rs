@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use metadata::{Destination, Event, ExchangeKind, Machine};
 use parking_lot::{RwLock, RwLockReadGuard};
-use routing::{NewExchange, QueueRef, Table};
+use routing::{HopLimit, NewExchange, QueueRef, Table};
 
 use crate::message::route::routing_kind;
 
@@ -28,6 +28,10 @@ impl Tables {
 
     /// Applies changes of metadata.
     pub(crate) fn apply(&self, events: &[Event]) {
+        // Links store their progress often, which must not empty the route caches of all publishers.
+        if events.iter().all(|event| matches!(event, Event::ParameterChanged { .. })) {
+            return;
+        }
         let mut table = self.table.write();
         for event in events {
             apply_one(&mut table, event);
@@ -60,6 +64,9 @@ fn apply_one(table: &mut Table, event: &Event) {
                     arguments,
                 },
             );
+            if *kind == ExchangeKind::FederationUpstream {
+                table.set_hop_limit(vhost, name, HopLimit::new(arguments));
+            }
         }
         Event::ExchangeChanged { vhost, name, alternate } => {
             table.set_alternate(vhost, name, alternate.clone());
@@ -121,6 +128,9 @@ fn from_machine(machine: &Machine) -> Table {
                     arguments: &exchange.arguments,
                 },
             );
+            if exchange.kind == ExchangeKind::FederationUpstream {
+                table.set_hop_limit(vhost, &exchange.name, HopLimit::new(&exchange.arguments));
+            }
         }
         for queue in machine.queues_in_vhost(vhost.as_bytes()) {
             table.declare_queue(vhost, &queue.name, queue.id, queue.group);

@@ -38,6 +38,7 @@ impl Session {
             Call::ListBindings(binding) => return look_up::list_bindings(cx, endpoint, &binding),
             Call::Browse(browse) => Some(consuming::browse(cx, browse)?),
             Call::Annotate(annotate) => consuming.annotate(cx, endpoint, annotate),
+            Call::Locate(held) => Some(consuming.locate(cx.shared, held)?),
             Call::Commit => {
                 self.commit(cx, caller);
                 return Ok(());

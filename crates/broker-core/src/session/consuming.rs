@@ -1,7 +1,7 @@
 //! The consuming part of a channel: its consumers, what they are sent, and what the client says of it.
 //!
 //! It owns the consumers with their credit, what the client holds, the prefetch, and the numbers of fetched messages. A
-//! method that has to wait for a group's answer comes out of here as a [`Step`](super::declaring::Step), which the
+//! method that has to wait for a group's answer comes out of here as a [`Step`], which the
 //! channel begins.
 
 mod annotate;
@@ -32,7 +32,12 @@ pub(crate) use self::{
     get::{get, purge},
 };
 use self::{consumer::Consumers, get::Gets};
-use super::shared::Shared;
+use super::{
+    declaring::{Place, Step},
+    request::Settled,
+    shared::Shared,
+};
+use crate::failure::Failure;
 
 /// What a channel knows of the messages that its client takes.
 #[derive(Debug, Default)]
@@ -60,6 +65,13 @@ impl Consuming {
     /// Returns whether messages wait for the client to read, or to settle others.
     pub(crate) fn has_waiting(&self) -> bool {
         self.waiting > 0
+    }
+
+    /// Returns the step that finds the positions of held messages.
+    pub(crate) fn locate(&self, shared: &Shared, held: Settled) -> Result<Step, Failure> {
+        let group = self.group_of(shared, held.consumer, held.queue);
+        let group = group.ok_or_else(|| Failure::not_found("queue for the held messages"))?;
+        Ok(Step::Locate(Place { queue: held.queue, group }, held))
     }
 
     /// The group of a queue that the client has something of.

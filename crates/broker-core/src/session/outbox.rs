@@ -4,10 +4,13 @@
 //! in the batch they stand: enqueuing, settling and granting credit do not depend on each other's order. Nothing moves
 //! across any other command.
 
-use queue::{Command, Enqueue};
+use queue::{Command, Enqueue, Provenance};
 use types::{BlobBuilder, GroupId, QueueId, RecordMeta, RecordParts, SeqRange};
 
-use super::{pending::PendingChunk, request::Disposition};
+use super::{
+    pending::PendingChunk,
+    request::{Disposition, ForwardId},
+};
 use crate::message::{
     batch::body_size,
     ranges,
@@ -140,19 +143,18 @@ impl ChunkDraft {
         record: &RecordParts<'_>,
         meta: &RecordMeta<&[u8]>,
         asks: Asks,
+        id: Option<ForwardId>,
     ) -> (u32, u32) {
         let slot = self.blob.push_with_meta(record, meta);
         let size = self.blob.record_len(slot).expect("the slot was just written");
-        let at = match self.enqueue_at {
-            Some(at) => at,
-            None => {
-                self.commands.push(Command::Enqueue(Enqueue { first_slot: slot, ..Enqueue::default() }));
-                self.enqueue_at = Some(self.commands.len() - 1);
-                self.commands.len() - 1
+        let at = self.enqueue_for(slot, id.map(|id| id.source));
+        let enqueue = match &mut self.commands[at] {
+            Command::Enqueue(enqueue) => enqueue,
+            Command::EnqueueOnce(enqueue, provenance) => {
+                provenance.positions.extend(id.map(|id| id.position));
+                enqueue
             }
-        };
-        let Command::Enqueue(enqueue) = &mut self.commands[at] else {
-            unreachable!("the position is that of an enqueue")
+            _ => unreachable!("the position is that of an enqueue"),
         };
         enqueue.sizes.push(body_size(record.body));
         let runs_before = enqueue.runs.len();
@@ -161,6 +163,25 @@ impl ChunkDraft {
             self.pending.note_queues(part.destinations());
         }
         (slot, size)
+    }
+
+    /// Returns the position of the command that takes the message in that slot, which may be forwarded from a source.
+    #[inline]
+    fn enqueue_for(&mut self, slot: u32, source: Option<u64>) -> usize {
+        let fits = |at: &usize| match &self.commands[*at] {
+            Command::EnqueueOnce(_, provenance) => source == Some(provenance.source),
+            _ => source.is_none(),
+        };
+        if let Some(at) = self.enqueue_at.filter(fits) {
+            return at;
+        }
+        let enqueue = Enqueue { first_slot: slot, ..Enqueue::default() };
+        self.open_runs.close();
+        self.commands.push(match source {
+            Some(source) => Command::EnqueueOnce(enqueue, Box::new(Provenance { source, positions: Vec::new() })),
+            None => Command::Enqueue(enqueue),
+        });
+        *self.enqueue_at.insert(self.commands.len() - 1)
     }
 
     /// Adds deliveries that a client is done with.

@@ -141,6 +141,7 @@ impl Session {
             | Step::Get { .. }
             | Step::Browse(..)
             | Step::Annotate(..)
+            | Step::Locate(..)
             | Step::Commit
             | Step::Done(_)
             | Step::Purge { .. } => Err(Failure::internal("unexpected answer from the metadata group")),
@@ -156,6 +157,10 @@ impl Session {
     ) -> Result<(), Failure> {
         let Session { endpoint, consuming, declaring, .. } = self;
         let reply = match (answer, &step) {
+            (Answer::Reply(Reply::Positions(runs)), Step::Locate(..)) => {
+                endpoint.send(cx, Response::Positions(runs));
+                return Ok(());
+            }
             (Answer::Reply(reply), _) => reply,
             (Answer::Got(got, record), Step::Get { place, no_ack, .. }) => {
                 return consuming.got(cx, endpoint, *place, *no_ack, (&got, record));
@@ -209,6 +214,7 @@ impl Session {
             | Step::Replace(_)
             | Step::Retry(_)
             | Step::Annotate(..)
+            | Step::Locate(..)
             | Step::Commit
             | Step::Done(_)
             | Step::Unlist { .. } => Err(Failure::unexpected_answer()),

@@ -15,6 +15,9 @@ pub trait Protocol {
     /// The format in which it takes messages. Those that are stored in another are converted for it.
     const FORMAT: Format;
 
+    /// Set if its consumers also take messages of AMQP 1.0 as they are stored, unless they ask for a view of senders.
+    const ALSO_TAKES_AMQP10: bool = false;
+
     /// Takes an event of the client itself.
     fn client_event(&mut self, event: ClientEvent);
 
@@ -100,6 +103,8 @@ pub enum Response {
         /// The position of the next page, if there is one.
         next: Option<u64>,
     },
+    /// Runs of consecutive positions, in the order of delivery. They end before the first message that is not held.
+    Positions(Vec<SeqRange>),
     /// News for a session that [serves a link](super::Connection::open_link_session). It answers no call, and may come
     /// between the responses.
     Flow(FlowResponse),
@@ -162,7 +167,9 @@ pub struct Delivery {
     pub redelivered: bool,
     /// The number of its deliveries that have failed.
     pub delivery_count: u32,
-    /// The message, in the [format of the protocol](Protocol::FORMAT).
+    /// The message's format: [that of the protocol](Protocol::FORMAT), or [AMQP 1.0](Protocol::ALSO_TAKES_AMQP10).
+    pub format: Format,
+    /// The message.
     pub message: MessageRecord,
 }
 

@@ -82,6 +82,8 @@ pub enum Call {
     Browse(Browse),
     /// Merges annotations into a message that the client holds.
     Annotate(Annotate),
+    /// Finds the positions in their queue of messages that the client holds. Needs data format 3.
+    Locate(Settled),
 }
 
 /// The kind of a request, by which responses and failures refer to it.
@@ -110,6 +112,7 @@ pub enum RequestKind {
     ListBindings,
     Browse,
     Annotate,
+    Locate,
 }
 
 /// A published message. The protocol has checked its size and the layout of its properties.
@@ -131,6 +134,27 @@ pub struct Publish {
     pub confirm_seq: Option<u64>,
     /// Set if it goes to its queues only with the next [`Call::Commit`].
     pub transactional: bool,
+    /// Set if a shovel or a federation link forwards it.
+    pub forward: Option<Box<Forward>>,
+}
+
+/// The requests of a link that forwards a message.
+#[derive(Clone, Debug, Default)]
+pub struct Forward {
+    /// The only queue that gets the message, as if through the default exchange. The message's exchange, routing key
+    /// and `CC` are stored, and route nothing.
+    pub queue: Option<ShortStr>,
+    /// Set to have queues skip the message if they have taken it before. Needs data format 3.
+    pub id: Option<ForwardId>,
+}
+
+/// Identifies a message however often it is forwarded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ForwardId {
+    /// Stands for the queue or stream that it comes from.
+    pub source: u64,
+    /// Its position there.
+    pub position: u64,
 }
 
 /// A message body in the pieces in which it was received.
@@ -386,6 +410,7 @@ impl Call {
             Call::ListBindings(_) => RequestKind::ListBindings,
             Call::Browse(_) => RequestKind::Browse,
             Call::Annotate(_) => RequestKind::Annotate,
+            Call::Locate(_) => RequestKind::Locate,
         }
     }
 }

@@ -110,6 +110,7 @@ impl Amqp10Client {
             body: Bytes::from_static(bare).into(),
             confirm_seq: Some(1),
             transactional: false,
+            forward: None,
         };
         self.connection.request(&mut self.outcomes, 1, Request::Publish(publish));
         self.next().await

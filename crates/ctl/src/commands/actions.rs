@@ -11,7 +11,7 @@ use super::{
         Bindings, Channels, Connections, Consumers, Definitions, Exchanges, Limits, Parameters, Permissions, Policies,
         Queues, TopicPermissions, Users, Vhosts,
     },
-    cluster, senders, status, streams, top,
+    cluster, links, migrate, senders, status, streams, top,
 };
 use crate::{
     client::{Client, part},
@@ -29,6 +29,8 @@ pub(super) fn act(client: &Client, topic: &Topic, format: Format) -> Result<Stri
         Topic::Cluster(command) => cluster::act(client, command, format),
         Topic::Keys(command) => senders::keys(client, command, format),
         Topic::Audit(senders::Audit::Verify) => senders::verify(client, format),
+        Topic::Links(command) => links::act(client, command, format),
+        Topic::Migrate(command) => migrate::act(client, command, format),
         Topic::Alarms => alarms(client),
         Topic::Vhosts(command) => vhosts(client, command, format),
         Topic::Users(command) => users(client, command, format),
@@ -372,9 +374,10 @@ fn definitions(client: &Client, command: &Definitions) -> Result<String> {
                 }
             }
         }
-        Definitions::Import { file, vhost } => {
+        Definitions::Import { file, vhost, stop_links } => {
             let content = fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
-            client.post_file(&within("definitions", vhost.as_deref()), &content)?;
+            let query = if *stop_links { "?links=stopped" } else { "" };
+            client.post_file(&(within("definitions", vhost.as_deref()) + query), &content)?;
             done()
         }
     }

@@ -388,5 +388,8 @@ pub(crate) enum Definitions {
         /// Import into this virtual host, ignoring the virtual hosts named in the file
         #[arg(long)]
         vhost: Option<String>,
+        /// Do not start the shovels and federation upstreams in the file
+        #[arg(long)]
+        stop_links: bool,
     },
 }

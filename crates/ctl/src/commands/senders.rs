@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use anyhow::{Result, bail};
 use clap::Subcommand;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::{
     client::{Client, part},
-    output::{self, Format, columns},
+    output::{self, Format, columns, items},
     terminal,
 };
 
@@ -74,8 +74,4 @@ pub(super) fn verify(client: &Client, format: Format) -> Result<String> {
     let summary =
         format!("{compared} batches of messages are the same on their replicas; {alone} had no second copy\n");
     Ok(if format == Format::Table { summary } else { findings })
-}
-
-fn items(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
 }

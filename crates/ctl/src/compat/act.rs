@@ -6,6 +6,7 @@ pub(super) mod eval;
 pub(super) mod features;
 pub(super) mod health;
 pub(super) mod limits;
+pub(super) mod links;
 pub(super) mod node;
 pub(super) mod plugins;
 pub(super) mod replicas;

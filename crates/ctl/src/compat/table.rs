@@ -2,6 +2,7 @@
 
 mod access;
 mod health;
+mod links;
 mod node;
 mod plugins;
 mod refused;
@@ -290,6 +291,7 @@ pub(crate) fn commands() -> impl Iterator<Item = &'static Command> {
         plugins::COMMANDS,
         replicas::COMMANDS,
         streams::COMMANDS,
+        links::COMMANDS,
         refused::COMMANDS,
     ];
     tables.into_iter().flatten()

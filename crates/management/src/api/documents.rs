@@ -19,7 +19,7 @@ use super::{
     warnings::with_warnings,
 };
 use crate::{
-    definitions::{self, ImportError},
+    definitions::{self, ImportError, link_mode::LinkMode},
     listener::Peer,
     route_table::{Access::Administrator, Routes},
     routes::App,
@@ -35,6 +35,13 @@ pub(crate) struct ExportOptions {
     download: Option<String>,
 }
 
+/// How an import is wanted.
+#[derive(Debug, Deserialize)]
+pub(crate) struct ImportOptions {
+    #[serde(default)]
+    links: LinkMode,
+}
+
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
     let all = |routes: Routes, path| {
@@ -43,14 +50,16 @@ pub(super) fn routes() -> Routes {
             .get(Administrator, "Exports all definitions; `?download=NAME` returns them as a file", export_all)
             .post(
                 Administrator,
-                "Imports Quorate or RabbitMQ definitions, as JSON or in the form field `file`",
+                "Imports Quorate or RabbitMQ definitions, as JSON or in the form field `file`; `?links=stopped` or `started` sets the state of their shovels and upstreams",
                 import_all,
             )
     };
     let routes = all(Routes::new("Definitions"), "/definitions")
         .at("/definitions/{vhost}")
         .get(Administrator, "Exports the definitions of a virtual host", export_vhost)
-        .post(Administrator, "Imports definitions into a virtual host", import_vhost);
+        .post(Administrator, "Imports definitions into a virtual host", import_vhost)
+        .at("/definitions-check")
+        .post(Administrator, "Lists what an import would refuse and warn about, and changes nothing", check);
     all(routes, "/all-configuration").with_bodies_of(super::DEFINITIONS_BYTES_MAX)
 }
 
@@ -111,11 +120,12 @@ pub(crate) async fn import_all(
     State(app): State<App>,
     caller: Caller,
     ConnectInfo(peer): ConnectInfo<Peer>,
+    Query(wanted): Query<ImportOptions>,
     request: Request,
 ) -> Outcome {
     peer.extend();
     let document = sent(request, &app).await?;
-    import(&app, &caller, &document, None).await
+    import(&app, &caller, &document, None, wanted.links).await
 }
 
 pub(crate) async fn import_vhost(
@@ -123,13 +133,28 @@ pub(crate) async fn import_vhost(
     caller: Caller,
     ConnectInfo(peer): ConnectInfo<Peer>,
     Path(vhost): Path<String>,
+    Query(wanted): Query<ImportOptions>,
     request: Request,
 ) -> Outcome {
     check_exists(&app, &vhost)?;
     peer.extend();
     let document = sent(request, &app).await?;
     let vhost = short("the vhost's name", &vhost)?;
-    import(&app, &caller, &document, Some(&vhost)).await
+    import(&app, &caller, &document, Some(&vhost), wanted.links).await
+}
+
+async fn check(State(app): State<App>, ConnectInfo(peer): ConnectInfo<Peer>, request: Request) -> Outcome {
+    peer.extend();
+    let document = sent(request, &app).await?;
+    let document = definitions::to_utf8(&document).map_err(unreadable)?;
+    let found = definitions::preview(&app.broker, definitions::read_text(&document).map_err(unreadable)?).await;
+    let found = found.map_err(|error| Failure::bad_request(error.to_string()))?;
+    let answer = json!({"refused": found.refused, "refused_count": found.refused_count(), "warnings": found.warnings});
+    Ok(document_of(StatusCode::OK, &answer))
+}
+
+fn unreadable(why: String) -> Failure {
+    Failure::bad_request(format!("definitions: {why}"))
 }
 
 /// Returns the document of a request: its body, or the field `file` of a form.
@@ -180,11 +205,10 @@ impl Kind {
 }
 
 /// Imports the document. The answer lists the refused items.
-async fn import(app: &App, caller: &Caller, document: &Bytes, vhost: Option<&ShortStr>) -> Outcome {
-    let unreadable = |why: String| Failure::bad_request(format!("definitions: {why}"));
+async fn import(app: &App, caller: &Caller, document: &Bytes, vhost: Option<&ShortStr>, links: LinkMode) -> Outcome {
     let document = definitions::to_utf8(document).map_err(unreadable)?;
     let document = definitions::read_text(&document).map_err(unreadable)?;
-    let imported = definitions::import_text(&app.broker, document, vhost).await;
+    let imported = definitions::import_text(&app.broker, document, vhost, links).await;
     let imported = imported.map_err(|error| match error {
         ImportError::Refused(why) => Failure::bad_request(why),
         ImportError::Unavailable(why) => Failure::unavailable(why),

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::extract::{Path, State};
 use broker_core::SCRAM_SECRET;
+use links::{Component, store::Definition};
 use metadata::{
     Change, ClusterLimit, Command, DeleteParameter, PutGlobalParameter, PutParameter, Reply, SetVhostLimit, VhostLimit,
 };
@@ -14,15 +15,14 @@ use types::ShortStr;
 use super::{
     body::{Body, Whole},
     caller::Caller,
-    components,
     limits::{invalid, unrecognised},
+    links::changes,
     list::ListQuery,
     outcome::{Failure, Outcome, found_or_not, gone, no_content, put as answer_put, short},
-    warnings::with_warnings,
 };
 use crate::{
     definitions::{
-        self, HASH,
+        HASH,
         parameters::{self as listed, Parameter},
     },
     route_table::{Access::Policymaker, Routes},
@@ -112,16 +112,16 @@ pub(crate) async fn put(
     if component == listed::VHOST_LIMITS {
         return set_limits(&app, &caller, &vhost, &name, &value).await;
     }
-    let is_policy = [listed::POLICY, listed::OPERATOR_POLICY].contains(&&*component);
-    let problems = if is_policy { Vec::new() } else { components::problems(&component, &name, &value) };
-    if !problems.is_empty() {
-        return Err(invalid(&problems.join("\n")));
-    }
-    let component = short("the component", &component)?;
-    let warning = format!("parameter '{name}': {}", definitions::idle_parameter(component.as_bytes()));
     let name = short("the parameter's name", &name)?;
-    let put = PutParameter { vhost, component, name, value: value.to_string() };
-    with_warnings(answer_put(&app.broker.change(Command::PutParameter(put)).await?), &[warning])
+    if let Some(component) = Component::parse(component.as_bytes()) {
+        return changes::put(&app, &caller, &Definition { vhost, component, name }, value).await;
+    }
+    if ![listed::POLICY, listed::OPERATOR_POLICY].contains(&&*component) {
+        return Err(invalid(&format!("component {component} not found")));
+    }
+    // The metadata refuses it in RabbitMQ's words.
+    let put = PutParameter { vhost, component: short("the component", &component)?, name, value: value.to_string() };
+    answer_put(&app.broker.change(Command::PutParameter(put)).await?)
 }
 
 pub(crate) async fn delete(State(app): State<App>, caller: Caller, Path((component, vhost, name)): Named) -> Outcome {
@@ -134,6 +134,9 @@ pub(crate) async fn delete(State(app): State<App>, caller: Caller, Path((compone
         }
         _ => {
             let (component, name) = (short("the component", &component)?, short("the parameter's name", &name)?);
+            if let Some(component) = Component::parse(component.as_bytes()) {
+                return gone(&Definition { vhost, component, name }.delete(&app.broker).await?);
+            }
             gone(&app.broker.change(Command::DeleteParameter(DeleteParameter { vhost, component, name })).await?)
         }
     }

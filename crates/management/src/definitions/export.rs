@@ -90,7 +90,7 @@ pub(crate) fn export(
         }
     }
     let parameters = parameters::list(machine, None, |vhost| only.is_none_or(|name| *vhost == name));
-    document.put_list("parameters", parameters.iter().map(Parameter::show));
+    document.put_list("parameters", parameters.iter().map(Parameter::export));
     let names = || vhosts.iter().map(|vhost| &vhost.name);
     document.put_list("policies", names().flat_map(|vhost| machine.policies(vhost.as_bytes(), false)).map(policy));
     let queues = names().flat_map(|vhost| machine.queues_in_vhost(vhost.as_bytes()));

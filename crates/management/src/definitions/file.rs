@@ -23,7 +23,10 @@ use telemetry::audit::{self, Who};
 use tokio::time::Instant;
 use types::ShortStr;
 
-use super::{HASH, ImportError, import_text, read_text, run::check_text, source, to_utf8, turn::ImportProgress};
+use super::{
+    HASH, ImportError, import_text, link_mode::LinkMode, read_text, run::check_text, source, to_utf8,
+    turn::ImportProgress,
+};
 
 /// Pause between two looks at what other nodes do, and between two tries.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);
@@ -156,7 +159,7 @@ impl Document {
         let give_up = Instant::now() + IMPORT_TIMEOUT;
         let document = read_text(&self.content).map_err(Cause::Wrong)?;
         let imported = loop {
-            match import_text(broker, document, None).await {
+            match import_text(broker, document, None, LinkMode::default()).await {
                 Ok(imported) => break imported,
                 // What was done is done; again it changes nothing.
                 Err(ImportError::Unavailable(why)) if Instant::now() < give_up => {

@@ -1,17 +1,17 @@
 //! Settings of RabbitMQ's definitions that have no effect here. They are kept, so that they can be exported again, and
 //! the operator is told.
 
+use links::Component;
 use metadata::POLICY_KEYS_WITHOUT_EFFECT;
+use serde_json::Value;
 use types::FieldTable;
 
-/// Returns why a runtime parameter has no effect. None has any.
-pub(crate) fn parameter(component: &[u8]) -> &'static str {
-    match component {
-        b"shovel" => "it has no effect: shovels are not supported",
-        b"federation" | b"federation-upstream" | b"federation-upstream-set" => {
-            "it has no effect: federation is not supported"
-        }
-        _ => "it has no effect: no part of this broker uses parameters of that component",
+/// Returns which settings of a runtime parameter have no effect, or why all of it has none.
+pub(crate) fn parameter(component: &[u8], name: &str, value: &Value) -> Vec<String> {
+    match Component::parse(component).map(|component| component.check(name, value)) {
+        Some(Ok(checked)) => checked.warnings,
+        Some(Err(problem)) => vec![format!("it cannot run: {problem}")],
+        None => vec!["it has no effect: no part of this broker uses parameters of that component".to_owned()],
     }
 }
 

@@ -31,8 +31,15 @@ enum Content {
 }
 
 impl Parameter {
-    /// Returns the parameter as RabbitMQ shows it.
+    /// Returns the parameter without the passwords in its URIs.
     pub(crate) fn show(&self) -> Value {
+        let mut view = self.export();
+        links::secrets::hide(&mut view["value"]);
+        view
+    }
+
+    /// Returns the whole parameter, in RabbitMQ's form.
+    pub(crate) fn export(&self) -> Value {
         let Parameter { vhost, component, name, value } = self;
         let mut view =
             json!({"vhost": vhost.to_string(), "component": component.to_string(), "name": name.to_string()});
@@ -51,7 +58,7 @@ pub(crate) fn list(
     is_wanted: impl Fn(&ShortStr) -> bool,
 ) -> Vec<Parameter> {
     let is_asked = |name: &str| component.is_none_or(|component| component == name);
-    let plain = machine.parameters().filter(|one| is_wanted(one.vhost));
+    let plain = machine.parameters().filter(|one| is_wanted(one.vhost) && !metadata::senders::is_hidden(one.component));
     let plain = plain.filter(|one| component.is_none_or(|component| one.component == component));
     let mut found: Vec<Parameter> = plain
         .map(|one| parameter(one.vhost, one.component.clone(), one.name, Content::Text(one.value.to_owned())))

@@ -4,12 +4,13 @@ use std::mem;
 
 use auth::Credentials;
 use broker_core::{AdminError, Broker, NewQueue};
+use links::{Component, store::Definition};
 use metadata::{Change, Command, Machine, PutUser, Reply};
 use serde::Serialize;
 use serde_json::Value;
 use types::ShortStr;
 
-use super::{Planned, QueueDefinition, Step, document::Text, import::Planner, read_text};
+use super::{Planned, QueueDefinition, Step, document::Text, import::Planner, link_mode::LinkMode, read_text};
 
 /// AMQP's reply code for something that does not exist.
 const NOT_FOUND: u16 = 404;
@@ -139,7 +140,7 @@ pub async fn import_items(
     vhost: Option<&ShortStr>,
 ) -> Result<Imported, ImportError> {
     let text = document.to_string();
-    import_text(broker, read_text(text.as_bytes()).map_err(ImportError::Refused)?, vhost).await
+    import_text(broker, read_text(text.as_bytes()).map_err(ImportError::Refused)?, vhost, LinkMode::default()).await
 }
 
 /// Imports the text of a document as [`import_items`] does. Only one item at a time is parsed.
@@ -147,6 +148,28 @@ pub(crate) async fn import_text(
     broker: &Broker,
     document: Text<'_>,
     vhost: Option<&ShortStr>,
+    links: LinkMode,
+) -> Result<Imported, ImportError> {
+    run(broker, document, vhost, Mode::Import(links)).await
+}
+
+/// Returns what an import would refuse and warn about, and changes nothing.
+pub(crate) async fn preview(broker: &Broker, document: Text<'_>) -> Result<Imported, ImportError> {
+    let copy = Box::new(broker.read_metadata().clone());
+    run(broker, document, None, Mode::Preview(copy)).await
+}
+
+enum Mode {
+    Import(LinkMode),
+    /// Applies the steps to this copy of the metadata.
+    Preview(Box<Machine>),
+}
+
+async fn run(
+    broker: &Broker,
+    document: Text<'_>,
+    vhost: Option<&ShortStr>,
+    mut mode: Mode,
 ) -> Result<Imported, ImportError> {
     let plans = Planner::new(document, vhost).map_err(|error| ImportError::Refused(error.to_string()))?;
     // What is wrong with the document is listed before what the cluster has refused.
@@ -155,7 +178,7 @@ pub(crate) async fn import_text(
     for plan in plans {
         read.note(plan.refused, plan.warnings);
         for step in plan.steps {
-            if let Some(notice) = carry_out(broker, step, &mut done).await?
+            if let Some(notice) = carry_out(broker, step, &mut mode, &mut done).await?
                 && !notices.contains(&notice)
             {
                 notices.push(notice);
@@ -181,20 +204,16 @@ pub(crate) async fn import_text(
 async fn carry_out(
     broker: &Broker,
     Planned { what, step }: Planned,
+    mode: &mut Mode,
     imported: &mut Imported,
 ) -> Result<Option<&'static str>, ImportError> {
     let subject = Subject::of(&step);
-    let done = match step {
-        Step::Change(command) => broker.change(*command).await,
-        Step::User(Credentials { user, password }, tags) => {
-            let password = broker.hash_password(&user, &password).await;
-            broker.change(Command::PutUser(PutUser { user, password, tags })).await
-        }
-        Step::Queue(queue) => {
-            let QueueDefinition { vhost, name, durable, auto_delete, arguments } = queue;
-            let declared = broker.declare_queue(NewQueue { vhost, name, durable, auto_delete, arguments }).await;
-            declared.map(|_| Reply::Done(Change::Updated))
-        }
+    let done = match mode {
+        Mode::Preview(machine) => try_on(machine, broker, step),
+        Mode::Import(links) => apply(broker, step, *links).await.map(|(reply, why)| {
+            imported.note(Vec::new(), why.iter().map(|why| format!("{what}: it is not started: {why}")).collect());
+            reply
+        }),
     };
     match (done, subject) {
         (Ok(reply), subject) => {
@@ -215,6 +234,47 @@ async fn carry_out(
         },
     }
     Ok(None)
+}
+
+/// Returns the reply to a step, and for a link the reason why it could not be started.
+async fn apply(broker: &Broker, step: Step, links: LinkMode) -> Result<(Reply, Option<String>), AdminError> {
+    let reply = match step {
+        Step::Change(command) => {
+            if let Command::PutParameter(put) = &*command
+                && let Some(component) = Component::parse(put.component.as_bytes())
+            {
+                let definition = Definition { vhost: put.vhost.clone(), component, name: put.name.clone() };
+                return links.put(broker, &definition, &put.value).await;
+            }
+            broker.change(*command).await?
+        }
+        Step::User(Credentials { user, password }, tags) => {
+            let password = broker.hash_password(&user, &password).await;
+            broker.change(Command::PutUser(PutUser { user, password, tags })).await?
+        }
+        Step::Queue(queue) => broker.import_queue(new_queue(queue)).await.map(|_| Reply::Done(Change::Updated))?,
+    };
+    Ok((reply, None))
+}
+
+fn try_on(machine: &mut Machine, broker: &Broker, step: Step) -> Result<Reply, AdminError> {
+    let command = match step {
+        Step::Change(command) => *command,
+        Step::User(Credentials { user, .. }, tags) => Command::PutUser(PutUser { user, password: None, tags }),
+        Step::Queue(queue) => Command::DeclareQueue(broker.queue_declaration(new_queue(queue))),
+    };
+    let reply = machine
+        .refusal_now(&command)
+        .map_or_else(|| machine.apply(&command, replication::clock::now()).0, Reply::Refused);
+    match reply {
+        Reply::Refused(refusal) => Err(AdminError::Refused { code: refusal.reply_code(), text: refusal.reply_text() }),
+        // Nothing was changed, so there is nothing to give notice of.
+        _ => Ok(Reply::Done(Change::Unchanged)),
+    }
+}
+
+fn new_queue(QueueDefinition { vhost, name, durable, auto_delete, arguments }: QueueDefinition) -> NewQueue {
+    NewQueue { vhost, name, durable, auto_delete, arguments }
 }
 
 /// Appends to `kept` up to its limit, and returns how many are left out.

@@ -209,7 +209,7 @@ fn what_has_no_effect_here_is_imported_with_a_warning() {
     assert_eq!(
         warnings,
         [
-            format!("{parameter}: it has no effect: shovels are not supported"),
+            format!("{parameter}: it cannot run: Key \"dest-uri\" not found in move"),
             format!("{policy}: 'ha-mode' has no effect: durable queues are always replicated"),
         ]
     );

@@ -62,7 +62,15 @@ pub(crate) fn exchange_types() -> Vec<Value> {
 /// Returns the names of RabbitMQ's plugins whose functions the node offers.
 fn plugins(process: &ProcessView) -> Vec<&'static str> {
     let has_streams = process.listeners.iter().any(|(protocol, _)| protocol.starts_with("stream"));
-    let always = ["rabbitmq_management", "rabbitmq_management_agent", "rabbitmq_prometheus"];
+    let always = [
+        "rabbitmq_federation",
+        "rabbitmq_federation_management",
+        "rabbitmq_management",
+        "rabbitmq_management_agent",
+        "rabbitmq_prometheus",
+        "rabbitmq_shovel",
+        "rabbitmq_shovel_management",
+    ];
     always
         .into_iter()
         .chain(["rabbitmq_stream", "rabbitmq_stream_management"].into_iter().filter(|_| has_streams))

@@ -219,7 +219,7 @@ async fn parameters_are_those_of_known_components() {
         &server,
         &[
             ("PUT /api/parameters/federation-upstream/x/p", r#"{"value": {}}"#, 400),
-            ("PUT /api/parameters/federation-upstream/x/p", r#"{"value": {"uri": ["a"]}}"#, 201),
+            ("PUT /api/parameters/federation-upstream/x/p", r#"{"value": {"uri": ["amqp://a"]}}"#, 201),
             ("PUT /api/parameters/shovel/none/p", r#"{"value": 1}"#, 404),
             ("PUT /api/parameters/shovel/x/p", "{}", 400),
             ("PUT /api/parameters/policy/x/p", r#"{"value": 1}"#, 400),
@@ -232,7 +232,8 @@ async fn parameters_are_those_of_known_components() {
         ],
     )
     .await;
-    let parameter = json!([{"vhost": "x", "component": "federation-upstream", "name": "p", "value": {"uri": ["a"]}}]);
+    let parameter =
+        json!([{"vhost": "x", "component": "federation-upstream", "name": "p", "value": {"uri": ["amqp://a"]}}]);
     for (list, expected) in [
         ("", &parameter),
         ("/federation-upstream", &parameter),

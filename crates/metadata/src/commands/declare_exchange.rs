@@ -33,7 +33,11 @@ pub(crate) fn known(machine: &Machine, c: &DeclareExchange) -> Option<Reply> {
 
 /// Returns the type of the exchange to create, or `None` when an equivalent one exists.
 pub(crate) fn check(machine: &Machine, c: &DeclareExchange) -> Result<Option<ExchangeKind>, Refusal> {
-    let kind = ExchangeKind::parse(c.kind.as_bytes()).ok_or_else(|| Refusal::UnknownExchangeType(c.kind.clone()))?;
+    // Until all nodes know the type, all replicas refuse it alike.
+    let is_known = |kind: &ExchangeKind| *kind != ExchangeKind::FederationUpstream || machine.has_stream_format();
+    let kind = ExchangeKind::parse(c.kind.as_bytes())
+        .filter(is_known)
+        .ok_or_else(|| Refusal::UnknownExchangeType(c.kind.clone()))?;
     if c.name.is_empty() {
         return Err(Refusal::DefaultExchange);
     }

@@ -1,7 +1,7 @@
 //! The settings that a policy may have: RabbitMQ's keys, checks and texts, and those of its plugins.
 //!
-//! Keys of features that RabbitMQ once had (mirrored queues, lazy queues), and of features that do not exist here
-//! (federation), are accepted, so that definitions can be imported. They have no effect.
+//! Keys of features that RabbitMQ once had (mirrored queues, lazy queues) are accepted, so that definitions can be
+//! imported. They have no effect.
 
 use std::collections::BTreeSet;
 

@@ -7,8 +7,9 @@ use crate::keys;
 /// What all our variables begin with.
 const PREFIX: &str = "QUORATE_";
 /// Variables that are no settings of a node.
-const OTHERS: [&str; 7] = [
+const OTHERS: [&str; 8] = [
     "QUORATE_CONFIG",
+    "QUORATE_CTL_MIGRATE_FROM",
     "QUORATE_CTL_NODE",
     "QUORATE_CTL_USER",
     "QUORATE_CTL_PASSWORD",

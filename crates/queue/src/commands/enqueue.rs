@@ -20,24 +20,30 @@ pub(super) fn apply(machine: &mut Machine, scope: &Scope, enqueue: &Enqueue, out
         None => enqueue.runs.iter().for_each(|run| apply_run(machine, scope, enqueue, run, &mut not_taken, out)),
         Some(source) => apply_dead_letters(machine, scope, enqueue, source, &mut not_taken, out),
     }
-    let NotTaken { rejected, missing } = not_taken;
-    if rejected.is_empty() && missing.is_empty() {
-        return Reply::Done;
-    }
-    Reply::NotTaken { rejected: SlotRange::merged(rejected), missing: SlotRange::merged(missing) }
+    not_taken.into_reply()
 }
 
 /// Messages that a queue has not taken, as slots of the chunk, in any order.
 #[derive(Debug, Default)]
-struct NotTaken {
+pub(super) struct NotTaken {
     /// Messages for which a queue has no room.
-    rejected: Vec<SlotRange>,
+    pub(super) rejected: Vec<SlotRange>,
     /// Messages for a queue that does not exist.
-    missing: Vec<SlotRange>,
+    pub(super) missing: Vec<SlotRange>,
+}
+
+impl NotTaken {
+    pub(super) fn into_reply(self) -> Reply {
+        let NotTaken { rejected, missing } = self;
+        if rejected.is_empty() && missing.is_empty() {
+            return Reply::Done;
+        }
+        Reply::NotTaken { rejected: SlotRange::merged(rejected), missing: SlotRange::merged(missing) }
+    }
 }
 
 /// Adds the messages of one run to their queue.
-fn apply_run(
+pub(super) fn apply_run(
     machine: &mut Machine,
     scope: &Scope,
     enqueue: &Enqueue,
@@ -99,7 +105,7 @@ fn apply_dead_letters(
 }
 
 /// The run's first slot in the entry's blob, or `None` when the run does not lie within its chunk.
-fn slot_in_entry(scope: &Scope, run: &EnqueueRun) -> Option<u32> {
+pub(super) fn slot_in_entry(scope: &Scope, run: &EnqueueRun) -> Option<u32> {
     let end = run.first_slot.checked_add(run.count)?;
     if run.count == 0 || end > scope.slots {
         return None;

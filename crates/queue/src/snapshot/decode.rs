@@ -8,8 +8,9 @@ use types::{ConsumerKey, NodeId, QueueId, SessionId, Timestamp};
 
 use super::{
     FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, RestoreError, TAG_CONFIG, TAG_CONSUMER, TAG_ENDED,
-    TAG_HELD, TAG_LETTER, TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RETRY,
-    TAG_RUN, TAG_SOURCE, VERSION, VERSION_BEFORE_STREAM_FORMAT, VERSION_MIN, config, legacy_runs, letters,
+    TAG_HELD, TAG_LETTER, TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RECEIPT,
+    TAG_RETRY, TAG_RUN, TAG_SOURCE, VERSION, VERSION_BEFORE_STREAM_FORMAT, VERSION_MIN, config, legacy_runs, letters,
+    receipts,
     values::{COUNTER_MAX, Parsed, Values},
     varint,
 };
@@ -166,6 +167,7 @@ impl Reader {
                 TAG_HELD => self.held(&mut values)?,
                 TAG_ENDED => self.ended(&mut values)?,
                 TAG_SOURCE => letters::source_from_values(&mut values, &mut self.machine.sources)?,
+                TAG_RECEIPT if self.machine.has_stream_format => receipts::from_values(&mut values, &mut self.machine)?,
                 TAG_LETTERS => self.letters(&mut values)?,
                 TAG_LETTER => self.letter(&mut values)?,
                 TAG_RETRY => self.retry(&mut values)?,

@@ -7,8 +7,8 @@ use types::{ConsumerKey, QueueId, Timestamp};
 
 use super::{
     FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, TAG_CONFIG, TAG_CONSUMER, TAG_ENDED, TAG_HELD, TAG_LETTER,
-    TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RETRY, TAG_RUN, TAG_SOURCE,
-    VERSION, VERSION_BEFORE_STREAM_FORMAT, config, legacy_runs, letters, varint,
+    TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RECEIPT, TAG_RETRY, TAG_RUN,
+    TAG_SOURCE, VERSION, VERSION_BEFORE_STREAM_FORMAT, config, legacy_runs, letters, receipts, varint,
 };
 use crate::{Machine, QueueConfig, consumers::Consumer, held::Taken, number, queue::Queue};
 
@@ -31,6 +31,9 @@ pub(super) fn snapshot(machine: &Machine) -> Vec<(u64, Bytes)> {
     }
     for (queue, source) in machine.sources.iter() {
         segments.item(TAG_SOURCE, &letters::source_to_values(queue, source));
+    }
+    for (source, receipt) in machine.receipts.iter() {
+        segments.item(TAG_RECEIPT, &receipts::to_values(source, receipt));
     }
     for (id, queue) in &machine.queues {
         write_queue(&mut segments, *id, queue);

@@ -751,6 +751,7 @@ impl Model {
                 }
                 Reply::Done
             }
+            Command::Locate { .. } | Command::EnqueueOnce(..) => unreachable!("tests/receipts.rs tests these"),
             Command::CloseSession => {
                 self.close(|session| session == chunk.session, effects);
                 Reply::Done

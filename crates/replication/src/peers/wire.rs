@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use proto::{DecodeError, generated::peer as p};
 use queue::{CancelReason, Cancelled, Got, Refusal, Reply, SlotRange};
-use types::{ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SessionId};
+use types::{ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SeqRange, SessionId};
 
 use crate::{
     api::{Answer, DeliveredRecord, Pace, PeekedRecords, SessionDelivery},
@@ -213,6 +213,9 @@ fn answer(answer: Answer) -> p::Answer {
         Answer::Reply(Reply::Depth { messages, consumers }) => W::Depth(p::Depth { messages, consumers }),
         Answer::Reply(Reply::Subscribed { next_offset }) => W::Subscribed(next_offset),
         Answer::Reply(Reply::Stopped { last_seq, ready }) => W::Stopped(p::Stopped { last_seq, ready }),
+        Answer::Reply(Reply::Positions(runs)) => {
+            W::Positions(p::Positions { runs: runs.iter().flat_map(|run| [run.first, run.last]).collect() })
+        }
         Answer::Reply(Reply::Refused(refusal)) => W::Refused(refusal_code(refusal)),
     };
     p::Answer { answer: Some(answer) }
@@ -245,6 +248,10 @@ fn answer_from(answer: p::Answer) -> Result<Answer, DecodeError> {
         W::Depth(depth) => Reply::Depth { messages: depth.messages, consumers: depth.consumers },
         W::Subscribed(next_offset) => Reply::Subscribed { next_offset },
         W::Stopped(p::Stopped { last_seq, ready }) => Reply::Stopped { last_seq, ready },
+        W::Positions(p::Positions { runs }) => {
+            let (runs, []) = runs.as_chunks() else { return Err(unknown) };
+            Reply::Positions(runs.iter().map(|&[first, last]| SeqRange { first, last }).collect())
+        }
         W::Refused(code) => Reply::Refused(refusal_from(code).ok_or(unknown)?),
     }))
 }

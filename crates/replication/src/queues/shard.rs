@@ -109,7 +109,9 @@ impl ShardMachine {
     fn wake_readers(&mut self, chunks: &[Chunk]) {
         for command in chunks.iter().flat_map(|chunk| &chunk.commands) {
             match command {
-                Command::Enqueue(enqueue) => enqueue.runs.iter().for_each(|run| drop(self.awaited.remove(&run.queue))),
+                Command::Enqueue(enqueue) | Command::EnqueueOnce(enqueue, _) => {
+                    enqueue.runs.iter().for_each(|run| drop(self.awaited.remove(&run.queue)))
+                }
                 Command::Stream(stream::Command::Append(append)) => drop(self.awaited.remove(&append.stream)),
                 Command::Stream(
                     stream::Command::Subscribe { stream, .. } | stream::Command::Release { stream, .. },

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 44] = [
+const LAYERS: [(&str, u8); 45] = [
     ("types", 0),
     ("patterns", 0),
     ("page", 0),
@@ -36,9 +36,10 @@ const LAYERS: [(&str, u8); 44] = [
     ("protocol-amqp091", 6),
     ("protocol-amqp10", 6),
     ("protocol-stream", 6),
-    ("management", 6),
+    ("links", 6),
     ("perf", 6),
     ("ctl", 6),
+    ("management", 7),
     ("amqp-server", 7),
     ("kubernetes", 7),
     ("broker", 8),

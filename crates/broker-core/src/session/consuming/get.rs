@@ -92,6 +92,7 @@ impl Consuming {
             no_ack,
             redelivered: got.redelivered,
             delivery_count: got.delivery_count,
+            format: P::FORMAT,
             message,
         };
         if endpoint.is_open {

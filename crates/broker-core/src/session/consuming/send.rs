@@ -36,6 +36,7 @@ struct Envelope {
     seq: u64,
     redelivered: bool,
     delivery_count: u32,
+    format: Format,
 }
 
 impl Sending {
@@ -62,7 +63,9 @@ impl Sending {
         waiting: Waiting,
     ) -> Result<(), Failure> {
         let Waiting { seq, message: DeliveredRecord { record, redelivered, delivery_count } } = waiting;
-        let envelope = Envelope { seq, redelivered, delivery_count };
+        let is_kept = P::ALSO_TAKES_AMQP10 && !self.has_view && Format::of(&record) == Ok(Format::Amqp10);
+        let format = if is_kept { Format::Amqp10 } else { P::FORMAT };
+        let envelope = Envelope { seq, redelivered, delivery_count, format };
         let unreadable = |_| {
             error!(queue_id = %consumer.queue, seq, "a stored message cannot be read");
             Failure::unreadable()
@@ -71,7 +74,7 @@ impl Sending {
         // Behind a gathered message the others are gathered, too, and so keep their order.
         if self.has_view || !self.messages.is_empty() || !is_plain {
             self.bytes += record.len() + VIEW_BYTES;
-            let format = consumer.view.input_format(P::FORMAT);
+            let format = consumer.view.input_format(format);
             let stamped = Stored::decode(record).and_then(|stored| stored.into_format(format, &consumer.view.queue));
             let mut stamped = stamped.map_err(unreadable)?;
             self.add_offset(consumer, seq, format, &mut stamped.message)?;
@@ -118,9 +121,9 @@ impl Sending {
         envelope: &Envelope,
         message: MessageRecord,
     ) {
-        let Envelope { seq, redelivered, delivery_count } = *envelope;
+        let Envelope { seq, redelivered, delivery_count, format } = *envelope;
         if cx.shared.client.services.traced_vhosts().are_any() {
-            cx.shared.tap_out(self.channel, consumer.queue, redelivered, P::FORMAT, &message);
+            cx.shared.tap_out(self.channel, consumer.queue, redelivered, format, &message);
         }
         let delivery = Delivery {
             consumer: self.number,
@@ -129,6 +132,7 @@ impl Sending {
             no_ack: consumer.no_ack,
             redelivered,
             delivery_count,
+            format,
             message,
         };
         let what = if consumer.no_ack { Count::DeliverNoAck } else { Count::Deliver };

@@ -7,7 +7,7 @@
 //! subscribe:        Attach         cancel:  Detach [-> Unlist]
 //! get:              Get            purge:   Purge
 //! commit:           Commit         browse:  Browse
-//! annotate:         Annotate
+//! annotate:         Annotate       locate:  Locate
 //! whatever names what is not there:  Retry -> ...
 //! ```
 //! `Retry`, `Change`, `Declare`, `Replace` and `Unlist` wait for metadata, `Commit` for all groups that it concerns,
@@ -19,7 +19,7 @@ use types::{GroupId, QueueId, ShortStr};
 
 use super::super::{
     Response,
-    request::{Annotate, Browse, Call, DeleteQueue, Get, Purge, Subscribe},
+    request::{Annotate, Browse, Call, DeleteQueue, Get, Purge, Settled, Subscribe},
     retry::Retry,
 };
 
@@ -79,6 +79,8 @@ pub(crate) enum Step {
     Browse(Place, Browse),
     /// Fetches the record of a held message, to store it again with annotations.
     Annotate(Place, Annotate),
+    /// Finds the positions of held messages.
+    Locate(Place, Settled),
     /// Makes sure that this node knows of everything, then tries again what it did not find.
     Retry(Box<Retry>),
     /// Commits a transaction.
@@ -160,6 +162,7 @@ impl Step {
             Step::Attach { name, .. } | Step::Get { name, .. } => ("consuming from", name),
             Step::Browse(_, Browse { queue, .. }) => ("browsing", queue),
             Step::Annotate(..) => return "failed annotating a message".to_owned(),
+            Step::Locate(..) => return "failed locating messages".to_owned(),
             Step::Purge { name, .. } => ("purging", name),
             Step::Delete(Deleting { name, .. }) => ("deleting", name),
             Step::Declare(DeclaringQueue { name, .. })
@@ -230,6 +233,9 @@ impl Step {
             }
             Step::Annotate(place, Annotate { consumer, seq, .. }) => {
                 (place, Command::PeekHeld { queue: place.queue, number: *consumer, seq: *seq })
+            }
+            Step::Locate(place, Settled { consumer, range, .. }) => {
+                (place, Command::Locate { queue: place.queue, number: *consumer, range: *range })
             }
             Step::Purge { place, .. } => (place, Command::Purge { queue: place.queue }),
         };

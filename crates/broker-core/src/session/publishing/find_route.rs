@@ -60,6 +60,9 @@ impl Publishing {
         reply_name: Option<&ShortStr>,
         pace: Pace,
     ) -> Result<Option<Routed>, Failure> {
+        if let Some(queue) = publish.forward.as_ref().and_then(|forward| forward.queue.as_ref()) {
+            return self.forwarded_to(shared, publish, queue, pace);
+        }
         let cached = self.routes.get(pace.now, &publish.exchange, &publish.routing_key);
         if publish.view().may_have_options() {
             return self.with_options(shared, publish, cached, reply_name, pace);
@@ -83,12 +86,25 @@ impl Publishing {
         let cached = cached.filter(|_| more_keys.is_empty());
         let route = if cached.is_some() { cached } else { self.find_route(shared, publish, more_keys, pace)? };
         let Some(route) = route else { return Ok(None) };
-        let options = options?;
-        if let Some(user_id) = &options.user_id {
-            shared.client.check_user_id(user_id).map_err(Failure::into_denial)?;
+        apply_options(shared, publish, route, options?).map(Some)
+    }
+
+    /// The same for a message that a link forwards to one queue.
+    fn forwarded_to(
+        &mut self,
+        shared: &mut Shared,
+        publish: &Publish,
+        queue: &ShortStr,
+        pace: Pace,
+    ) -> Result<Option<Routed>, Failure> {
+        let mut route = self.routes.get(pace.now, &ShortStr::EMPTY, queue);
+        if route.is_none() {
+            let direct = Publish { exchange: ShortStr::EMPTY, routing_key: queue.clone(), ..publish.clone() };
+            route = self.find_route(shared, &direct, &[], pace)?;
         }
-        let (asks, properties) = options.finish(publish.view(), route.is_delayed());
-        Ok(Some(Routed { route, asks, properties }))
+        route
+            .map(|route| apply_options(shared, publish, route, MessageOptions::read(publish.view(), None)?))
+            .transpose()
     }
 
     /// Looks a route up, with the checks that it stands for: permission to write, the exchange is there and not
@@ -158,6 +174,19 @@ impl Publishing {
             }
         }
     }
+}
+
+fn apply_options(
+    shared: &Shared,
+    publish: &Publish,
+    route: Arc<Route>,
+    options: MessageOptions,
+) -> Result<Routed, Failure> {
+    if let Some(user_id) = &options.user_id {
+        shared.client.check_user_id(user_id).map_err(Failure::into_denial)?;
+    }
+    let (asks, properties) = options.finish(publish.view(), route.is_delayed());
+    Ok(Routed { route, asks, properties })
 }
 
 /// Checks that the exchanges and queues that routing has found take a message from this client.

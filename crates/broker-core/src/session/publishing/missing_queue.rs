@@ -182,6 +182,7 @@ fn publish_in(chunk: &PendingChunk, slot: u32) -> Option<Publish> {
         body: Body::from(body),
         confirm_seq: chunk.number_of(slot),
         transactional: false,
+        forward: None,
     })
 }
 

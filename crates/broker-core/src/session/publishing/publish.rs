@@ -158,11 +158,12 @@ impl Publishing {
             Some(_) | None => None,
         };
         cx.shared.client.stamp_next();
+        let id = publish.forward.as_ref().and_then(|forward| forward.id);
         for part in &route.parts {
             let chunk = endpoint.chunk(cx.shared, part.group);
             let cost_before = chunk.publish_cost;
             let meta = publish.format.meta(&cx.shared.client.stamps.bytes);
-            let (slot, bytes) = chunk.publish(part, &record, &meta, *asks);
+            let (slot, bytes) = chunk.publish(part, &record, &meta, *asks, id);
             cx.shared.flow.gathered_cost += chunk.publish_cost - cost_before;
             match (publish.confirm_seq, shared) {
                 (Some(number), Some(id)) => chunk.pending.number_shared(id, slot, number),
@@ -172,7 +173,7 @@ impl Publishing {
             if publish.mandatory && route.is_routed && part.destinations().next().is_some() {
                 chunk.pending.note_mandatory(slot, route);
             }
-            chunk.pending.is_final |= properties.is_some() || route.queue_count() > 1;
+            chunk.pending.is_final |= properties.is_some() || route.queue_count() > 1 || publish.forward.is_some();
             cx.shared.client.tally.published_bytes += u64::from(bytes);
         }
         // A commit submits its chunks itself, since it counts their answers.

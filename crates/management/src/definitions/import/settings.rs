@@ -41,7 +41,9 @@ pub(super) fn parameter(item: &Item<'_>, plan: &mut Plan) -> Result<()> {
         }
         _ => {
             let what = format!("parameter '{name}' of component '{component}' in vhost '{vhost}'");
-            plan.warn(&what, idle::parameter(component.as_bytes()));
+            for text in idle::parameter(component.as_bytes(), &name.to_string(), value) {
+                plan.warn(&what, &text);
+            }
             let put = PutParameter { vhost, component, name, value: item.json()? };
             plan.change(what, Command::PutParameter(put));
             Ok(())

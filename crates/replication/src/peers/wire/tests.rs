@@ -46,6 +46,7 @@ fn answers() -> impl Strategy<Value = Answer> {
         1 => (slots(), slots())
             .prop_map(|(rejected, missing)| Answer::Reply(Reply::NotTaken { rejected, missing })),
         1 => Just(Answer::Reply(Reply::Empty)),
+        1 => any::<(u64, u64)>().prop_map(|(first, last)| Answer::Reply(Reply::Positions(vec![SeqRange { first, last }]))),
         1 => any::<(u64, u64)>().prop_map(|(last_seq, ready)| Answer::Reply(Reply::Stopped { last_seq, ready })),
         1 => any::<u64>().prop_map(|next_offset| Answer::Reply(Reply::Subscribed { next_offset })),
         1 => any::<u64>().prop_map(|messages| Answer::Reply(Reply::Purged { messages })),

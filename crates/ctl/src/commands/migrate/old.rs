@@ -1,0 +1,147 @@
+//! The RabbitMQ cluster: its HTTP API for the command, and its AMQP address for the shovels.
+
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, anyhow, ensure};
+use percent_encoding::percent_decode_str;
+use serde_json::Value;
+
+use crate::{
+    address,
+    client::{Client, Error, TIMEOUT, part},
+    output::items,
+    secure::Certificates,
+    target::Target,
+};
+
+#[derive(Clone, clap::Args)]
+pub(crate) struct Options {
+    /// RabbitMQ's management API with an administrator's login: http://USER:PASSWORD@HOST:15672
+    #[arg(long, value_name = "URL", env = "QUORATE_CTL_MIGRATE_FROM", hide_env_values = true)]
+    from: String,
+    /// CA file for an https URL
+    #[arg(long, value_name = "FILE")]
+    from_ca: Option<PathBuf>,
+    /// RabbitMQ's AMQP address as the nodes reach it, such as amqps://HOST:5671?cacertfile=FILE; may be given several
+    /// times. By default the one in use, or the URL's host with the port of its listener
+    #[arg(long, value_name = "URI")]
+    amqp: Vec<String>,
+    /// Move only this virtual host
+    #[arg(long)]
+    pub(super) vhost: Option<String>,
+}
+
+pub(super) struct Old {
+    client: Client,
+    pub(super) user: String,
+    password: String,
+    /// The addresses from `--amqp`.
+    given: Vec<String>,
+    /// The address that the URL and the node's listeners suggest.
+    guessed: String,
+    pub(super) overview: Value,
+}
+
+impl Old {
+    pub(super) fn connect(options: &Options) -> Result<Self> {
+        let parts = || {
+            let (scheme, rest) = options.from.trim().split_once("://")?;
+            let (login, place) = rest.rsplit_once('@')?;
+            Some((scheme.to_ascii_lowercase(), login.split_once(':')?, place.split('#').next()?))
+        };
+        let (scheme, login, place) =
+            parts().context("--from has to be a URL with a login: http://USER:PASSWORD@HOST:15672")?;
+        let [user, password] = [login.0, login.1].map(|text| percent_decode_str(text).decode_utf8_lossy().into_owned());
+        for uri in &options.amqp {
+            let is_address =
+                split(uri).is_some_and(|(scheme, ..)| matches!(scheme, "amqp" | "amqps")) && !uri.contains('@');
+            ensure!(
+                is_address,
+                "--amqp has to be amqp://HOST:PORT or amqps://HOST:PORT, without a login: that of --from is used"
+            );
+        }
+        ensure!(scheme != "https" || options.from_ca.is_some(), "an https URL in --from needs --from-ca FILE");
+        let target = Target {
+            node: format!("{scheme}://{}", place.trim_end_matches('/').trim_end_matches("/api")),
+            user: Some(user.clone()),
+            password: password.clone(),
+            data_dir: PathBuf::new(),
+            tls: Certificates { ca: options.from_ca.clone(), ..Certificates::default() },
+        };
+        let client = Client::new(&target, TIMEOUT).map_err(named)?;
+        let overview = client.get("overview").map_err(|error| {
+            anyhow!("--from: {error}. Check the login, and that the port is that of the management API")
+        })?;
+        ensure!(overview.is_object(), "--from: {} is not a management API", client.node());
+        let guessed = guess(&overview, address::host(place), scheme == "https");
+        Ok(Old { client, user, password, given: options.amqp.clone(), guessed, overview })
+    }
+
+    pub(super) fn get(&self, path: &str) -> Result<Value> {
+        self.client.get(path).map_err(named)
+    }
+
+    pub(super) fn import(&self, document: &Value) -> Result<()> {
+        self.client.post_for("definitions", document).map(drop).map_err(named)
+    }
+
+    pub(super) fn delete(&self, path: &str) -> Result<()> {
+        self.client.delete(path, None).map_err(named)
+    }
+
+    /// Returns the URIs of a virtual host. `in_use` are those of an earlier command, if there was one.
+    pub(super) fn uris(&self, vhost: &str, in_use: &[String]) -> Vec<String> {
+        let guessed = std::slice::from_ref(&self.guessed);
+        let addresses = [&self.given, in_use].into_iter().find(|list| !list.is_empty()).unwrap_or(guessed);
+        let (login, vhost) = (format!("{}:{}", part(&self.user), part(&self.password)), part(vhost));
+        addresses
+            .iter()
+            .filter_map(|uri| split(uri))
+            .map(|(scheme, place, query)| format!("{scheme}://{login}@{place}/{vhost}{query}"))
+            .collect()
+    }
+}
+
+/// Returns the scheme, the host with its port, and the query with its question mark.
+fn split(uri: &str) -> Option<(&str, &str, &str)> {
+    let (scheme, rest) = uri.split_once("://")?;
+    let (rest, query) = rest.split_at(rest.find('?').unwrap_or(rest.len()));
+    Some((scheme, rest.rsplit('@').next()?.split('/').next().filter(|place| !place.is_empty())?, query))
+}
+
+/// A password that was sent with TLS is not sent without it.
+fn guess(overview: &Value, host: &str, is_tls: bool) -> String {
+    let (scheme, protocol, usual) = if is_tls { ("amqps", "amqp/ssl", 5671) } else { ("amqp", "amqp", 5672) };
+    let listener =
+        items(&overview["listeners"]).iter().find(|one| one["protocol"] == protocol && one["node"] == overview["node"]);
+    let port = listener.and_then(|listener| listener["port"].as_u64()).unwrap_or(usual);
+    if host.contains(':') { format!("{scheme}://[{host}]:{port}") } else { format!("{scheme}://{host}:{port}") }
+}
+
+/// Keeps an error from being explained as one of this cluster.
+fn named(error: Error) -> anyhow::Error {
+    anyhow!("--from: {error}")
+}
+
+impl std::fmt::Debug for Options {
+    /// Leaves out the URL, which has a password.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Options").field("vhost", &self.vhost).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_amqp_address_is_that_of_the_node_that_answers() {
+        let listener = |node, port| json!({"node": node, "protocol": "amqp", "port": port});
+        let overview = json!({"node": "b", "listeners": [listener("a", 1), listener("b", 2)]});
+        assert_eq!([guess(&overview, "::1", false), guess(&overview, "h", true)], ["amqp://[::1]:2", "amqps://h:5671"]);
+        assert_eq!(split("amqps://u:p@h:1/v?cacertfile=/a"), Some(("amqps", "h:1", "?cacertfile=/a")));
+        assert_eq!(split("amqp:///v"), None);
+    }
+}

@@ -1,0 +1,91 @@
+//! Records how far each stream has been copied in each direction.
+//!
+//! A stream keeps the messages that were copied from it, so a later migration between the same clusters has to continue
+//! behind them. The shovels are deleted by then. The record is a global parameter of this cluster.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::UNIX_EPOCH,
+};
+
+use anyhow::Result;
+use serde_json::{Value, json};
+
+use super::{
+    Migration,
+    definitions::{Name, is_stream, name},
+    shovels::{CLUSTER_ID, Direction, EXCHANGE_PREFIX, prefixed},
+};
+use crate::output::{items, text};
+
+pub(super) struct Streams {
+    /// The parameter of each stream.
+    records: BTreeMap<Name, Value>,
+    /// The streams that are copied from their beginning: one cluster lacks them, or they have no record.
+    fresh: BTreeSet<Name>,
+}
+
+impl Migration<'_> {
+    /// Returns the records for the streams in the definitions of both clusters.
+    pub(super) fn streams(&self, old: &Value, new: &Value) -> Result<Streams> {
+        let [there, here] = [old, new].map(|definitions| -> BTreeSet<Name> {
+            let queues = items(&definitions["queues"]).iter();
+            queues.filter(|queue| is_stream(queue) && self.includes(&queue["vhost"])).map(name).collect()
+        });
+        let cluster = text(&self.old.get(CLUSTER_ID)?["value"]);
+        let stored: BTreeMap<_, _> =
+            items(&new["global_parameters"]).iter().map(|record| (text(&record["name"]), record)).collect();
+        let mark = format!("{:x}", UNIX_EPOCH.elapsed()?.as_millis());
+        let mut streams = Streams { records: BTreeMap::new(), fresh: BTreeSet::new() };
+        for stream in there.union(&here) {
+            let key = prefixed(EXCHANGE_PREFIX, &json!([stream.0, stream.1, cluster]).to_string());
+            let record = match stored.get(&key) {
+                Some(&record) if record["value"].is_object() && there.contains(stream) && here.contains(stream) => {
+                    record.clone()
+                }
+                _ => {
+                    streams.fresh.insert(stream.clone());
+                    json!({"name": key, "value": {"mark": mark, "to": "first", "from": "first"}})
+                }
+            };
+            streams.records.insert(stream.clone(), record);
+        }
+        Ok(streams)
+    }
+}
+
+impl Streams {
+    pub(super) fn is_fresh(&self, stream: &Name) -> bool {
+        self.fresh.contains(stream)
+    }
+
+    /// Takes the offsets that the migration's shovels have reached.
+    pub(super) fn advance(&mut self, links: &Value) {
+        for link in items(links).iter().filter(|link| link["next_offset"].is_u64()) {
+            let stream = (text(&link["vhost"]), text(&link["source"]["queue"]));
+            let record = self.records.get_mut(&stream).filter(|_| !self.fresh.contains(&stream));
+            if let (Some(record), Some(direction)) = (record, Direction::of(link)) {
+                record["value"][words(direction)[0]] = link["next_offset"].clone();
+            }
+        }
+    }
+
+    /// Returns the settings of a stream's shovel. The marks keep the messages of one direction out of the other.
+    pub(super) fn settings(&self, stream: &Name, direction: Direction) -> Option<Value> {
+        let (record, [this, other]) = (&self.records.get(stream)?["value"], words(direction));
+        let mark = |word| format!("{word}-{}", text(&record["mark"]));
+        Some(json!({
+            "src-consumer-args": {"x-stream-offset": record[this]}, "dest-mark": mark(this), "src-skip-mark": mark(other),
+        }))
+    }
+
+    /// Returns the definitions that store the records.
+    pub(super) fn definitions(&self) -> Value {
+        json!({"global_parameters": Vec::from_iter(self.records.values())})
+    }
+}
+
+/// Returns the words for a direction and for its opposite.
+fn words(direction: Direction) -> [&'static str; 2] {
+    if direction == Direction::Back { ["from", "to"] } else { ["to", "from"] }
+}

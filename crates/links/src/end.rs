@@ -1,0 +1,222 @@
+//! One end of a link: a session of this broker, or a connection to another one. Requests return at once, and their
+//! results are [`Event`]s.
+
+mod amqp091;
+mod amqp10;
+mod dial;
+mod local;
+mod remote;
+
+use std::{collections::VecDeque, ops::RangeInclusive, time::Duration};
+
+use broker_core::request::{Call, ForwardId};
+use message::Stored;
+use routing::Site;
+use tokio::time::timeout;
+use types::{FieldTable, ShortStr};
+
+use self::{local::Local, remote::Remote};
+use crate::{
+    run::Link,
+    spec::{Endpoint, Protocol},
+    tables,
+    uri::Uri,
+};
+
+/// AMQP's reply codes.
+pub(crate) const NOT_FOUND: u16 = 404;
+pub(crate) const PRECONDITION_FAILED: u16 = 406;
+
+/// The time for connecting and logging in, unless the URI has another.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+const CALL_TIMEOUT: Duration = Duration::from_secs(60);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The reason why a request has failed, or an end cannot be used any more.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Error {
+    /// The broker has refused something that the link has sent.
+    #[error("{text}")]
+    Refused { code: u16, text: String },
+    #[error("{0}")]
+    Lost(String),
+}
+
+#[derive(Debug)]
+pub(crate) enum Event {
+    /// The login has succeeded.
+    Opened(Site),
+    /// The answer to a call that has none of its own.
+    Done,
+    /// The answer to the declaration of a queue.
+    Depth {
+        messages: u64,
+        consumers: u32,
+    },
+    Subscribed,
+    Delivery(Delivery),
+    /// The outcome of those publishes with these numbers that had none. The publishes of an end count from 1.
+    Confirm(RangeInclusive<u64>, Outcome),
+    /// No queue has taken a message with this exchange and routing key. Its confirm follows.
+    Returned {
+        exchange: ShortStr,
+        routing_key: ShortStr,
+    },
+    /// An alarm blocks publishers, or no longer does.
+    Blocked(Option<String>),
+    Closed,
+}
+
+#[derive(Debug)]
+pub(crate) struct Delivery {
+    /// Ascends within an end.
+    pub(crate) tag: u64,
+    pub(crate) stored: Stored,
+    pub(crate) is_redelivered: bool,
+    pub(crate) id: Option<ForwardId>,
+    /// Set if its body was too large to be received. Nothing follows it.
+    pub(crate) is_too_large: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    Accepted,
+    /// A queue is full, or it is not known whether the message has arrived.
+    Rejected,
+    Unroutable,
+    /// The message cannot pass until somebody changes something.
+    Refused(String),
+}
+
+pub(crate) type Events = VecDeque<Event>;
+
+/// The requests to an end, in any protocol.
+pub(crate) trait Requests: Send {
+    /// Declares, binds or deletes.
+    fn call(&mut self, call: Call);
+
+    /// Starts the end's only consumer. The answer is [`Event::Subscribed`].
+    fn subscribe(&mut self, queue: &ShortStr, arguments: FieldTable, prefetch: u16);
+
+    /// Ends the consumer. Its deliveries can still be acknowledged.
+    fn cancel(&mut self);
+
+    /// Acknowledges all deliveries up to this one.
+    fn ack(&mut self, tag: u64);
+
+    /// Prepares for publishing with confirms. The answer is [`Event::Done`].
+    fn begin_publishing(&mut self);
+
+    fn can_publish(&mut self) -> bool;
+
+    fn publish(&mut self, stored: &Stored, id: Option<ForwardId>);
+
+    /// Returns the deliveries that are not acknowledged, and closes. The answer is [`Event::Closed`].
+    fn close(&mut self);
+}
+
+pub(crate) struct End {
+    transport: Transport,
+    pub(crate) events: Events,
+    pub(crate) site: Site,
+    /// The URI that is in use, without secrets.
+    pub(crate) uri: String,
+}
+
+enum Transport {
+    Local(Box<Local>),
+    Remote(Box<Remote>),
+}
+
+impl Error {
+    pub(crate) fn lost(why: impl ToString) -> Self {
+        Error::Lost(why.to_string())
+    }
+
+    /// Classifies a reply code: a broker that stops or fails says nothing about what it was sent.
+    fn of_code(code: u16, text: String) -> Self {
+        if matches!(code, 200 | 320 | 541) { Error::Lost(text) } else { Error::Refused { code, text } }
+    }
+}
+
+impl Delivery {
+    /// Returns about how much memory it takes. Unit: bytes.
+    pub(crate) fn bytes(&self) -> usize {
+        size_of::<Self>() + self.stored.message.properties.len() + self.stored.message.body.len()
+    }
+}
+
+impl End {
+    /// Logs in at one of an endpoint's URIs, which are tried in turn from a random one on.
+    pub(crate) async fn open(link: &Link, endpoint: &Endpoint) -> Result<Self, Error> {
+        let (count, mut why) = (endpoint.uris.len(), String::new());
+        for uri in endpoint.uris.iter().cycle().skip(rand::random_range(0..count)).take(count) {
+            let limit = uri.options.connect_timeout.unwrap_or(CONNECT_TIMEOUT);
+            why = match timeout(limit, Box::pin(End::open_at(link, uri, endpoint.protocol))).await {
+                Ok(Ok(end)) => return Ok(end),
+                Ok(Err(error)) => format!("cannot connect to {uri}: {error}"),
+                Err(_) => format!("cannot connect to {uri}: no answer within {limit:?}"),
+            };
+        }
+        Err(Error::Lost(why))
+    }
+
+    async fn open_at(link: &Link, uri: &Uri, protocol: Protocol) -> Result<Self, Error> {
+        let transport = if uri.is_local() {
+            Transport::Local(Box::new(Local::new(link, &uri.vhost)))
+        } else {
+            Transport::Remote(Box::new(Remote::new(dial::connect(link, uri).await?, link, uri, protocol)))
+        };
+        let mut end = End { transport, events: Events::new(), site: Site::default(), uri: uri.to_string() };
+        let Event::Opened(site) = end.answer().await? else { return Err(Error::lost("the handshake is out of order")) };
+        Ok(End { site, ..end })
+    }
+
+    pub(crate) fn requests(&mut self) -> &mut dyn Requests {
+        match &mut self.transport {
+            Transport::Local(local) => &mut **local,
+            Transport::Remote(remote) => remote.requests(),
+        }
+    }
+
+    /// Sends the requests, and waits until something has happened. Events that came before an error are kept. Without
+    /// `has_room`, no more deliveries are received. Cancel safe.
+    pub(crate) async fn progress(&mut self, has_room: bool) -> Result<(), Error> {
+        match &mut self.transport {
+            Transport::Local(local) => local.progress(&mut self.events, has_room).await,
+            Transport::Remote(remote) => remote.progress(&mut self.events, has_room).await,
+        }
+    }
+
+    /// Makes a call, and waits for its answer. The end, which must not consume or publish yet, survives a refusal.
+    pub(crate) async fn call(&mut self, call: Call) -> Result<Event, Error> {
+        self.requests().call(call);
+        self.answer().await
+    }
+
+    /// Waits for the next answer.
+    pub(crate) async fn answer(&mut self) -> Result<Event, Error> {
+        let next = self.next(|event| !matches!(event, Event::Blocked(_)));
+        timeout(CALL_TIMEOUT, next).await.map_err(|_| Error::Lost(format!("no answer within {CALL_TIMEOUT:?}")))?
+    }
+
+    /// Closes in good order, as far as the broker answers in time.
+    pub(crate) async fn close(mut self) {
+        self.requests().close();
+        timeout(CLOSE_TIMEOUT, self.next(|event| matches!(event, Event::Closed))).await.ok();
+    }
+
+    async fn next(&mut self, is_wanted: fn(&Event) -> bool) -> Result<Event, Error> {
+        loop {
+            match self.events.pop_front() {
+                Some(event) if is_wanted(&event) => return Ok(event),
+                Some(_) => {}
+                None => self.progress(true).await?,
+            }
+        }
+    }
+}
+
+fn client_properties(link: &Link) -> FieldTable {
+    tables::of([("connection_name", tables::text(&link.id)), ("product", tables::text("Quorate"))])
+}

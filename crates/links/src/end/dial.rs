@@ -1,0 +1,60 @@
+//! Opens the socket to another broker, if the link may connect to it.
+
+use std::{net::SocketAddr, sync::Arc};
+
+use tls::{ServerTrust, Stream};
+use tokio::net::{TcpStream, lookup_host};
+
+use super::Error;
+use crate::{
+    run::Link,
+    uri::{Login, Uri},
+};
+
+pub(super) async fn connect(link: &Link, uri: &Uri) -> Result<Stream, Error> {
+    let socket = TcpStream::connect(&*allowed_addresses(link, uri).await?).await.map_err(Error::lost)?;
+    socket.set_nodelay(true).map_err(Error::lost)?;
+    if !uri.is_tls {
+        return Ok(Stream::Plain(socket));
+    }
+    // The files are read for each connection, so that renewed certificates are used.
+    let options = uri.options.clone();
+    let config = tokio::task::spawn_blocking(move || {
+        let own = options.certificate_file.as_deref().map(|file| (file, options.key_file.as_deref().unwrap_or(file)));
+        match &options.ca_file {
+            _ if options.skips_verification => tls::client_config(ServerTrust::Unverified, own),
+            Some(file) => tls::client_config(ServerTrust::File(file), own),
+            None => tls::client_config(ServerTrust::System(&rustls_native_certs::load_native_certs().certs), own),
+        }
+    });
+    let config = Arc::new(config.await.map_err(Error::lost)?.map_err(Error::lost)?);
+    let name = uri.options.server_name.as_ref().unwrap_or(&uri.host);
+    tls::connect(socket, config, name).await.map_err(|error| Error::Lost(tls::why(&error)))
+}
+
+/// Resolves the host once, so that the addresses that are checked are those that are used.
+async fn allowed_addresses(link: &Link, uri: &Uri) -> Result<Vec<SocketAddr>, Error> {
+    let (hosts, broker) = (&link.node.config.hosts, &link.node.broker);
+    let mut addresses = Vec::new();
+    if hosts.may_allow(&uri.host) {
+        let found = lookup_host((&*uri.host, uri.port)).await.map_err(Error::lost)?;
+        addresses.extend(found.filter(|address| hosts.allows(&uri.host, address.ip())));
+    }
+    if addresses.is_empty() {
+        return Err(Error::lost("the setting links.hosts does not allow this host"));
+    }
+    // A link must not let a remote user log in as one who may only connect from this machine.
+    let is_loopback_user = match &uri.login {
+        Login::Plain { user, .. } => broker.config().loopback_users.0.iter().any(|name| name == &**user),
+        Login::Default => true,
+        Login::External => false,
+    };
+    let is_this_machine =
+        addresses.iter().map(|address| address.ip().to_canonical()).any(|ip| ip.is_loopback() || ip.is_unspecified());
+    if is_loopback_user && is_this_machine && !link.start.owner.is_administrator(&broker.read_metadata()) {
+        return Err(Error::lost(
+            "only an administrator's link may log in as a loopback user; name another user in the URI",
+        ));
+    }
+    Ok(addresses)
+}

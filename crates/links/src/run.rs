@@ -1,0 +1,118 @@
+//! The task of one link, from its start to the removal of what it has declared.
+
+mod control;
+mod pump;
+mod reader;
+mod saver;
+mod slot;
+
+use std::{
+    sync::{Arc, atomic::AtomicUsize},
+    time::Duration,
+};
+
+use broker_core::Broker;
+use routing::Site;
+use tokio::time::sleep;
+use tracing::{info, warn};
+use types::ShortStr;
+
+pub(crate) use self::control::{Control, Order};
+use self::pump::Pump;
+use crate::{
+    Config, LinkId, State, setup,
+    spec::{Limit, Spec},
+    store::{Definition, Progress, Start, stable_hash},
+    tables,
+};
+
+const RETRY_DELAY: Duration = Duration::from_secs(2);
+const REMOVE_TRIES: u32 = 3;
+
+/// The state that all links of a node share.
+#[derive(Debug)]
+pub(crate) struct Node {
+    pub(crate) broker: Arc<Broker>,
+    pub(crate) config: Config,
+    /// The memory of the messages in all their windows. Unit: bytes.
+    pub(crate) held_bytes: AtomicUsize,
+}
+
+/// A link that has a valid definition and an owner.
+#[derive(Clone, Debug)]
+pub(crate) struct Link {
+    pub(crate) node: Arc<Node>,
+    pub(crate) id: LinkId,
+    pub(crate) definition: Definition,
+    pub(crate) start: Start,
+    pub(crate) spec: Arc<Spec>,
+}
+
+impl Node {
+    pub(crate) fn site(&self, vhost: &ShortStr) -> Site {
+        let Config { cluster_name, cluster_id, .. } = &self.config;
+        Site { cluster_name: cluster_name.clone(), cluster_id: Some(cluster_id.clone()), vhost: vhost.to_string() }
+    }
+}
+
+impl Link {
+    /// Returns a hash of the settings that have to stay the same for the link to continue from its stored progress.
+    pub(crate) fn course(&self) -> u64 {
+        let mut offset = bytes::BytesMut::new();
+        let asked = self.spec.consumer_arguments.get("x-stream-offset");
+        message::field_table::encode(&tables::of(asked.map(|asked| ("", asked.clone()))), &mut offset);
+        let limit = match self.spec.limit {
+            Limit::Never => None,
+            Limit::Count(count) => Some(count),
+            Limit::QueueLength => Some(u64::MAX),
+        };
+        stable_hash(&(self.start.incarnation, self.spec.ends().map(|end| (end.uri, end.names)), &offset[..], limit))
+    }
+
+    pub(crate) fn stored_progress(&self) -> Progress {
+        self.definition.progress(&self.node.broker.read_metadata(), self.course())
+    }
+
+    /// Runs until it is ordered to end.
+    pub(crate) async fn run(self, control: &Control) {
+        if !self.start.is_stopped && control.order() == Order::Run && Box::pin(Pump::new(&self, control).run()).await {
+            info!(
+                vhost = self.id.vhost,
+                link = self.id.to_string(),
+                "the shovel has moved its messages and deletes itself"
+            );
+            while control.order() == Order::Run
+                && self.is_current()
+                && self.definition.delete(&self.node.broker).await.is_err()
+            {
+                control.report(
+                    State::Failed,
+                    Some("it has moved its messages, and waits for a majority to delete it".to_owned()),
+                );
+                sleep(RETRY_DELAY).await;
+            }
+        }
+        control.ended().await;
+        if control.order() == Order::Remove {
+            Box::pin(self.remove()).await;
+        }
+    }
+
+    fn is_current(&self) -> bool {
+        self.definition.start_record(&self.node.broker.read_metadata()).as_ref() == Some(&self.start)
+    }
+
+    async fn remove(&self) {
+        let is_gone = |vhost: &ShortStr| self.node.broker.read_metadata().vhost(vhost.as_bytes()).is_none();
+        for attempt in (1..=REMOVE_TRIES).take_while(|_| !self.spec.from.local_vhost().is_some_and(is_gone)) {
+            match setup::remove(self).await {
+                Ok(()) => return,
+                Err(_) if attempt < REMOVE_TRIES => sleep(RETRY_DELAY).await,
+                Err(error) => {
+                    let (queue, error) = (setup::own_queue(self).to_string(), error.to_string());
+                    warn!(queue, uri = %self.spec.from.uris[0], error, "cannot delete the queue of a removed link: delete it by hand");
+                }
+            }
+        }
+    }
+}

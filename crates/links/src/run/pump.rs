@@ -1,0 +1,303 @@
+//! The loop that takes a link's messages from its source to its destination. Each end fails and comes back by itself.
+
+mod report;
+
+use std::{sync::atomic::Ordering, time::Duration};
+
+use broker_core::{TimeSlice, request::ForwardId};
+use metrics::Counter;
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::{
+    Control, Link, Order,
+    reader::{BindingWatch, Reader},
+    saver::Saver,
+    slot::{Side, Slot},
+};
+use crate::{
+    Kind,
+    end::{End, Error, Event, Outcome},
+    spec::{Limit, Source, Target},
+    window::Window,
+};
+
+/// The size of the messages at which one link, and all links of a node, stop receiving. Unit: bytes.
+const WINDOW_BYTES_MAX: usize = 32 * 1024 * 1024;
+const NODE_BYTES_MAX: usize = 256 * 1024 * 1024;
+const TICK: Duration = Duration::from_secs(1);
+/// The pauses before a message is sent again that the destination has not taken.
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(20);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(2);
+/// The time for which a link that stops waits for its last confirms.
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
+
+pub(super) struct Pump<'a> {
+    link: &'a Link,
+    control: &'a Control,
+    source: Slot<Reader>,
+    destination: Slot<End>,
+    window: Window,
+    saver: Saver,
+    bindings: BindingWatch,
+    /// Set while the source is known not to be a stream, because it has refused an offset.
+    is_offset_refused: bool,
+    /// The id for the next message that has none. With ids, a message that one queue behind an exchange has rejected
+    /// is not repeated in the others.
+    next_id: Option<ForwardId>,
+    /// The reason why the destination blocks publishers.
+    alarm: Option<String>,
+    retry_at: Option<Instant>,
+    retry_delay: Duration,
+    tick_at: Instant,
+    /// The part of the node's held bytes that is this link's.
+    counted_bytes: usize,
+    forwarded: u64,
+    forwarded_metric: Counter,
+}
+
+impl<'a> Pump<'a> {
+    pub(super) fn new(link: &'a Link, control: &'a Control) -> Self {
+        Pump {
+            link,
+            control,
+            source: Slot::new(link),
+            destination: Slot::new(link),
+            window: Window::new(),
+            saver: Saver::new(link),
+            bindings: BindingWatch::new(link),
+            is_offset_refused: false,
+            next_id: matches!(link.spec.target, Target::Exchange { .. })
+                .then(|| ForwardId { source: rand::random(), position: 0 }),
+            alarm: None,
+            retry_at: None,
+            retry_delay: RETRY_DELAY_MIN,
+            tick_at: Instant::now() + TICK,
+            counted_bytes: 0,
+            forwarded: 0,
+            forwarded_metric: crate::metrics::forwarded(link.id.kind),
+        }
+    }
+
+    /// Runs until it is ordered to end, gives up, or has reached its limit. Returns whether it has reached that.
+    pub(super) async fn run(mut self) -> bool {
+        let mut slice = TimeSlice::default();
+        while self.control.order() == Order::Run && !self.is_complete() && !self.has_given_up() {
+            self.step().await;
+            self.follow_demand();
+            self.send();
+            self.report();
+            if slice.is_over() {
+                slice.pass().await;
+            }
+        }
+        let is_complete = self.is_complete();
+        self.source.get().into_iter().for_each(Reader::cancel);
+        let last_confirms = async {
+            while self.window.in_flight() > 0 || !self.saver.is_idle() {
+                self.saver.save(self.link, 0);
+                self.step().await;
+            }
+        };
+        timeout(STOP_TIMEOUT, last_confirms).await.ok();
+        tokio::join!(self.source.close(), self.destination.close());
+        is_complete
+    }
+
+    /// Waits for one thing to happen, and acts on it.
+    async fn step(&mut self) {
+        let (has_room, due_at) = (self.has_room(), self.retry_at.map_or(self.tick_at, |at| at.min(self.tick_at)));
+        let has_bindings = self.link.id.kind == Kind::Exchange && self.source.get().is_some();
+        // All branches are cancel safe.
+        tokio::select! {
+            result = self.source.progress(has_room) => {
+                self.take_source_events();
+                result.unwrap_or_else(|error| self.source_failed(error));
+            }
+            result = self.destination.progress(true) => {
+                self.take_destination_events();
+                result.unwrap_or_else(|error| self.destination_failed(error));
+            }
+            tag = self.saver.saved() => self.ack(tag),
+            () = self.bindings.changed(), if has_bindings => {
+                self.source.get().into_iter().for_each(|reader| self.bindings.update(self.link, &mut reader.source));
+            }
+            () = self.control.changed() => {}
+            () = sleep_until(due_at) => {}
+        }
+        self.settle();
+        self.on_time(Instant::now());
+    }
+
+    fn take_source_events(&mut self) {
+        let room = self.room();
+        let Some(reader) = self.source.get() else { return };
+        while let Some(event) = reader.end().events.pop_front() {
+            match event {
+                // Messages beyond the limit return to the source when the link closes.
+                Event::Delivery(mut delivery) if self.window.len() < room => {
+                    let found = reader.source.rewriter.apply(&mut delivery);
+                    let offset = found.offset.filter(|_| reader.source.is_stream != Some(false));
+                    if let (None, Some(next)) = (delivery.id, &mut self.next_id) {
+                        delivery.id = Some(*next);
+                        next.position += 1;
+                    }
+                    reader.empty_probes = 0;
+                    self.window.push(delivery, offset, found.has_skipped_mark && offset.is_some());
+                }
+                Event::Subscribed => reader.accepted(),
+                Event::Depth { messages, consumers } => reader.probed(messages, consumers, self.window.is_empty()),
+                _ => {}
+            }
+        }
+    }
+
+    fn take_destination_events(&mut self) {
+        let mut last_return = None;
+        for event in self.destination.get().into_iter().flat_map(|end| end.events.drain(..)) {
+            match event {
+                Event::Confirm(numbers, outcome) => self.window.confirmed(&numbers, &outcome),
+                Event::Returned { exchange, routing_key } => {
+                    let route = (exchange, routing_key);
+                    if last_return.as_ref() != Some(&route) {
+                        self.window.returned(&route.0, &route.1);
+                        last_return = Some(route);
+                    }
+                }
+                Event::Blocked(reason) => self.alarm = reason,
+                _ => {}
+            }
+        }
+    }
+
+    fn source_failed(&mut self, error: Error) {
+        self.window.source_lost();
+        self.saver.forget_tags();
+        self.is_offset_refused = self.source.get().is_some_and(|reader| reader.is_offset_refused(&error));
+        if self.is_offset_refused {
+            self.source.reopen(self.link, Duration::ZERO);
+        } else {
+            self.source.fail(self.link, error);
+        }
+    }
+
+    fn destination_failed(&mut self, error: Error) {
+        let refusal = if let Error::Refused { text, .. } = &error { Some(&**text) } else { None };
+        let has_suspects = refusal.is_some() && self.window.in_flight() > 1;
+        self.window.destination_lost(refusal);
+        (self.alarm, self.retry_at) = (None, None);
+        if has_suspects {
+            self.destination.reopen(self.link, Duration::ZERO);
+        } else {
+            self.destination.fail(self.link, error);
+        }
+    }
+
+    /// Acknowledges the messages that are confirmed.
+    fn settle(&mut self) {
+        let done = self.window.take_done();
+        if done.forwarded > 0 {
+            self.forwarded += done.forwarded;
+            self.forwarded_metric.increment(done.forwarded);
+            (self.source.failures, self.destination.failures, self.retry_delay) = (0, 0, RETRY_DELAY_MIN);
+        }
+        self.saver.progress.remaining =
+            self.saver.progress.remaining.map(|remaining| remaining.saturating_sub(done.consumed));
+        if let Some(offset) = done.last_offset {
+            self.saver.advance(offset, done.tag, done.consumed);
+        } else if done.tag.is_some() {
+            self.saver.forget_tags();
+            self.ack(done.tag);
+        }
+        self.saver.save(self.link, self.link.spec.prefetch.min(1000).div_ceil(2).into());
+    }
+
+    fn ack(&mut self, tag: Option<u64>) {
+        if let (Some(reader), Some(tag)) = (self.source.get(), tag) {
+            reader.end().requests().ack(tag);
+        }
+    }
+
+    fn on_time(&mut self, now: Instant) {
+        if self.retry_at.take_if(|at| *at <= now).is_some() {
+            self.window.retry();
+            let declares = matches!(&self.link.spec.target, Target::Queue { queue, .. } if !queue.is_predeclared);
+            // A new end declares the queue again, and has the user's current tags.
+            match self.window.obstacle().map(|obstacle| obstacle.outcome.clone()) {
+                Some(Outcome::Unroutable) if declares => self.destination_failed(Error::lost("the queue was deleted")),
+                Some(Outcome::Refused(why)) => self.destination_failed(Error::Lost(why)),
+                _ => {}
+            }
+        }
+        if self.tick_at <= now {
+            self.tick_at = now + TICK;
+            self.source.get().into_iter().for_each(|reader| reader.probe(self.link));
+            self.saver.save(self.link, 0);
+            self.window.trim();
+        }
+    }
+
+    /// Starts or ends the consumer. It starts only when messages can pass, so that none is delivered in vain.
+    fn follow_demand(&mut self) {
+        let (spec, is_below_limit) = (&self.link.spec, self.window.len() < self.room());
+        let Some(reader) = self.source.get() else { return };
+        if let (Source::Exchange { name, key }, false) = (&spec.source, reader.is_subscribed) {
+            self.saver.progress.binding = Some((name.to_string(), key.to_string()));
+        }
+        let is_wanted =
+            is_below_limit && (!spec.is_on_demand || self.control.update_demand(self.link.node.broker.groups()));
+        // Cancelling would delete an auto-delete queue with the messages in flight, so a limit alone does not.
+        if reader.is_subscribed && !is_wanted && spec.is_on_demand {
+            reader.cancel();
+        } else if !reader.is_subscribed && is_wanted && self.window.is_empty() && self.destination.get().is_some() {
+            if self.is_offset_refused {
+                reader.source.is_stream = Some(false);
+            }
+            reader.subscribe(self.link, &mut self.saver.progress);
+            self.saver.save(self.link, 0);
+        }
+    }
+
+    fn send(&mut self) {
+        let Some(requests) = self.destination.get().map(End::requests) else { return };
+        while requests.can_publish()
+            && let Some(delivery) = self.window.next_to_send()
+        {
+            requests.publish(&delivery.stored, delivery.id);
+        }
+        if self.window.awaits_retry() && self.retry_at.is_none() {
+            self.retry_at = Some(Instant::now() + self.retry_delay);
+            self.retry_delay = (self.retry_delay * 2).min(RETRY_DELAY_MAX);
+        }
+    }
+
+    /// Returns the most messages that the window may have before the link's limit is reached.
+    fn room(&self) -> usize {
+        self.saver.progress.remaining.and_then(|remaining| remaining.try_into().ok()).unwrap_or(usize::MAX)
+    }
+
+    /// Returns whether there is memory for more messages. A link that holds none may always receive.
+    fn has_room(&mut self) -> bool {
+        let bytes = self.window.bytes();
+        let growth = bytes.wrapping_sub(std::mem::replace(&mut self.counted_bytes, bytes));
+        let of_node = self.link.node.held_bytes.fetch_add(growth, Ordering::Relaxed).wrapping_add(growth);
+        bytes == 0 || (bytes < WINDOW_BYTES_MAX && of_node < NODE_BYTES_MAX)
+    }
+
+    /// Some of the messages that `queue-length` has counted may have expired, so an empty queue ends the link too. But
+    /// another consumer may be this link's earlier run, whose messages have yet to return.
+    fn is_complete(&mut self) -> bool {
+        let is_alone = |reader: &Reader| reader.consumers <= 1 || reader.source.is_stream == Some(true);
+        let is_drained = self.source.get().is_some_and(|reader| reader.is_drained() && is_alone(reader));
+        self.room() == 0 || (self.link.spec.limit == Limit::QueueLength && is_drained)
+    }
+
+    fn has_given_up(&self) -> bool {
+        self.link.spec.reconnect_delay.is_none() && (self.source.error.is_some() || self.destination.error.is_some())
+    }
+}
+
+impl Drop for Pump<'_> {
+    fn drop(&mut self) {
+        self.link.node.held_bytes.fetch_sub(self.counted_bytes, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,152 @@
+//! The open source of a link: its consumer, where that begins in a stream, and how much is left.
+
+use std::time::Duration;
+
+use replication::{BoxFuture, clock};
+use tokio::{sync::watch, time::Instant};
+use types::FieldValue;
+
+use super::{Link, slot::Side};
+use crate::{
+    end::{End, Error, PRECONDITION_FAILED},
+    setup::{self, Opened},
+    spec::{Limit, Source},
+    store::Progress,
+    tables,
+};
+
+const OFFSET: &str = "x-stream-offset";
+const PROBE_INTERVAL: Duration = Duration::from_secs(5);
+/// Comparing bindings takes at most one part in this many of the link's time.
+const BINDINGS_TIME_SHARE: u32 = 100;
+
+pub(super) struct Reader {
+    pub(super) source: Opened,
+    pub(super) is_subscribed: bool,
+    /// Set once the broker has accepted a consumer.
+    pub(super) is_accepted: bool,
+    /// The number of answers in a row that have found the source empty, with no delivery between them.
+    pub(super) empty_probes: u32,
+    pub(super) consumers: u32,
+    /// The time of the next probe; `None` while one is in flight.
+    probe_at: Option<Instant>,
+}
+
+/// Tells a federation link when to compare its bindings.
+pub(super) struct BindingWatch {
+    changes: watch::Receiver<()>,
+    not_before: Instant,
+}
+
+impl Side for Reader {
+    fn open(link: Link) -> BoxFuture<Result<Self, Error>> {
+        Box::pin(async move {
+            let (source, probe_at) = (setup::open_source(link).await?, Some(Instant::now()));
+            Ok(Reader { source, is_subscribed: false, is_accepted: false, empty_probes: 0, consumers: 0, probe_at })
+        })
+    }
+
+    fn end(&mut self) -> &mut End {
+        &mut self.source.end
+    }
+
+    fn into_end(self) -> End {
+        self.source.end
+    }
+}
+
+impl Reader {
+    pub(super) fn subscribe(&mut self, link: &Link, progress: &mut Progress) {
+        let (mut arguments, source) = (link.spec.consumer_arguments.clone(), &mut self.source);
+        let asked = arguments.get(OFFSET).cloned();
+        if asked.is_some() {
+            source.is_stream.get_or_insert(true);
+        }
+        if source.is_stream != Some(false) {
+            let offset = match (progress.next_offset, progress.since_s) {
+                (Some(offset), _) => FieldValue::I64(offset.cast_signed()),
+                (None, Some(seconds)) => FieldValue::Timestamp(seconds),
+                (None, None) => asked.unwrap_or_else(|| tables::text("first")),
+            };
+            if offset.as_str() == Some("next") {
+                progress.since_s = Some(clock::now().0 / 1000);
+            }
+            tables::set(&mut arguments, OFFSET, offset);
+        }
+        progress.remaining = progress.remaining.or_else(|| match link.spec.limit {
+            Limit::Count(count) => Some(count),
+            // RabbitMQ reports the length of a stream late, or not at all. Such a shovel ends when no more comes.
+            Limit::QueueLength if source.is_stream == Some(false) || link.spec.from.local_vhost().is_some() => {
+                Some(source.length)
+            }
+            Limit::QueueLength | Limit::Never => None,
+        });
+        let wanted = progress.remaining.and_then(|remaining| u16::try_from(remaining).ok()).unwrap_or(u16::MAX);
+        if wanted > 0 {
+            source.end.requests().subscribe(&source.queue, arguments, link.spec.prefetch.min(wanted));
+            self.is_subscribed = true;
+        }
+    }
+
+    /// Takes the broker's acceptance of the consumer. Only a stream accepts an offset.
+    pub(super) fn accepted(&mut self) {
+        self.is_accepted = true;
+        self.source.is_stream.get_or_insert(true);
+    }
+
+    pub(super) fn cancel(&mut self) {
+        (self.is_subscribed, self.empty_probes) = (false, 0);
+        self.end().requests().cancel();
+    }
+
+    /// Returns whether an error may say that the source is no stream. AMQP has no other way to ask for that.
+    pub(super) fn is_offset_refused(&self, error: &Error) -> bool {
+        let is_trying = self.is_subscribed && !self.is_accepted && self.source.is_stream.is_none();
+        is_trying && matches!(error, Error::Refused { code: PRECONDITION_FAILED, .. })
+    }
+
+    /// Asks for the queue's length, if that is due. The answer comes behind the deliveries that are on their way.
+    pub(super) fn probe(&mut self, link: &Link) {
+        if matches!(link.spec.source, Source::Address(_)) || self.probe_at.take_if(|at| *at <= Instant::now()).is_none()
+        {
+            return;
+        }
+        let Opened { end, queue, bindings, .. } = &mut self.source;
+        let checks = bindings.iter().flat_map(setup::Bindings::checks);
+        checks.chain([setup::inspect(queue)]).for_each(|call| end.requests().call(call));
+    }
+
+    /// Takes the answer to a probe. `is_idle`: the link holds no message.
+    pub(super) fn probed(&mut self, messages: u64, consumers: u32, is_idle: bool) {
+        let is_empty = is_idle && self.is_subscribed && (messages == 0 || self.source.is_stream == Some(true));
+        self.empty_probes = if is_empty { self.empty_probes.saturating_add(1) } else { 0 };
+        (self.source.length, self.consumers, self.probe_at) =
+            (messages, consumers, Some(Instant::now() + PROBE_INTERVAL));
+    }
+
+    pub(super) fn is_drained(&self) -> bool {
+        self.empty_probes >= 2
+    }
+}
+
+impl BindingWatch {
+    pub(super) fn new(link: &Link) -> Self {
+        BindingWatch { changes: link.node.broker.metadata_changes(), not_before: Instant::now() }
+    }
+
+    /// Waits until the bindings may have changed. Cancel safe.
+    pub(super) async fn changed(&mut self) {
+        if Instant::now() < self.not_before {
+            tokio::time::sleep_until(self.not_before).await;
+        }
+        // The link keeps the broker alive, which has the sender.
+        self.changes.changed().await.ok();
+    }
+
+    pub(super) fn update(&mut self, link: &Link, Opened { end, bindings, .. }: &mut Opened) {
+        let begin = Instant::now();
+        bindings.iter_mut().flat_map(|bindings| bindings.changes(link)).for_each(|call| end.requests().call(call));
+        self.not_before =
+            begin + (begin.elapsed() * BINDINGS_TIME_SHARE).clamp(Duration::from_millis(20), PROBE_INTERVAL);
+    }
+}

@@ -1,0 +1,197 @@
+//! Starts and stops the links that this node owns.
+//!
+//! A link's owner is the leader of a shard group, so links fail over as queues do. If two nodes run a link for a moment,
+//! they are two consumers of its source, and nothing is lost.
+
+mod peers;
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::AtomicUsize},
+    time::Duration,
+};
+
+use broker_core::Broker;
+use parking_lot::Mutex;
+use replication::{PeerAsk, clock};
+use telemetry::{Shutdown, TaskKind};
+use tokio::{
+    task::JoinHandle,
+    time::{Instant, sleep},
+};
+use types::GroupId;
+
+use crate::{
+    Activity, Config, LinkId, State, metrics,
+    plan::{Plan, Planned},
+    run::{Control, Link, Node, Order},
+};
+
+/// The interval at which leaders and the demand of consumers are looked at.
+const INTERVAL: Duration = Duration::from_millis(100);
+/// Planning takes at most one part in this many of the time.
+const PLAN_TIME_SHARE: u32 = 20;
+/// The time that a link's last owner gets for returning its messages, so that they keep their order.
+const TAKEOVER_DELAY: Duration = Duration::from_secs(1);
+
+/// The shovels and federation links of a cluster, as one node runs and sees them.
+pub struct Links {
+    node: Arc<Node>,
+    peers: Arc<dyn PeerAsk>,
+    tasks: Mutex<BTreeMap<LinkId, Task>>,
+}
+
+/// A link that this node owns, or whose task has yet to end.
+struct Task {
+    planned: Planned,
+    control: Arc<Control>,
+    handle: JoinHandle<()>,
+    /// The last version of the link that was valid and had an owner. It knows what there is to remove.
+    link: Option<Link>,
+}
+
+impl Links {
+    /// Makes the links of a node. None runs before [`Links::run`].
+    pub fn new(broker: Arc<Broker>, peers: Arc<dyn PeerAsk>, config: Config) -> Arc<Self> {
+        metrics::count_states(std::iter::empty());
+        Arc::new(Links {
+            node: Arc::new(Node { broker, config, held_bytes: AtomicUsize::new(0) }),
+            peers,
+            tasks: Mutex::default(),
+        })
+    }
+
+    /// Runs this node's links until the shutdown, and then waits for them to stop. The node has to have caught up
+    /// with the metadata.
+    pub async fn run(self: Arc<Self>, shutdown: Shutdown) {
+        let mut changes = self.node.broker.metadata_changes();
+        let (mut plan, mut plan_at) = (self.plan().await, Instant::now());
+        while !shutdown.is_triggered() {
+            let mut earlier = None;
+            if plan_at <= Instant::now() && changes.has_changed().unwrap_or(false) {
+                changes.mark_unchanged();
+                let begin = Instant::now();
+                earlier = Some(std::mem::replace(&mut plan, self.plan().await));
+                plan_at = begin + (begin.elapsed() * PLAN_TIME_SHARE).min(2 * TAKEOVER_DELAY);
+                if plan.is_truncated && earlier.as_ref().is_some_and(|earlier| !earlier.is_truncated) {
+                    tracing::warn!("more links are defined than links.count_max allows, the others do not run");
+                }
+            }
+            let is_idle = self.reconcile(&plan, earlier.as_ref());
+            let next = async {
+                sleep(INTERVAL).await;
+                if is_idle && changes.changed().await.is_ok() {
+                    changes.mark_changed();
+                }
+            };
+            shutdown.token().run_until_cancelled(next).await;
+        }
+        let tasks = std::mem::take(&mut *self.tasks.lock());
+        tasks.values().filter(|task| task.is_owned()).for_each(|task| task.control.give(Order::Stop));
+        metrics::count_states(std::iter::empty());
+        futures_util::future::join_all(tasks.into_values().map(|task| task.handle)).await;
+    }
+
+    /// Returns the id by which federation tells this cluster from others with its name.
+    pub fn cluster_id(&self) -> &str {
+        &self.node.config.cluster_id
+    }
+
+    async fn plan(&self) -> Plan {
+        if self.node.broker.read_metadata().parameters().next().is_none() {
+            return Plan::default();
+        }
+        let node = Arc::clone(&self.node);
+        let planning =
+            tokio::task::spawn_blocking(move || Plan::of(&node.broker.read_metadata(), node.config.count_max));
+        // Links that a truncated plan lacks are stopped, and keep their queues.
+        planning.await.unwrap_or_else(|_| Plan { is_truncated: true, ..Plan::default() })
+    }
+
+    /// Aligns the tasks with the plan, which has just replaced `earlier` if that is given. Returns whether there is
+    /// nothing to do until the plan changes.
+    fn reconcile(&self, plan: &Plan, earlier: Option<&Plan>) -> bool {
+        let (groups, mut tasks) = (self.node.broker.groups(), self.tasks.lock());
+        let shards = groups.shards();
+        let mut led: Vec<_> = shards.iter().copied().filter(|group| groups.is_leader(*group)).collect();
+        led.push(GroupId::local(self.node.broker.config().node));
+        tasks.retain(|_, task| !task.handle.is_finished());
+        for (id, planned) in &plan.links {
+            let is_here = home(planned, &shards).is_some_and(|group| led.contains(&group));
+            match tasks.get(id).filter(|task| task.is_owned()) {
+                Some(task) if !is_here => task.control.give(Order::Stop),
+                Some(task) if earlier.is_none() || task.planned == *planned => drop(task.control.update_demand(groups)),
+                _ if is_here => {
+                    let previous = tasks.remove(id);
+                    let is_taken_over =
+                        previous.is_none() && earlier.is_none_or(|earlier| earlier.links.contains_key(id));
+                    tasks.insert(id.clone(), self.spawn(id, planned, previous, is_taken_over));
+                }
+                _ => {}
+            }
+        }
+        for (_, task) in tasks.iter().filter(|(id, _)| earlier.is_some() && !plan.links.contains_key(id)) {
+            task.control.give(if plan.is_truncated { Order::Stop } else { Order::Remove });
+        }
+        let owned = tasks.iter().filter(|(_, task)| task.is_owned());
+        metrics::count_states(owned.map(|(id, task)| (id.kind, task.control.activity.lock().state)));
+        plan.links.is_empty() && tasks.is_empty()
+    }
+
+    fn spawn(&self, id: &LinkId, planned: &Planned, previous: Option<Task>, is_taken_over: bool) -> Task {
+        let node = self.node.broker.config().node_name.to_string();
+        let control = Arc::new(Control::new(id, planned, Activity { node, ..initial(planned) }));
+        let link = match planned.clone() {
+            Planned { definition, start: Some(start), spec: Ok(spec), .. } => {
+                Some(Link { node: Arc::clone(&self.node), id: id.clone(), definition, start, spec })
+            }
+            _ => previous.as_ref().and_then(|task| task.link.clone()).map(|mut link| {
+                link.start.is_stopped = true;
+                link
+            }),
+        };
+        previous.iter().filter(|task| task.is_owned()).for_each(|task| task.control.give(Order::Stop));
+        let (own_link, own_control) = (link.clone(), Arc::clone(&control));
+        let handle = telemetry::spawn(TaskKind::Background, "link", async move {
+            match previous {
+                Some(previous) => drop(previous.handle.await),
+                None if is_taken_over => sleep(TAKEOVER_DELAY).await,
+                None => {}
+            }
+            match own_link {
+                Some(link) => link.run(&own_control).await,
+                None => own_control.ended().await,
+            }
+        });
+        Task { planned: planned.clone(), control, handle, link }
+    }
+}
+
+impl Task {
+    fn is_owned(&self) -> bool {
+        self.control.order() == Order::Run
+    }
+}
+
+/// Returns the group on whose leader a link runs.
+fn home(planned: &Planned, shards: &[GroupId]) -> Option<GroupId> {
+    let by_hash = || shards.get(usize::try_from(planned.hash >> 32).ok()?.checked_rem(shards.len())?).copied();
+    planned.demand.map(|(group, _)| group).or_else(by_hash)
+}
+
+/// Returns the status of a link before it runs.
+fn initial(planned: &Planned) -> Activity {
+    let (state, reason) = match (&planned.spec, &planned.start) {
+        (Err(why), _) => (State::Failed, Some(&**why)),
+        (_, None) => (State::Stopped, Some("it was stored without being started; `quorate ctl links start` starts it")),
+        (_, Some(start)) if start.is_stopped => (State::Stopped, Some("an operator has stopped it")),
+        _ => (State::Starting, None),
+    };
+    Activity { state, reason: reason.map(str::to_owned), since_ms: clock::now().0, ..Activity::default() }
+}
+
+impl std::fmt::Debug for Links {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Links").field("config", &self.node.config).finish_non_exhaustive()
+    }
+}

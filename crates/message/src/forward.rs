@@ -1,0 +1,101 @@
+//! The changes to a message that a shovel or a federation link takes from one queue to another.
+
+use amqp_codec::properties::{PropertiesEdit, PropertiesView};
+use bytes::Bytes;
+use types::{FieldValue, MessageRecord, RecordError, ShortStr};
+
+use crate::{
+    Format, Stored,
+    amqp10::Section,
+    convert,
+    encoded::{Encoded, HeadEdit},
+};
+
+impl Stored {
+    /// Returns a message that has no stamp.
+    pub fn new(format: Format, message: MessageRecord) -> Self {
+        Stored { format, message, stamp: Bytes::new(), is_dead_letter: false, filter: None }
+    }
+
+    /// Returns the headers with these names, or in AMQP 1.0 the annotations that are numbers or texts.
+    #[inline]
+    pub fn find_headers<const N: usize>(&self, names: [&str; N]) -> [Option<FieldValue>; N] {
+        let found = || match self.format {
+            Format::Amqp091 => {
+                let view = PropertiesView::new(&self.message.properties).ok()?;
+                Some(view.find_headers(&names.map(str::as_bytes)).ok()?.map(|value| Some(value?.decode())))
+            }
+            _ => {
+                let values = Section::items(self.encoded().sections().ok()?.annotations).lookup(names).ok()?;
+                Some(values.map(|value| convert::scalar(self.encoded(), value?)))
+            }
+        };
+        found().unwrap_or([const { None }; N])
+    }
+
+    /// Sets headers, or in AMQP 1.0 annotations, and removes those that have no value. The bare message keeps its bytes.
+    ///
+    /// # Errors
+    /// When the properties are damaged.
+    pub fn edit_headers(
+        &mut self,
+        edits: impl IntoIterator<Item = (&'static str, Option<FieldValue>)>,
+    ) -> Result<(), RecordError> {
+        if self.format == Format::Amqp091 {
+            let mut edit = PropertiesEdit::new(&self.message.properties).map_err(|_| RecordError)?;
+            for (name, value) in edits {
+                match value {
+                    Some(value) => edit.set_header(ShortStr::from_static(name), value),
+                    None => edit.remove_header(ShortStr::from_static(name)),
+                };
+            }
+            self.message.properties = edit.finish().map_err(|_| RecordError)?;
+            return Ok(());
+        }
+        let mut edit = HeadEdit::default();
+        for (name, value) in edits {
+            match value {
+                Some(value) => edit.set_with(name, |out| convert::put_value(out, &value)),
+                None => edit.remove(name),
+            }
+        }
+        (self.message.properties, self.message.body) = edit.apply(self.encoded());
+        Ok(())
+    }
+
+    /// Renames `CC` to `x-original-cc`, so that the next broker does not route by it.
+    ///
+    /// # Errors
+    /// When the properties are damaged.
+    pub fn disable_cc(&mut self) -> Result<(), RecordError> {
+        let keys = if self.view().may_have_options() { self.view().cc_keys() } else { Vec::new() };
+        if keys.is_empty() {
+            return Ok(());
+        }
+        let name = if self.format == Format::Amqp091 { "CC" } else { convert::CC_ANNOTATION };
+        let keys = FieldValue::Array(keys.iter().map(|key| FieldValue::LongStr(key.bytes())).collect());
+        self.edit_headers([(name, None), ("x-original-cc", Some(keys))])
+    }
+
+    /// Converts the message in place. It keeps its user id, which its next broker checks.
+    ///
+    /// # Errors
+    /// When the properties are damaged.
+    pub fn convert(&mut self, format: Format) -> Result<(), RecordError> {
+        if self.format == format {
+            return Ok(());
+        }
+        self.message = if format == Format::Amqp091 {
+            let user = self.view().options().ok().and_then(|options| options.user_id).unwrap_or_default();
+            self.to_amqp091(&ShortStr::EMPTY, user.as_bytes())
+        } else {
+            self.clone().into_format(format, &ShortStr::EMPTY)?.message
+        };
+        self.format = format;
+        Ok(())
+    }
+
+    fn encoded(&self) -> Encoded<'_> {
+        Encoded { head: &self.message.properties, rest: &self.message.body }
+    }
+}
