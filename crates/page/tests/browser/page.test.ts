@@ -179,6 +179,19 @@ test("a policy shows what it would change before it is set", async () => {
   await page.getByRole("link", { name: "short" }).waitFor();
 });
 
+test("a shovel is added, shows why it fails, and is stopped and deleted", async () => {
+  await visit(page, ["links"]);
+  await act("Add a shovel…", { Name: "mover", "Source URI": "amqp://u:hidden@/nowhere", "Source queue": "<b>in</b>" });
+  const row = page.getByRole("row").filter({ hasText: "<b>in</b>" });
+  await row.getByText("vhost nowhere not found").waitFor();
+  expect(await page.content()).not.toContain("u:hidden");
+  await expectAccessible(page, "links");
+  await act("Stop…", {});
+  await row.getByText("an operator has stopped it").waitFor();
+  await act("Delete…", {});
+  await row.waitFor({ state: "detached" });
+});
+
 test("a user is made, and tried before the application uses it", async () => {
   await visit(page, ["users"]);
   await act("Add a user…", { Name: "ann", Password: "ann's" });

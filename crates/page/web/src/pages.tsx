@@ -10,6 +10,7 @@ import { Definitions } from "./pages/definitions";
 import { Events } from "./pages/events";
 import { Exchange } from "./pages/exchange";
 import { Exchanges } from "./pages/exchanges";
+import { Links } from "./pages/links";
 import { May } from "./pages/may";
 import { Overview } from "./pages/overview";
 import { Policies } from "./pages/policies";
@@ -36,6 +37,7 @@ const PAGES = new Map<string, Shown>([
   ["channels", { title: "Channels", page: <Channels /> }],
   ["trace", { title: "Where is my message?", page: <Trace /> }],
   ["policies", { title: "Policies", page: <Policies /> }],
+  ["links", { title: "Shovels and federation", page: <Links /> }],
   ["vhosts", { title: "Virtual hosts", page: <Vhosts /> }],
   ["users", { title: "Users", page: <Users /> }],
   ["may", { title: "Test permissions", page: <May /> }],

@@ -315,3 +315,32 @@ export interface Policy {
   priority: number;
   definition: Record<string, unknown>;
 }
+
+export interface LinkEnd {
+  uri: string;
+  queue?: string;
+  exchange?: string;
+  address?: string;
+}
+
+/** A shovel or a federation link. */
+export interface LinkStatus {
+  vhost: string;
+  id: string;
+  kind: "shovel" | "exchange" | "queue";
+  name: string;
+  upstream: string | null;
+  source: LinkEnd | null;
+  destination: LinkEnd | null;
+  node: string;
+  state: "starting" | "running" | "blocked" | "failed" | "stopped";
+  reason: string | null;
+  forwarded: number;
+  pending: number;
+}
+
+export interface Parameter {
+  vhost: string;
+  name: string;
+  value: Record<string, unknown>;
+}

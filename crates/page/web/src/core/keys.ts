@@ -11,6 +11,7 @@ export const PLACES: readonly (readonly [key: string, name: string, place: strin
   ["h", "Channels", "channels"],
   ["w", "Where is my message?", "trace"],
   ["p", "Policies", "policies"],
+  ["l", "Links", "links"],
   ["v", "Virtual hosts", "vhosts"],
   ["u", "Users", "users"],
   ["n", "Nodes", "cluster"],

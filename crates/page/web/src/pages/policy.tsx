@@ -27,6 +27,8 @@ const SETTINGS = {
   "max-age": "text",
   "stream-max-segment-size-bytes": "number",
   "alternate-exchange": "text",
+  "federation-upstream": "text",
+  "federation-upstream-set": "text",
 } as const;
 
 /** How many names the preview lists. */

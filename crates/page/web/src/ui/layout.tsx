@@ -8,7 +8,7 @@ import { areKeysShown, PLACES } from "../core/keys";
 import { troubles, useLive } from "../core/live";
 import { here } from "../core/router";
 import { nextTheme, theme } from "../core/theme";
-import { me, monitors, administrates } from "../core/user";
+import { me, monitors, administrates, setsPolicies } from "../core/user";
 import { Link, Name } from "./name";
 import { Notes } from "./notice";
 
@@ -32,7 +32,9 @@ export function Layout({ children }: { children: ComponentChildren }) {
 
   const places = PLACES.filter(
     ([, , place]) =>
-      (monitors() || !FOR_MONITORS.includes(place)) && (administrates() || !FOR_ADMINISTRATORS.includes(place)),
+      (monitors() || !FOR_MONITORS.includes(place)) &&
+      (monitors() || setsPolicies() || place !== "links") &&
+      (administrates() || !FOR_ADMINISTRATORS.includes(place)),
   );
   return (
     <div class="frame">

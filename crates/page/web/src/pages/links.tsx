@@ -1,0 +1,134 @@
+/** The status of shovels and federation links, and the upstreams. */
+
+import type { LinkEnd, LinkStatus, Parameter } from "../core/documents";
+import { count } from "../core/format";
+import { useLive } from "../core/live";
+import { setsPolicies } from "../core/user";
+import { Link, Name } from "../ui/name";
+import { Loaded } from "../ui/notice";
+import { Pairs } from "../ui/pairs";
+import { type Column, List, Table } from "../ui/table";
+import { Add, Change, Delete, Restart, Switch } from "./link-actions";
+
+const BADGES = { starting: "", running: "good", blocked: "warning", failed: "error", stopped: "warning" };
+
+const COLUMNS: Column<LinkStatus>[] = [
+  { title: "Name", sort: "name", cell: (link) => <Name name={link.name} /> },
+  { title: "Virtual host", sort: "vhost", cell: (link) => <Name name={link.vhost} /> },
+  {
+    title: "Kind",
+    sort: "kind",
+    cell: (link) =>
+      link.upstream === null ? (
+        "shovel"
+      ) : (
+        <>
+          {link.kind} from <Name name={link.upstream} />
+        </>
+      ),
+  },
+  { title: "Source", cell: (link) => <End of={link.source} /> },
+  { title: "Destination", cell: (link) => <End of={link.destination} /> },
+  {
+    title: "State",
+    sort: "state",
+    cell: (link) => (
+      <>
+        <span class={`badge ${BADGES[link.state]}`}>{link.state}</span>
+        {link.reason !== null && (
+          <div>
+            <Name name={link.reason} />
+          </div>
+        )}
+      </>
+    ),
+  },
+  { title: "Node", sort: "node", cell: (link) => <Name name={link.node} empty="" /> },
+  { title: "Forwarded", sort: "forwarded", isNumber: true, cell: (link) => count(link.forwarded) },
+  { title: "Pending", sort: "pending", isNumber: true, cell: (link) => count(link.pending) },
+  { title: "Actions", isUntitled: true, cell: (link) => setsPolicies() && <Actions link={link} /> },
+];
+
+export function Links() {
+  return (
+    <>
+      <h1>Shovels and federation</h1>
+      <List what="links" path="quorate/links" columns={COLUMNS} id={(link) => `${link.id}\n${link.name}`}>
+        {(live) => setsPolicies() && <Add component="shovel" done={live.reload} />}
+      </List>
+      {setsPolicies() && <Upstreams />}
+    </>
+  );
+}
+
+function End({ of }: { of: LinkEnd | null }) {
+  if (of === null) return null;
+  return (
+    <>
+      <Name name={of.queue ?? of.exchange ?? of.address ?? "(each message's exchange)"} empty="(default exchange)" />
+      <div class="quiet">
+        <Name name={of.uri} />
+      </div>
+    </>
+  );
+}
+
+function Actions({ link }: { link: LinkStatus }) {
+  const isShovel = link.upstream === null;
+  const of = {
+    component: isShovel ? "shovel" : "federation-upstream",
+    vhost: link.vhost,
+    name: link.upstream ?? link.name,
+  } as const;
+  return (
+    <>
+      <Switch of={of} verb={link.state === "stopped" ? "Start" : "Stop"} />{" "}
+      {link.state !== "stopped" && <Restart link={link} />}{" "}
+      {isShovel && (
+        <>
+          <Change of={of} /> <Delete of={of} />
+        </>
+      )}
+    </>
+  );
+}
+
+function Upstreams() {
+  const component = "federation-upstream";
+  const upstreams = useLive<Parameter[]>(`parameters/${component}`);
+  return (
+    <section>
+      <h2>Upstreams</h2>
+      <p class="quiet">
+        An exchange or a queue gets a link when its <Link to={["policies"]}>policy</Link> names an upstream in{" "}
+        <code>federation-upstream</code>.
+      </p>
+      <Loaded of={upstreams}>
+        {(list) => (
+          <Table
+            label="Upstreams"
+            items={list}
+            id={({ vhost, name }) => `${vhost}\n${name}`}
+            columns={[
+              { title: "Name", cell: ({ name }) => <Name name={name} /> },
+              { title: "Virtual host", cell: ({ vhost }) => <Name name={vhost} /> },
+              { title: "Settings", cell: ({ value }) => <Pairs of={{ ...value }} /> },
+              {
+                title: "Actions",
+                isUntitled: true,
+                cell: ({ vhost, name }) => (
+                  <>
+                    <Change of={{ component, vhost, name }} /> <Delete of={{ component, vhost, name }} />
+                  </>
+                ),
+              },
+            ]}
+          />
+        )}
+      </Loaded>
+      <p>
+        <Add component={component} done={upstreams.reload} />
+      </p>
+    </section>
+  );
+}
