@@ -25,13 +25,12 @@ SKIPPED_BLOCKS = {
     r"pip install ": "needs a package registry",
     r"^(apt|install|systemctl) ": "needs the installed package and systemd",
     r"^rabbitmqctl export_definitions ": "needs RabbitMQ",
+    r"^quorate ctl migrate ": "needs a second cluster; cluster-tests/links runs these commands",
 }
 
 
 def why_skipped(block: Block) -> str | None:
     """Returns why a shell block cannot run here, if it cannot."""
-    if block.page == "how-to/migrate-from-rabbitmq.md" and block.language == "sh":
-        return "needs RabbitMQ; cluster-tests/migration runs it"
     return next((why for pattern, why in SKIPPED_BLOCKS.items() if re.search(pattern, block.text, re.MULTILINE)), None)
 
 
@@ -72,6 +71,7 @@ PAGES: dict[str, dict[str, Step]] = {
         "forget node2": lambda cluster: cluster.start(1),
     },
     "how-to/deploy.md": {},
+    "how-to/link-clusters.md": {},
     "how-to/migrate-from-rabbitmq.md": {
         "config convert": shell("echo 'listeners.tcp.default = 5672' > rabbitmq.conf"),
         "definitions import": shell("quorate ctl definitions export definitions.json"),

@@ -13,6 +13,7 @@ pub mod conversions;
 pub mod edges;
 mod go;
 pub mod life;
+pub mod links;
 pub mod minority;
 pub mod ordinary;
 pub mod power_loss;

@@ -10,7 +10,7 @@ use std::{
 use anyhow::{Result, ensure};
 use clap::{Parser, ValueEnum};
 use conformance::{
-    adversarial, amqp10, bad_input, behaviours, conversions, edges, life, minority, ordinary, power_loss,
+    adversarial, amqp10, bad_input, behaviours, conversions, edges, life, links, minority, ordinary, power_loss,
     report::Report, rust_client, sasl, secure, senders, stock, suites, tools,
 };
 use xtask::{
@@ -89,6 +89,8 @@ enum Part {
     Secure,
     /// The Python package, require-origin, logins by OAuth 2.0, Keystone, LDAP and HTTP, oslo.messaging (needs --broker)
     Senders,
+    /// Shovels, federation and migration between two clusters, with faults; without --quick also with RabbitMQ (needs --broker)
+    Links,
     /// Two of three nodes are gone (needs --broker)
     Minority,
     /// kill -9 of all nodes at once (needs --broker)
@@ -171,7 +173,7 @@ impl Part {
     }
 
     fn starts_own_nodes(self) -> bool {
-        matches!(self, Part::Secure | Part::Senders | Part::Life)
+        matches!(self, Part::Secure | Part::Senders | Part::Links | Part::Life)
     }
 }
 
@@ -214,6 +216,7 @@ impl Target<'_> {
             (Part::Tools, Some(broker)) => tools::run(root, broker, uris, &https[0], report)?,
             (Part::Secure, Some(broker)) => secure::run(root, broker, args.port_offset + SECURE_PORTS, report)?,
             (Part::Senders, Some(broker)) => senders::run(root, broker, args.port_offset + LIFE_PORTS, report)?,
+            (Part::Links, Some(broker)) => links::run(root, broker, args.port_offset, report)?,
             (Part::Minority, Some(_)) => minority::run(cluster, report),
             (Part::PowerLoss, Some(_)) => power_loss::run(cluster, report),
             (Part::Life, Some(broker)) => {

@@ -26,8 +26,8 @@ const PYTHON_FOLDERS: [&str; 8] = [
     "cluster-tests/conformance/amqp10/python",
     "cluster-tests/conformance/monitoring",
     "cluster-tests/conformance/python/conversions",
+    "cluster-tests/links",
     "cluster-tests/manual",
-    "cluster-tests/migration",
     "cluster-tests/openstack",
 ];
 

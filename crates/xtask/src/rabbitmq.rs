@@ -20,6 +20,8 @@ use crate::{cluster::NODES, install, paths, shell};
 const PACKAGE: &str = "rabbitmq-server";
 /// The version that is installed from conda-forge.
 const VERSION: &str = "4.2.5";
+const PLUGINS: &str =
+    "[rabbitmq_management,rabbitmq_stream,rabbitmq_shovel_management,rabbitmq_federation_management].";
 /// The parts of Erlang that the package depends on.
 const ERLANG: &str =
     "base crypto eldap inets mnesia os-mon parsetools public-key runtime-tools ssl syntax-tools tools xmerl";
@@ -49,7 +51,7 @@ pub struct RabbitMq {
 
 impl RabbitMq {
     /// Starts the nodes with their data in `folder`, one after the other, so that they form one cluster. `has_plugins` enables
-    /// the management API and the stream protocol. The first costs CPU time for each message, so benchmarks leave it out.
+    /// the management API, streams, shovels and federation. The first costs CPU time for each message, so benchmarks leave it out.
     ///
     /// # Errors
     /// When RabbitMQ cannot be installed, or the cluster does not form.
@@ -59,7 +61,7 @@ impl RabbitMq {
             fs::remove_dir_all(&folder)?;
         }
         fs::create_dir_all(&folder)?;
-        fs::write(folder.join("plugins"), if has_plugins { "[rabbitmq_management,rabbitmq_stream]." } else { "[]." })?;
+        fs::write(folder.join("plugins"), if has_plugins { PLUGINS } else { "[]." })?;
         let mut mapper = Command::new("epmd");
         mapper.args(["-address", "127.0.0.1", "-port", &PEER_PORT.to_string()]).env("PATH", search_path(&release));
         let mapper = mapper.spawn().context("cannot start epmd, Erlang's port mapper")?;

@@ -36,7 +36,8 @@ pub fn run() -> Result<()> {
     run_with(&TestArgs::default())
 }
 
-/// Runs the steps that the command line chooses. The run stops after a stage in which a step failed.
+/// Runs the steps that the command line chooses. The run stops after a stage in which a step failed. A full
+/// run, which takes hours, goes on after the builds, so that it finds all failures at once.
 ///
 /// # Errors
 /// When a step fails, or with `CI=true` when a test is skipped because the machine lacks something.
@@ -51,9 +52,10 @@ pub fn run_with(args: &TestArgs) -> Result<()> {
     let runner = Runner::new(root.join("target/test-logs"), args.full)?;
     let (begin, mut outcomes) = (Instant::now(), Vec::new());
     let planned = stages.iter().flatten().flatten().count();
-    for stage in &stages {
+    for (at, stage) in stages.iter().enumerate() {
         outcomes.extend(runner.run_stage(stage));
-        if outcomes.iter().any(|outcome| outcome.error.is_some()) {
+        let goes_on = args.full && !stages[at..].iter().flatten().flatten().any(|step| step.is_build);
+        if !goes_on && outcomes.iter().any(|outcome| outcome.error.is_some()) {
             break;
         }
     }

@@ -27,7 +27,7 @@ const TOOL_PORTS: u16 = 1200;
 pub(super) struct Step {
     pub(super) name: String,
     /// Set for builds, which `--only` runs too because later steps use their output.
-    is_build: bool,
+    pub(super) is_build: bool,
     /// Set for steps without timeouts, which run at the lowest CPU priority.
     pub(super) is_background: bool,
     work: Work,
@@ -112,7 +112,7 @@ fn cluster_tests(is_full: bool) -> Stage {
     };
     vec![
         light.into_iter().chain(demanding).map(|name| part(name, CLIENT_PORTS)).chain([examples]).collect(),
-        vec![part("senders", SENDER_PORTS)],
+        vec![part("senders", SENDER_PORTS), part("links", SENDER_PORTS)],
         [first].into_iter().chain(others).collect(),
         vec![step("build the last release", move |root| with_release(root, is_full, |_| Ok(()))).in_background()],
     ]

@@ -1,0 +1,127 @@
+"""The brokers at the ends of links: clusters of Quorate that the tests start, and a running RabbitMQ."""
+
+import base64
+import contextlib
+import http.client
+import itertools
+import json
+import os
+import signal
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any, TypeVar
+
+HOST = "127.0.0.1"
+BINARY = os.environ["QUORATE_BINARY"]
+TIMEOUT_S = 120
+# Below the ports that the kernel hands out, so that a node finds its own free again after a restart.
+PORTS = itertools.count(12000 + int(os.environ.get("PORT_OFFSET", "0")))
+
+T = TypeVar("T")
+
+
+def until(probe: Callable[[], T], what: object = "a condition", seconds: float = TIMEOUT_S) -> T:
+    """Returns the first result that is true. If `what` is a function, it describes the state after a timeout."""
+    deadline = time.monotonic() + seconds
+    while not (found := probe()):
+        assert time.monotonic() < deadline, f"waited in vain: {what() if callable(what) else what}"
+        time.sleep(0.05)
+    return found
+
+
+class Broker:
+    """A broker whose administrator is guest."""
+
+    def __init__(self, http: int, amqp: int) -> None:
+        self.http, self.amqp = http, amqp
+
+    def request(self, method: str, path: str, body: object = None, login: str = "guest:guest") -> tuple[int, Any]:
+        headers = {
+            "Authorization": "Basic " + base64.b64encode(login.encode()).decode(),
+            "Content-Type": "application/json",
+        }
+        with contextlib.closing(http.client.HTTPConnection(HOST, self.http, timeout=TIMEOUT_S)) as connection:
+            connection.request(method, f"/api/{path}", None if body is None else json.dumps(body), headers)
+            response = connection.getresponse()
+            return response.status, json.loads(response.read() or "null")
+
+    def api(self, method: str, path: str, body: object = None, login: str = "guest:guest") -> Any:
+        status, answer = self.request(method, path, body, login)
+        assert status // 100 == 2, f"{method} {path}: {status} {answer}"
+        return answer
+
+
+class Cluster(Broker):
+    """Nodes of Quorate. Requests go to the first that is running. All clusters have the same name."""
+
+    def __init__(self, folder: Path, size: int, settings: str = "") -> None:
+        self.folder = folder
+        self.ports = {
+            f"n{number}": {kind: next(PORTS) for kind in ("amqp", "http", "peer")} for number in range(1, size + 1)
+        }
+        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+        nodes = ", ".join(f'{{name = "{name}", peer = "{HOST}:{ports["peer"]}"}}' for name, ports in self.ports.items())
+        for name, ports in self.ports.items():
+            lines = [f'listen.{kind} = "{HOST}:{port}"' for kind, port in ports.items()]
+            lines += ['listen.stream = "off"', f'node.name = "{name}"', f'node.data_dir = "{folder / name}"']
+            lines += [f"cluster.nodes = [{nodes}]", "cluster.shards = 3", "storage.memory_mb = 64"]
+            lines += ['auth.password_hashing = "rabbit_password_hashing_sha256"', settings]
+            (folder / f"{name}.toml").write_text("\n".join(lines))
+
+    def start(self) -> None:
+        """Starts the nodes that are not running, and waits until all are ready."""
+        for name in self.ports.keys() - self.processes.keys():
+            with (self.folder / f"{name}.log").open("a") as log:
+                command = [BINARY, "server", "--config", str(self.folder / f"{name}.toml")]
+                self.processes[name] = subprocess.Popen(command, env={}, stdout=log, stderr=log)
+        until(lambda: all(map(self._is_ready, self.ports)), f"the nodes in {self.folder}")
+        self._choose_node()
+
+    def kill(self, *names: str) -> None:
+        """Kills these nodes, or all."""
+        for name in names or list(self.processes):
+            process = self.processes.pop(name)
+            process.kill()
+            process.wait()
+        self._choose_node()
+
+    @contextlib.contextmanager
+    def paused(self, name: str) -> Iterator[None]:
+        process = self.processes.pop(name)
+        process.send_signal(signal.SIGSTOP)
+        self._choose_node()
+        try:
+            yield
+        finally:
+            process.send_signal(signal.SIGCONT)
+            self.processes[name] = process
+
+    def ctl(self, *words: str) -> subprocess.CompletedProcess[str]:
+        command = [BINARY, "ctl", "--node", f"{HOST}:{self.http}", "--user", "guest", "--password", "guest", *words]
+        return subprocess.run(command, env={}, capture_output=True, text=True, timeout=10 * TIMEOUT_S, check=False)
+
+    def _choose_node(self) -> None:
+        ports = self.ports[min(self.processes, default="n1")]
+        self.http, self.amqp = ports["http"], ports["amqp"]
+
+    def _is_ready(self, name: str) -> bool:
+        assert self.processes[name].poll() is None, (self.folder / f"{name}.log").read_text()[-1000:]
+        try:
+            with contextlib.closing(
+                http.client.HTTPConnection(HOST, self.ports[name]["http"], timeout=5)
+            ) as connection:
+                connection.request("GET", "/health/ready")
+                return connection.getresponse().status == 200
+        except OSError:
+            return False
+
+
+def rabbitmq(address: str) -> Broker:
+    """Returns the RabbitMQ on this machine whose management API has that address."""
+    broker = Broker(int(address.rsplit(":", 1)[1]), 0)
+    overview = broker.api("GET", "overview")
+    own = (one for one in overview["listeners"] if (one["node"], one["protocol"]) == (overview["node"], "amqp"))
+    broker.amqp = next(own)["port"]
+    return broker

@@ -1,0 +1,129 @@
+"""`quorate ctl migrate` there and back, while `quorate perf` publishes and consumes and a node is killed."""
+
+import copy
+import json
+import signal
+import subprocess
+
+import pytest
+
+from brokers import BINARY, HOST, TIMEOUT_S, Cluster, until
+from proxy import Proxy
+
+
+class Migration:
+    def __init__(self, old, cluster):
+        self.old, self.cluster, self.new = old, cluster, copy.copy(old)
+        self.new.broker = cluster
+
+    def run(self, *words):
+        url = f"http://guest:guest@{HOST}:{self.old.broker.http}"
+        return self.cluster.ctl("migrate", *words, "--from", url, "--vhost", self.old.name)
+
+    def __call__(self, *words):
+        done = self.run(*words)
+        assert done.returncode == 0, done.stderr[-1000:]
+        return done.stdout
+
+    def status(self):
+        return json.loads(self("status", "--format", "json"))
+
+
+@pytest.fixture
+def migrate(far, clusters):
+    migration = Migration(far, clusters[0])
+    yield migration
+    clusters[0].start()
+    migration.new.close()
+
+
+def test_definitions_streams_and_messages_come_as_they_are(migrate):
+    old, new = migrate.old, migrate.new
+    odd = "ü/ %?" + "q" * 249
+    old.queue(odd, "x", "key")
+    old.queue("copy", "x", "cc")
+    old.queue("events", queue_type="stream")
+    old.send("key", [1], "x", user_id="guest", headers={"CC": ["cc"]})
+    old.send("events", range(10))
+    old.define("shovel", src_uri=old.local, src_queue="a", dest_uri=old.local, dest_queue="b")
+    with old.channel() as channel:
+        channel.queue_declare("own", exclusive=True)
+        before = new.broker.api("GET", "definitions")
+        plan = migrate("plan")
+        assert all(text in plan for text in ["queue 'own'", "stream 'events'", "Copied but stopped"]), plan
+        assert new.broker.api("GET", "definitions") == before
+        migrate("start")
+        until(lambda: "guest" in [client["user"] for client in migrate.status()["clients"]])
+    new.link("stopped", name="link")
+    assert (old.depth(odd), new.depth(odd)) == (1, 0)
+    (message,) = new.take(odd, 1)
+    assert (message.method.exchange, message.method.routing_key, message.properties.user_id) == ("x", "key", "guest")
+    assert (message.properties.headers, new.depth("copy")) == ({"CC": ["cc"]}, 0)
+
+    # Each message of the stream reaches the other cluster once, however often the direction changes.
+    assert new.numbers("events", 10, stream_offset="first") == list(range(10))
+    new.send("events", [10])
+    migrate("back")
+    assert old.numbers("events", 11, stream_offset="first") == list(range(11))
+    old.send("events", [11])
+    migrate("start")
+    assert new.numbers("events", 12, stream_offset="first") == list(range(12))
+
+    old.queue("late")
+    old.send("late", [2])
+    with old.channel():
+        assert "clients are still connected" in migrate.run("finish", "--wait", "0").stderr
+    migrate("finish", "--ignore-clients")
+    assert (new.numbers("copy", 1), new.numbers("late", 1)) == ([1], [2])
+    assert [link["name"] for link in new.links()] == ["link"]
+    assert "quorate-migrate" not in str(old.get("exchanges"))
+
+    # That holds after the end too. A stream that was deleted is copied whole.
+    for verb, source, destination, number in ("back", new, old, 12), ("start", old, new, 13):
+        source.send("events", [number])
+        migrate(verb)
+        assert destination.numbers("events", number + 1, stream_offset="first") == list(range(number + 1))
+    new.broker.api("DELETE", f"queues/{new.name}/events")
+    migrate("start")
+    assert new.numbers("events", 14, stream_offset="first") == list(range(14))
+
+
+def test_nothing_is_lost_there_and_back(migrate, tmp_path):
+    old, new, cluster = migrate.old, migrate.new, migrate.cluster
+    queues, rate = (10, 20) if isinstance(old.broker, Cluster) else (1000, 0.2)
+    publishers, consumers = Proxy(old.broker.amqp), Proxy(old.broker.amqp)
+    command = f"{BINARY} perf run --queues {queues} --publishers {queues} --consumers 10 --rate {rate} --seconds 3600"
+    command += f" --uri {old.uri(publishers.port)} --consumer-uri {old.uri(consumers.port)} --queue-type classic"
+    command += f" --reconnect --keep --ack-every 1 --prefetch 10 --warmup 0 --json {tmp_path}/report.json"
+    with (tmp_path / "perf.log").open("w") as log:
+        perf = subprocess.Popen(command.split(), stdout=log, stderr=log)
+
+    def total(site, field):
+        assert perf.poll() is None, (tmp_path / "perf.log").read_text()[-1000:]
+        return sum(queue.get(field, 0) for queue in site.get("queues"))
+
+    try:
+        for verb, source, destination in ("start", old, new), ("back", new, old):
+            until(lambda site=source: total(site, "consumers") >= queues, seconds=5 * TIMEOUT_S)
+            consumers.cut()
+            until(lambda site=source: total(site, "messages") >= 5 * queues)
+            migrate(verb)
+            consumers.reset(destination.broker.amqp)
+            until(lambda: any(link["forwarded"] for link in new.links()))
+            cluster.kill(max((link["node"] for link in new.links() if link["node"] != "n1"), default="n3"))
+            publishers.reset(destination.broker.amqp)
+            migrate("finish")
+            assert (total(source, "messages"), new.links()) == (0, [])
+            cluster.start()
+        perf.send_signal(signal.SIGINT)
+        perf.wait(TIMEOUT_S)
+    finally:
+        perf.kill()
+    report = json.loads((tmp_path / "report.json").read_text())
+    sums = {
+        field: sum(queue[field] for queue in report["queues"])
+        for field in ("confirmed", "missing", "duplicates", "invented")
+    }
+    print(f"{queues} queues: {sums}")
+    assert (report["error"], sums["missing"], sums["invented"]) == (None, 0, 0)
+    assert all(queue["confirmed"] for queue in report["queues"])
