@@ -317,19 +317,15 @@ fn commands_and_receipts_of_shovels_are_written_and_read_as_ever() {
         Command::EnqueueOnce(Enqueue { sizes: vec![1, 2, 3], runs, ..Enqueue::default() }, Box::new(provenance)),
     ];
     let written = [Chunk { slots: 3, commands, ..Chunk::default() }];
-    let apply = |machine: &mut queue::Machine, index| {
-        machine.apply_entry(
-            queue::At { index, proposed_at: Timestamp(1000) },
-            &written,
-            &mut queue::Outcome::default(),
-        );
+    let apply = |machine: &mut Machine, index| {
+        machine.apply_entry(At { index, proposed_at: Timestamp(1000) }, &written, &mut Outcome::default());
         machine.stats(queue).unwrap().ready
     };
-    let mut machine = queue::Machine::new();
+    let mut machine = Machine::new();
     assert_eq!(apply(&mut machine, 1), 3);
     let segments = machine.snapshot().into_iter().map(|(_, segment)| segment);
     let parts: Vec<_> = [chunk::encode(&written[0])].into_iter().chain(segments).collect();
     let kept = golden("format-3-receipts.bin", &parts);
     assert_eq!(chunk::decode(kept[0].clone()).as_ref(), Ok(&written[0]));
-    assert_eq!(apply(&mut queue::Machine::restore((0..).zip(kept[1..].to_vec())).unwrap(), 2), 3);
+    assert_eq!(apply(&mut Machine::restore((0..).zip(kept[1..].to_vec())).unwrap(), 2), 3);
 }

@@ -131,7 +131,7 @@ impl Bindings {
         entries.insert(0, FieldValue::Table(entry));
         // No message has the header `x-bound-from`. This cluster checks the other `x-` headers when it routes again.
         if arguments.get("x-match").and_then(FieldValue::as_str) == Some("all-with-x") {
-            tables::set(&mut arguments, "x-match", tables::text("all"));
+            tables::set(&mut arguments, "x-match", text("all"));
         }
         tables::set(&mut arguments, BOUND_FROM, FieldValue::Array(entries));
         Some(arguments)
