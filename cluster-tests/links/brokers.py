@@ -31,6 +31,10 @@ def until(probe: Callable[[], T], what: object = "a condition", seconds: float =
     return found
 
 
+def quorate(*words: str | Path) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([BINARY, *words], env={}, capture_output=True, text=True, timeout=10 * TIMEOUT_S, check=False)
+
+
 class Broker:
     """A broker whose administrator is guest."""
 
@@ -98,9 +102,14 @@ class Cluster(Broker):
             process.send_signal(signal.SIGCONT)
             self.processes[name] = process
 
-    def ctl(self, *words: str) -> subprocess.CompletedProcess[str]:
-        command = [BINARY, "ctl", "--node", f"{HOST}:{self.http}", "--user", "guest", "--password", "guest", *words]
-        return subprocess.run(command, env={}, capture_output=True, text=True, timeout=10 * TIMEOUT_S, check=False)
+    def login(self) -> list[str]:
+        return ["--node", f"{HOST}:{self.http}", "--user", "guest", "--password", "guest"]
+
+    def ctl(self, *words: str | Path) -> subprocess.CompletedProcess[str]:
+        return quorate("ctl", *self.login(), *words)
+
+    def restore(self, backup: Path, *words: str) -> subprocess.CompletedProcess[str]:
+        return quorate("restore", backup, "--config", self.folder / "n1.toml", *words)
 
     def _choose_node(self) -> None:
         ports = self.ports[min(self.processes, default="n1")]

@@ -25,7 +25,7 @@ SKIPPED_BLOCKS = {
     r"pip install ": "needs a package registry",
     r"^(apt|install|systemctl) ": "needs the installed package and systemd",
     r"^rabbitmqctl export_definitions ": "needs RabbitMQ",
-    r"^quorate ctl migrate ": "needs a second cluster; cluster-tests/links runs these commands",
+    r"^quorate (ctl migrate|restore) ": "needs a second cluster; cluster-tests/links runs these commands",
 }
 
 
@@ -65,6 +65,7 @@ PAGES: dict[str, dict[str, Step]] = {
     TUTORIAL: {"/greetings": shell(ADD_GREETINGS)},
     CLIENTS: {},
     "how-to/administer.md": {"QUORATE_CTL_USER=admin": shell(ADD_ADMIN)},
+    "how-to/back-up-and-restore.md": {"create today.backup": shell(ADD_GREETINGS)},
     "how-to/change-the-cluster.md": {
         "forget node3": lose_node3,
         "recover-lost-majority": lose_majority,

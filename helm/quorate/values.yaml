@@ -105,6 +105,24 @@ persistence:
   # What happens to the volumes of nodes removed by scaling down: Retain or Delete.
   whenScaled: Retain
 
+# A CronJob that backs up the running cluster. See docs/how-to/back-up-and-restore.md.
+backup:
+  # As in a CronJob, such as "0 3 * * *". Empty: no backups.
+  schedule: ""
+  # Where the files go, as in a pod's volume: { persistentVolumeClaim: { claimName: backups } }.
+  volume: {}
+  # Number of backups that are kept there.
+  keep: 7
+  # Most bytes per second; 0 is no limit.
+  rate: 64MiB
+
+# Starts a new release from a backup. A cluster that exists is not changed.
+restore:
+  # Path of the backup in the volume. Empty: no restore.
+  file: ""
+  # As in a pod's volume. All pods mount it, read-only.
+  volume: {}
+
 # Requests and limits for each node. Publishers are blocked above 60 % of the memory limit. See docs/explanation/sizing.md.
 # A limit below one of these default requests lowers the request.
 resources:

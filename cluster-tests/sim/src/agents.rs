@@ -1,6 +1,7 @@
 //! The clients of one node. They end with the node's process, and others take their place when it starts again.
 
 mod amqp10;
+pub(crate) mod backups;
 mod bystander;
 mod consumer;
 mod declarer;
@@ -48,6 +49,9 @@ pub(crate) fn start(world: &Arc<World>, plan: &Arc<Plan>, at: usize, broker: &Ar
             random: SmallRng::seed_from_u64(plan.seed ^ number.wrapping_mul(0x9e37_79b9_7f4a_7c15)),
         }
     };
+    if plan.has_backups {
+        return backups::start(agent);
+    }
     for _ in 0..plan.publishers {
         tokio::task::spawn_local(publisher::run(agent()));
     }

@@ -80,6 +80,10 @@ impl LogStore for BuggyStore {
         self.store.read_blob(group, index)
     }
 
+    fn view_blobs(&self) -> Option<storage::BlobView> {
+        self.store.view_blobs()
+    }
+
     fn read_checkpoint(&self, group: GroupId) -> Result<Option<Checkpoint>, Error> {
         self.store.read_checkpoint(group)
     }

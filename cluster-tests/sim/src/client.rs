@@ -168,7 +168,8 @@ impl Client {
         }
     }
 
-    async fn wait_for(&mut self, is_answer: impl Fn(&Method) -> bool) -> Result<Heard, Gone> {
+    /// Waits for a method. What comes meanwhile is kept for [`Client::hear`].
+    pub(crate) async fn wait_for(&mut self, is_answer: impl Fn(&Method) -> bool) -> Result<Heard, Gone> {
         let deadline = Instant::now() + ANSWER_TIMEOUT;
         let mut seen = 0;
         loop {

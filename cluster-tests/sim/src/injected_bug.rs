@@ -28,6 +28,8 @@ pub(crate) enum InjectedBug {
     TwoActiveMembers,
     /// A checkpoint leaves out each stream's first stored offset.
     LoseOffsetInCheckpoint,
+    /// Groups go on while a backup takes its cut.
+    BackupWithoutPause,
 }
 
 impl InjectedBug {
@@ -38,6 +40,7 @@ impl InjectedBug {
             InjectedBug::SkipDeduplication => &injected_bugs::SKIP_DEDUPLICATION,
             InjectedBug::TwoActiveMembers => &injected_bugs::TWO_ACTIVE_MEMBERS,
             InjectedBug::LoseOffsetInCheckpoint => &injected_bugs::LOSE_OFFSET_IN_CHECKPOINT,
+            InjectedBug::BackupWithoutPause => &injected_bugs::BACKUP_WITHOUT_PAUSE,
             _ => return,
         };
         switch.store(true, Ordering::Relaxed);

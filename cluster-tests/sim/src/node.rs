@@ -97,7 +97,7 @@ async fn start(
     Ok(Running { replication, broker })
 }
 
-fn config(world: &Arc<World>, plan: &Plan, disk: &Disk, at: usize) -> Config {
+pub(crate) fn config(world: &Arc<World>, plan: &Plan, disk: &Disk, at: usize) -> Config {
     let address = |at| format!("{}:{PORT}", name(at));
     let founders = (0..plan.founders).map(|at| Founder { name: name(at), address: address(at) });
     let clock = {

@@ -19,6 +19,8 @@ use crate::expectations::Expectation;
 /// Makes the random numbers for changes of members differ from the others of the same seed.
 const CHANGES: u64 = 0x6d65_6d62_6572_7321;
 
+const BACKUP_SEEDS: std::ops::Range<u64> = 1_000_000..2_000_000;
+
 /// The plan of one run.
 #[derive(Clone, Debug)]
 pub(crate) struct Plan {
@@ -33,6 +35,8 @@ pub(crate) struct Plan {
     pub(crate) consumers: usize,
     /// Set if each node also has a publisher and a consumer that speak AMQP 1.0.
     pub(crate) has_amqp10: bool,
+    /// Set if the only clients are a ring of workers, and an operator who takes backups.
+    pub(crate) has_backups: bool,
     pub(crate) fanout: Option<FanoutPlan>,
     pub(crate) streams: Option<StreamsPlan>,
     /// How long clients work before everything is repaired.
@@ -115,6 +119,16 @@ pub(crate) enum Fault {
 
 impl Plan {
     pub(crate) fn draw(seed: u64) -> Plan {
+        let mut plan = Plan::draw_without_backups(seed);
+        if BACKUP_SEEDS.contains(&seed) {
+            (plan.has_backups, plan.shards, plan.fanout, plan.streams) = (true, 3, None, None);
+            // Expectations are about the confirms of the usual clients.
+            plan.faults.retain(|(_, fault)| !matches!(fault, Fault::Expect(_)));
+        }
+        plan
+    }
+
+    fn draw_without_backups(seed: u64) -> Plan {
         let mut random = SmallRng::seed_from_u64(seed);
         let random = &mut random;
         let founders = if random.random_bool(0.75) { 3 } else { 5 };
@@ -135,6 +149,7 @@ impl Plan {
             consumers: random.random_range(1..=2),
             // Three shares no factor with the periods of the other kinds of plan, so AMQP 1.0 meets them all.
             has_amqp10: seed % 3 == 1,
+            has_backups: false,
             fanout: FanoutPlan::draw(seed),
             streams: StreamsPlan::draw(seed, work),
             work,

@@ -50,6 +50,8 @@ pub(crate) struct Outcome {
     pub(crate) counts: (usize, usize, u64),
     /// The name and the counts of each stream.
     pub(crate) streams: Vec<(String, Progress)>,
+    /// The number of backups that had jobs and were restored.
+    pub(crate) backups: u64,
 }
 
 /// Runs a seed. A process can do this once, since the seed takes the place of its randomness and its clocks.
@@ -75,7 +77,16 @@ pub(crate) fn run(seed: u64, bug: Option<InjectedBug>, is_printed: bool) -> Resu
     let (digest, events) = world.trace.digest();
     let counts = world.oracle.lock().counts();
     let streams = world.streams.all.iter().map(|stream| (stream.name.clone(), stream.oracle.progress())).collect();
-    Ok(Outcome { violations: world.violations(), digest, events, simulated: run.sim.elapsed(), counts, streams })
+    let backups = world.jobs.lock().backups;
+    Ok(Outcome {
+        backups,
+        violations: world.violations(),
+        digest,
+        events,
+        simulated: run.sim.elapsed(),
+        counts,
+        streams,
+    })
 }
 
 struct Run {

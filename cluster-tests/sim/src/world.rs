@@ -15,7 +15,10 @@ use parking_lot::Mutex;
 use replication::{Metadata as _, Replication};
 use types::NodeId;
 
-use crate::{injected_bug::InjectedBug, invariants::Raft, oracle::Oracle, plan::Plan, streams::Streams, trace::Trace};
+use crate::{
+    agents::backups::Jobs, injected_bug::InjectedBug, invariants::Raft, oracle::Oracle, plan::Plan, streams::Streams,
+    trace::Trace,
+};
 
 /// The parts of a node's process that runs.
 #[derive(Clone)]
@@ -53,6 +56,7 @@ pub(crate) struct World {
     pub(crate) trace: Trace,
     pub(crate) oracle: Mutex<Oracle>,
     pub(crate) streams: Streams,
+    pub(crate) jobs: Mutex<Jobs>,
     pub(crate) raft: Mutex<Raft>,
     pub(crate) bug: Option<InjectedBug>,
     hosts: Mutex<Vec<Host>>,
@@ -99,6 +103,7 @@ impl World {
             trace: Trace::new(is_printed),
             oracle: Mutex::default(),
             streams: Streams::new(plan),
+            jobs: Mutex::default(),
             raft: Mutex::default(),
             bug,
             hosts: Mutex::new((0..plan.nodes).map(|_| Host::default()).collect()),

@@ -2,6 +2,7 @@
 
 mod actions;
 mod arguments;
+mod backup;
 mod cluster;
 mod links;
 mod migrate;
@@ -112,6 +113,9 @@ pub(crate) enum Topic {
     /// Moves definitions, queues and streams from a running RabbitMQ to this cluster, or back
     #[command(subcommand)]
     Migrate(migrate::Migrate),
+    /// Backs up definitions, messages, streams and offsets of the running cluster
+    #[command(subcommand)]
+    Backup(backup::Backup),
     /// Manages the keys that sign deliveries
     #[command(subcommand)]
     Keys(senders::Keys),
@@ -129,6 +133,7 @@ impl Topic {
             | Topic::Top(_)
             | Topic::Cluster(_)
             | Topic::Alarms
+            | Topic::Backup(_)
             | Topic::Keys(_)
             | Topic::Audit(_)
             | Topic::Vhosts(_)

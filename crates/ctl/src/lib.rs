@@ -13,6 +13,7 @@ pub mod compat;
 mod missing;
 mod output;
 mod private_file;
+pub mod progress;
 mod proxy;
 mod secure;
 mod target;

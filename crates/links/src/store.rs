@@ -190,9 +190,13 @@ impl Definition {
     }
 
     async fn write(&self, broker: &Broker, record: &str, value: &impl Serialize) -> Result<(), AdminError> {
+        broker.change(self.write_command(record, value)).await.map(drop)
+    }
+
+    fn write_command(&self, record: &str, value: &impl Serialize) -> Command {
         let value = serde_json::to_string(value).expect("texts and numbers have a JSON form");
         let (vhost, name, component) = (self.vhost.clone(), self.name.clone(), self.component_of(record));
-        broker.change(Command::PutParameter(PutParameter { vhost, component, name, value })).await.map(drop)
+        Command::PutParameter(PutParameter { vhost, component, name, value })
     }
 
     async fn remove(&self, broker: &Broker, component: ShortStr) -> Result<Reply, AdminError> {
@@ -204,6 +208,19 @@ impl Definition {
         let name = [b"\xff", self.component.name().as_bytes(), b"/", record.as_bytes()].concat();
         ShortStr::from_bytes(name.into()).expect("the names of components and records are short")
     }
+}
+
+/// Marks all links as stopped, in metadata that no cluster uses yet. Returns how many definitions were started.
+pub fn stop_all(machine: &mut Machine) -> usize {
+    let stop = |parameter: metadata::ParameterRef<'_>| {
+        let (vhost, name) = (parameter.vhost.clone(), parameter.name.clone());
+        let definition = Definition { vhost, component: Component::parse(parameter.component.as_bytes())?, name };
+        let start = definition.start_record(machine).filter(|start| !start.is_stopped)?;
+        Some(definition.write_command(START, &Start { is_stopped: true, ..start }))
+    };
+    let commands: Vec<_> = machine.parameters().filter_map(stop).collect();
+    commands.iter().for_each(|command| drop(machine.apply(command, types::Timestamp::default())));
+    commands.len()
 }
 
 fn sha256(text: &str) -> String {

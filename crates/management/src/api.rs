@@ -6,6 +6,7 @@
 mod access;
 mod attempts;
 mod audit;
+pub(crate) mod backup;
 mod bindings;
 mod body;
 mod caller;
@@ -81,6 +82,7 @@ pub(crate) fn routes() -> Routes {
         features::routes(),
         upkeep::routes(),
         links::routes(),
+        backup::routes(),
         exchanges::routes(),
         bindings::routes(),
         queues::routes(),

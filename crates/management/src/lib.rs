@@ -39,6 +39,7 @@ mod view;
 use serde_json::Value;
 use types::FieldTable;
 
+pub use api::backup::{RESTORE_BYTES_MAX, RESTORE_MESSAGES_MAX};
 pub use api::certificates::SecureListener;
 pub use api::stored::StoredQuestion;
 pub use clients::{
@@ -48,7 +49,7 @@ pub use clients::{
 pub use definitions::{
     HASH as DEFINITIONS_HASH,
     file::{Definitions, DefinitionsError, DefinitionsFile},
-    read_definitions,
+    queue_definitions, read_definitions,
     run::{ImportError, Imported, Refused, check as check_definitions, import, import_items},
     turn::ImportProgress,
 };

@@ -121,6 +121,7 @@ fn exceeded_limit(request: &Request) -> Option<usize> {
     let is_definitions = path.starts_with("/api/definitions") || path.starts_with("/api/all-configuration");
     let most = match path {
         _ if is_definitions => api::DEFINITIONS_BYTES_MAX,
+        path if path.starts_with("/api/quorate/restore/") => api::backup::RESTORE_BYTES_MAX,
         path if path.ends_with("/publish") => api::PUBLISH_BYTES_MAX,
         _ => REQUEST_BODY_BYTES_MAX,
     };

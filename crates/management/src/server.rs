@@ -53,6 +53,7 @@ pub struct Server {
     cluster_id: Arc<str>,
     clients_max: Option<usize>,
     links: Option<Arc<links::Links>>,
+    replication: Option<replication::Replication>,
 }
 
 impl Server {
@@ -75,6 +76,7 @@ impl Server {
             cluster_id: Arc::default(),
             clients_max: None,
             links: None,
+            replication: None,
         }
     }
 
@@ -117,6 +119,11 @@ impl Server {
         Server { links: Some(Arc::clone(links)), ..self }
     }
 
+    /// Sets the cluster of which the server takes backups.
+    pub fn with_backups(self, replication: &replication::Replication) -> Self {
+        Server { replication: Some(replication.clone()), ..self }
+    }
+
     /// Sets where the server counts what clients do, so that others can be told of it.
     pub fn counting(self, statistics: &Arc<Statistics>) -> Self {
         Server { statistics: Arc::clone(statistics), ..self }
@@ -155,6 +162,7 @@ impl Server {
             cluster_id: Arc::clone(&self.cluster_id),
             clients_max: self.clients_max,
             links: self.links.clone(),
+            replication: self.replication.clone(),
             budgets: Arc::default(),
         }
     }

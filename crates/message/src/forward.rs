@@ -6,12 +6,32 @@ use types::{FieldValue, MessageRecord, RecordError, ShortStr};
 
 use crate::{
     Format, Stored,
-    amqp10::Section,
+    amqp10::{Section, SectionKind, Sections},
     convert,
     encoded::{Encoded, HeadEdit},
 };
 
 impl Stored {
+    /// Checks a message from outside the cluster, as a protocol checks those of its clients.
+    ///
+    /// # Errors
+    /// What is wrong with it, in words.
+    pub fn validate(&self) -> Result<(), String> {
+        let Stored { format, message, .. } = self;
+        let checked = if *format == Format::Amqp091 {
+            crate::validate_amqp091(&message.properties).map_err(|error| error.to_string())
+        } else {
+            let mut sections = Section::all(&message.properties).chain(Section::all(&message.body));
+            let check = |section: Section<'_>| match section.kind {
+                SectionKind::Data | SectionKind::Sequence | SectionKind::Value => Ok(()),
+                _ => section.value.validate(),
+            };
+            let scanned = Sections::scan(&[&message.properties, &message.body]);
+            scanned.and_then(|_| sections.try_for_each(|section| check(section?))).map_err(|error| error.to_string())
+        };
+        checked.map_err(|why| format!("it is malformed: {why}"))
+    }
+
     /// Returns a message that has no stamp.
     pub fn new(format: Format, message: MessageRecord) -> Self {
         Stored { format, message, stamp: Bytes::new(), is_dead_letter: false, filter: None }

@@ -3,6 +3,7 @@
 //! Architecture invariant: this crate wires the others and holds no logic of its own; nothing but its binary depends on it.
 
 mod addresses;
+mod backup;
 mod bootstrap;
 mod certificates;
 mod config;
@@ -52,6 +53,11 @@ enum Command {
     RecoverLostMajority(recover::Args),
     /// Administers a cluster: users, queues, policies, definitions and more
     Ctl(Box<ctl::Args>),
+    /// Checks a backup, or restores one of its queues into a running cluster; `quorate ctl backup create` takes one
+    #[command(subcommand)]
+    Backup(backup::Command),
+    /// Restores a backup into an empty data directory, as the first node of a new cluster
+    Restore(backup::Restore),
     /// Moves a damaged store aside, so that the node starts with an empty one and copies its data from the other nodes
     SetAside(set_aside::Args),
     /// Converts RabbitMQ's configuration
@@ -88,7 +94,10 @@ pub fn main() -> ExitCode {
         // They open stores, or thousands of connections. A node shares out what it gets.
         open_files::raise();
     }
-    if matches!(command, Command::Server(_) | Command::SetAside(_) | Command::RecoverLostMajority(_)) {
+    if matches!(
+        command,
+        Command::Server(_) | Command::SetAside(_) | Command::RecoverLostMajority(_) | Command::Restore(_)
+    ) {
         data_dir::create_files_private();
     }
     let result = match command {
@@ -96,6 +105,8 @@ pub fn main() -> ExitCode {
         Command::SetAside(args) => logging::start("info", false).and_then(|()| set_aside::main(&args)),
         Command::RecoverLostMajority(args) => recover::main(&args),
         Command::Ctl(args) => Ok(ctl::run(&args)),
+        Command::Backup(command) => command.run(),
+        Command::Restore(args) => args.run(),
         Command::Config(command) => command.run(),
         Command::Certs(args) => certs::run(&args),
         Command::Perf(args) => runtime().and_then(|runtime| runtime.block_on(args.run())),

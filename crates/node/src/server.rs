@@ -27,7 +27,7 @@ use tokio::{
 use types::ShortStr;
 
 use crate::{
-    addresses, bootstrap,
+    addresses, backup, bootstrap,
     certificates::Certificates,
     config::{self, Config},
     front,
@@ -51,6 +51,7 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
     let mut config = Config::load(flags)?;
     let has_data = damage::store(&config.node.data_dir).exists();
     config.check_first_start(has_data)?;
+    backup::refuse_unfinished(&config.node.data_dir)?;
     logging::start_node(&config.log)?;
     config.tell_notes();
     memory::return_freed_memory();
@@ -116,14 +117,13 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
         refresh_store_metrics: Box::new(move || gauged.publish_metrics()),
         data_format: Box::new(move || formatted.data_format()),
     };
-    front.of_cluster(links.cluster_id()).with_links(&links).open_node(Arc::new(node), Arc::clone(&broker), admin_token);
+    let front = front.of_cluster(links.cluster_id()).with_links(&links).with_backups(&replication);
+    front.open_node(Arc::new(node), Arc::clone(&broker), admin_token);
     let ready = async {
         replication.caught_up().await;
         Keeper::new(&config, &broker, &replication, &store).start(&root).await;
-        match definitions {
-            Some(definitions) => definitions.import(&broker, &replication, &turn).await,
-            None => Ok(()),
-        }
+        let Some(definitions) = definitions else { return Ok(()) };
+        definitions.import(&broker, &replication, &turn).await
     };
     tokio::select! {
         ready = ready => ready?,
@@ -313,7 +313,7 @@ fn open_store(config: &Config, open_files: usize, root: &Shutdown) -> anyhow::Re
 
 /// The store's write buffers get what is set, but no more than half of the memory limit: with more, steady publishing
 /// alone would raise the memory alarm.
-fn store_memory_bytes(config: &Config) -> usize {
+pub(crate) fn store_memory_bytes(config: &Config) -> usize {
     let wanted_bytes = config.storage.memory_mb * 1024 * 1024;
     let limit = Resources::new(config.resource_limits(), memory::limit_bytes(), memory::resident_bytes).limits().memory;
     let memory_bytes =
@@ -340,7 +340,7 @@ fn end_soon() {
     }
 }
 
-fn replication_config(config: &Config, certificates: &Certificates) -> replication::Config {
+pub(crate) fn replication_config(config: &Config, certificates: &Certificates) -> replication::Config {
     let cluster = &config.cluster;
     let founders = cluster.nodes.iter().map(|node| Founder { name: node.name.clone(), address: node.peer.clone() });
     let mut environment = Environment::default();

@@ -5,6 +5,7 @@
 //! what is large, so a clone for a checkpoint is cheap while the original goes on.
 
 pub(crate) mod deadlines;
+mod from_backup;
 mod reissue;
 
 use std::{

@@ -8,3 +8,4 @@ pub(crate) mod founding;
 pub(crate) mod majority;
 pub(crate) mod moves;
 pub(crate) mod recover;
+pub mod restore;

@@ -18,3 +18,19 @@ pub(crate) fn ack_of_old_term() -> bool {
 pub(crate) const fn ack_of_old_term() -> bool {
     false
 }
+
+/// Switches on a bug for the whole process: groups go on while a backup takes its cut.
+#[cfg(feature = "injected-bugs")]
+pub static BACKUP_WITHOUT_PAUSE: std::sync::atomic::AtomicBool = std::sync::atomic::AtomicBool::new(false);
+
+/// Returns whether [`BACKUP_WITHOUT_PAUSE`] is switched on.
+#[cfg(feature = "injected-bugs")]
+pub(crate) fn backup_without_pause() -> bool {
+    BACKUP_WITHOUT_PAUSE.load(std::sync::atomic::Ordering::Relaxed)
+}
+
+/// Returns `false`: this build does not contain the bug.
+#[cfg(not(feature = "injected-bugs"))]
+pub(crate) const fn backup_without_pause() -> bool {
+    false
+}

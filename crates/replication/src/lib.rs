@@ -56,6 +56,7 @@ pub use cluster::{
     founding::{FoundingError, Identity},
     majority::LostMajority,
     recover::{RecoverError, Recovered, members_up, members_up_in, recover_lost_majority},
+    restore::{self},
 };
 pub use config::{Checkpoints, Config, Founder, Hints, Timers};
 pub use environment::{Environment, Listening, Network, PeerTls, Tcp};
@@ -63,8 +64,9 @@ pub use environment::{Environment, Listening, Network, PeerTls, Tcp};
 pub use injected_bugs as mutation;
 pub use meta::members::OwnState;
 pub use node::{
-    Amount, ClusterError, ClusterStatus, CriticalGroup, GroupStatus, Joined, LimitBytes, LogFigures, NodeStatus,
-    ReplicaState, ReplicaView, Replication, ResourceLimits, Resources, StartError, StuckReplicas,
+    Amount, Backup, BackupError, ClusterError, ClusterStatus, CriticalGroup, GroupStatus, Joined, LimitBytes,
+    LogFigures, NodeStatus, ReplicaState, ReplicaView, Replication, ResourceLimits, Resources, StartError,
+    StuckReplicas,
 };
 pub use peers::history::Reverted;
 pub use queues::settings::{create_command, queue_config};

@@ -2,6 +2,7 @@
 
 mod admin;
 mod answers;
+mod backup;
 mod figures;
 mod format;
 mod history;
@@ -41,6 +42,7 @@ use types::{Blob, ConsumerKey, GroupId, NodeId, QueueId, SessionId, ShortStr};
 
 pub use self::{
     admin::{ClusterError, ClusterStatus, GroupStatus, NodeStatus},
+    backup::{Backup, BackupError},
     figures::LogFigures,
     inspect::ReplicaView,
     join::{Joined, StartError},
@@ -125,6 +127,7 @@ struct Inner {
     memories: Memories,
     forwarded: AtomicU64,
     looks: Looks,
+    backups: backup::Tasks,
     streams: streams::Streams,
     /// The data directory has format 3.
     is_format_marked: AtomicBool,

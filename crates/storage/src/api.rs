@@ -5,7 +5,7 @@
 //! queue, with one exception: a checkpoint too large for one batch is written in parts beside later operations, of
 //! which only those that rely on it wait.
 
-use std::{fmt, ops::Range};
+use std::{fmt, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use types::GroupId;
@@ -20,6 +20,9 @@ use crate::{
 /// when it failed. The completion of an append is dropped without a call when that of a newer one answers for it
 /// ([`LogStore::append`]). Runs on a thread of the store, as a rule, and must not block.
 pub type Completion = Box<dyn FnOnce(Result<(), Error>) + Send>;
+
+/// Reads a blob as [`LogStore::read_blob`] would have when the view was opened.
+pub type BlobView = Arc<dyn Fn(GroupId, u64) -> Result<Option<Bytes>, Error> + Send + Sync>;
 
 /// One entry of a group's log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -192,6 +195,12 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
     /// # Errors
     /// When the disk fails.
     fn read_blob(&self, group: GroupId, index: u64) -> Result<Option<Bytes>, Error>;
+
+    /// Opens a view of the blobs that are written by now, without waiting for the disk. Their space is not freed while
+    /// it is open. Returns `None` if the store has no views.
+    fn view_blobs(&self) -> Option<BlobView> {
+        None
+    }
 
     /// Reads the group's current checkpoint; `None` when there is none.
     ///

@@ -13,6 +13,7 @@ mod space;
 mod statistics;
 mod store;
 mod tuning;
+mod view;
 
 use std::{
     fmt,

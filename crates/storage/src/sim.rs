@@ -210,6 +210,11 @@ impl LogStore for SimStore {
         Ok(self.read(|state| state.blob(group, index)))
     }
 
+    fn view_blobs(&self) -> Option<crate::BlobView> {
+        let state = self.read(State::clone);
+        Some(std::sync::Arc::new(move |group, index| Ok(state.blob(group, index))))
+    }
+
     fn read_checkpoint(&self, group: GroupId) -> Result<Option<Checkpoint>, Error> {
         Ok(self.read(|state| state.checkpoint(group)))
     }

@@ -21,6 +21,9 @@ const TWICE: &str = "1";
 /// The first of them. Seed 40 has streams, switches their data format, and has clients of AMQP 1.0.
 const TWICE_FROM: &str = "40";
 
+/// The first seed whose plan has backups.
+const BACKUPS_FROM: &str = "1000000";
+
 /// What to run.
 #[derive(Debug, Args)]
 pub struct SimArgs {
@@ -82,12 +85,14 @@ pub fn run(args: &SimArgs) -> Result<()> {
 pub fn bounded(root: &Path) -> Result<()> {
     shell::run(sim()?.args(["batch", "--twice", "--from", TWICE_FROM, "--seeds", TWICE, "--jobs", "1"]))?;
     shell::run(sim()?.args(["batch", "--seeds", TEST_SEEDS, "--jobs", "1"]))?;
+    shell::run(sim()?.args(["batch", "--from", BACKUPS_FROM, "--seeds", "3", "--jobs", "1"]))?;
     mutations(root)
 }
 
 /// Builds the optimised simulation, and runs the seeds of a release.
 pub(crate) fn full(root: &Path) -> Result<()> {
     build(root)?;
+    shell::run(sim()?.args(["batch", "--from", BACKUPS_FROM, "--seeds", "64"]))?;
     shell::run(sim()?.args(["batch", "--seeds", FULL_SEEDS]))
 }
 

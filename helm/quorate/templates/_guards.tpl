@@ -115,6 +115,12 @@
 {{- if and $context.runAsNonRoot (eq (toString $context.runAsUser) "0") -}}
   {{- $wrong = append $wrong "podSecurityContext.runAsNonRoot: forbids runAsUser 0; choose another user, or set this value to false" -}}
 {{- end -}}
+{{- range $section, $key := dict "backup" "schedule" "restore" "file" -}}
+  {{- $values := get $.Values $section | default dict -}}
+  {{- if and (get $values $key) (not $values.volume) -}}
+    {{- $wrong = append $wrong (printf "%s.volume: must be set with %s.%s" $section $section $key) -}}
+  {{- end -}}
+{{- end -}}
 {{- range $index, $variable := .Values.extraEnv -}}
   {{- if not (or (kindIs "string" $variable.value) (kindIs "invalid" $variable.value)) -}}
     {{- $wrong = append $wrong (printf "extraEnv[%d].value: must be a string; put %v in quotes, or use --set-string" $index $variable.value) -}}

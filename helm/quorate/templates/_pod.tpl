@@ -25,7 +25,11 @@ topologySpreadConstraints:
     labelSelector:
       matchLabels: {{- include "quorate.nodeLabels" $ | nindent 8 }}
   {{- end }}
-{{- with .Values.initContainers }}
+{{- $init := .Values.initContainers | default list }}
+{{- if (.Values.restore).file }}
+{{- $init = append $init (include "quorate.restoreContainer" . | fromYaml) }}
+{{- end }}
+{{- with $init }}
 initContainers: {{- toYaml . | nindent 2 }}
 {{- end }}
 containers:
@@ -60,21 +64,7 @@ containers:
         exec:
           command: [/usr/bin/quorate, prestop, --within, {{ div (mul .Values.terminationGracePeriodSeconds 4) 5 }}s]
     resources: {{- include "quorate.resources" . | nindent 6 }}
-    volumeMounts:
-      - { name: data, mountPath: /var/lib/quorate }
-      - { name: config, mountPath: /etc/quorate, readOnly: true }
-      {{- if .Values.peerTls.enabled }}
-      - { name: peer-tls, mountPath: /etc/quorate-peer-tls, readOnly: true }
-      {{- end }}
-      {{- if .Values.tls.enabled }}
-      - { name: tls, mountPath: /etc/quorate-tls, readOnly: true }
-      {{- end }}
-      {{- if include "quorate.hasDefinitions" . }}
-      - { name: definitions, mountPath: /etc/quorate-definitions, readOnly: true }
-      {{- end }}
-      {{- with .Values.extraVolumeMounts }}
-      {{- toYaml . | nindent 6 }}
-      {{- end }}
+    volumeMounts: {{- include "quorate.volumeMounts" . | nindent 6 }}
   {{- with .Values.extraContainers }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
@@ -93,9 +83,43 @@ volumes:
   - name: definitions
     {{- include "quorate.definitionsVolume" . | nindent 4 }}
   {{- end }}
+  {{- if (.Values.restore).file }}
+  - {{ merge (dict "name" "restore") (.Values.restore.volume | default dict) | toJson }}
+  {{- end }}
   {{- with .Values.extraVolumes }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
+{{- end }}
+
+{{- define "quorate.volumeMounts" -}}
+- { name: data, mountPath: /var/lib/quorate }
+- { name: config, mountPath: /etc/quorate, readOnly: true }
+{{- if .Values.peerTls.enabled }}
+- { name: peer-tls, mountPath: /etc/quorate-peer-tls, readOnly: true }
+{{- end }}
+{{- if .Values.tls.enabled }}
+- { name: tls, mountPath: /etc/quorate-tls, readOnly: true }
+{{- end }}
+{{- if include "quorate.hasDefinitions" . }}
+- { name: definitions, mountPath: /etc/quorate-definitions, readOnly: true }
+{{- end }}
+{{- with .Values.extraVolumeMounts }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{/* It has the node's settings and certificates, since it asks the other nodes whether the cluster exists. */}}
+{{- define "quorate.restoreContainer" -}}
+name: restore
+{{ include "quorate.container" . }}
+args: [restore, {{ printf "/restore/%s" .Values.restore.file | quote }}, --only-on, {{ include "quorate.fullname" . }}-0]
+env: {{- include "quorate.env" . | nindent 2 }}
+{{- with .Values.extraEnvFrom }}
+envFrom: {{- toYaml . | nindent 2 }}
+{{- end }}
+resources: {{- include "quorate.resources" . | nindent 2 }}
+volumeMounts: {{- include "quorate.volumeMounts" . | nindent 2 }}
+  - { name: restore, mountPath: /restore, readOnly: true }
 {{- end }}
 
 {{/* What the containers of all pods of the release have in common. */}}

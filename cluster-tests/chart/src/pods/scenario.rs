@@ -1,5 +1,6 @@
 //! What is done to the pods, each time with a new cluster and under load.
 
+mod backup;
 mod faults;
 mod founding;
 mod limits;
@@ -37,6 +38,7 @@ pub(super) const ALL: &[Scenario] = &[
     quick("install", "three pods with default values, and helm test", founding::install),
     quick("kill", "kill -9 of a follower and of the queue's leader", faults::kill),
     quick("lost-volume", "the volume of pod 0 is deleted: no second cluster", members::lost_volume),
+    quick("backup", "a release starts from a backup, and its CronJob takes another", backup::restore_and_back_up),
     slow("restart-all", "all pods are killed at once", faults::restart_all),
     slow("pause", "the leader is stopped for a while", faults::pause),
     slow("partition", "the leader is cut off from the others", faults::partition),

@@ -1,6 +1,7 @@
 //! A client without a socket, which acts for a user of the HTTP API. It has a session as any other client, so that
 //! permissions, limits, policies and confirms hold for it as they do for others.
 
+mod restore;
 mod results;
 
 use std::{collections::VecDeque, net::SocketAddr, sync::Arc, time::Duration};
@@ -131,6 +132,15 @@ impl Broker {
         peer: SocketAddr,
         vhost: &ShortStr,
     ) -> Result<LocalClient, ClientError> {
+        self.open_local(peer, vhost, move |client, properties| client.log_in_as(user, identity, properties)).await
+    }
+
+    async fn open_local(
+        self: &Arc<Self>,
+        peer: SocketAddr,
+        vhost: &ShortStr,
+        log_in: impl FnOnce(&mut Client, &FieldTable),
+    ) -> Result<LocalClient, ClientError> {
         let mut client = LocalClient {
             connection: Connection::new(Client::new(self, PROTOCOL, peer, SocketAddr::new(peer.ip(), 0))),
             results: Results::default(),
@@ -140,7 +150,7 @@ impl Broker {
             last_stamp: Bytes::new(),
         };
         let name = (ShortStr::from_static("connection_name"), FieldValue::LongStr(NAME.into()));
-        client.connection.client_mut().log_in_as(user, identity, &FieldTable(vec![name]));
+        log_in(client.connection.client_mut(), &FieldTable(vec![name]));
         client.outcome().await?;
         client.connection.client_mut().open(vhost, Tuning::default());
         client.outcome().await?;

@@ -11,7 +11,7 @@ use super::{
         Bindings, Channels, Connections, Consumers, Definitions, Exchanges, Limits, Parameters, Permissions, Policies,
         Queues, TopicPermissions, Users, Vhosts,
     },
-    cluster, links, migrate, senders, status, streams, top,
+    backup, cluster, links, migrate, senders, status, streams, top,
 };
 use crate::{
     client::{Client, part},
@@ -31,6 +31,7 @@ pub(super) fn act(client: &Client, topic: &Topic, format: Format) -> Result<Stri
         Topic::Audit(senders::Audit::Verify) => senders::verify(client, format),
         Topic::Links(command) => links::act(client, command, format),
         Topic::Migrate(command) => migrate::act(client, command, format),
+        Topic::Backup(command) => backup::act(client, command),
         Topic::Alarms => alarms(client),
         Topic::Vhosts(command) => vhosts(client, command, format),
         Topic::Users(command) => users(client, command, format),

@@ -12,10 +12,7 @@ use broker_core::{
     listing::Tuning,
     request::{Call, Cancel, Disposition, Forward, ForwardId, Prefetch, Publish, Request, Subscribe},
 };
-use message::{
-    Format, Stored,
-    amqp10::{Section, SectionKind},
-};
+use message::Stored;
 use tokio::sync::watch;
 use types::{FieldTable, FieldValue, MessageRecord, ShortStr};
 
@@ -144,22 +141,11 @@ impl Local {
     }
 
     /// Checks a message from another broker, as a protocol checks those of its clients.
-    fn check(&self, Stored { format, message, .. }: &Stored) -> Result<(), String> {
+    fn check(&self, stored: &Stored) -> Result<(), String> {
         if self.link.spec.from.local_vhost().is_some() {
             return Ok(());
         }
-        let checked = if *format == Format::Amqp091 {
-            message::validate_amqp091(&message.properties).map_err(|error| error.to_string())
-        } else {
-            let mut sections = Section::all(&message.properties).chain(Section::all(&message.body));
-            let check = |section: Section<'_>| match section.kind {
-                SectionKind::Data | SectionKind::Sequence | SectionKind::Value => Ok(()),
-                _ => section.value.validate(),
-            };
-            let scanned = message::amqp10::Sections::scan(&[&message.properties, &message.body]);
-            scanned.and_then(|_| sections.try_for_each(|section| check(section?))).map_err(|error| error.to_string())
-        };
-        checked.map_err(|why| format!("it is malformed: {why}"))
+        stored.validate()
     }
 }
 

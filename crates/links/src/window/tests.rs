@@ -1,3 +1,5 @@
+//! The window under confirms, rejections and lost connections.
+
 use std::collections::BTreeSet;
 
 use message::{BasicProperties, Format, Stored};

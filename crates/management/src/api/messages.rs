@@ -244,7 +244,7 @@ async fn open(app: &App, caller: &Caller, peer: &Peer, vhost: &ShortStr) -> Resu
 }
 
 /// Refuses what AMQP refuses, as RabbitMQ does: with the reply code before the text.
-fn failed(error: ClientError) -> Failure {
+pub(super) fn failed(error: ClientError) -> Failure {
     match error {
         ClientError::Refused { code: 404, text } => Failure::of(StatusCode::NOT_FOUND, "not_found", text),
         ClientError::Refused { code: 403 | 530, text } => Failure::access_refused(text),

@@ -192,6 +192,13 @@ pub(crate) fn queue(queue: &Queue) -> Value {
     value
 }
 
+/// Returns the definition of a queue, and those of its bindings.
+pub fn queue_definitions(machine: &Machine, queue: &Queue) -> (Value, Vec<Value>) {
+    let destination = Destination::Queue(queue.id);
+    let bindings = machine.bindings_to(queue.vhost.as_bytes(), &destination);
+    (queue_definition(queue), bindings.filter_map(|one| binding_definition(machine, &queue.vhost, one)).collect())
+}
+
 fn queue_definition(queue: &Queue) -> Value {
     json!({
         "name": queue.name.to_string(), "vhost": queue.vhost.to_string(), "type": queue.type_name(),

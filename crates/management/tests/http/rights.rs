@@ -243,6 +243,8 @@ const TABLE: &[(Access, &[&str])] = &[
             "POST /api/quorate/keys",
             "DELETE /api/quorate/keys/{name}",
             "GET /api/quorate/audit",
+            "POST /api/quorate/backup",
+            "POST /api/quorate/restore/{vhost}/{name}",
             "DELETE /api/connections/username/{user}",
             "PUT /api/resource-limits",
             "GET /api/quorate/replicas",

@@ -144,6 +144,9 @@ fn every_policy_key_is_read_or_warned_about() {
     let prefixes = POLICY_KEYS_WITHOUT_EFFECT.map(|(prefixes, _)| prefixes).concat();
     for key in policy_keys().filter(|key| !prefixes.iter().any(|prefix| key.starts_with(*prefix))) {
         let is_used = match key {
+            _ if key.starts_with("federation-") => {
+                include_str!("../../../links/src/plan.rs").contains(&format!("\"{key}\""))
+            }
             senders::VIEW => code.contains("value(senders::VIEW)"),
             senders::REQUIRED => code.contains("value(senders::REQUIRED)"),
             _ => {

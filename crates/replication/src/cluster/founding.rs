@@ -179,6 +179,20 @@ impl Founding {
         Founding { founded_before: id.to_owned(), ..self }
     }
 
+    /// Stores the record of a new cluster that has only this node.
+    pub(crate) fn found_alone(
+        config: &Config,
+        shards: u32,
+        store: &Arc<dyn LogStore>,
+    ) -> Result<NodeId, FoundingError> {
+        let name = config.name.clone();
+        let address = config.own_address().ok_or_else(|| FoundingError::NoAddress(name.clone()))?;
+        let this = Self::open(&Config { founders: vec![Founder { name, address }], shards, ..config.clone() }, store)?;
+        let record = this.found(&this.own_answer());
+        store.write_node_value(CLUSTER, record.encode_to_vec().into())?;
+        Ok(this.identity(&record, store)?.node)
+    }
+
     /// Says where this node stands.
     pub(crate) fn standing_in(self, zone: &ShortStr) -> Self {
         Founding { zone: zone.clone(), ..self }

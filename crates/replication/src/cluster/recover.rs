@@ -150,7 +150,7 @@ fn other_id(id: &[u8]) -> Bytes {
 }
 
 /// Appends a membership of this node alone to the group's log. Returns whether the node had any data of the group.
-fn go_on_alone(store: &Arc<dyn LogStore>, group: GroupId, node: u64) -> Result<bool, RecoverError> {
+pub(super) fn go_on_alone(store: &Arc<dyn LogStore>, group: GroupId, node: u64) -> Result<bool, RecoverError> {
     let state = store.recover(group)?;
     let vote = state.vote.clone().map(log_codec::vote).transpose()?;
     let last = last_log_id(&state)?;
@@ -178,7 +178,7 @@ fn last_log_id(state: &GroupState) -> Result<Option<LogId>, proto::DecodeError> 
     Ok(last.max(purged).max(checkpoint.and_then(|meta| meta.last_log_id)))
 }
 
-fn wait(queue: impl FnOnce(Completion)) -> Result<(), storage::Error> {
+pub(super) fn wait(queue: impl FnOnce(Completion)) -> Result<(), storage::Error> {
     let (sender, done) = mpsc::sync_channel(1);
     queue(Box::new(move |result| drop(sender.send(result))));
     done.recv().map_err(|_| storage::Error::Closed)?

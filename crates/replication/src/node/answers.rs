@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use types::NodeId;
 
-use super::{Inner, figures, quorum};
+use super::{Inner, backup, figures, quorum};
 use crate::api::{BoxFuture, PeerAnswer};
 
 /// Answers the questions of other nodes.
@@ -16,6 +16,11 @@ pub(super) struct Answers {
 
 impl PeerAnswer for Answers {
     fn answer(&self, from: NodeId, question: Bytes) -> BoxFuture<Bytes> {
+        if question.starts_with(backup::QUESTION)
+            && let Some(inner) = self.inner.upgrade()
+        {
+            return Box::pin(backup::answer(inner, question));
+        }
         let answer: fn(&Inner, &[u8]) -> Bytes = if question == quorum::QUESTION {
             |inner, _| inner.tell_caught_up()
         } else if question.starts_with(figures::QUESTION) {

@@ -204,6 +204,7 @@ impl Inner {
             memories: Memories::default(),
             forwarded: AtomicU64::new(0),
             looks: Looks::default(),
+            backups: super::backup::Tasks::default(),
             streams: super::streams::Streams::default(),
             is_format_marked: AtomicBool::new(false),
             caches: Arc::default(),

@@ -5,14 +5,17 @@
 //! accepts chunks only while this node leads. What it drops when it stops leading is sent again by the nodes that sent
 //! it.
 
-use std::collections::VecDeque;
+mod pause;
+
+use std::{collections::VecDeque, sync::atomic::AtomicUsize};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use parking_lot::Mutex;
 use queue::Command;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use types::{Blob, GroupId, NodeId, Timestamp};
 
+pub(crate) use self::pause::Pause;
 use crate::{
     raft::{entry_cache::CACHE_BYTES_MAX, group_time::GroupTime},
     raft_types::Batch,
@@ -55,6 +58,10 @@ pub(crate) struct Batcher {
     state: Mutex<State>,
     wake: Notify,
     time: GroupTime,
+    /// The number of pauses that are in force. It changes under the lock of the state.
+    pauses: AtomicUsize,
+    /// Counts the entries that were applied during pauses, and the changes of leadership.
+    changes: watch::Sender<u64>,
 }
 
 #[derive(Debug, Default)]
@@ -107,11 +114,13 @@ impl Batcher {
     pub(crate) fn lead(&self, term: u64, time: Timestamp) {
         self.time.start(time);
         *self.state.lock() = State { leading: Some(term), ..State::default() };
+        self.note_change();
     }
 
     /// Drops all chunks, and accepts no more: this node no longer leads.
     pub(crate) fn follow(&self) {
         *self.state.lock() = State::default();
+        self.note_change();
     }
 
     /// Returns the term in which this node leads; `None` when it does not.
@@ -123,6 +132,9 @@ impl Batcher {
     pub(crate) fn applied(&self) {
         let mut state = self.state.lock();
         state.in_flight.pop_front();
+        if self.is_paused() {
+            self.note_change();
+        }
         let wake = state.may_propose();
         drop(state);
         if wake {
@@ -139,7 +151,7 @@ impl Batcher {
     /// `clock` once per entry.
     pub(crate) fn next(&self, clock: impl FnOnce() -> Timestamp) -> Option<Batch> {
         let mut state = self.state.lock();
-        if !state.may_propose() {
+        if !state.may_propose() || self.is_paused() {
             return None;
         }
         let (mut bytes, mut cost) = (0, 0_usize);

@@ -94,6 +94,10 @@ impl Compactor {
             if self.end.recv_timeout(round) != Err(Nothing::Empty) || self.watch.failure().is_some() {
                 return;
             }
+            if self.disk.has_views() {
+                // A compaction would free nothing now, and would not be repeated later.
+                continue;
+            }
             self.collector.look(&self.disk);
             let written = self.disk.wal_bytes();
             let since = written - std::mem::replace(&mut self.seen_bytes, written);

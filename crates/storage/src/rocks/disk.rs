@@ -1,6 +1,9 @@
 //! RocksDB as the threads see it: batches, syncs, and the few reads of the writer.
 
-use std::{ffi::CStr, sync::Arc};
+use std::{
+    ffi::CStr,
+    sync::{Arc, atomic::AtomicUsize},
+};
 
 use rocksdb::{ColumnFamily, DB, Options as RocksOptions, ReadOptions, WriteBatch, WriteOptions, statistics::Ticker};
 use types::GroupId;
@@ -18,6 +21,8 @@ pub(crate) struct Disk {
     pub(super) options: RocksOptions,
     /// Size of what one compaction writes, about. Unit: bytes.
     pub(super) compaction_bytes: u64,
+    /// The number of open views.
+    pub(super) views: AtomicUsize,
     unsynced: WriteOptions,
     mark: SyncMark,
     pub(super) fault: Option<Arc<dyn Fault>>,
@@ -53,7 +58,7 @@ impl Disk {
         // Keys of a group ascend within a batch, so that each insert can start where the last one ended.
         unsynced.set_memtable_insert_hint_per_batch(true);
         let compaction_bytes = u64::try_from(sizes.compaction).expect("a size fits 64 bits");
-        Disk { db, options, compaction_bytes, unsynced, mark, fault }
+        Disk { db, options, compaction_bytes, views: AtomicUsize::new(0), unsynced, mark, fault }
     }
 
     pub(crate) fn families(&self) -> Families<'_> {

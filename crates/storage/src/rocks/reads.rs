@@ -17,7 +17,7 @@ use crate::{
 };
 
 const READ_LOG: &str = "reading a log";
-const READ_BLOB: &str = "reading a message body";
+pub(super) const READ_BLOB: &str = "reading a message body";
 const READ_CHECKPOINT: &str = "reading a checkpoint";
 
 /// Number of newest entries that are checked at start to follow each other. Older ones are checked when read.
@@ -194,7 +194,7 @@ fn blob_at(blobs: &mut DBRawIterator<'_>, group: GroupId, index: u64) -> Result<
 }
 
 /// The blob that a stored value stands for.
-fn unpacked(group: GroupId, value: &[u8]) -> Result<Bytes, Error> {
+pub(super) fn unpacked(group: GroupId, value: &[u8]) -> Result<Bytes, Error> {
     packed::unpack(Bytes::copy_from_slice(value)).ok_or(Error::Damaged { group, what: "a packed blob is cut short" })
 }
 

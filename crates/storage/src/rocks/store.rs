@@ -5,8 +5,10 @@ use std::ops::Range;
 use bytes::Bytes;
 use types::GroupId;
 
-use super::RocksStore;
-use crate::{Change, Checkpoint, Completion, Error, GroupState, LogRecord, LogStore, handoff::bounded, keys, op::Op};
+use super::{RocksStore, view};
+use crate::{
+    BlobView, Change, Checkpoint, Completion, Error, GroupState, LogRecord, LogStore, handoff::bounded, keys, op::Op,
+};
 
 impl LogStore for RocksStore {
     fn queue_change(&self, change: Change) {
@@ -36,6 +38,10 @@ impl LogStore for RocksStore {
 
     fn read_blob(&self, group: GroupId, index: u64) -> Result<Option<Bytes>, Error> {
         self.checked(self.disk.read_blob(group, index))
+    }
+
+    fn view_blobs(&self) -> Option<BlobView> {
+        Some(view::open(&self.disk, &self.watch))
     }
 
     fn read_checkpoint(&self, group: GroupId) -> Result<Option<Checkpoint>, Error> {

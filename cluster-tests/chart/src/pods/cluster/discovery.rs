@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 /// Group and version, kind, name in paths, and whether objects belong to a namespace.
-const KINDS: [(&str, &str, &str, bool); 15] = [
+const KINDS: [(&str, &str, &str, bool); 16] = [
     ("v1", "Namespace", "namespaces", false),
     ("v1", "ConfigMap", "configmaps", true),
     ("v1", "PersistentVolumeClaim", "persistentvolumeclaims", true),
@@ -13,6 +13,7 @@ const KINDS: [(&str, &str, &str, bool); 15] = [
     ("v1", "ServiceAccount", "serviceaccounts", true),
     ("apps/v1", "StatefulSet", "statefulsets", true),
     ("batch/v1", "Job", "jobs", true),
+    ("batch/v1", "CronJob", "cronjobs", true),
     ("networking.k8s.io/v1", "Ingress", "ingresses", true),
     ("networking.k8s.io/v1", "NetworkPolicy", "networkpolicies", true),
     ("policy/v1", "PodDisruptionBudget", "poddisruptionbudgets", true),

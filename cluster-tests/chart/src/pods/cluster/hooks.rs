@@ -32,14 +32,7 @@ impl Cluster {
             let name = hook["metadata"]["name"].as_str().context("a hook without a name")?.to_owned();
             match hook["kind"].as_str() {
                 Some("Pod") => self.run_to_end(hook, PATIENCE),
-                Some("Job") => {
-                    let mut pod = hook["spec"]["template"].clone();
-                    pod["kind"] = json!("Pod");
-                    pod["metadata"]["name"] = json!(format!("{name}-1"));
-                    pod["metadata"]["namespace"] = hook["metadata"]["namespace"].clone();
-                    let within = hook["spec"]["activeDeadlineSeconds"].as_u64().map_or(PATIENCE, Duration::from_secs);
-                    self.run_to_end(pod, within)
-                }
+                Some("Job") => self.run_job(&name, &hook["metadata"]["namespace"], &hook["spec"]),
                 _ => {
                     self.store.put(hook);
                     Ok(())
@@ -48,6 +41,15 @@ impl Cluster {
             .with_context(|| format!("hook {moment} {name}"))?;
         }
         Ok(())
+    }
+
+    /// Runs the pod of a Job's spec to its end.
+    pub(in crate::pods) fn run_job(&self, name: &str, namespace: &Value, spec: &Value) -> Result<()> {
+        let mut pod = spec["template"].clone();
+        pod["kind"] = json!("Pod");
+        pod["metadata"]["name"] = json!(format!("{name}-1"));
+        pod["metadata"]["namespace"] = namespace.clone();
+        self.run_to_end(pod, spec["activeDeadlineSeconds"].as_u64().map_or(PATIENCE, Duration::from_secs))
     }
 
     fn run_to_end(&self, mut object: Value, within: Duration) -> Result<()> {

@@ -24,6 +24,9 @@ pub(super) struct Results {
     /// The error that has ended the session or the connection.
     pub(super) failure: Option<ClientError>,
     is_returned: bool,
+    /// The number of publishes that were answered, and whether any of them has not reached a queue.
+    pub(super) confirms: u64,
+    pub(super) has_misses: bool,
 }
 
 /// The result of a request that has succeeded.
@@ -71,8 +74,10 @@ impl Protocol for Results {
         self.outcome = Some(Ok(Outcome::Fetched { delivery: Box::new(delivery), stamp, remaining }));
     }
 
-    fn confirm(&mut self, _: u16, _: SeqRange, is_accepted: bool) {
+    fn confirm(&mut self, _: u16, range: SeqRange, is_accepted: bool) {
         let is_routed = !std::mem::take(&mut self.is_returned);
+        self.confirms += range.last - range.first + 1;
+        self.has_misses |= !(is_routed && is_accepted);
         self.outcome =
             Some(if is_accepted { Ok(Outcome::Confirmed { is_routed }) } else { Err(ClientError::Rejected) });
     }

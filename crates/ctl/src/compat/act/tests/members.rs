@@ -84,7 +84,7 @@ fn no_limits_are_printed_as_rabbitmq_prints_them() {
 
 #[test]
 fn a_plugin_is_enabled_only_if_the_node_has_its_feature() {
-    assert_eq!(run(&["list", "-E", "-m", "stream|ment$"], &[OVERVIEW]).0.unwrap(), "rabbitmq_management\n");
+    assert_eq!(run(&["list", "-E", "-m", "stream|q_management$"], &[OVERVIEW]).0.unwrap(), "rabbitmq_management\n");
     assert!(run(&["enable", "--offline", "rabbitmq_management"], &[]).0.is_ok());
     assert!(run(&["disable", "rabbitmq_mqtt", "rabbitmq_stream"], &[OVERVIEW]).0.is_ok());
     for (words, why) in [

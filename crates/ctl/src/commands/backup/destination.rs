@@ -1,0 +1,114 @@
+//! Where an archive goes. A file gets its name only when it is whole and durable, so a failure harms no older backup.
+
+use std::{
+    fs::{self, File},
+    io::{self, IsTerminal, Write},
+    num::NonZeroUsize,
+    os::{fd::AsFd, unix::fs::OpenOptionsExt},
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context, Result, ensure};
+use rustix::fs::{FlockOperation, flock};
+
+use crate::progress::utc;
+
+/// Large amounts of unwritten data would delay the syncs of a node on the same disk. Unit: bytes.
+const UNSYNCED_MAX: usize = 8 * 1024 * 1024;
+
+pub(super) struct Destination {
+    file: File,
+    path: PathBuf,
+    /// The file's name until it is complete; `None` for a pipe or a device.
+    partial: Option<PathBuf>,
+    unsynced: usize,
+}
+
+impl Destination {
+    pub(super) fn open(path: &Path) -> Result<Self> {
+        let in_place = |file: File, path: &Path| {
+            ensure!(!file.is_terminal(), "that is a terminal; name a file, or use a pipe");
+            Ok(Destination { file, path: path.to_owned(), partial: None, unsynced: 0 })
+        };
+        if path == Path::new("-") {
+            return in_place(io::stdout().as_fd().try_clone_to_owned()?.into(), Path::new("standard output"));
+        }
+        if path.exists() && !path.is_file() && !path.is_dir() {
+            return in_place(File::options().write(true).open(path)?, path);
+        }
+        let path = fs::canonicalize(path).or_else(|_| std::path::absolute(path))?;
+        let mut partial = if path.is_dir() { path.join("quorate") } else { path.clone() };
+        partial.as_mut_os_string().push(".partial");
+        let lock = |file: &File| match flock(file, FlockOperation::NonBlockingLockExclusive) {
+            Err(error @ rustix::io::Errno::WOULDBLOCK) => Err(error).context("another backup is being written there"),
+            // Some file systems have no locks.
+            _ => Ok(()),
+        };
+        if let Ok(left) = File::options().read(true).write(true).open(&partial) {
+            lock(&left)?;
+            fs::remove_file(&partial)?;
+        }
+        let file = File::options().write(true).create_new(true).mode(0o600).open(&partial)?;
+        lock(&file)?;
+        Ok(Destination { file, path, partial: Some(partial), unsynced: 0 })
+    }
+
+    pub(super) fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.unsynced += bytes.len();
+        if self.partial.is_some() && self.unsynced > UNSYNCED_MAX {
+            self.file.sync_data()?;
+            self.unsynced = 0;
+        }
+        self.file.write_all(bytes)
+    }
+
+    /// Returns the final path.
+    pub(super) fn complete(mut self, time_ms: u64) -> io::Result<PathBuf> {
+        let Some(partial) = &self.partial else { return Ok(self.path.clone()) };
+        let path = if self.path.is_dir() { self.path.join(file_name(time_ms)) } else { self.path.clone() };
+        self.file.sync_all()?;
+        fs::rename(partial, &path)?;
+        self.partial = None;
+        path.parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())?;
+        Ok(path)
+    }
+}
+
+impl Drop for Destination {
+    fn drop(&mut self) {
+        self.partial.take().map(fs::remove_file);
+    }
+}
+
+fn file_name(time_ms: u64) -> String {
+    format!("quorate-{}.backup", utc(time_ms).replace(['-', ':'], ""))
+}
+
+/// Deletes the oldest files that are named by their time. The one just written stays, whatever the clock says.
+pub(super) fn prune(folder: &Path, written: &Path, keep: NonZeroUsize) -> io::Result<()> {
+    let form = |name: &str| name.replace(|letter: char| letter.is_ascii_digit(), "0");
+    let mut names = fs::read_dir(folder)?.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
+    names.retain(|name| name.to_str().map(form) == Some(form(&file_name(0))) && !written.ends_with(name));
+    names.sort();
+    names.iter().rev().skip(keep.get() - 1).try_for_each(|name| fs::remove_file(folder.join(name)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_whole_backups_stay_and_only_the_oldest_are_deleted() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path();
+        fs::write(path.join("quorate-mine.backup"), "").unwrap();
+        let [.., last] = [2000, 3000, 1000].map(|time| Destination::open(path).unwrap().complete(time).unwrap());
+        let failed = Destination::open(path).unwrap();
+        assert!(Destination::open(path).is_err());
+        drop(failed);
+        prune(path, &last, NonZeroUsize::new(2).unwrap()).unwrap();
+        let mut left: Vec<_> = fs::read_dir(path).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+        left.sort();
+        assert_eq!(left, ["quorate-19700101T000001Z.backup", "quorate-19700101T000003Z.backup", "quorate-mine.backup"]);
+    }
+}

@@ -1,0 +1,136 @@
+//! `/api/quorate/backup` and `/api/quorate/restore`
+
+use std::{convert::Infallible, time::Duration};
+
+use axum::{
+    Extension,
+    body::{Body, Bytes},
+    extract::{ConnectInfo, Path, Query, Request, State},
+    http::header,
+    response::IntoResponse,
+};
+use broker_core::request::ForwardId;
+use bytes::Buf;
+use futures_util::{StreamExt, stream};
+use replication::Backup;
+use serde::Deserialize;
+use tokio::time::{Instant, sleep_until};
+
+use super::{
+    body::receive,
+    columns::Chosen,
+    messages::failed,
+    outcome::{Failure, Outcome, no_content, short},
+};
+use crate::{
+    listener::Peer,
+    route_table::{Access::Administrator, Routes},
+    routes::App,
+};
+
+/// The largest body of a request that restores messages. Unit: bytes.
+pub const RESTORE_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// The most messages in such a request.
+pub const RESTORE_MESSAGES_MAX: usize = 2000;
+/// Unit: bytes per second.
+const RATE_DEFAULT: u64 = 64 * 1024 * 1024;
+const RATE_MIN: u64 = 1_000_000;
+
+#[derive(Deserialize)]
+struct Limit {
+    rate: Option<u64>,
+}
+
+/// Identifies the first message of a request, so that it can be repeated.
+#[derive(Deserialize)]
+struct Place {
+    source: u64,
+    position: u64,
+}
+
+struct Download {
+    backup: Backup,
+    peer: Peer,
+    /// Zero for no limit.
+    rate: u64,
+    next_at: Instant,
+}
+
+/// Returns the routes of this file.
+pub(super) fn routes() -> Routes {
+    Routes::new("Backup")
+        .at("/quorate/restore/{vhost}/{name}")
+        .post(Administrator, "Adds messages from a backup to a queue; used by `quorate backup restore-queue`", restore)
+        .with_bodies_of(RESTORE_BYTES_MAX)
+        .at("/quorate/backup")
+        .post(Administrator, "Streams a backup of the cluster, at `?rate=` bytes per second. Only `quorate backup verify` shows that it is complete", create)
+}
+
+async fn create(State(app): State<App>, ConnectInfo(peer): ConnectInfo<Peer>, Query(limit): Query<Limit>) -> Outcome {
+    let rate = limit.rate.unwrap_or(RATE_DEFAULT);
+    if (1..RATE_MIN).contains(&rate) {
+        return Err(Failure::bad_request("the rate must be at least 1MB per second, or 0 for no limit"));
+    }
+    peer.extend();
+    let backup = app.replication.as_ref().ok_or_else(Failure::not_found)?.backup().await;
+    let backup = backup.map_err(|error| Failure::unavailable(format!("cannot take a backup now: {error}")))?;
+    let manifest = stream::iter([backup.manifest().encode()]);
+    let download = Some(Download { backup, peer, rate, next_at: Instant::now() });
+    let frames = stream::unfold(download, |download| async { download?.next().await });
+    let body = Body::from_stream(manifest.chain(frames).map(Ok::<_, Infallible>).fuse());
+    Ok(([(header::CONTENT_TYPE, "application/octet-stream")], Extension(Chosen), body).into_response())
+}
+
+impl Download {
+    async fn next(mut self) -> Option<(Bytes, Option<Self>)> {
+        self.peer.extend();
+        let begin = self.next_at.max(Instant::now());
+        if self.rate > 0 {
+            sleep_until(begin).await;
+        }
+        match self.backup.next_frames().await {
+            Ok(Some(frames)) => {
+                let micros =
+                    u64::try_from(frames.len()).unwrap_or(u64::MAX).saturating_mul(1_000_000).checked_div(self.rate);
+                self.next_at = begin + Duration::from_micros(micros.unwrap_or(0));
+                Some((frames, Some(self)))
+            }
+            Ok(None) => {
+                tracing::info!(client = %self.peer.address, "sent a backup");
+                None
+            }
+            Err(error) => {
+                tracing::warn!(%error, "a backup failed");
+                Some((archive::failure(&error.to_string()), None))
+            }
+        }
+    }
+}
+
+async fn restore(
+    State(app): State<App>,
+    ConnectInfo(peer): ConnectInfo<Peer>,
+    Path((vhost, name)): Path<(String, String)>,
+    Query(Place { source, position }): Query<Place>,
+    request: Request,
+) -> Outcome {
+    peer.extend();
+    let (vhost, name) = (short("the vhost's name", &vhost)?, short("the queue's name", &name)?);
+    let queue = app.broker.read_metadata().queue(vhost.as_bytes(), name.as_bytes()).map(|queue| queue.id);
+    // A queue that was deleted and declared again takes the same messages anew.
+    let first = ForwardId { source: source ^ queue.ok_or_else(Failure::not_found)?.0.rotate_left(32), position };
+    let records = records(receive(request).await?).filter(|_| position < u64::MAX / 2).ok_or_else(|| {
+        Failure::bad_request(format!("the body must be at most {RESTORE_MESSAGES_MAX} records, each after its length"))
+    })?;
+    app.broker.restore_messages(peer.address, (&vhost, &name), first, records).await.map_err(failed)?;
+    no_content()
+}
+
+fn records(mut body: Bytes) -> Option<Vec<Bytes>> {
+    let mut records = Vec::new();
+    while !body.is_empty() && records.len() < RESTORE_MESSAGES_MAX {
+        let length = usize::try_from(body.try_get_u32_le().ok()?).ok().filter(|length| *length <= body.len())?;
+        records.push(body.split_to(length));
+    }
+    body.is_empty().then_some(records)
+}

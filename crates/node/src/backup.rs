@@ -1,0 +1,120 @@
+//! `quorate backup` and `quorate restore`: the commands that read an archive (ADR 0060).
+#![expect(clippy::print_stdout, reason = "a command line tool")]
+
+mod one_queue;
+mod restore;
+
+use std::{
+    fs::File,
+    io::{self, BufReader, Read},
+    os::fd::AsFd,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
+
+use anyhow::{Context, Result};
+use ctl::progress::{Progress, size, utc};
+use replication::{
+    clock,
+    restore::{Contents, Part, Totals},
+};
+
+pub(crate) use self::restore::{Restore, refuse_unfinished};
+
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum Command {
+    /// Reads a whole backup, checks it, and says what it contains
+    Verify {
+        /// The backup, or - for standard input
+        file: PathBuf,
+        /// Also list each durable queue and stream: virtual host, name, type and messages
+        #[arg(long)]
+        list: bool,
+    },
+    /// Adds the messages of one queue in a backup to a running cluster, and declares the queue if it is missing
+    RestoreQueue(Box<one_queue::Args>),
+}
+
+/// An archive that reports how far it is read.
+struct Source {
+    file: File,
+    /// Zero for a pipe.
+    size: u64,
+    position: u64,
+    progress: Option<Progress>,
+}
+
+impl Command {
+    pub(crate) fn run(&self) -> Result<ExitCode> {
+        match self {
+            Command::Verify { file, list } => verify(file, *list)?,
+            Command::RestoreQueue(args) => args.run()?,
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+fn verify(path: &Path, lists: bool) -> Result<()> {
+    let (mut contents, mut depths) = (Contents::open(open(path)?)?, Vec::new());
+    let totals = contents.read_shards(clock::now(), &mut |_, part| {
+        if let (Part::State(queues), true) = (part, lists) {
+            depths.extend(
+                queues.queues().filter_map(|id| queues.stats(id).map(|stats| (id, stats.ready + stats.delayed))),
+            );
+        }
+        Ok(())
+    })?;
+    let row = |(id, depth)| {
+        let queue = contents.metadata.queue_by_id(id).filter(|queue| !queue.is_history)?;
+        let [vhost, name] = [&queue.vhost, &queue.name].map(|name| name.to_string().escape_debug().to_string());
+        Some(format!("{vhost}\t{name}\t{}\t{depth}\n", queue.type_name()))
+    };
+    let mut rows: Vec<_> = depths.into_iter().filter_map(row).collect();
+    rows.sort();
+    if lists {
+        rows.insert(0, "vhost\tname\ttype\tmessages\n".to_owned());
+    }
+    let text = format!("{}{}The backup is complete and undamaged.\n", rows.concat(), describe(&contents, totals));
+    // A reader such as `head` may stop early.
+    io::Write::write_all(&mut io::stdout(), text.as_bytes()).ok();
+    Ok(())
+}
+
+fn describe(contents: &Contents<impl Read>, Totals { bytes, messages, overdue }: Totals) -> String {
+    let (manifest, metadata) = (contents.manifest(), &contents.metadata);
+    let durable = || metadata.queues().filter(|queue| !queue.is_local() && !queue.is_history);
+    let streams = durable().filter(|queue| queue.is_stream()).count();
+    let (name, time, bytes) = (manifest.cluster_name.escape_debug(), utc(manifest.time_ms), size(bytes));
+    let (vhosts, users, queues) = (metadata.vhosts().count(), metadata.users().count(), durable().count() - streams);
+    let mut text = format!("Backup of the cluster '{name}' at {time}, {bytes}\n");
+    text += &format!(
+        "Virtual hosts: {vhosts}, users: {users}, durable queues: {queues}, streams: {streams}, messages: {messages}\n"
+    );
+    if overdue > 0 {
+        text +=
+            &format!("Messages past their TTL or maximum age, which expire when a restored node starts: {overdue}\n");
+    }
+    text
+}
+
+fn open(path: &Path) -> Result<BufReader<Source>> {
+    anyhow::ensure!(!path.is_dir(), "{} is a directory: name the backup in it", path.display());
+    let file = if path == Path::new("-") {
+        io::stdin().as_fd().try_clone_to_owned().map(File::from)
+    } else {
+        File::open(path)
+    };
+    let file = file.with_context(|| format!("cannot open {}", path.display()))?;
+    let source = Source { size: file.metadata()?.len(), file, position: 0, progress: Some(Progress::start()) };
+    Ok(BufReader::with_capacity(128 * 1024, source))
+}
+
+impl Read for Source {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.file.read(buffer)?;
+        self.position += u64::try_from(count).unwrap_or(0);
+        self.progress.take_if(|_| count == 0);
+        self.progress.iter_mut().for_each(|progress| progress.update(self.position, self.position, self.size));
+        Ok(count)
+    }
+}

@@ -1,0 +1,120 @@
+//! `quorate restore`: builds a store under another name, and renames it once the whole archive has been checked.
+
+use std::{
+    fs::{self, File},
+    io::Read,
+    path::{Path, PathBuf},
+    process::ExitCode,
+    sync::Arc,
+};
+
+use anyhow::{Context, Result, bail, ensure};
+use replication::restore::{self, Contents, Totals};
+use rustix::fs::{FlockOperation, flock};
+use storage::{LogStore, RocksStore, damage};
+
+use crate::{certificates::Certificates, config::Config, keys::Flags, server};
+
+const PARTIAL: &str = "restore.partial";
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Restore {
+    /// The backup, or - for standard input
+    #[arg(id = "backup", value_name = "FILE")]
+    file: PathBuf,
+    /// For init containers: succeed without doing anything, unless this is the named node, it has no data, and its
+    /// cluster does not exist yet
+    #[arg(long, value_name = "NAME")]
+    only_on: Option<String>,
+    #[command(flatten, next_help_heading = "Settings of the node, as for `quorate server`")]
+    flags: Flags,
+}
+
+impl Restore {
+    pub(crate) fn run(&self) -> Result<ExitCode> {
+        let mut config = Config::load(&self.flags)?;
+        let cluster = server::replication_config(&config, &Certificates::load(&config)?);
+        match (self.obstacle(&config, &cluster)?, &self.only_on) {
+            (Some(obstacle), Some(_)) => println!("Nothing is restored: {obstacle}."),
+            (Some(obstacle), None) => bail!("{obstacle}. A restore needs stopped nodes with empty data directories"),
+            (None, _) => {
+                config.check_first_start(false)?;
+                self.restore(&config, &cluster)?;
+            }
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+
+    fn obstacle(&self, config: &Config, cluster: &replication::Config) -> Result<Option<String>> {
+        Ok(match &self.only_on {
+            Some(name) if *name != config.node.name => Some(format!("this node joins {name}")),
+            Some(_) if !config.cluster.id.is_empty() => Some("cluster.id says that the cluster exists".to_owned()),
+            _ if damage::store(&config.node.data_dir).exists() => {
+                Some(format!("{} has data already", config.node.data_dir.display()))
+            }
+            _ => {
+                let member = crate::runtime()?.block_on(restore::running_member(cluster.clone()));
+                member.map(|address| format!("the cluster '{}' is running at {address}", cluster.cluster_name))
+            }
+        })
+    }
+
+    fn restore(&self, config: &Config, cluster: &replication::Config) -> Result<()> {
+        let (mut source, dir) = (super::open(&self.file)?, &config.node.data_dir);
+        let mut contents = Contents::<&mut dyn Read>::open(&mut source)?;
+        let links = links::store::stop_all(&mut contents.metadata);
+        let folder = fs::create_dir_all(dir).and_then(|()| File::open(dir));
+        let folder = folder.with_context(|| format!("cannot create the data directory {}", dir.display()))?;
+        let is_busy = flock(&folder, FlockOperation::NonBlockingLockExclusive) == Err(rustix::io::Errno::WOULDBLOCK);
+        ensure!(!is_busy, "another restore into {} is running", dir.display());
+        let partial = dir.join(PARTIAL);
+        if partial.exists() {
+            fs::remove_dir_all(&partial).with_context(|| format!("cannot remove {}", partial.display()))?;
+        }
+        let totals =
+            build(&partial, &mut contents, config, cluster).inspect_err(|_| drop(fs::remove_dir_all(&partial)))?;
+        fs::rename(&partial, damage::store(dir))
+            .and_then(|()| folder.sync_all())
+            .context("cannot rename the restored store")?;
+        print!("{}", super::describe(&contents, totals));
+        if links > 0 {
+            println!("Shovels and upstreams that are stopped until `quorate ctl links start`: {links}");
+        }
+        println!(
+            "Restored into {}. Start node '{}'; other nodes join it with empty data directories.",
+            dir.display(),
+            config.node.name
+        );
+        Ok(())
+    }
+}
+
+/// Keeps a node from founding an empty cluster in place of the one that was to be restored.
+pub(crate) fn refuse_unfinished(data_dir: &Path) -> Result<()> {
+    let partial = data_dir.join(PARTIAL);
+    ensure!(
+        !partial.exists(),
+        "a restore is running or was interrupted: complete `quorate restore`, or delete {}",
+        partial.display()
+    );
+    Ok(())
+}
+
+fn build(
+    path: &Path,
+    contents: &mut Contents<&mut dyn Read>,
+    config: &Config,
+    cluster: &replication::Config,
+) -> Result<Totals> {
+    // The operation that fails reports it.
+    let mut options = storage::Options::new(Arc::new(|_: &storage::Error| {}));
+    options.memory_bytes = server::store_memory_bytes(config);
+    let store = RocksStore::open(path, options).with_context(|| format!("cannot create {}", path.display()))?;
+    if contents.metadata.has_stream_format() {
+        store.mark_target_sets()?;
+    } else if contents.metadata.uses_senders() {
+        store.mark_stamped()?;
+    }
+    let store: Arc<dyn LogStore> = store;
+    Ok(restore::into_store(contents, cluster, &store)?)
+}

@@ -1,0 +1,70 @@
+//! Prepares a machine from a backup for another cluster, and lists the messages of one of its queues.
+
+use std::sync::Arc;
+
+use types::{MessageRef, QueueId, SeqRange, Timestamp};
+
+use crate::{At, Chunk, Command, Machine, Outcome, producers::Producers};
+
+impl Machine {
+    /// Ends all sessions and forgets all nodes, in an entry of its own. Unlike the loss of a node, that counts as no
+    /// failed delivery, and ends no auto-delete queue that has messages. Each queue's time to expire starts at `now`.
+    pub fn leave_cluster(&mut self, now: Timestamp) {
+        let mut kept = Vec::new();
+        for (id, queue) in &mut self.queues {
+            let (queue, mut has_messages) = (Arc::make_mut(queue), false);
+            if queue.config.auto_delete {
+                queue.for_each_reference(|_| has_messages = true);
+            }
+            if has_messages {
+                Arc::make_mut(&mut queue.config).auto_delete = false;
+                kept.push(*id);
+            }
+        }
+        let chunk = |session, command| Chunk { session, commands: vec![command], ..Chunk::default() };
+        let consumers = self.queues.keys().flat_map(|id| self.consumers(*id).map(|consumer| (*id, consumer.key)));
+        let returns = consumers.map(|(queue, key)| {
+            let ranges = vec![SeqRange { first: 0, last: u64::MAX }];
+            chunk(key.session, Command::Return { queue, number: key.number, ranges, failed: false })
+        });
+        let sessions = self.nodes().into_iter().flat_map(|known| self.sessions_of(known.node));
+        let chunks: Vec<_> =
+            returns.chain(sessions.map(|(session, _)| chunk(session, Command::CloseSession))).collect();
+        self.apply_own(self.time, &chunks);
+        (self.producers, self.time) = (Producers::default(), self.time.max(now));
+        for (id, queue) in &mut self.queues {
+            let queue = Arc::make_mut(queue);
+            queue.used_at = self.time;
+            if kept.binary_search(id).is_ok() {
+                Arc::make_mut(&mut queue.config).auto_delete = true;
+            }
+        }
+    }
+
+    /// Returns the number of messages that the next ticks remove, because their time to live or their stream's maximum
+    /// age is over.
+    pub fn overdue_messages(&self) -> u64 {
+        let expired = |machine: &Machine| -> u64 {
+            machine.queues().filter_map(|id| machine.stats(id)).map(|stats| stats.expired).sum()
+        };
+        let (mut later, tick) = (self.clone(), [Chunk { commands: vec![Command::Tick], ..Chunk::default() }]);
+        while later.next_deadline().is_some_and(|deadline| deadline <= self.time) {
+            later.apply_own(self.time, &tick);
+        }
+        expired(&later).saturating_sub(expired(self))
+    }
+
+    /// Returns all messages of a queue in the order in which they were stored: ready, held and delayed ones, and dead
+    /// letters that have not left.
+    pub fn messages_of(&self, queue: QueueId) -> impl Iterator<Item = MessageRef> + Clone + use<> {
+        let mut runs = Vec::new();
+        self.queues.get(&queue).into_iter().for_each(|queue| queue.for_each_reference(|run| runs.push(run)));
+        runs.sort_unstable_by_key(|run| (run.index, run.first_slot));
+        runs.into_iter()
+            .flat_map(|run| (0..run.count).map(move |at| MessageRef { index: run.index, slot: run.first_slot + at }))
+    }
+
+    fn apply_own(&mut self, proposed_at: Timestamp, chunks: &[Chunk]) {
+        self.apply_entry(At { index: self.next_index, proposed_at }, chunks, &mut Outcome::default());
+    }
+}

@@ -1,0 +1,112 @@
+//! Decodes the groups of an archive, and checks that each has the messages that its state refers to.
+
+use std::io::Read;
+
+use archive::{Item, Manifest, Reader};
+use types::{Blob, GroupId, Timestamp};
+
+use super::Error;
+
+/// An archive whose shard groups are yet to be read.
+#[derive(Debug)]
+pub struct Contents<R> {
+    reader: Reader<R>,
+    /// The metadata at the cut.
+    pub metadata: metadata::Machine,
+}
+
+/// A part of a shard group. Its blobs come before its state.
+#[derive(Debug)]
+pub enum Part {
+    /// The messages of a log entry.
+    Blob {
+        /// The entry's index.
+        index: u64,
+        /// The messages.
+        blob: Blob,
+        /// The position in the archive at which they end.
+        end: u64,
+    },
+    /// The queues and streams, [without sessions](queue::Machine::leave_cluster).
+    State(Box<queue::Machine>),
+}
+
+/// The totals of an archive.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Totals {
+    /// The size of the archive.
+    pub bytes: u64,
+    /// The messages in queues and streams. One that is in several counts in each.
+    pub messages: u64,
+    /// The messages whose time is over.
+    pub overdue: u64,
+}
+
+impl<R: Read> Contents<R> {
+    /// Reads the manifest and the metadata.
+    ///
+    /// # Errors
+    /// When they are damaged, or of a later version.
+    pub fn open(source: R) -> Result<Self, Error> {
+        let (mut reader, mut segments) = (Reader::open(source)?, Vec::new());
+        loop {
+            match reader.next_item()? {
+                Some(Item::Segment(key, segment)) => segments.push((key, segment)),
+                Some(Item::End) if reader.manifest().shards > 0 => break,
+                _ => return Err(unreadable(GroupId::META, "it has an unknown layout")),
+            }
+        }
+        let metadata = proto::metadata::decode_snapshot(segments).map_err(|why| unreadable(GroupId::META, why))?;
+        if metadata.feature_level() > crate::features::Features::OWN.0 {
+            return Err(unreadable(GroupId::META, "it uses unknown features"));
+        }
+        Ok(Contents { reader, metadata })
+    }
+
+    /// Returns the archive's description.
+    pub fn manifest(&self) -> &Manifest {
+        self.reader.manifest()
+    }
+
+    /// Reads the rest of the archive. Only its success shows that the parts are whole.
+    ///
+    /// # Errors
+    /// When the archive is damaged, truncated or of a later version, or `take` fails.
+    pub fn read_shards(
+        &mut self,
+        now: Timestamp,
+        take: &mut dyn FnMut(GroupId, Part) -> Result<(), Error>,
+    ) -> Result<Totals, Error> {
+        let mut totals = Totals::default();
+        for group in (1..=self.manifest().shards).map(GroupId) {
+            let (mut segments, mut item) = (Vec::new(), self.reader.next_item()?);
+            while let Some(Item::Segment(key, segment)) = item {
+                segments.push((key, segment));
+                item = self.reader.next_item()?;
+            }
+            let mut queues = queue::Machine::restore(segments).map_err(|why| unreadable(group, why))?;
+            for wanted in queues.live_indexes() {
+                let blob = match item {
+                    Some(Item::Blob(index, blob)) if index == wanted => Blob::from_bytes(blob).ok(),
+                    _ => None,
+                };
+                let blob =
+                    blob.ok_or_else(|| unreadable(group, format!("the messages of entry {wanted} are missing")))?;
+                take(group, Part::Blob { index: wanted, blob, end: self.reader.position() })?;
+                item = self.reader.next_item()?;
+            }
+            if item != Some(Item::End) {
+                return Err(unreadable(group, "it has an unknown layout"));
+            }
+            queues.leave_cluster(now);
+            totals.messages += queues.live_messages();
+            totals.overdue += queues.overdue_messages();
+            take(group, Part::State(Box::new(queues)))?;
+        }
+        Ok(Totals { bytes: self.reader.position(), ..totals })
+    }
+}
+
+pub(super) fn unreadable(group: GroupId, why: impl ToString) -> Error {
+    Error::Unreadable { group, why: why.to_string() }
+}

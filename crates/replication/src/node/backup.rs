@@ -1,0 +1,166 @@
+//! Takes a backup of the running cluster (ADR 0060). This node directs it, and each group's [`leader`] writes its part.
+//!
+//! All leaders pause, and none goes on before all have. So the archive has the state of one moment.
+
+mod leader;
+mod pages;
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
+
+use archive::Manifest;
+use bytes::Bytes;
+use futures_util::future::{join_all, try_join_all};
+use prost::Message as _;
+use proto::generated::peer::{BackupReply, BackupRequest, backup_request::Step};
+use telemetry::TaskKind;
+use tokio::{
+    sync::oneshot,
+    time::{sleep, timeout},
+};
+use types::{GroupId, NodeId};
+
+pub(super) use self::leader::{Tasks, answer};
+use super::{Inner, Replication};
+use crate::api::{BoxFuture, Groups};
+
+/// The beginning of the questions of a backup.
+pub(super) const QUESTION: &[u8] = b"\0backup";
+/// The longest pause in each attempt at a cut. Slow disks need the later ones. Unit: milliseconds.
+const PAUSES_MS: [u64; 6] = [250, 250, 500, 1000, 2000, 4000];
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The reason why a backup has failed.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct BackupError(String);
+
+/// A cut of the cluster that is being read. The nodes keep its messages until it is dropped.
+#[derive(Debug)]
+pub struct Backup {
+    replication: Replication,
+    manifest: Manifest,
+    /// The node that has each of the groups that are left.
+    sources: VecDeque<NodeId>,
+    _keep_alive: oneshot::Sender<()>,
+}
+
+impl Replication {
+    /// Takes a cut of all replicated groups. It has every change that was confirmed before the call.
+    ///
+    /// # Errors
+    /// When a group has no leader that can take part, in several attempts.
+    pub fn backup(&self) -> BoxFuture<Result<Backup, BackupError>> {
+        let this = self.clone();
+        Box::pin(async move {
+            let [earlier @ .., last] = PAUSES_MS;
+            for pause_ms_max in earlier {
+                match this.cut(pause_ms_max).await {
+                    Ok(backup) => return Ok(backup),
+                    Err(error) => tracing::info!(%error, "cannot take the cut of a backup, trying again"),
+                }
+                sleep(RETRY_DELAY).await;
+            }
+            this.cut(last).await
+        })
+    }
+
+    async fn cut(&self, pause_ms_max: u64) -> Result<Backup, BackupError> {
+        let (inner, id) = (&self.0, rand::random::<u64>() | 1);
+        let (mut sources, mut led) = (VecDeque::new(), BTreeMap::<NodeId, Vec<u32>>::new());
+        for group in 0..=inner.identity.shards {
+            let leader = self.leader(GroupId(group)).filter(|node| self.is_node_up(*node));
+            let leader = leader.ok_or_else(|| BackupError(format!("group {group} has no leader")))?;
+            sources.push_back(leader);
+            led.entry(leader).or_default().push(group);
+        }
+        let (_keep_alive, ended) = oneshot::channel();
+        let keeping = keep_alive(Arc::clone(inner), id, led.keys().copied().collect(), ended);
+        telemetry::spawn(TaskKind::Background, "backup", keeping);
+        let ask_all = |step, limit| {
+            try_join_all(led.iter().map(move |(node, groups)| {
+                inner.ask_backup(
+                    *node,
+                    BackupRequest { groups: groups.clone(), pause_ms_max, ..request(id, step) },
+                    limit,
+                )
+            }))
+        };
+        // This opens the connections, and finds nodes that cannot take part, before any group waits.
+        ask_all(Step::KeepAlive, KEEP_ALIVE_INTERVAL).await?;
+        ask_all(Step::Pause, Duration::from_millis(pause_ms_max) + RETRY_DELAY).await?;
+        let time_ms = inner.clock.now().0;
+        let cuts = ask_all(Step::Cut, ANSWER_TIMEOUT).await?;
+        let manifest = Manifest {
+            id,
+            time_ms,
+            shards: inner.identity.shards,
+            blobs: cuts.iter().map(|cut| cut.blobs).sum(),
+            pause_us: cuts.iter().map(|cut| cut.pause_us).max().unwrap_or(0),
+            cluster_name: inner.config.cluster_name.clone(),
+        };
+        Ok(Backup { replication: self.clone(), manifest, sources, _keep_alive })
+    }
+}
+
+impl Backup {
+    /// Returns the manifest, with which the archive begins.
+    pub fn manifest(&self) -> &Manifest {
+        &self.manifest
+    }
+
+    /// Returns the next frames after the manifest; `None` after the last. Not cancel safe.
+    ///
+    /// # Errors
+    /// When a node has stopped, or has given the backup up. It cannot be continued then.
+    pub async fn next_frames(&mut self) -> Result<Option<Bytes>, BackupError> {
+        let (Some(&node), mut pages) = (self.sources.front(), Vec::new()) else { return Ok(None) };
+        loop {
+            let reply =
+                self.replication.0.ask_backup(node, request(self.manifest.id, Step::Read), ANSWER_TIMEOUT).await?;
+            pages.push(reply.page);
+            if reply.ends_group {
+                self.sources.pop_front();
+            }
+            if reply.ends_frame {
+                return Ok(if pages.len() == 1 { pages.pop() } else { Some(pages.concat().into()) });
+            }
+        }
+    }
+}
+
+impl Inner {
+    async fn ask_backup(
+        &self,
+        node: NodeId,
+        request: BackupRequest,
+        limit: Duration,
+    ) -> Result<BackupReply, BackupError> {
+        let failed = |why: &str| BackupError(format!("node {}: {why}", self.members.name(node)));
+        let answer = self.asking.ask(node, [QUESTION, &request.encode_to_vec()].concat().into(), limit).await;
+        match BackupReply::decode(answer.map_err(|error| failed(&error.to_string()))?) {
+            Ok(reply) if reply.id == request.id && reply.error.is_empty() => Ok(reply),
+            Ok(reply) if reply.id == request.id => Err(failed(&reply.error)),
+            _ => Err(failed("its version has no backups; upgrade it")),
+        }
+    }
+}
+
+fn request(id: u64, step: Step) -> BackupRequest {
+    BackupRequest { id, step: step.into(), ..BackupRequest::default() }
+}
+
+/// Tells the nodes that a backup goes on, and then that it has ended. A node that misses this times out.
+async fn keep_alive(inner: Arc<Inner>, id: u64, nodes: Vec<NodeId>, mut ended: oneshot::Receiver<()>) {
+    let tell =
+        |step| join_all(nodes.iter().map(|node| inner.ask_backup(*node, request(id, step), KEEP_ALIVE_INTERVAL)));
+    while timeout(KEEP_ALIVE_INTERVAL, &mut ended).await.is_err() {
+        tell(Step::KeepAlive).await;
+    }
+    tell(Step::End).await;
+}

@@ -1,0 +1,211 @@
+//! A node's part in a backup: one task that pauses the groups which it leads, keeps their state, and serves it.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
+
+use bytes::Bytes;
+use futures_util::future::{join, join_all};
+use parking_lot::Mutex;
+use prost::Message as _;
+use proto::generated::peer::{BackupReply, BackupRequest, backup_request::Step};
+use telemetry::TaskKind;
+use tokio::{
+    sync::{mpsc, oneshot},
+    time::{Instant, timeout, timeout_at},
+};
+use types::GroupId;
+
+use super::{QUESTION, pages::Pages};
+use crate::{
+    api::AlarmKind,
+    blocking,
+    machine::Machine,
+    meta::machine::MetaMachine,
+    node::Inner,
+    queues::shard::ShardMachine,
+    raft::{batcher::Pause, group::Group},
+};
+
+const BACKUPS_MAX: usize = 4;
+/// The time without a request after which a backup is given up.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+const LEADERSHIP_TIMEOUT: Duration = Duration::from_secs(5);
+const NOT_LEADER: &str = "the leader of a group has changed";
+
+type Reply = Result<BackupReply, String>;
+type Asker = oneshot::Sender<Reply>;
+
+/// The tasks of the backups in which this node takes part, by id.
+#[derive(Debug, Default)]
+pub(in crate::node) struct Tasks(Mutex<BTreeMap<u64, mpsc::Sender<(Step, Asker)>>>);
+
+struct Task {
+    inner: Arc<Inner>,
+    id: u64,
+    requests: mpsc::Receiver<(Step, Asker)>,
+    /// The sender of the request that is being worked on.
+    asker: Option<Asker>,
+}
+
+struct Paused<M: Machine> {
+    group: Arc<Group<M>>,
+    term: Option<u64>,
+    pause: Option<Pause>,
+}
+
+/// Answers a question that begins with [`QUESTION`].
+pub(in crate::node) async fn answer(inner: Arc<Inner>, question: Bytes) -> Bytes {
+    let Ok(request) = BackupRequest::decode(question.slice(QUESTION.len()..)) else { return Bytes::new() };
+    let id = request.id;
+    let reply = pass_on(inner, request).await.unwrap_or_else(|error| BackupReply { error, ..BackupReply::default() });
+    BackupReply { id, ..reply }.encode_to_vec().into()
+}
+
+async fn pass_on(inner: Arc<Inner>, request: BackupRequest) -> Reply {
+    let (id, step, (asker, reply)) = (request.id, request.step(), oneshot::channel());
+    {
+        let mut tasks = inner.backups.0.lock();
+        tasks.retain(|_, task| !task.is_closed());
+        if inner.alarms.standing().contains(&(inner.identity.node, AlarmKind::Disk)) {
+            tasks.clear();
+            return Err("it has a disk alarm, and could free no space during a backup".to_owned());
+        }
+        match (tasks.get(&id), step) {
+            (_, Step::End) => drop((tasks.remove(&id), asker)),
+            (Some(task), _) => drop(task.try_send((step, asker))),
+            (None, Step::KeepAlive | Step::Pause) if tasks.len() >= BACKUPS_MAX => {
+                return Err(format!("it takes part in {BACKUPS_MAX} backups already"));
+            }
+            (None, Step::Pause) => {
+                let (sender, requests) = mpsc::channel(64);
+                tasks.insert(id, sender);
+                let task = Task { inner: Arc::clone(&inner), id, requests, asker: Some(asker) };
+                telemetry::spawn(TaskKind::Background, "backup of groups", task.run(request));
+            }
+            (None, _) => drop(asker),
+        }
+    }
+    if matches!(step, Step::KeepAlive | Step::End) {
+        return Ok(BackupReply::default());
+    }
+    reply.await.map_err(|_| "it has given the backup up after a timeout, a restart or a disk alarm")?
+}
+
+impl Task {
+    async fn run(mut self, request: BackupRequest) {
+        if let Err(error) = self.serve(&request).await {
+            self.reply(Err(error));
+        }
+    }
+
+    async fn serve(&mut self, request: &BackupRequest) -> Result<(), String> {
+        let mut groups = self.cut(request).await?;
+        while let Some(mut pages) = groups.pop_front() {
+            self.expect(Step::Read).await?;
+            let (page, pages) = self.blocking(move || (pages.next_page(), pages)).await?;
+            let page = page?;
+            if !page.ends_group {
+                groups.push_front(pages);
+            }
+            self.reply(Ok(page));
+        }
+        Ok(())
+    }
+
+    async fn cut(&mut self, request: &BackupRequest) -> Result<VecDeque<Pages>, String> {
+        let (begin, inner, id) = (Instant::now(), Arc::clone(&self.inner), self.id);
+        let paused = timeout_at(begin + Duration::from_millis(request.pause_ms_max), self.pause(&request.groups));
+        let (mut meta, mut shards) = paused.await.map_err(|_| "its groups did not finish their writes in time")??;
+        let view = inner.store.view_blobs().ok_or("its store cannot be backed up")?;
+        let (mut groups, mut blobs) = (VecDeque::new(), 0);
+        for shard in &mut shards {
+            let queues = shard.resume(|machine| machine.queues().clone())?;
+            blobs += queues.live_entries();
+            groups.push_back(Pages::of_shard(id, shard.group.id, queues, Arc::clone(&view)));
+        }
+        let pause_us = u64::try_from(begin.elapsed().as_micros()).unwrap_or(u64::MAX);
+        // Large metadata takes a while to encode. Only declarations wait for that.
+        if let Some(meta) = &mut meta {
+            let segments = self.blocking(move || proto::metadata::encode_snapshot(&inner.meta.read())).await?;
+            meta.resume(|_| ())?;
+            groups.push_front(Pages::of_segments(id, GroupId::META, segments, view));
+        }
+        let (of_meta, of_shards) =
+            join(join_all(meta.iter().map(Paused::has_led)), join_all(shards.iter().map(Paused::has_led))).await;
+        if of_meta.contains(&false) || of_shards.contains(&false) {
+            return Err(NOT_LEADER.to_owned());
+        }
+        self.reply(Ok(BackupReply { blobs, pause_us, ..BackupReply::default() }));
+        Ok(groups)
+    }
+
+    /// Pauses the groups, and returns when those of all other nodes are paused too.
+    async fn pause(
+        &mut self,
+        groups: &[u32],
+    ) -> Result<(Option<Paused<MetaMachine>>, Vec<Paused<ShardMachine>>), String> {
+        let (mut meta, mut shards) = (None, Vec::new());
+        for group in groups.iter().copied().map(GroupId) {
+            match group {
+                GroupId::META => meta = Some(Paused::new(self.inner.meta_group.get())?),
+                group => shards.push(Paused::new(self.inner.shards.read().get(&group))?),
+            }
+        }
+        if let Some(meta) = &mut meta {
+            meta.idle().await?;
+        }
+        for shard in &mut shards {
+            shard.idle().await?;
+        }
+        // The followers alone may have committed an entry that this node has yet to write.
+        let (sender, written) = oneshot::channel();
+        self.inner.store.barrier(Box::new(move |result| drop(sender.send(result))));
+        written.await.unwrap_or(Err(storage::Error::Closed)).map_err(|error| error.to_string())?;
+        self.reply(Ok(BackupReply::default()));
+        self.expect(Step::Cut).await.map(|()| (meta, shards))
+    }
+
+    async fn expect(&mut self, wanted: Step) -> Result<(), String> {
+        while let Ok(Some((step, asker))) = timeout(IDLE_TIMEOUT, self.requests.recv()).await {
+            if step == wanted {
+                self.asker = Some(asker);
+                return Ok(());
+            }
+        }
+        Err("the backup has ended".to_owned())
+    }
+
+    fn reply(&mut self, reply: Reply) {
+        self.asker.take().map(|asker| asker.send(reply));
+    }
+
+    async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, String> {
+        blocking::read(self.inner.store.is_in_memory(), work).await.map_err(|error| error.to_string())
+    }
+}
+
+impl<M: Machine> Paused<M> {
+    fn new(group: Option<&Arc<Group<M>>>) -> Result<Self, &'static str> {
+        let group = Arc::clone(group.filter(|group| group.is_leader()).ok_or(NOT_LEADER)?);
+        Ok(Paused { pause: Some(group.batcher.pause()), term: None, group })
+    }
+
+    async fn idle(&mut self) -> Result<(), &'static str> {
+        self.term = self.pause.as_mut().ok_or(NOT_LEADER)?.idle().await;
+        self.term.map(drop).ok_or(NOT_LEADER)
+    }
+
+    /// Reads the state that the group has had since it became idle, and lets it go on.
+    fn resume<T>(&mut self, read: impl FnOnce(&M) -> T) -> Result<T, &'static str> {
+        let machine = self.group.machine.lock();
+        self.pause.take().filter(Pause::is_unchanged).map(|_pause| read(&machine)).ok_or(NOT_LEADER)
+    }
+
+    /// Returns whether no other node can have committed an entry since the pause began.
+    async fn has_led(&self) -> bool {
+        self.group.still_leads(LEADERSHIP_TIMEOUT).await && self.group.batcher.leading() == self.term
+    }
+}

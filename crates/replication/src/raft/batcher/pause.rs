@@ -1,0 +1,88 @@
+//! Keeps a leader from proposing, so that its group stays in one state. Chunks wait meanwhile.
+
+use std::sync::{Arc, atomic::Ordering};
+
+use super::Batcher;
+
+/// Ends when it is dropped.
+#[derive(Debug)]
+pub(crate) struct Pause {
+    batcher: Arc<Batcher>,
+    /// The count of changes when nothing was in flight any more.
+    idle_at: Option<u64>,
+}
+
+impl Batcher {
+    pub(crate) fn pause(self: &Arc<Self>) -> Pause {
+        let _state = self.state.lock();
+        self.pauses.fetch_add(1, Ordering::Relaxed);
+        Pause { batcher: Arc::clone(self), idle_at: None }
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.pauses.load(Ordering::Relaxed) > 0 && !crate::injected_bugs::backup_without_pause()
+    }
+
+    pub(super) fn note_change(&self) {
+        self.changes.send_modify(|count| *count += 1);
+    }
+}
+
+impl Pause {
+    /// Waits until the proposals in flight are applied. Returns the term in which this node leads, if it does.
+    pub(crate) async fn idle(&mut self) -> Option<u64> {
+        let mut changes = self.batcher.changes.subscribe();
+        loop {
+            {
+                let state = self.batcher.state.lock();
+                self.idle_at = Some(*changes.borrow_and_update());
+                if state.in_flight.is_empty() || !self.batcher.is_paused() {
+                    return state.leading;
+                }
+            }
+            changes.changed().await.ok()?;
+        }
+    }
+
+    /// Returns whether the group is as [`Pause::idle`] has found it. To be called under the lock of its machine.
+    pub(crate) fn is_unchanged(&self) -> bool {
+        self.idle_at == Some(*self.batcher.changes.borrow())
+    }
+}
+
+impl Drop for Pause {
+    fn drop(&mut self) {
+        let _state = self.batcher.state.lock();
+        self.batcher.pauses.fetch_sub(1, Ordering::Relaxed);
+        self.batcher.wake.notify_one();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+    use types::{Blob, Timestamp};
+
+    use super::{super::Submission, *};
+
+    #[test]
+    fn nothing_is_proposed_until_the_last_pause_ends() {
+        let batcher = Arc::new(Batcher::default());
+        let proposes = || {
+            batcher.push(Submission { chunk: "c".into(), blob: Blob::default() });
+            batcher.next(Timestamp::default).is_some()
+        };
+        batcher.lead(3, Timestamp::default());
+        assert!(proposes());
+        let (mut pause, other) = (batcher.pause(), batcher.pause());
+        assert_eq!(pause.idle().now_or_never(), None);
+        batcher.applied();
+        assert_eq!(pause.idle().now_or_never(), Some(Some(3)));
+        drop(other);
+        assert!(!proposes() && pause.is_unchanged());
+        batcher.lead(4, Timestamp::default());
+        assert!(!proposes() && !pause.is_unchanged());
+        drop(pause);
+        assert!(proposes());
+    }
+}

@@ -1,0 +1,28 @@
+{{- define "quorate.backupCronJob" -}}
+{{- $backup := .Values.backup -}}
+{{- $rate := dig "rate" "64MiB" $backup -}}
+{{- $rate = kindIs "string" $rate | ternary $rate (int64 $rate | toString) -}}
+{{- $args := list "ctl" "backup" "create" "/backups" "--keep" (dig "keep" 7 $backup | int | toString) "--rate" $rate -}}
+{{- $pod := include "quorate.tool" (dict "root" . "args" $args) | fromYaml -}}
+{{- $container := first $pod.containers -}}
+{{- $_ := set $container "volumeMounts" (append ($container.volumeMounts | default list) (dict "name" "backups" "mountPath" "/backups")) -}}
+{{- $_ = set $pod "volumes" (append ($pod.volumes | default list) (merge (dict "name" "backups") ($backup.volume | default dict))) -}}
+apiVersion: batch/v1
+kind: CronJob
+{{- /* Its name may have 52 characters, which leaves no room for a suffix. */}}
+metadata: {{- include "quorate.metadata" (list . (include "quorate.fullname" .)) | nindent 2 }}
+spec:
+  schedule: {{ $backup.schedule | quote }}
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 2
+      template:
+        metadata:
+          labels: {{- include "quorate.releaseLabels" . | nindent 12 }}
+        spec: {{- toYaml $pod | nindent 10 }}
+{{- end }}
+
+{{- if (.Values.backup).schedule }}
+{{- include "quorate.object" (list . "backupCronJob" (include "quorate.backupCronJob" .)) }}
+{{- end }}
