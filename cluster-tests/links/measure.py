@@ -98,9 +98,9 @@ def backup() -> None:
             print(f"{name}: {rate:.0f} confirms/s, longest gap {gap:.0f} ms", flush=True)
 
         perf(cluster, f"--fill --messages {BACKUP_MESSAGES} --queues 6 --publishers 6 --queue-pattern full-%d")
-        load("before", lambda: time.sleep(15))
+        load("before", lambda: time.sleep(30))
         load("during a backup", create)
-        load("after", lambda: time.sleep(15))
+        load("after", lambda: time.sleep(30))
         for _ in range(5):
             load("around a cut", cut)
         file.unlink()

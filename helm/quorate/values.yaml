@@ -114,7 +114,7 @@ backup:
   # Number of backups that are kept there.
   keep: 7
   # Most bytes per second; 0 is no limit.
-  rate: 64MiB
+  rate: 20MiB
 
 # Starts a new release from a backup. A cluster that exists is not changed.
 restore:

@@ -1,6 +1,6 @@
 {{- define "quorate.backupCronJob" -}}
 {{- $backup := .Values.backup -}}
-{{- $rate := dig "rate" "64MiB" $backup -}}
+{{- $rate := dig "rate" "20MiB" $backup -}}
 {{- $rate = kindIs "string" $rate | ternary $rate (int64 $rate | toString) -}}
 {{- $args := list "ctl" "backup" "create" "/backups" "--keep" (dig "keep" 7 $backup | int | toString) "--rate" $rate -}}
 {{- $pod := include "quorate.tool" (dict "root" . "args" $args) | fromYaml -}}

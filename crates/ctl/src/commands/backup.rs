@@ -28,7 +28,7 @@ pub(crate) enum Backup {
         /// A file, a directory in which the file is named by its time, or - for standard output
         path: PathBuf,
         /// Most bytes per second; 0 for no limit
-        #[arg(long, default_value = "64MiB", value_name = "BYTES", value_parser = bytes::parsed)]
+        #[arg(long, default_value = "20MiB", value_name = "BYTES", value_parser = bytes::parsed)]
         rate: u64,
         /// After a successful backup into a directory, delete all but this many of the newest there
         #[arg(long, value_name = "COUNT")]

@@ -33,7 +33,7 @@ pub const RESTORE_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// The most messages in such a request.
 pub const RESTORE_MESSAGES_MAX: usize = 2000;
 /// Unit: bytes per second.
-const RATE_DEFAULT: u64 = 64 * 1024 * 1024;
+const RATE_DEFAULT: u64 = 20 * 1024 * 1024;
 const RATE_MIN: u64 = 1_000_000;
 
 #[derive(Deserialize)]
