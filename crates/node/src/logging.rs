@@ -31,7 +31,7 @@ const LEVELS: [(&str, &str); 8] = [
     ("none", "off"),
 ];
 /// What logs: our parts, and the libraries that may have something to say.
-const TARGETS: [&str; 50] = [
+const TARGETS: [&str; 51] = [
     "amqp10_client",
     "amqp10_codec",
     "amqp10_connection",
@@ -39,6 +39,7 @@ const TARGETS: [&str; 50] = [
     "amqp_connection",
     "amqp_server",
     telemetry::audit::TARGET,
+    "archive",
     "auth",
     "axum",
     "broker",
