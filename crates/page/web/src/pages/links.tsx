@@ -4,7 +4,7 @@ import type { LinkEnd, LinkStatus, Parameter } from "../core/documents";
 import { count } from "../core/format";
 import { useLive } from "../core/live";
 import { setsPolicies } from "../core/user";
-import { Link, Name } from "../ui/name";
+import { Name } from "../ui/name";
 import { Loaded } from "../ui/notice";
 import { Pairs } from "../ui/pairs";
 import { type Column, List, Table } from "../ui/table";
@@ -100,8 +100,7 @@ function Upstreams() {
     <section>
       <h2>Upstreams</h2>
       <p class="quiet">
-        An exchange or a queue gets a link when its <Link to={["policies"]}>policy</Link> names an upstream in{" "}
-        <code>federation-upstream</code>.
+        An exchange or a queue gets a link when its policy names an upstream in <code>federation-upstream</code>.
       </p>
       <Loaded of={upstreams}>
         {(list) => (
