@@ -12,7 +12,7 @@ use crate::{
 
 const TIMEOUT: Duration = Duration::from_secs(2400);
 
-/// Runs them between two clusters of Quorate, and unless the run is quick, with RabbitMQ too.
+/// Runs them between two clusters of Quorate, and unless the run is quick, with all faults and RabbitMQ too.
 ///
 /// # Errors
 /// When a package or RabbitMQ cannot be installed.
@@ -24,6 +24,7 @@ pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) ->
     command.arg("--basetemp").arg(root.join("target/links")).current_dir(root.join("cluster-tests/links"));
     command.env("QUORATE_BINARY", fs::canonicalize(broker)?).env("PORT_OFFSET", port_offset.to_string());
     command.env("PYTHONPATH", &suites).env("SUITE", "links").env("SKIPPED", suites.join("skipped.txt"));
+    command.args(report.is_quick().then_some("--ignore=test_faults.py"));
     let rabbitmq =
         (!report.is_quick()).then(|| RabbitMq::start(root.join("target/links-rabbitmq"), true)).transpose()?;
     if let Some(rabbitmq) = &rabbitmq {
