@@ -129,22 +129,25 @@ impl<'a> Pump<'a> {
     }
 
     fn take_source_events(&mut self) {
-        let room = self.room();
         let Some(reader) = self.source.get() else { return };
         while let Some(event) = reader.end().events.pop_front() {
             match event {
-                // Messages beyond the limit return to the source when the link closes.
-                Event::Delivery(mut delivery) if self.window.len() < room => {
+                Event::Delivery(mut delivery) => {
                     let found = reader.source.rewriter.apply(&mut delivery);
                     let offset = found.offset.filter(|_| reader.source.is_stream != Some(false));
+                    reader.delivered(offset.is_some(), &mut self.saver.progress);
+                    // Messages beyond the limit return to the source when the link closes.
+                    if self.window.len() >= room(&self.saver) {
+                        continue;
+                    }
                     if let (None, Some(next)) = (delivery.id, &mut self.next_id) {
                         delivery.id = Some(*next);
                         next.position += 1;
                     }
-                    reader.empty_probes = 0;
+
                     self.window.push(delivery, offset, found.has_skipped_mark && offset.is_some());
                 }
-                Event::Subscribed => reader.accepted(),
+                Event::Subscribed => reader.is_accepted = true,
                 Event::Depth { messages, consumers } => reader.probed(messages, consumers, self.window.is_empty()),
                 _ => {}
             }
@@ -238,7 +241,7 @@ impl<'a> Pump<'a> {
 
     /// Starts or ends the consumer. It starts only when messages can pass, so that none is delivered in vain.
     fn follow_demand(&mut self) {
-        let (spec, is_below_limit) = (&self.link.spec, self.window.len() < self.room());
+        let (spec, is_below_limit) = (&self.link.spec, self.window.len() < room(&self.saver));
         let Some(reader) = self.source.get() else { return };
         if let (Source::Exchange { name, key }, false) = (&spec.source, reader.is_subscribed) {
             self.saver.progress.binding = Some((name.to_string(), key.to_string()));
@@ -270,11 +273,6 @@ impl<'a> Pump<'a> {
         }
     }
 
-    /// Returns the most messages that the window may have before the link's limit is reached.
-    fn room(&self) -> usize {
-        self.saver.progress.remaining.and_then(|remaining| remaining.try_into().ok()).unwrap_or(usize::MAX)
-    }
-
     /// Returns whether there is memory for more messages. A link that holds none may always receive.
     fn has_room(&mut self) -> bool {
         let bytes = self.window.bytes();
@@ -286,14 +284,19 @@ impl<'a> Pump<'a> {
     /// Some of the messages that `queue-length` has counted may have expired, so an empty queue ends the link too. But
     /// another consumer may be this link's earlier run, whose messages have yet to return.
     fn is_complete(&mut self) -> bool {
-        let is_alone = |reader: &Reader| reader.consumers <= 1 || reader.source.is_stream == Some(true);
+        let is_alone = |reader: &Reader| reader.consumers <= 1 || reader.reads_stream();
         let is_drained = self.source.get().is_some_and(|reader| reader.is_drained() && is_alone(reader));
-        self.room() == 0 || (self.link.spec.limit == Limit::QueueLength && is_drained)
+        room(&self.saver) == 0 || (self.link.spec.limit == Limit::QueueLength && is_drained)
     }
 
     fn has_given_up(&self) -> bool {
         self.link.spec.reconnect_delay.is_none() && (self.source.error.is_some() || self.destination.error.is_some())
     }
+}
+
+/// Returns the most messages that the window may have before the link's limit is reached.
+fn room(saver: &Saver) -> usize {
+    saver.progress.remaining.and_then(|remaining| remaining.try_into().ok()).unwrap_or(usize::MAX)
 }
 
 impl Drop for Pump<'_> {

@@ -28,6 +28,10 @@ pub(super) struct Reader {
     /// The number of answers in a row that have found the source empty, with no delivery between them.
     pub(super) empty_probes: u32,
     pub(super) consumers: u32,
+    /// Set if the last message had an offset.
+    has_offsets: bool,
+    /// The limit that `queue-length` sets if the source turns out to be a queue.
+    limit_of_queue: Option<u64>,
     /// The time of the next probe; `None` while one is in flight.
     probe_at: Option<Instant>,
 }
@@ -42,7 +46,16 @@ impl Side for Reader {
     fn open(link: Link) -> BoxFuture<Result<Self, Error>> {
         Box::pin(async move {
             let (source, probe_at) = (setup::open_source(link).await?, Some(Instant::now()));
-            Ok(Reader { source, is_subscribed: false, is_accepted: false, empty_probes: 0, consumers: 0, probe_at })
+            Ok(Reader {
+                source,
+                is_subscribed: false,
+                is_accepted: false,
+                empty_probes: 0,
+                consumers: 0,
+                has_offsets: false,
+                limit_of_queue: None,
+                probe_at,
+            })
         })
     }
 
@@ -81,6 +94,8 @@ impl Reader {
             }
             Limit::QueueLength | Limit::Never => None,
         });
+        self.has_offsets = progress.next_offset.is_some();
+        self.limit_of_queue = (link.spec.limit == Limit::QueueLength).then_some(source.length);
         let wanted = progress.remaining.and_then(|remaining| u16::try_from(remaining).ok()).unwrap_or(u16::MAX);
         if wanted > 0 {
             source.end.requests().subscribe(&source.queue, arguments, link.spec.prefetch.min(wanted));
@@ -88,10 +103,14 @@ impl Reader {
         }
     }
 
-    /// Takes the broker's acceptance of the consumer. Only a stream accepts an offset.
-    pub(super) fn accepted(&mut self) {
-        self.is_accepted = true;
-        self.source.is_stream.get_or_insert(true);
+    /// Notes a delivery. Some queues accept an offset and ignore it, so only their messages show that they are no streams.
+    pub(super) fn delivered(&mut self, has_offset: bool, progress: &mut Progress) {
+        (self.empty_probes, self.has_offsets) = (0, has_offset);
+        progress.remaining = progress.remaining.or_else(|| self.limit_of_queue.take().filter(|_| !has_offset));
+    }
+
+    pub(super) fn reads_stream(&self) -> bool {
+        self.source.is_stream.unwrap_or(self.has_offsets)
     }
 
     pub(super) fn cancel(&mut self) {
@@ -118,7 +137,7 @@ impl Reader {
 
     /// Takes the answer to a probe. `is_idle`: the link holds no message.
     pub(super) fn probed(&mut self, messages: u64, consumers: u32, is_idle: bool) {
-        let is_empty = is_idle && self.is_subscribed && (messages == 0 || self.source.is_stream == Some(true));
+        let is_empty = is_idle && self.is_subscribed && (messages == 0 || self.reads_stream());
         self.empty_probes = if is_empty { self.empty_probes.saturating_add(1) } else { 0 };
         (self.source.length, self.consumers, self.probe_at) =
             (messages, consumers, Some(Instant::now() + PROBE_INTERVAL));
