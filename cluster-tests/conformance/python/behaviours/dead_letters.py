@@ -210,9 +210,8 @@ def at_least_once_full(t):
     full = t.queue("full", {"x-max-length": 1, "x-overflow": "reject-publish"})
     t.send(queue, *range(6), expiration="50")
     bodies = []
-    t.until(lambda: bodies.extend(t.bodies(full, min(1, t.ready(full)))) or len(set(bodies)) == 6, lambda: f"all letters: {bodies}")
-    # A new cluster moves its leaders, which may repeat a letter that is being retried (ADR 0014).
-    expect(sorted(set(bodies)), list("012345"), "bodies")
+    t.until(lambda: bodies.extend(t.bodies(full, min(1, t.ready(full)))) or len(bodies) == 6, lambda: f"all letters: {bodies}")
+    expect(sorted(bodies), list("012345"), "bodies")
 
 
 @once("at-least-once dead letters reach their target for each reason")

@@ -12,7 +12,7 @@ import { parseArgs } from "node:util";
 import { startVitest } from "vitest/node";
 
 const BROWSERS = ["chromium", "chromium-browser", "google-chrome-stable", "google-chrome"];
-const LIMIT_MS = 360_000;
+const LIMIT_MS = 180_000;
 
 function isProgram(path) {
   try {
