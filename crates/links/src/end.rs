@@ -62,7 +62,7 @@ pub(crate) enum Event {
         exchange: ShortStr,
         routing_key: ShortStr,
     },
-    /// An alarm blocks publishers, or no longer does.
+    /// The reason why an alarm blocks publishers; `None` when the alarm ends.
     Blocked(Option<String>),
     Closed,
 }

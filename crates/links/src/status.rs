@@ -1,4 +1,4 @@
-//! What operators see of a link.
+//! The status of a link, for the HTTP API and the command line.
 
 use serde::{Deserialize, Serialize};
 use types::ShortStr;
@@ -100,7 +100,7 @@ pub struct Status {
     pub ends: Option<[EndStatus; 2]>,
     /// The tag of its consumer.
     pub consumer_tag: String,
-    /// What it is doing.
+    /// The link's state and counters.
     pub activity: Activity,
 }
 

@@ -15,7 +15,7 @@ impl Stored {
     /// Checks a message from outside the cluster, as a protocol checks those of its clients.
     ///
     /// # Errors
-    /// What is wrong with it, in words.
+    /// When its properties or sections are malformed.
     pub fn validate(&self) -> Result<(), String> {
         let Stored { format, message, .. } = self;
         let checked = if *format == Format::Amqp091 {

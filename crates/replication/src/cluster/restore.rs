@@ -37,7 +37,7 @@ pub enum Error {
     Unreadable {
         /// The group.
         group: GroupId,
-        /// What is wrong with it.
+        /// The decoding error.
         why: String,
     },
     /// The configuration does not describe this node.
