@@ -6,6 +6,7 @@ mod bystander;
 mod consumer;
 mod declarer;
 mod fanout;
+mod mover;
 mod publisher;
 mod streams;
 
@@ -49,6 +50,9 @@ pub(crate) fn start(world: &Arc<World>, plan: &Arc<Plan>, at: usize, broker: &Ar
             random: SmallRng::seed_from_u64(plan.seed ^ number.wrapping_mul(0x9e37_79b9_7f4a_7c15)),
         }
     };
+    if plan.has_moves {
+        tokio::task::spawn_local(mover::run(agent()));
+    }
     if plan.has_backups {
         return backups::start(agent);
     }

@@ -30,6 +30,8 @@ pub(crate) enum InjectedBug {
     LoseOffsetInCheckpoint,
     /// Groups go on while a backup takes its cut.
     BackupWithoutPause,
+    /// A queue moves as it was just before it was frozen.
+    HandOverStaleState,
 }
 
 impl InjectedBug {
@@ -41,6 +43,7 @@ impl InjectedBug {
             InjectedBug::TwoActiveMembers => &injected_bugs::TWO_ACTIVE_MEMBERS,
             InjectedBug::LoseOffsetInCheckpoint => &injected_bugs::LOSE_OFFSET_IN_CHECKPOINT,
             InjectedBug::BackupWithoutPause => &injected_bugs::BACKUP_WITHOUT_PAUSE,
+            InjectedBug::HandOverStaleState => &injected_bugs::HAND_OVER_STALE_STATE,
             _ => return,
         };
         switch.store(true, Ordering::Relaxed);

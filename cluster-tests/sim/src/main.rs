@@ -17,6 +17,7 @@ mod disk;
 mod expectations;
 mod injected_bug;
 mod invariants;
+mod moves;
 mod net;
 mod network;
 mod node;
@@ -89,8 +90,19 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
     // On a thread of its own, whose hash maps begin with the seed: those of this one depend on whether there is a log.
     let simulation = thread::Builder::new().stack_size(STACK_BYTES).spawn(move || run::run(seed, bug, trace))?;
     let outcome = simulation.join().map_err(|_| anyhow!("the simulation panicked"))??;
-    let run::Outcome { violations, digest, events, simulated, counts: (sent, confirmed, heard), streams, backups } =
-        outcome;
+    let run::Outcome {
+        violations,
+        digest,
+        events,
+        simulated,
+        counts: (sent, confirmed, heard),
+        streams,
+        backups,
+        moves,
+    } = outcome;
+    if let (attempts @ 1.., moved) = moves {
+        println!("seed {seed}: {moved} moves in {attempts} attempts");
+    }
     if backups > 0 {
         println!("seed {seed}: {backups} backups restored");
     }

@@ -20,6 +20,7 @@ use crate::expectations::Expectation;
 const CHANGES: u64 = 0x6d65_6d62_6572_7321;
 
 const BACKUP_SEEDS: std::ops::Range<u64> = 1_000_000..2_000_000;
+const MOVE_SEEDS: std::ops::Range<u64> = 2_000_000..3_000_000;
 
 /// The plan of one run.
 #[derive(Clone, Debug)]
@@ -37,6 +38,8 @@ pub(crate) struct Plan {
     pub(crate) has_amqp10: bool,
     /// Set if the only clients are a ring of workers, and an operator who takes backups.
     pub(crate) has_backups: bool,
+    /// Set if operators keep moving queues and streams between groups.
+    pub(crate) has_moves: bool,
     pub(crate) fanout: Option<FanoutPlan>,
     pub(crate) streams: Option<StreamsPlan>,
     /// How long clients work before everything is repaired.
@@ -120,7 +123,12 @@ pub(crate) enum Fault {
 impl Plan {
     pub(crate) fn draw(seed: u64) -> Plan {
         let mut plan = Plan::draw_without_backups(seed);
-        if BACKUP_SEEDS.contains(&seed) {
+        if plan.has_moves {
+            plan.shards = plan.shards.max(2);
+            // A group that a queue returns to has been idle meanwhile.
+            plan.faults.retain(|(_, fault)| !matches!(fault, Fault::Expect(Expectation::Progress { .. })));
+        }
+        if BACKUP_SEEDS.contains(&seed) || (plan.has_moves && seed.is_multiple_of(11)) {
             (plan.has_backups, plan.shards, plan.fanout, plan.streams) = (true, 3, None, None);
             // Expectations are about the confirms of the usual clients.
             plan.faults.retain(|(_, fault)| !matches!(fault, Fault::Expect(_)));
@@ -150,6 +158,7 @@ impl Plan {
             // Three shares no factor with the periods of the other kinds of plan, so AMQP 1.0 meets them all.
             has_amqp10: seed % 3 == 1,
             has_backups: false,
+            has_moves: MOVE_SEEDS.contains(&seed),
             fanout: FanoutPlan::draw(seed),
             streams: StreamsPlan::draw(seed, work),
             work,

@@ -19,6 +19,7 @@ use crate::{
     disk::Disk,
     expectations::Expectations,
     injected_bug::InjectedBug,
+    moves,
     network::Links,
     node::{self, NO_MEMBER, REVERTED, Setup},
     plan::{Fault, Plan},
@@ -52,6 +53,8 @@ pub(crate) struct Outcome {
     pub(crate) streams: Vec<(String, Progress)>,
     /// The number of backups that had jobs and were restored.
     pub(crate) backups: u64,
+    /// The number of attempts to move a queue, and of the moves that were seen.
+    pub(crate) moves: (u64, u64),
 }
 
 /// Runs a seed. A process can do this once, since the seed takes the place of its randomness and its clocks.
@@ -80,6 +83,7 @@ pub(crate) fn run(seed: u64, bug: Option<InjectedBug>, is_printed: bool) -> Resu
     let backups = world.jobs.lock().backups;
     Ok(Outcome {
         backups,
+        moves: run.moves.counts(),
         violations: world.violations(),
         digest,
         events,
@@ -100,6 +104,7 @@ struct Run {
     backup: Option<SimStore>,
     reverted: Option<usize>,
     expectations: Expectations,
+    moves: moves::Seen,
     /// Which nodes have left the cluster.
     left: Vec<bool>,
     /// Until when each node feels a fault of the network that has ended.
@@ -145,6 +150,7 @@ impl Run {
             backup: None,
             reverted: None,
             expectations: Expectations::default(),
+            moves: moves::Seen::default(),
             left: vec![false; plan.nodes],
             shaken_until: vec![Duration::ZERO; plan.nodes],
             next: 0,
@@ -235,6 +241,7 @@ impl Run {
         if self.steps.is_multiple_of(LOOK_EVERY) {
             witness::look(&self.world, &self.stores);
             self.expectations.look(&self.world, &self.plan);
+            self.moves.look(&self.world, &self.plan);
         }
         self.world.streams.take_violations().into_iter().for_each(|what| self.world.violation(what));
         if PANICKED.load(Ordering::SeqCst) {
@@ -341,6 +348,7 @@ impl Run {
             if let Some(waiting) = replication.cluster_status().waiting {
                 what.push(format!("{} waits: {waiting}", name(at)));
             }
+            what.extend(moves::unfinished(replication).map(|moves| format!("{} {moves}", name(at))));
             let leaderless = replication.leaderless();
             if !leaderless.is_empty() {
                 what.push(format!("{} knows no leader of {leaderless:?}", name(at)));

@@ -296,6 +296,7 @@ fn concerns_access(event: &Event) -> bool {
         | Event::ExchangeDeleted { .. }
         | Event::ParameterChanged { .. }
         | Event::GlobalParameterChanged { .. }
+        | Event::MoveChanged { .. }
         | Event::ClusterChanged
         | Event::QueueSettingsChanged { .. }
         | Event::QueueDeclared { .. }

@@ -47,6 +47,8 @@ pub struct Config {
     pub consumer_timeout_ms: Option<u64>,
     /// The type of queues whose vhost has no default; see [`metadata::Vhost::default_queue_type`].
     pub default_queue_type: Option<QueueType>,
+    /// The replica count of new queues that ask for none.
+    pub default_replicas: metadata::Replicas,
     /// What new virtual hosts start with.
     pub vhost_templates: VhostTemplates,
 }
@@ -74,6 +76,7 @@ impl Config {
             consumers_per_channel_max: Self::CONSUMERS_PER_CHANNEL_MAX_DEFAULT,
             consumer_timeout_ms: None,
             default_queue_type: None,
+            default_replicas: metadata::Replicas::USUAL,
             vhost_templates: VhostTemplates::default(),
         }
     }

@@ -140,7 +140,7 @@ impl Planner<'_> {
         let demand = spec.as_ref().ok().filter(|spec| spec.is_on_demand).and_then(|spec| {
             let Target::Queue { queue, .. } = &spec.target else { return None };
             let queue = self.machine.queue(spec.to.local_vhost()?.as_bytes(), queue.name.as_bytes())?;
-            Some((queue.group, queue.id))
+            Some((queue.address(), queue.id))
         });
         let hash = stable_hash(&id);
         self.plan.links.insert(id, Planned { definition, start, spec, demand, hash });

@@ -108,16 +108,23 @@ impl Links {
         planning.await.unwrap_or_else(|_| Plan { is_truncated: true, ..Plan::default() })
     }
 
+    /// Returns the groups over whose leaders the links are spread. One with a single replica would not fail over.
+    fn shards(&self) -> Vec<GroupId> {
+        let (mut shards, machine) = (self.node.broker.groups().shards(), self.node.broker.read_metadata());
+        shards.retain(|group| machine.cluster().size_of(*group) != metadata::Replicas::ONE);
+        shards
+    }
+
     /// Aligns the tasks with the plan, which has just replaced `earlier` if that is given. Returns whether there is
     /// nothing to do until the plan changes.
     fn reconcile(&self, plan: &Plan, earlier: Option<&Plan>) -> bool {
+        let shards = self.shards();
         let (groups, mut tasks) = (self.node.broker.groups(), self.tasks.lock());
-        let shards = groups.shards();
-        let mut led: Vec<_> = shards.iter().copied().filter(|group| groups.is_leader(*group)).collect();
+        let mut led: Vec<_> = groups.shards().into_iter().filter(|group| groups.is_leader(*group)).collect();
         led.push(GroupId::local(self.node.broker.config().node));
         tasks.retain(|_, task| !task.handle.is_finished());
         for (id, planned) in &plan.links {
-            let is_here = home(planned, &shards).is_some_and(|group| led.contains(&group));
+            let is_here = home(groups, planned, &shards).is_some_and(|group| led.contains(&group));
             match tasks.get(id).filter(|task| task.is_owned()) {
                 Some(task) if !is_here => task.control.give(Order::Stop),
                 Some(task) if earlier.is_none() || task.planned == *planned => drop(task.control.update_demand(groups)),
@@ -174,9 +181,9 @@ impl Task {
 }
 
 /// Returns the group on whose leader a link runs.
-fn home(planned: &Planned, shards: &[GroupId]) -> Option<GroupId> {
+fn home(groups: &dyn replication::Groups, planned: &Planned, shards: &[GroupId]) -> Option<GroupId> {
     let by_hash = || shards.get(usize::try_from(planned.hash >> 32).ok()?.checked_rem(shards.len())?).copied();
-    planned.demand.map(|(group, _)| group).or_else(by_hash)
+    planned.demand.map(|(address, queue)| groups.group_of(address, queue)).or_else(by_hash)
 }
 
 /// Returns the status of a link before it runs.

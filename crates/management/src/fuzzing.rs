@@ -37,6 +37,7 @@ pub fn commands(document: &Value) -> Result<Vec<Command>, String> {
                 auto_delete,
                 exclusive: false,
                 default_type: None,
+                replicas: None,
                 arguments,
                 connection: ConnectionId::default(),
                 home: Home { node: NodeId(1), boot: 1 },

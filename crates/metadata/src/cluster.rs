@@ -11,11 +11,13 @@ use types::{GroupId, NodeId, ShortStr};
 mod apply;
 mod balance;
 mod change;
+mod groups;
 mod leaders;
 mod plan;
 mod zones;
 
 pub use change::{Admission, ClusterCommand, ClusterRefusal};
+pub use groups::{GROUPS_MAX, Replicas};
 pub use plan::{Observed, Plan, Step};
 pub use zones::Zones;
 
@@ -85,6 +87,8 @@ pub struct Placement {
     pub round: u64,
     /// Index, in the group's log, of the membership that was reported last. Reports with a lower index are ignored.
     pub moved_at: u64,
+    /// Whether the voters have yet to create the group: no leader has reported. In a `round` above zero it replaces a lost one.
+    pub is_new: bool,
 }
 
 impl Placement {
@@ -95,7 +99,7 @@ impl Placement {
 
     /// Returns whether the group has exactly the wanted voters, and no other node has data of it.
     pub fn is_settled(&self) -> bool {
-        self.wanted == self.voters && self.wanted == self.holders
+        self.wanted == self.voters && self.wanted == self.holders && !self.is_new
     }
 
     /// Returns the placement of a group that has had these voters from the beginning.
@@ -113,6 +117,10 @@ pub struct Cluster {
     pub members: BTreeMap<NodeId, Member>,
     /// The placements, by group; the metadata group is one of them.
     pub placements: BTreeMap<GroupId, Placement>,
+    /// The sizes of the groups that were added after the founding. A restored cluster has them before it is recorded.
+    pub added: BTreeMap<GroupId, Replicas>,
+    /// The leaving members whose disks an operator has declared lost.
+    pub forgotten: BTreeSet<NodeId>,
 }
 
 impl Cluster {
@@ -128,7 +136,7 @@ impl Cluster {
         let placements =
             (0..=shards).map(|group| (GroupId(group), Placement::of(founding_voters(&nodes, GroupId(group)))));
         let placements = if nodes.is_empty() { BTreeMap::new() } else { placements.collect() };
-        Cluster { last_node: nodes.last().map_or(0, |node| node.0), members, placements }
+        Cluster { last_node: nodes.last().map_or(0, |node| node.0), members, placements, ..Cluster::default() }
     }
 
     /// Returns whether a node was a member and is not one any more.
@@ -159,7 +167,7 @@ impl Cluster {
         self.members.values().filter(stays)
     }
 
-    /// Returns how many voters a group should have in a cluster of that many nodes.
+    /// Returns how many voters a group has in a new cluster of that many nodes.
     pub fn voters_wanted(group: GroupId, nodes: usize) -> usize {
         let most = if group == GroupId::META && nodes >= META_VOTERS { META_VOTERS } else { SHARD_VOTERS };
         most.min(nodes)

@@ -254,6 +254,9 @@ pub struct DeclareQueue {
     /// The group that is to hold the messages of a durable queue that is not exclusive. When it is a local group, the
     /// queue lives in the memory of `home`.
     pub group: GroupId,
+    /// The replica count, where it is not the usual one. The machine then takes another group if `group` has another size, and
+    /// adds groups of that size as they are needed. From data format 3 on.
+    pub replicas: Option<crate::Replicas>,
 }
 
 /// The destination of a binding, by name.

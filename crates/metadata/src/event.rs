@@ -136,6 +136,11 @@ pub enum Event {
     },
     /// The members of the cluster, or the placements of groups, changed.
     ClusterChanged,
+    /// The move of a queue was requested, or has reached another phase: see [`Machine::moves`](crate::Machine::moves).
+    MoveChanged {
+        /// The queue; `None` when only an epoch has changed.
+        queue: Option<QueueId>,
+    },
     /// A global parameter was set or deleted.
     GlobalParameterChanged {
         /// Name of the parameter.

@@ -29,5 +29,6 @@ pub(crate) fn queue(id: QueueId, group: GroupId, exchange: &Exchange) -> Queue {
         home: Home::default(),
         created_at: Timestamp::default(),
         is_history: true,
+        first_group: None,
     }
 }

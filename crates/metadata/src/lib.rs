@@ -27,6 +27,7 @@ mod history;
 mod limits;
 mod look_around;
 mod machine;
+mod moves;
 mod no_effect;
 mod pattern;
 mod policy;
@@ -42,7 +43,8 @@ mod vhost;
 pub use arguments::{QueueArgument, check_queue_arguments, declared_queue_type, queue_arguments};
 pub use binding::{Binding, BindingRef, Destination};
 pub use cluster::{
-    Admission, Cluster, ClusterCommand, ClusterRefusal, Member, MemberState, Observed, Placement, Plan, Step, Zones,
+    Admission, Cluster, ClusterCommand, ClusterRefusal, GROUPS_MAX, Member, MemberState, Observed, Placement, Plan,
+    Replicas, Step, Zones,
 };
 pub use command::{
     Bind, Bootstrap, ClearPermissions, ClearTopicPermissions, Command, DeclareExchange, DeclareQueue, DeleteExchange,
@@ -60,6 +62,7 @@ pub use machine::{
     ChangedPolicy, Counts, InvariantBroken, Machine, ParameterRef, PolicyPreview, Previewed, Record, RestoreError,
     TopicPermissionsRef,
 };
+pub use moves::{Attempt, MoveCommand, Moves, Phase, WantedMove};
 pub use no_effect::POLICY_KEYS_WITHOUT_EFFECT;
 pub use pattern::{Pattern, PatternError};
 pub use policy::{AppliedPolicies, ApplyTo, Policy, policy_keys};

@@ -43,6 +43,7 @@ pub struct Machine {
     pub(crate) cluster: Cluster,
     pub(crate) zones: Zones,
     pub(crate) feature_level: u32,
+    pub(crate) moves: crate::Moves,
     vhosts: BTreeMap<ShortStr, VhostState>,
     users: BTreeMap<ShortStr, User>,
     /// user -> vhost -> permissions

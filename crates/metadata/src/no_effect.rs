@@ -7,16 +7,12 @@ const NOT_REPLICATED: &str = "the queue is not replicated";
 const LOCATOR: &str = "x-queue-leader-locator";
 
 /// Prefixes of the policy keys that have no effect, each group with its reason.
-pub const POLICY_KEYS_WITHOUT_EFFECT: [(&[&str], &str); 6] = [
+pub const POLICY_KEYS_WITHOUT_EFFECT: [(&[&str], &str); 5] = [
     (&["ha-"], "durable queues are always replicated"),
     (&["stream-filter-size-bytes"], EXACT_FILTERS),
     (&["shards-per-node", "routing-key"], "sharded exchanges are not supported"),
     (&["queue-mode", "queue-version", "max-in-memory-"], "messages of durable queues are always on disk"),
     (&["queue-master-locator"], "use 'queue-leader-locator'"),
-    (
-        &["target-group-size", "initial-cluster-size"],
-        "a queue has three replicas, or one on each node if there are fewer",
-    ),
 ];
 
 const OF_STREAMS: [(&str, &str); 4] = [

@@ -53,6 +53,8 @@ pub struct Queue {
     pub declared_type: QueueType,
     /// The group that holds the queue's messages: a replicated group, or the memory of a node.
     pub group: GroupId,
+    /// The group in which the queue was declared, once it has moved.
+    pub first_group: Option<GroupId>,
     /// The node incarnation at which the queue was declared, or that took it over. When `group` is local, the queue
     /// lives in its memory.
     pub home: Home,
@@ -85,6 +87,12 @@ impl QueueType {
 }
 
 impl Queue {
+    /// Returns the group to which sessions submit their commands for the queue. It stays the same when the queue moves, so
+    /// that these keep their order. Replication passes them on.
+    pub fn address(&self) -> GroupId {
+        self.first_group.unwrap_or(self.group)
+    }
+
     /// Returns whether the queue's messages are in the memory of one node.
     pub fn is_local(&self) -> bool {
         self.group.local_node().is_some()

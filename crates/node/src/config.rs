@@ -291,6 +291,8 @@ pub(crate) struct DefaultsSection {
     pub password: String,
     /// Not only at the start: the type of queues whose vhost has no default. Empty: none.
     pub queue_type: String,
+    /// Not only at the start: the replica count of new queues that ask for none.
+    pub replicas: u32,
     /// Not only at the start: users that may log in from this machine only.
     pub loopback_users: Vec<String>,
 }
@@ -364,6 +366,11 @@ impl MemorySection {
 }
 
 impl DefaultsSection {
+    pub(crate) fn replicas(&self) -> anyhow::Result<metadata::Replicas> {
+        metadata::Replicas::new(self.replicas)
+            .with_context(|| format!("defaults.replicas is {}: use 1, 3, 5 or 7", self.replicas))
+    }
+
     /// The default queue type, if there is one.
     pub(crate) fn queue_type(&self) -> anyhow::Result<Option<QueueType>> {
         if self.queue_type.is_empty() {
@@ -433,6 +440,7 @@ impl Config {
         self.links.hosts()?;
         self.proxy_protocol.networks()?;
         self.defaults.queue_type()?;
+        self.defaults.replicas()?;
         self.vhost_templates()?;
         self.auth.offered()?;
         self.auth.hashing()?;

@@ -102,7 +102,7 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "cluster.shards",
-        "Number of shard groups in a new cluster; 0: each founding node adds one per CPU core, at least 2 and at most 8",
+        "Number of shard groups in a new cluster; 0: each founding node adds one per CPU core, at least 2 and at most 8, and groups are added when nodes join",
     ),
     key("cluster.heartbeat_ms", "Raft heartbeat interval, in milliseconds; doubled while a group is idle"),
     key("cluster.election_min_ms", "Minimum Raft election timeout, in milliseconds"),
@@ -228,6 +228,10 @@ pub(crate) const KEYS: &[Key] = &[
     key(
         "defaults.queue_type",
         "Queue type in virtual hosts without a default queue type: classic or quorum; must be the same on all nodes",
+    ),
+    key(
+        "defaults.replicas",
+        "Replicas of new durable queues and streams that ask for no count: 1, 3, 5 or 7; must be the same on all nodes",
     ),
     key("defaults.loopback_users", "Users that may log in only from localhost, comma-separated"),
     key(

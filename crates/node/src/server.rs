@@ -272,6 +272,7 @@ fn broker_config(config: &Config, joined: &Joined) -> anyhow::Result<broker_core
     settings.consumers_per_channel_max = config.limits.consumers_per_channel_max;
     settings.consumer_timeout_ms = (config.limits.consumer_timeout_ms > 0).then_some(config.limits.consumer_timeout_ms);
     settings.default_queue_type = config.defaults.queue_type()?;
+    settings.default_replicas = config.defaults.replicas()?;
     settings.vhost_templates = config.vhost_templates()?;
     Ok(settings)
 }

@@ -2,6 +2,7 @@
 
 mod config;
 mod fan_out;
+mod moves;
 
 use bytes::Bytes;
 use prost::Message;
@@ -46,6 +47,7 @@ fn encode_with(chunk: &Chunk, to_wire: impl Fn(&Command) -> wire::Command) -> By
         session_node: chunk.session.node.0,
         session_serial: chunk.session.serial,
         slots: chunk.slots,
+        epoch: chunk.epoch,
         commands: chunk.commands.iter().map(to_wire).collect(),
         cost: if cost < NOTED_COST_MIN { 0 } else { u64::try_from(cost).unwrap_or(u64::MAX) },
     };
@@ -70,6 +72,7 @@ pub fn decode(bytes: Bytes) -> Result<Chunk, DecodeError> {
         session: SessionId { node: NodeId(message.session_node), serial: message.session_serial },
         commands: message.commands.into_iter().map(command_from_wire).collect::<Result<_, _>>()?,
         slots: message.slots,
+        epoch: message.epoch,
     })
 }
 
@@ -115,6 +118,7 @@ fn command_to_wire(command: &Command) -> wire::Command {
         Command::NodeDown { node, boot, sessions_up_to } => {
             W::NodeDown(wire::NodeDown { node: node.0, boot: *boot, sessions_up_to: *sessions_up_to })
         }
+        Command::Move(step) => W::Move(moves::to_wire(step)),
         Command::Tick => W::Tick(wire::Nothing {}),
         Command::Touch { queue } => W::Touch(wire::Queue { queue: queue.0 }),
         Command::SettleDead { queue, ranges } => W::SettleDead(held_to_wire(*queue, 0, ranges)),
@@ -237,16 +241,11 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
         W::EnqueueOnce(c) => once_from_wire(c)?,
         W::CloseSession(_) => Command::CloseSession,
         W::NodeDown(c) => Command::NodeDown { node: NodeId(c.node), boot: c.boot, sessions_up_to: c.sessions_up_to },
+        W::Move(c) => Command::Move(moves::from_wire(c).ok_or(missing)?),
         W::Tick(_) => Command::Tick,
         W::Touch(c) => Command::Touch { queue: QueueId(c.queue) },
-        W::SettleDead(c) => {
-            let (queue, _, ranges) = held_from_wire(&c)?;
-            Command::SettleDead { queue, ranges }
-        }
-        W::RetryDead(c) => {
-            let (queue, _, ranges) = held_from_wire(&c)?;
-            Command::RetryDead { queue, ranges }
-        }
+        W::SettleDead(c) => held_from_wire(&c).map(|(queue, _, ranges)| Command::SettleDead { queue, ranges })?,
+        W::RetryDead(c) => held_from_wire(&c).map(|(queue, _, ranges)| Command::RetryDead { queue, ranges })?,
         W::Forget(c) => Command::Forget { queues: c.queues.into_iter().map(QueueId).collect() },
         W::AdoptStreamFormat(_) => Command::AdoptStreamFormat,
         W::Stream(c) => Command::Stream(stream_command::from_wire(c)?),

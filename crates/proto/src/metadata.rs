@@ -4,6 +4,7 @@ mod administration;
 mod cluster;
 mod command;
 mod fields;
+mod moves;
 mod names;
 mod record;
 

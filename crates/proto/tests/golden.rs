@@ -113,7 +113,7 @@ fn chunks() -> Vec<Chunk> {
         let producer = Producer { node: NodeId(2), boot: 1_700_000_000_000 };
         let session = SessionId { node: NodeId(2), serial: 1 << 50 };
         let slots = if seq == 2 { 7 } else { 0 };
-        Chunk { producer, seq, session, commands, slots }
+        Chunk { producer, seq, session, commands, slots, epoch: 0 }
     };
     (1..).zip(commands).map(chunk).collect()
 }

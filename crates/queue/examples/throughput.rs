@@ -60,7 +60,14 @@ impl Feeder {
 }
 
 fn chunk(commands: Vec<Command>, slots: u32) -> Chunk {
-    Chunk { producer: Producer::default(), seq: 0, session: SessionId { node: NodeId(1), serial: 1 }, commands, slots }
+    Chunk {
+        producer: Producer::default(),
+        seq: 0,
+        session: SessionId { node: NodeId(1), serial: 1 },
+        commands,
+        slots,
+        epoch: 0,
+    }
 }
 
 fn enqueue(queue: QueueId, sizes: &[u32]) -> Chunk {

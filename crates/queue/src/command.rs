@@ -30,6 +30,8 @@ pub struct Chunk {
     pub commands: Vec<Command>,
     /// How many records the chunk's blob holds.
     pub slots: u32,
+    /// The group's [epoch](crate::Machine::epoch) as the producer knew it when it chose this group for the commands.
+    pub epoch: u64,
 }
 
 /// One command to the queue machine. A stream takes these too; those that move messages to consumers change nothing there.
@@ -246,6 +248,8 @@ pub enum Command {
     },
     /// Does as `Enqueue`, but skips the messages that the group has taken from the same source before.
     EnqueueOnce(Enqueue, Box<Provenance>),
+    /// A step in moving a queue or stream between groups. It switches the group first, as `AdoptStreamFormat` does.
+    Move(crate::Move),
 }
 
 /// Identifies the messages of a [`Command::EnqueueOnce`].
@@ -338,6 +342,54 @@ pub struct ConsumerOptions {
     pub priority: i64,
     /// How long the consumer may hold a message before it is cancelled; `None` for ever. Unit: milliseconds.
     pub timeout_ms: Option<u64>,
+}
+
+impl Command {
+    /// Returns the queues and streams on which the command acts for a session. One may come several times.
+    pub fn queues(&self) -> impl Iterator<Item = QueueId> + '_ {
+        let (one, runs): (_, &[EnqueueRun]) = match self {
+            Command::Enqueue(enqueue) | Command::EnqueueOnce(enqueue, _) => (None, &enqueue.runs),
+            Command::CreateQueue { queue, .. }
+            | Command::ConfigureQueue { queue, .. }
+            | Command::DeleteQueue { queue, .. }
+            | Command::Attach { queue, .. }
+            | Command::Detach { queue, .. }
+            | Command::Credit { queue, .. }
+            | Command::Settle { queue, .. }
+            | Command::Return { queue, .. }
+            | Command::Discard { queue, .. }
+            | Command::Get { queue, .. }
+            | Command::Peek { queue, .. }
+            | Command::SettleDead { queue, .. }
+            | Command::RetryDead { queue, .. }
+            | Command::StopDeliveries { queue, .. }
+            | Command::PeekHeld { queue, .. }
+            | Command::Replace { queue, .. }
+            | Command::Locate { queue, .. }
+            | Command::Purge { queue }
+            | Command::Inspect { queue }
+            | Command::Touch { queue } => (Some(*queue), &[]),
+            Command::Stream(command) => (Some(command.stream()), &[]),
+            Command::Move(step) => (step.queue_of_session(), &[]),
+            Command::CloseSession
+            | Command::NodeDown { .. }
+            | Command::Tick
+            | Command::Forget { .. }
+            | Command::AdoptStreamFormat => (None, &[]),
+        };
+        one.into_iter().chain(runs.iter().map(|run| run.queue))
+    }
+}
+
+impl Enqueue {
+    /// Divides the runs by a key of their queues. Each part has all messages.
+    pub fn split_by<K: Ord>(&self, key: impl Fn(QueueId) -> K) -> impl Iterator<Item = (K, Enqueue)> {
+        let mut parts = std::collections::BTreeMap::<K, Vec<EnqueueRun>>::new();
+        self.runs.iter().for_each(|run| parts.entry(key(run.queue)).or_default().push(*run));
+        parts.into_iter().map(|(key, runs)| {
+            (key, Enqueue { first_slot: self.first_slot, sizes: self.sizes.clone(), runs, source: self.source.clone() })
+        })
+    }
 }
 
 impl Chunk {

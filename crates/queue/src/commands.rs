@@ -29,7 +29,7 @@ mod touch;
 
 use types::{ConsumerKey, QueueId, SeqRange, SessionId};
 
-use crate::{Command, Machine, Outcome, Reply, queue::Verdict, streams};
+use crate::{Command, Machine, Outcome, Reply, moves, queue::Verdict, streams};
 
 /// The chunk that a command is in.
 #[derive(Clone, Copy, Debug, Default)]
@@ -61,6 +61,9 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         Command::CreateQueue { queue, config } => create_queue::apply(machine, *queue, config, out),
         Command::DeleteQueue { queue, if_unused, if_empty } => {
             delete_queue::apply(machine, *queue, *if_unused, *if_empty, out)
+        }
+        Command::Enqueue(enqueue) if enqueue.source.is_some() => {
+            moves::for_each_table(machine, enqueue, |machine, part| enqueue::apply(machine, scope, part, out))
         }
         Command::Enqueue(enqueue) => enqueue::apply(machine, scope, enqueue, out),
         Command::Attach { queue, number, options } => attach::apply(machine, scope, *queue, *number, *options, out),
@@ -95,7 +98,10 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         }
         Command::PeekHeld { queue, number, seq } => peek_held::apply(machine, scope, *queue, *number, *seq, out),
         Command::Locate { queue, number, range } => locate::apply(machine, scope, *queue, *number, *range, out),
-        Command::EnqueueOnce(enqueue, provenance) => enqueue_once::apply(machine, scope, enqueue, provenance, out),
+        Command::EnqueueOnce(enqueue, provenance) => moves::for_each_table(machine, enqueue, |machine, part| {
+            enqueue_once::apply(machine, scope, part, provenance, out)
+        }),
+        Command::Move(step) => moves::apply(machine, scope, step, out).unwrap_or_else(Reply::Refused),
         Command::Replace { queue, number, seq, slot } => {
             replace::apply(machine, scope, (*queue, *number), *seq, *slot, out)
         }

@@ -23,6 +23,7 @@ mod legacy_stream;
 mod letters;
 mod live;
 mod machine;
+mod moves;
 mod number;
 mod outcome;
 mod producers;
@@ -46,6 +47,7 @@ pub use config::{DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, RetryK
 pub use lanes::PEEKED_MAX;
 pub use legacy_stream::{GroupMember, Mark, StreamFacts, StreamQuestion};
 pub use machine::{At, HeldPart, Machine};
+pub use moves::{Export, Move};
 pub use outcome::{
     CancelReason, Cancelled, ChunkReply, ChunkResult, DeadLetter, DeadLetters, DeathReason, Delivered, Delivery,
     EndReason, Got, Outcome, Peeked, QueueEnded, Refusal, Reply, SlotRange,

@@ -19,6 +19,7 @@ use crate::{
     Chunk, ChunkReply, ChunkResult, ConsumerInfo, NodePresence, Outcome, Producer, QueueEnded, QueueStats,
     commands::{self, Scope},
     live::{LiveCounts, Releaser},
+    moves::Moves,
     producers::Producers,
     queue::{Queue, Work},
     receipts::Receipts,
@@ -67,6 +68,7 @@ pub struct Machine {
     /// The queues whose dead letters this group has taken in, and how far.
     pub(crate) sources: Sources,
     pub(crate) receipts: Receipts,
+    pub(crate) moves: Moves,
     pub(crate) deadlines: Deadlines,
     /// Queues that get attention at the end of the entry.
     pub(crate) waiting: Vec<QueueId>,
@@ -280,6 +282,7 @@ impl Machine {
         }
         self.deadlines.change(id, queue.registered, NEVER);
         self.ended.insert(id);
+        self.moves.tables.remove(&id);
         queue.depth()
     }
 
@@ -328,6 +331,12 @@ impl Machine {
     }
 
     fn apply_chunk(&mut self, scope: &Scope, chunk: &Chunk, out: &mut Outcome) -> ChunkResult {
+        if chunk.epoch < self.moves.epoch && chunk.producer.node != NodeId(0) {
+            return match self.producers.expected(chunk.producer, chunk.seq) {
+                Ok(expected) => ChunkResult::Outdated { expected, epoch: self.moves.epoch },
+                Err(refused) => refused,
+            };
+        }
         if let Err(refused) = self.producers.admit(chunk.producer, chunk.seq) {
             return refused;
         }

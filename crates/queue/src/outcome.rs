@@ -57,6 +57,13 @@ pub enum ChunkResult {
     },
     /// The incarnation that sent the chunk is over, so the chunk was not applied.
     Fenced,
+    /// A queue has left or entered the group, and the producer did not know. No chunk of an older epoch is applied any more.
+    Outdated {
+        /// The number of the producer's first chunk that was not applied.
+        expected: u64,
+        /// The group's epoch.
+        epoch: u64,
+    },
 }
 
 /// The answer to one command.
@@ -117,8 +124,27 @@ pub enum Reply {
     /// The answer to `Locate`: runs of consecutive positions, in the order of delivery. They end before the first message
     /// that the consumer does not hold.
     Positions(Vec<SeqRange>),
+    /// The answer to [`Move::Stage`](crate::Move::Stage): where the first of its records is stored.
+    Staged(MessageRef),
     /// The command was refused and changed nothing.
     Refused(Refusal),
+}
+
+impl Reply {
+    /// Combines the replies to two parts of one command.
+    #[must_use]
+    pub fn merge(self, other: Reply) -> Reply {
+        match (self, other) {
+            (
+                Reply::NotTaken { rejected, missing },
+                Reply::NotTaken { rejected: also_rejected, missing: also_missing },
+            ) => Reply::NotTaken {
+                rejected: SlotRange::merged([rejected, also_rejected].concat()),
+                missing: SlotRange::merged([missing, also_missing].concat()),
+            },
+            (Reply::Done, reply) | (reply, _) => reply,
+        }
+    }
 }
 
 /// A message that `Get` has fetched.
@@ -164,6 +190,12 @@ pub enum Refusal {
     NoSuchEntry,
     /// A command for a stream contradicts itself or its chunk.
     Malformed,
+    /// The attempt to move a queue has ended, or a later one has begun.
+    Superseded,
+    /// The times of two groups differ so much that a queue's deadlines would change if it moved between them.
+    TimesDiffer,
+    /// The queue has no such consumer.
+    NoSuchConsumer,
 }
 
 /// Consecutive slots of a chunk.
@@ -246,6 +278,8 @@ pub enum CancelReason {
         /// The longest time that the consumer may hold a message. Unit: milliseconds.
         after_ms: u64,
     },
+    /// The queue took the consumer's node for dead while it moved. The messages that the consumer held have returned.
+    SessionLost,
 }
 
 /// Messages that died in one queue, to be forwarded to its dead letter exchange.

@@ -41,6 +41,19 @@ impl Producers {
         if node == NodeId(0) {
             return Ok(());
         }
+        let expected = self.expected(producer, seq)?;
+        if seq > expected {
+            return Err(ChunkResult::Gap { expected });
+        }
+        self.nodes.entry(node).or_default().current = Some(Accepted { boot, last_seq: seq });
+        Ok(())
+    }
+
+    /// Returns the number of the producer's next chunk.
+    ///
+    /// # Errors
+    /// The answer to the chunk `seq`, if it was applied before or its producer is fenced.
+    pub(crate) fn expected(&self, Producer { node, boot }: Producer, seq: u64) -> Result<u64, ChunkResult> {
         let known = self.nodes.get(&node).copied().unwrap_or_default();
         if known.fenced.is_some_and(|fenced| boot <= fenced) {
             return Err(ChunkResult::Fenced);
@@ -54,12 +67,7 @@ impl Producers {
         if seq <= last_seq {
             return Err(ChunkResult::Duplicate);
         }
-        let expected = last_seq + 1;
-        if seq > expected {
-            return Err(ChunkResult::Gap { expected });
-        }
-        self.nodes.insert(node, NodeProducer { current: Some(Accepted { boot, last_seq: seq }), ..known });
-        Ok(())
+        Ok(last_seq + 1)
     }
 
     /// Refuses the chunks of a node's incarnations up to `boot` from now on.

@@ -70,6 +70,7 @@ impl Machine {
     ///
     /// It walks the whole state; called on a clone of the machine, it holds up nothing.
     pub fn for_each_reference(&self, mut on_reference: impl FnMut(Reference)) {
+        self.moves.transit.iter().for_each(|transit| transit.for_each_reference(&mut on_reference));
         self.queues.values().for_each(|queue| queue.for_each_reference(&mut on_reference));
         self.streams.iter().flat_map(|(_, stream)| stream.index().runs()).map(Reference::of_run).for_each(on_reference);
     }

@@ -10,6 +10,11 @@
 //! source   = tag 9 | id | greatest number | how many | refused number - number before, each (2), then
 //! receipt  = tag 16 | source | used at | runs | rejections | first position and last - first, for each run | position
 //!                  and queue, for each rejection (3), then
+//! moves    = tag 17 | epoch | attempt | 1 or 0: it has not ended (3), if there ever was one, then its
+//! staged   = tag 18 | index | first slot | count | bytes
+//! state    = tag 19 | length | bytes of a segment that has arrived
+//! inactive = tag 20 | length | bytes of a segment of the snapshot of a machine with one queue, then
+//! tables   = tag 21 | id (3), followed by the sources and receipts of that queue, then
 //! queue    = tag 1 | id | enqueued | delivered | settled | returned | discarded | purged
 //!          | used at (2) | next position (2) | expired (2) | dropped (2) | given up (2) | rejected (2)
 //!          | next consumer's order (2), then in this order its
@@ -43,12 +48,14 @@ mod decode;
 mod encode;
 mod legacy_runs;
 mod letters;
+mod moves;
 mod receipts;
 mod values;
 mod varint;
 
 use bytes::Bytes;
 
+pub(crate) use self::{encode::relocated, moves::restore_one};
 use crate::Machine;
 
 /// The version that is written. Older ones are read as long as clusters with them may be upgraded.
@@ -74,6 +81,11 @@ const TAG_MARK: u8 = 13;
 const TAG_PARKED: u8 = 14;
 const TAG_RUN: u8 = 15;
 const TAG_RECEIPT: u8 = 16;
+const TAG_MOVES: u8 = 17;
+const TAG_STAGED: u8 = 18;
+const TAG_STATE: u8 = 19;
+const TAG_INACTIVE: u8 = 20;
+const TAG_TABLES: u8 = 21;
 
 const FLAG_ATTACHED: u64 = 1;
 const FLAG_NO_ACK: u64 = 2;
@@ -116,7 +128,7 @@ impl Machine {
     ///
     /// It walks the whole state; called on a clone of the machine, it holds up nothing.
     pub fn snapshot(&self) -> Vec<(u64, Bytes)> {
-        encode::snapshot(self)
+        relocated(self, &|record, _| record)
     }
 
     /// Builds a machine from a snapshot's segments, given in ascending order of their keys.
@@ -124,7 +136,7 @@ impl Machine {
     /// # Errors
     /// When segments are missing or damaged. A machine that is returned holds all invariants.
     pub fn restore(segments: impl IntoIterator<Item = (u64, Bytes)>) -> Result<Machine, RestoreError> {
-        decode::restore(segments)
+        decode::restore(&mut segments.into_iter(), true)
     }
 
     /// A hash of the machine's whole state: equal for replicas that applied the same entries, restored or not. Walks

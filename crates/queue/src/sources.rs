@@ -56,6 +56,11 @@ impl Sources {
         self.change(queue, |queues| drop(queues.remove(&queue)));
     }
 
+    /// Drops what is known of the queues that `exists` does not hold for. There must be no marks.
+    pub(crate) fn retain(&mut self, exists: impl Fn(QueueId) -> bool) {
+        self.queues.retain(|queue, _| exists(*queue));
+    }
+
     /// Drops all marks.
     pub(crate) fn forget_marks(&mut self) {
         self.queues.retain(|row, _| !Mark::is_row(*row));

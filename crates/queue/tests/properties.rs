@@ -364,7 +364,7 @@ fn plain(chunks: &mut [Chunk]) {
 }
 
 fn system(commands: Vec<Command>) -> Chunk {
-    Chunk { producer: Producer::default(), seq: 0, session: system_session(), commands, slots: 0 }
+    Chunk { producer: Producer::default(), seq: 0, session: system_session(), commands, slots: 0, epoch: 0 }
 }
 
 fn system_session() -> SessionId {

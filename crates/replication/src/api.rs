@@ -22,12 +22,30 @@ pub trait Groups: Send + Sync + 'static {
     /// applied once all the same. Chunks of one session for one group are applied in the order of the calls. The caller
     /// bounds the bytes that it has in flight.
     ///
+    /// Commands for a queue that has moved are passed on to its group. Their order is then kept for each queue, if they are all
+    /// submitted to its [address](metadata::Queue::address).
+    ///
     /// A chunk that only asks for depths may be answered from the leader's memory. It counts all that this node submitted before,
     /// and may count what is submitted while it waits.
     fn submit(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>, blob: Blob);
 
     /// Returns whether this node leads the given shard group now. It is a hint for placing a queue near its declarer.
     fn is_leader(&self, group: GroupId) -> bool;
+
+    /// Returns the group that has the queue with this [address](metadata::Queue::address) now, as far as this node knows.
+    fn group_of(&self, address: GroupId, _queue: QueueId) -> GroupId {
+        address
+    }
+
+    /// Returns whether a queue that is or was in this group is active in a group that this node leads.
+    fn leads_queue(&self, group: GroupId, _queue: QueueId) -> bool {
+        self.is_leader(group)
+    }
+
+    /// Returns the messages per second that a group has taken recently; `None` when this node has no replica of it.
+    fn message_rate(&self, _group: GroupId) -> Option<u64> {
+        None
+    }
 
     /// Returns the name of the node that leads a group, as far as this node knows.
     fn leader_name(&self, _group: GroupId) -> Option<String> {

@@ -3,6 +3,7 @@
 //!
 //! This module makes the decisions; the groups carry them out. It must not know how a node is started.
 
+pub(crate) mod added;
 pub(crate) mod chores;
 pub(crate) mod founding;
 pub(crate) mod majority;

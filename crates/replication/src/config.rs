@@ -30,8 +30,8 @@ pub struct Config {
     /// The address at which other nodes reach this one, `host:port`. A node that is not among the founders must have
     /// it.
     pub address: Option<String>,
-    /// Number of shard groups that a new cluster gets; 0 for a number that fits the founders' cores. It is fixed when
-    /// the cluster is founded.
+    /// Number of shard groups that a new cluster gets; 0 for a number that fits the founders' cores. Only with 0
+    /// are groups added when nodes join.
     pub shards: u32,
     /// Raft's timers, and how long a silent node is waited for.
     pub timers: Timers,

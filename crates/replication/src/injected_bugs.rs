@@ -34,3 +34,19 @@ pub(crate) fn backup_without_pause() -> bool {
 pub(crate) const fn backup_without_pause() -> bool {
     false
 }
+
+/// Switches on a bug for the whole process: a queue moves as it was just before it was frozen.
+#[cfg(feature = "injected-bugs")]
+pub static HAND_OVER_STALE_STATE: std::sync::atomic::AtomicBool = std::sync::atomic::AtomicBool::new(false);
+
+/// Returns whether [`HAND_OVER_STALE_STATE`] is switched on.
+#[cfg(feature = "injected-bugs")]
+pub(crate) fn hand_over_stale_state() -> bool {
+    HAND_OVER_STALE_STATE.load(std::sync::atomic::Ordering::Relaxed)
+}
+
+/// Returns `false`: this build does not contain the bug.
+#[cfg(not(feature = "injected-bugs"))]
+pub(crate) const fn hand_over_stale_state() -> bool {
+    false
+}

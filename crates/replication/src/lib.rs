@@ -65,7 +65,7 @@ pub use injected_bugs as mutation;
 pub use meta::members::OwnState;
 pub use node::{
     Amount, Backup, BackupError, ClusterError, ClusterStatus, CriticalGroup, GroupStatus, Joined, LimitBytes,
-    LogFigures, NodeStatus, ReplicaState, ReplicaView, Replication, ResourceLimits, Resources, StartError,
+    LogFigures, MoveTarget, NodeStatus, ReplicaState, ReplicaView, Replication, ResourceLimits, Resources, StartError,
     StuckReplicas,
 };
 pub use peers::history::Reverted;

@@ -13,6 +13,9 @@ const SNAPSHOTS: &str = "quorate_replication_snapshots_installed_total";
 const TRIMMED: &str = "quorate_replication_trimmed_bytes_total";
 const REPLAYED: &str = "quorate_replication_replayed_messages_total";
 const REPLAY_PAUSED: &str = "quorate_replication_replay_paused_ms_total";
+const MOVED: &str = "quorate_replication_queues_moved_total";
+const MOVES_ABORTED: &str = "quorate_replication_moves_aborted_total";
+const MOVE_COPIED: &str = "quorate_replication_move_copied_bytes_total";
 const LED: &str = "quorate_replication_groups_led";
 const FAILED: &str = "quorate_replication_groups_failed";
 const STUCK: &str = "quorate_replication_groups_stuck";
@@ -52,6 +55,13 @@ pub const METRICS: &[Metric] = &[
         Unit::Milliseconds,
         "Milliseconds for which disk reads for stream consumers were throttled in favour of publishers",
     ),
+    Metric::counter(MOVED, Unit::Count, "Queues and streams that this node moved to another group"),
+    Metric::counter(
+        MOVES_ABORTED,
+        Unit::Count,
+        "Attempts to move a queue that this node aborted; the queue stays in use",
+    ),
+    Metric::counter(MOVE_COPIED, Unit::Bytes, "Bytes of messages that this node copied to move their queues"),
     Metric::gauge(CACHE, Unit::Bytes, "Memory used by the caches of log entries and of table file blocks"),
     Metric::gauge(
         CACHE_BUDGET,
@@ -106,6 +116,18 @@ pub(crate) fn replay_paused(time: Duration) {
 
 pub(crate) fn trimmed(bytes: u64) {
     counter!(TRIMMED).increment(bytes);
+}
+
+pub(crate) fn queue_moved() {
+    counter!(MOVED).increment(1);
+}
+
+pub(crate) fn move_aborted() {
+    counter!(MOVES_ABORTED).increment(1);
+}
+
+pub(crate) fn move_copied(bytes: usize) {
+    counter!(MOVE_COPIED).increment(u64::try_from(bytes).unwrap_or(u64::MAX));
 }
 
 pub(crate) fn leadership() {

@@ -5,6 +5,7 @@ mod answers;
 mod backup;
 mod figures;
 mod format;
+mod growth;
 mod history;
 mod inspect;
 mod join;
@@ -12,6 +13,7 @@ mod leadership;
 mod links;
 mod looks;
 mod memories;
+mod mover;
 mod pacing;
 mod peer_service;
 mod progress;
@@ -44,6 +46,7 @@ pub use self::{
     admin::{ClusterError, ClusterStatus, GroupStatus, NodeStatus},
     backup::{Backup, BackupError},
     figures::LogFigures,
+    growth::MoveTarget,
     inspect::ReplicaView,
     join::{Joined, StartError},
     progress::StuckReplicas,
@@ -74,8 +77,8 @@ use crate::{
     },
     metrics,
     peers::{Peers, alarms::Alarms, ask::Asking, counts::Counts, health::Health, liveness::Liveness},
-    queues::{client::GroupClient, effects::EffectQueue, shard::ShardMachine},
-    raft::{batcher::Route, cache_budget::CacheBudget, group::Group, network::Asked},
+    queues::{client::GroupClient, effects::EffectQueue, router::Router, shard::ShardMachine},
+    raft::{cache_budget::CacheBudget, group::Group, network::Asked},
     rounds::Rounds,
 };
 
@@ -119,7 +122,9 @@ struct Inner {
     meta: Arc<MetaState>,
     meta_group: OnceLock<Arc<Group<MetaMachine>>>,
     shards: RwLock<BTreeMap<GroupId, Arc<Group<ShardMachine>>>>,
-    clients: RwLock<BTreeMap<GroupId, Arc<GroupClient>>>,
+    router: Arc<Router>,
+    /// The recent messages per second of this node's replicas.
+    rates: Mutex<BTreeMap<GroupId, u64>>,
     local_machine: Arc<Mutex<queue::Machine>>,
     local_effects: Arc<EffectQueue>,
     leaders: Mutex<BTreeMap<GroupId, (NodeId, u64)>>,
@@ -129,8 +134,7 @@ struct Inner {
     looks: Looks,
     backups: backup::Tasks,
     streams: streams::Streams,
-    /// The data directory has format 3.
-    is_format_marked: AtomicBool,
+
     caches: Arc<CacheBudget>,
     rounds: Rounds,
     /// Peers that lead groups and were told of the pace of this node's sessions since the link to them came up.
@@ -151,13 +155,18 @@ impl Replication {
         self.0.members.get(node).map(|member| member.name.to_string())
     }
 
-    /// Returns the groups of which this node knows no leader. The node is not ready while there are any.
+    /// Returns the groups of which this node knows no leader. The node is not ready while there are any. Groups
+    /// that are being created, and those of one replica, do not count.
     pub fn leaderless(&self) -> Vec<GroupId> {
         let mut groups: Vec<GroupId> = Vec::new();
         if self.0.meta.known_leader().is_none() {
             groups.push(GroupId::META);
         }
-        groups.extend(self.shards().into_iter().filter(|group| self.0.client(*group).known_leader().is_none()));
+        groups.extend(
+            self.shards()
+                .into_iter()
+                .filter(|group| !self.0.members.is_optional(*group) && self.leader(*group).is_none()),
+        );
         groups
     }
 
@@ -223,15 +232,7 @@ impl Replication {
 
 impl Inner {
     fn client(&self, group: GroupId) -> Arc<GroupClient> {
-        if let Some(client) = self.clients.read().get(&group) {
-            return Arc::clone(client);
-        }
-        let mut clients = self.clients.write();
-        let client = clients.entry(group).or_insert_with(|| {
-            let route: Arc<dyn Route> = self.routes.clone();
-            Arc::new(GroupClient::new(group, self.identity.node, self.boot, route, Arc::clone(&self.sessions)))
-        });
-        Arc::clone(client)
+        self.router.client(group)
     }
 
     /// Returns whether this node lacks metadata that its leader had applied when it last reported.
@@ -257,8 +258,7 @@ impl Groups for Replication {
             self.0.look(Request { group, session, token, commands })
         };
         if let Err(Request { commands, .. }) = looked {
-            let encoding = self.0.encoding(&commands);
-            self.0.client(group).submit(encoding, session, token, commands, blob);
+            self.0.router.submit(group, session, token, commands, blob);
         }
         if group.local_node().is_some_and(|node| !self.is_node_up(node)) {
             self.0.memories.look();
@@ -267,6 +267,19 @@ impl Groups for Replication {
 
     fn is_leader(&self, group: GroupId) -> bool {
         self.0.shards.read().get(&group).is_some_and(|group| group.is_leader())
+    }
+
+    fn group_of(&self, address: GroupId, queue: QueueId) -> GroupId {
+        self.0.router.group_of(address, queue)
+    }
+
+    fn leads_queue(&self, group: GroupId, queue: QueueId) -> bool {
+        let has_it = |group| self.is_leader(group) && self.queue_stats(group, queue).is_some();
+        has_it(group) || has_it(self.group_of(group, queue))
+    }
+
+    fn message_rate(&self, group: GroupId) -> Option<u64> {
+        self.0.rates.lock().get(&group).copied()
     }
 
     fn leader_name(&self, group: GroupId) -> Option<String> {
@@ -279,7 +292,7 @@ impl Groups for Replication {
     }
 
     fn shards(&self) -> Vec<GroupId> {
-        (1..=self.0.identity.shards).map(GroupId).collect()
+        (1..=self.0.shard_count()).map(GroupId).collect()
     }
 
     fn read_stream(&self, group: GroupId, queue: QueueId, start: queue::StreamStart) -> BoxFuture<StreamPage> {
@@ -310,6 +323,7 @@ impl Groups for Replication {
     }
 
     fn local_stream_state(&self, group: GroupId, stream: QueueId) -> Option<stream::StreamState> {
+        let group = self.group_of(group, stream);
         let group = self.0.shards.read().get(&group).cloned()?;
         let machine = group.machine.lock();
         machine.queues().stream_state(stream)
@@ -332,15 +346,17 @@ impl Groups for Replication {
     }
 
     fn pace(&self, group: GroupId, consumer: ConsumerKey, queue: QueueId, pace: Pace) {
-        self.0.pace(group, consumer, queue, pace);
+        self.0.pace(self.group_of(group, queue), consumer, queue, pace);
     }
 
     fn active_consumer(&self, group: GroupId, queue: QueueId) -> Option<ConsumerKey> {
-        self.read_replica(group, |machine| machine.consumers(queue).find(|there| there.active).map(|there| there.key))
+        self.read_replica(self.group_of(group, queue), |machine| {
+            machine.consumers(queue).find(|there| there.active).map(|there| there.key)
+        })
     }
 
     fn backlog_of_consumers(&self, group: GroupId, queue: QueueId) -> Option<u64> {
-        self.read_replica(group, |machine| {
+        self.read_replica(self.group_of(group, queue), |machine| {
             machine.consumers(queue).find(|there| there.active && there.options.priority >= 0)?;
             Some(machine.stats(queue)?.ready)
         })
@@ -361,13 +377,19 @@ impl Replication {
 impl Metadata for Replication {
     fn change(&self, command: metadata::Command) -> BoxFuture<Result<AppliedChange, MetadataUnavailable>> {
         let meta = &self.0.meta;
-        let switch =
-            self.0.is_switch_due_before(&command).then(|| meta.change(&metadata::Command::adopt_stream_format()));
+        let first = match &command {
+            _ if self.0.is_switch_due_before(&command) => Some(metadata::Command::adopt_stream_format()),
+            metadata::Command::DeclareQueue(declare) if declare.replicas.is_some() => {
+                self.0.members.record_command().map(metadata::Command::Cluster)
+            }
+            _ => None,
+        };
+        let first = first.map(|first| meta.change(&first));
         let change = meta.change(&command);
         Box::pin(async move {
-            if let Some(switch) = switch {
-                // The command's own answer tells whether it came after the switch.
-                switch.await.ok();
+            if let Some(first) = first {
+                // The command's own answer tells whether it came after that.
+                first.await.ok();
             }
             change.await
         })

@@ -12,6 +12,8 @@ pub(crate) mod disconnected;
 pub(crate) mod effects;
 pub(crate) mod local;
 pub(crate) mod reconcile;
+pub(crate) mod request;
+pub(crate) mod router;
 pub(crate) mod settings;
 pub(crate) mod shard;
 pub(crate) mod trim;

@@ -6,7 +6,7 @@ mod read;
 
 use std::{collections::VecDeque, sync::Arc};
 
-use types::Timestamp;
+use types::{MessageRef, Timestamp};
 
 pub use self::read::{StreamPart, StreamStart, StreamState};
 
@@ -135,6 +135,13 @@ impl Index {
     /// Returns all runs, the oldest first.
     pub fn runs(&self) -> impl DoubleEndedIterator<Item = &Run> {
         self.blocks.iter().flat_map(|block| block.iter())
+    }
+
+    pub(crate) fn relocate(&mut self, copy_of: &dyn Fn(MessageRef, u32) -> MessageRef) {
+        for run in self.blocks.iter_mut().flat_map(Arc::make_mut) {
+            let copy = copy_of(MessageRef { index: run.index, slot: run.first_slot }, run.count);
+            (run.index, run.first_slot) = (copy.index, copy.slot);
+        }
     }
 
     /// Removes the oldest run.

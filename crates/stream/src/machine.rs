@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use types::{ConsumerKey, QueueId, SessionId, Timestamp};
+use types::{ConsumerKey, MessageRef, QueueId, SessionId, Timestamp};
 
 use crate::{
     Append, Batch, Command, Context, EntryKind, InvariantBroken, References, Refusal, Reply, Stream, state::hold,
@@ -59,12 +59,42 @@ impl Machine {
 
     /// Deletes a stream with its entries, and releases its messages. Returns it as it was.
     pub fn delete(&mut self, id: QueueId, references: &mut dyn References) -> Option<Arc<Stream>> {
+        let stream = self.remove(id)?;
+        stream.index.runs().for_each(|run| references.release(run.index, run.count));
+        Some(stream)
+    }
+
+    /// Returns a machine that has only this stream, or none. It shares the stream's memory.
+    #[must_use]
+    pub fn only(&self, id: QueueId) -> Machine {
+        let stream = self.streams.get(&id);
+        Machine {
+            streams: stream.map(|stream| (id, Arc::clone(stream))).into_iter().collect(),
+            deadlines: stream.and_then(|stream| Some((stream.deadline()?, id))).into_iter().collect(),
+        }
+    }
+
+    /// Removes a stream. The host stays responsible for its references.
+    pub fn remove(&mut self, id: QueueId) -> Option<Arc<Stream>> {
         let stream = self.streams.remove(&id)?;
         if let Some(deadline) = stream.deadline() {
             self.deadlines.remove(&(deadline, id));
         }
-        stream.index.runs().for_each(|run| references.release(run.index, run.count));
         Some(stream)
+    }
+
+    /// Adds the streams of another machine, whose references the host has counted. Their ids must be new here.
+    pub fn merge(&mut self, other: Machine) {
+        self.streams.extend(other.streams);
+        self.deadlines.extend(other.deadlines);
+    }
+
+    /// Lets all runs refer to copies of their records, which must be in the same order. `copy_of` gets the first
+    /// record of a run and its length.
+    pub fn relocate(&mut self, copy_of: &dyn Fn(MessageRef, u32) -> MessageRef) {
+        for stream in self.streams.values_mut().map(Arc::make_mut) {
+            stream.index.relocate(copy_of);
+        }
     }
 
     /// Drops messages that are too old. Each stream and each run takes one unit of the budget; the rest stays due.

@@ -77,6 +77,11 @@ impl Stream {
         self.consumers.is_exclusive
     }
 
+    /// Returns whether it has this consumer.
+    pub fn has_consumer(&self, consumer: ConsumerKey) -> bool {
+        self.consumers.seats.contains_key(&consumer)
+    }
+
     /// Returns whether a session has a consumer here.
     pub fn has_session(&self, session: SessionId) -> bool {
         self.consumers.of_session(session).next().is_some()

@@ -231,6 +231,12 @@ impl BlobBuilder {
         self.end_slot()
     }
 
+    /// Adds a record of another blob as it is. Returns its slot.
+    pub fn push_record(&mut self, record: &[u8]) -> u32 {
+        self.records.put_slice(record);
+        self.end_slot()
+    }
+
     /// Adds all records of another blob, in order, and returns the slot of the first.
     pub fn append(&mut self, blob: &Blob) -> u32 {
         let first = self.slot_count();

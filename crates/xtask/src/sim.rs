@@ -23,6 +23,8 @@ const TWICE_FROM: &str = "40";
 
 /// The first seed whose plan has backups.
 const BACKUPS_FROM: &str = "1000000";
+/// The first seed whose plan moves queues.
+const MOVES_FROM: &str = "2000000";
 
 /// What to run.
 #[derive(Debug, Args)]
@@ -86,6 +88,7 @@ pub fn bounded(root: &Path) -> Result<()> {
     shell::run(sim()?.args(["batch", "--twice", "--from", TWICE_FROM, "--seeds", TWICE, "--jobs", "1"]))?;
     shell::run(sim()?.args(["batch", "--seeds", TEST_SEEDS, "--jobs", "1"]))?;
     shell::run(sim()?.args(["batch", "--from", BACKUPS_FROM, "--seeds", "3", "--jobs", "1"]))?;
+    shell::run(sim()?.args(["batch", "--from", MOVES_FROM, "--seeds", "4", "--jobs", "1"]))?;
     mutations(root)
 }
 
@@ -93,6 +96,7 @@ pub fn bounded(root: &Path) -> Result<()> {
 pub(crate) fn full(root: &Path) -> Result<()> {
     build(root)?;
     shell::run(sim()?.args(["batch", "--from", BACKUPS_FROM, "--seeds", "64"]))?;
+    shell::run(sim()?.args(["batch", "--from", MOVES_FROM, "--seeds", "128"]))?;
     shell::run(sim()?.args(["batch", "--seeds", FULL_SEEDS]))
 }
 

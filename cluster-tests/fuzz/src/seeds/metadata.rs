@@ -86,6 +86,7 @@ fn declare(name: ShortStr, exclusive: bool) -> Command {
         auto_delete: false,
         exclusive,
         default_type: None,
+        replicas: None,
         arguments: FieldTable::default(),
         connection: ConnectionId { node: NodeId(1), serial: 8 },
         home: Home { node: NodeId(1), boot: 2 },

@@ -153,7 +153,7 @@ fn restored(agent: &Agent, mut archive: &[u8]) -> Result<Steps> {
     let config = node::config(&agent.world, &agent.plan, &Disk::new(0, 0), agent.at);
     let (mut contents, mut found) = (Contents::<&mut dyn Read>::open(&mut archive)?, Steps::new());
     restore::into_store(&mut contents, &config, &store)?;
-    for group in (1..=agent.plan.shards).map(GroupId) {
+    for group in (1..=contents.manifest().shards).map(GroupId) {
         let machine = queue::Machine::restore(store.read_checkpoint(group)?.context("no checkpoint")?.segments)?;
         for message in contents.metadata.queues_in_group(group).flat_map(|queue| machine.messages_of(queue.id)) {
             let blob = Blob::from_bytes(store.read_blob(group, message.index)?.context("no blob")?)?;

@@ -102,12 +102,13 @@ impl Broker {
             auto_delete,
             exclusive: false,
             default_type: self.config().default_queue_type,
+            replicas: None,
             arguments,
             connection: ConnectionId { node: self.config().node, serial: 0 },
             home: self.config().home(),
             group: GroupId::local(self.config().node),
         };
-        place_queue(self.services.groups(), &self.read_metadata(), &mut declare);
+        place_queue(self.services.groups(), &self.read_metadata(), self.config().default_replicas, &mut declare);
         declare
     }
 

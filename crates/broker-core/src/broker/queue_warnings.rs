@@ -27,8 +27,10 @@ impl QueueWarnings {
         });
         for queue in created.filter(|queue| queue.home == services.config().home()) {
             self.check_arguments(queue);
+            // Replication has yet to hear of a group that was added for this queue.
+            let placed = machine.cluster().placements.get(&queue.group).map(|placement| placement.wanted.len());
             if !queue.is_local()
-                && let Some(replicas) = backend.groups.replica_count(queue.group)
+                && let Some(replicas) = placed.or_else(|| backend.groups.replica_count(queue.group))
             {
                 self.check_replicas(machine, queue, replicas);
             }

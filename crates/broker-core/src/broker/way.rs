@@ -26,7 +26,8 @@ impl Broker {
         let look = |fullness: &dyn Fn(&Queue) -> Option<Fullness>, wants_near| {
             let machine = self.services.metadata().read();
             let table = self.services.tables().read();
-            let is_local = |queue: QueueRef| led.contains(&queue.group);
+            let is_local =
+                |queue: QueueRef| machine.queue_by_id(queue.queue).is_some_and(|queue| led.contains(&queue.group));
             way::find(&machine, &table, inquiry, Here { is_local: &is_local, fullness, random, wants_near })
         };
         // The first look finds the queues. These are locked, too, when they are asked, which must not happen under the lock

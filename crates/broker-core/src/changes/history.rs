@@ -47,7 +47,8 @@ impl Follow {
         match command {
             Declare::DeclareExchange(c) if c.kind == ExchangeKind::RecentHistory.as_str() => {
                 let machine = backend.metadata.read();
-                c.history = choose_group(&*backend.groups, &machine, LeaderLocator::ClientLocal);
+                c.history =
+                    choose_group(&*backend.groups, &machine, LeaderLocator::ClientLocal, metadata::Replicas::USUAL);
                 Follow::Create { vhost: c.vhost.clone(), exchange: c.name.clone() }
             }
             Declare::Bind(c) => {

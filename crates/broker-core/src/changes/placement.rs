@@ -1,40 +1,61 @@
 //! Where a new queue is to live.
 
-use metadata::{DeclareQueue, LeaderLocator, Machine};
+use metadata::{DeclareQueue, LeaderLocator, Machine, Placement, QueueSettings, Replicas};
 use rand::Rng;
 use replication::Groups;
 use types::GroupId;
 
-/// Sets the group of a queue that is to be replicated, by the leader locator of its arguments or its policy. While the
-/// cluster has no queue groups, the command keeps its group.
-pub(crate) fn place_queue(groups: &dyn Groups, machine: &Machine, declare: &mut DeclareQueue) {
+/// The message rate that counts as much towards a group's load as one queue. Unit: messages per second.
+const RATE_OF_A_QUEUE: u64 = 100;
+
+/// Sets the replica count and the group of a queue that is to be replicated, by its arguments or its policy. While the cluster
+/// has no queue groups, the command keeps its group.
+pub(crate) fn place_queue(groups: &dyn Groups, machine: &Machine, default: Replicas, declare: &mut DeclareQueue) {
     if declare.durable && !declare.exclusive {
-        let locator = machine.effective_declared_queue(declare).map(|settings| settings.leader_locator);
-        declare.group = choose_group(groups, machine, locator.unwrap_or_default()).unwrap_or(declare.group);
+        let settings = machine.effective_declared_queue(declare);
+        let replicas = settings.as_ref().and_then(QueueSettings::replicas).unwrap_or(default);
+        declare.replicas = (replicas != Replicas::USUAL && machine.has_stream_format()).then_some(replicas);
+        set_group(groups, machine, settings.map(|settings| settings.leader_locator).unwrap_or_default(), declare);
     }
 }
 
 /// Moves a queue that is about to be declared to any of the groups, if it is replicated.
 pub(crate) fn spread_queue(groups: &dyn Groups, machine: &Machine, declare: &mut DeclareQueue) {
     if declare.group.local_node().is_none() {
-        declare.group = choose_group(groups, machine, LeaderLocator::Balanced).unwrap_or(declare.group);
+        set_group(groups, machine, LeaderLocator::Balanced, declare);
     }
 }
 
-/// Chooses a replicated group: one that this node leads (`client-local`), or any (`balanced`). Of two that are drawn at
-/// random, the one with fewer queues: that is nearly as even as the best of all, and many nodes that choose at once do
+/// Without a group of the wanted size, the command gets a usual one, and the metadata machine adds one in its place.
+fn set_group(groups: &dyn Groups, machine: &Machine, locator: LeaderLocator, declare: &mut DeclareQueue) {
+    let mut sizes = declare.replicas.into_iter().chain([Replicas::USUAL]);
+    declare.group = sizes.find_map(|size| choose_group(groups, machine, locator, size)).unwrap_or(declare.group);
+}
+
+/// Chooses a group of that size: one that this node leads (`client-local`), or any (`balanced`). Of two that are drawn at
+/// random, the one with less load: that is nearly as even as the best of all, and many nodes that choose at once do
 /// not all choose the same.
 ///
-/// `None` when the cluster has no queue groups (yet).
-pub(super) fn choose_group(groups: &dyn Groups, machine: &Machine, locator: LeaderLocator) -> Option<GroupId> {
-    let mut candidates = groups.shards();
+/// `None` when the cluster has no such group (yet).
+pub(super) fn choose_group(
+    groups: &dyn Groups,
+    machine: &Machine,
+    locator: LeaderLocator,
+    size: Replicas,
+) -> Option<GroupId> {
+    let (mut candidates, cluster) = (groups.shards(), machine.cluster());
+    let is_usable = |placement: &Placement| {
+        !placement.is_new && (size != Replicas::ONE || placement.voters.iter().all(|node| groups.is_node_up(*node)))
+    };
+    candidates.retain(|group| cluster.size_of(*group) == size && cluster.placements.get(group).is_none_or(is_usable));
     if locator == LeaderLocator::ClientLocal {
         let led: Vec<GroupId> = candidates.iter().copied().filter(|group| groups.is_leader(*group)).collect();
         if !led.is_empty() {
             candidates = led;
         }
     }
-    less_loaded_of_two(&candidates, |group| machine.queue_count_in_group(group))
+    let traffic = |group| usize::try_from(groups.message_rate(group)? / RATE_OF_A_QUEUE).ok();
+    less_loaded_of_two(&candidates, |group| machine.queue_count_in_group(group) + traffic(group).unwrap_or(0))
 }
 
 fn less_loaded_of_two(candidates: &[GroupId], load: impl Fn(GroupId) -> usize) -> Option<GroupId> {

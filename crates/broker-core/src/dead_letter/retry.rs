@@ -30,7 +30,7 @@ pub(crate) struct Waiting {
 #[derive(Debug, Default)]
 pub(crate) struct Retries {
     waiting: Vec<Waiting>,
-    /// Those whose group this node did not lead when they were due. The new leader sends them again under their numbers,
+    /// Those whose queue this node did not lead when they were due. The new leader sends them again under their numbers,
     /// and if they got new numbers meanwhile they would arrive twice. Later, putting them back changes nothing.
     handed_over: Vec<Waiting>,
     /// Of queues whose last dead letter could not be delivered.
@@ -67,9 +67,9 @@ impl Retries {
     }
 
     /// Takes what is due. The next pause of its queues is longer.
-    pub(crate) fn take_due(&mut self, now: Instant, is_led: impl Fn(GroupId) -> bool) -> Vec<Waiting> {
+    pub(crate) fn take_due(&mut self, now: Instant, is_led: impl Fn(&Waiting) -> bool) -> Vec<Waiting> {
         let due = self.waiting.extract_if(.., |waiting| waiting.due <= now);
-        let (mut due, others): (Vec<Waiting>, Vec<Waiting>) = due.partition(|waiting| is_led(waiting.group));
+        let (mut due, others): (Vec<Waiting>, Vec<Waiting>) = due.partition(is_led);
         self.handed_over.extend(others.into_iter().map(|waiting| Waiting { due: now + HANDOVER, ..waiting }));
         due.extend(self.handed_over.extract_if(.., |waiting| waiting.due <= now));
         let mut queues: Vec<QueueId> = due.iter().map(|waiting| waiting.queue).collect();

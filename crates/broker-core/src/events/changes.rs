@@ -93,6 +93,7 @@ fn tell_change(services: &Services, machine: &Machine, event: &Event) {
         | Event::ExchangeChanged { .. }
         | Event::QueueSettingsChanged { .. }
         | Event::GlobalParameterChanged { .. }
+        | Event::MoveChanged { .. }
         | Event::ClusterChanged => {}
     }
 }

@@ -29,7 +29,7 @@ impl Tables {
     /// Applies changes of metadata.
     pub(crate) fn apply(&self, events: &[Event]) {
         // Links store their progress often, which must not empty the route caches of all publishers.
-        if events.iter().all(|event| matches!(event, Event::ParameterChanged { .. })) {
+        if events.iter().all(|event| matches!(event, Event::ParameterChanged { .. } | Event::MoveChanged { .. })) {
             return;
         }
         let mut table = self.table.write();
@@ -105,6 +105,7 @@ fn apply_one(table: &mut Table, event: &Event) {
         | Event::QueueSettingsChanged { .. }
         | Event::ParameterChanged { .. }
         | Event::GlobalParameterChanged { .. }
+        | Event::MoveChanged { .. }
         | Event::ClusterChanged => {}
     }
 }
@@ -133,7 +134,7 @@ fn from_machine(machine: &Machine) -> Table {
             }
         }
         for queue in machine.queues_in_vhost(vhost.as_bytes()) {
-            table.declare_queue(vhost, &queue.name, queue.id, queue.group);
+            table.declare_queue(vhost, &queue.name, queue.id, queue.address());
         }
         for binding in machine.bindings(vhost.as_bytes()) {
             table.bind(

@@ -10,6 +10,8 @@ use crate::{
     services::mailbox::{Address, Mail},
 };
 
+const SESSION_LOST: &str = "the cluster considered this node down and ended its sessions: reconnect and consume again";
+
 impl Connection {
     /// Acts on all mail that has come.
     pub fn on_mail(&mut self, protocol: &mut impl Protocol) {
@@ -83,8 +85,7 @@ impl Connection {
         let mut cx = Context::new(&mut self.shared, protocol);
         for channel in self.channels.values_mut().chain(&mut self.lingering) {
             if channel.endpoint.is_concerned_by(group) && !channel.endpoint.has_failed {
-                let text = "the cluster considered this node down and ended its sessions: reconnect and consume again";
-                channel.fail(&mut cx, &Failure::internal(text), Caller::default());
+                channel.fail(&mut cx, &Failure::internal(SESSION_LOST), Caller::default());
             }
         }
     }
@@ -103,6 +104,12 @@ impl Session {
 
     /// Ends a consumer whose client did not ask for that.
     fn cancelled(&mut self, cx: &mut Context<'_, impl Protocol>, number: u32, reason: CancelReason) {
+        if reason == CancelReason::SessionLost
+            && self.consuming.consumers.get(number).is_some()
+            && !self.endpoint.has_failed
+        {
+            return self.fail(cx, &Failure::internal(SESSION_LOST), Caller::default());
+        }
         let is_deleting = self.declaring.is_deleting();
         self.consuming.cancelled(cx, &mut self.endpoint, number, reason, is_deleting);
     }

@@ -26,7 +26,7 @@ impl Stream {
     }
 
     pub(super) fn of(queue: &metadata::Queue) -> Option<Self> {
-        queue.is_stream().then(|| Stream { id: queue.id, group: queue.group, name: queue.name.clone() })
+        queue.is_stream().then(|| Stream { id: queue.id, group: queue.address(), name: queue.name.clone() })
     }
 
     /// Checks the policy `require-origin`. The stream's name counts as the routing key.

@@ -26,6 +26,7 @@ pub(crate) fn declare(fake: &Arc<Fake>, name: &str, arguments: &[(&str, &str)]) 
         vhost: short("/"),
         name: short(name),
         default_type: None,
+        replicas: None,
         server_named: false,
         durable: true,
         auto_delete: false,

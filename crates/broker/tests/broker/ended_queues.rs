@@ -198,6 +198,7 @@ async fn a_message_for_a_queue_that_is_only_just_being_declared_comes_there() {
             vhost: short("/"),
             name: short("q"),
             default_type: None,
+            replicas: None,
             server_named: false,
             durable: group == SHARDS[0],
             auto_delete: false,

@@ -144,6 +144,7 @@ fn declare_in_memory_of(fake: &Fake, home: Home) -> (QueueId, GroupId) {
         vhost: short("/"),
         name: short("q"),
         default_type: None,
+        replicas: None,
         server_named: false,
         durable: false,
         auto_delete: false,

@@ -344,6 +344,7 @@ impl Fake {
             session: submitted.session,
             commands: submitted.commands.clone(),
             slots: submitted.blob.slot_count(),
+            epoch: 0,
         };
         let mut outcome = Outcome::default();
         let at = At { index: group.last_index, proposed_at: Timestamp(1 + time) };

@@ -41,9 +41,9 @@ impl Links {
         let is_any_started = plan.links.values().any(|planned| planned.start.is_some());
         let mut activities = if is_any_started { self.ask_all(&Question::Links).await } else { BTreeMap::new() };
         let groups = self.node.broker.groups();
-        let shards = groups.shards();
+        let shards = self.shards();
         let statuses = plan.links.into_iter().map(|(id, planned)| {
-            let node = home(&planned, &shards).and_then(|group| groups.leader_name(group)).unwrap_or_default();
+            let node = home(groups, &planned, &shards).and_then(|group| groups.leader_name(group)).unwrap_or_default();
             let expected = Activity { node, ..initial(&planned) };
             // The link's node may not have acted on the last change yet.
             let is_current = |found: &Activity| {

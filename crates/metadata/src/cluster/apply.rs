@@ -36,8 +36,21 @@ impl Cluster {
                 }
                 self.set_placement(*group, |placement| placement.leader = *leader)
             }
-            // The machine keeps the feature level and the zones, beside the cluster.
-            ClusterCommand::UseFeatureLevel { .. } => Ok(Reply::Done(Change::Unchanged)),
+            ClusterCommand::AddGroup { group, replicas, voters } => {
+                self.need_members(voters.iter())?;
+                self.add_group(*group, *replicas, voters).map(|()| Reply::Done(Change::Created))
+            }
+            ClusterCommand::Forget(node) => {
+                self.set_state(*node, MemberState::Leaving, true)?;
+                Ok(Reply::Done(if self.forgotten.insert(*node) { Change::Updated } else { Change::Unchanged }))
+            }
+            ClusterCommand::Abandon { node, to, heir: _ } => {
+                self.need_members([node, to].into_iter())?;
+                self.restart_groups(*node, *to)?;
+                self.remove(*node)
+            }
+            // The machine keeps the feature level, the moves and the zones, beside the cluster.
+            ClusterCommand::Move(_) | ClusterCommand::UseFeatureLevel { .. } => Ok(Reply::Done(Change::Unchanged)),
             ClusterCommand::SetZone { node, zone: _ } => {
                 self.need_members(std::iter::once(node))?;
                 Ok(Reply::Done(Change::Unchanged))
@@ -64,7 +77,7 @@ impl Cluster {
         if self.is_recorded() || !founded.is_recorded() || founded.check().is_err() {
             return Change::Unchanged;
         }
-        *self = founded.clone();
+        *self = Cluster { added: std::mem::take(&mut self.added), ..founded.clone() };
         Change::Created
     }
 
@@ -133,6 +146,7 @@ impl Cluster {
         }
         if let Some(member) = self.members.get_mut(&node) {
             member.state = state;
+            self.forgotten.remove(&node);
             if state == MemberState::Leaving {
                 // A member that leaves does not take another's place any more.
                 member.replaces = None;
@@ -151,6 +165,7 @@ impl Cluster {
         if self.members.len() == 1 {
             return Err(Refusal::LastNode);
         }
+        self.forgotten.remove(&node);
         let claim = self.members.remove(&node).and_then(|removed| removed.replaces);
         for member in self.members.values_mut().filter(|member| member.replaces == Some(node)) {
             member.replaces = claim;
@@ -178,10 +193,11 @@ impl Cluster {
 /// holders shrink only when everything fits: the group has the wanted voters, its leader has seen the latest `wanted`,
 /// and there was no later report. A leader changes nothing more before its last report is applied.
 fn moved(placement: &mut Placement, voters: &BTreeSet<NodeId>, round: u64, index: u64) {
-    if index < placement.moved_at {
+    if index < placement.moved_at || (placement.is_new && round != placement.round) {
         return;
     }
     placement.moved_at = index;
+    placement.is_new = false;
     placement.voters.clone_from(voters);
     placement.holders.extend(voters);
     if placement.round == round && placement.voters == placement.wanted {

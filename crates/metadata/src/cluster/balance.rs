@@ -9,7 +9,7 @@ use std::{cmp::Reverse, collections::BTreeSet};
 use types::{GroupId, NodeId};
 
 use super::{
-    Cluster, Member, MemberState, Placement,
+    Cluster, Member, MemberState, Placement, Replicas,
     plan::{Plan, Seen, Step},
 };
 
@@ -85,7 +85,8 @@ impl Cluster {
         let pairs = loads.iter().rev().flat_map(|from| loads.iter().map(move |to| (from, to)));
         let mut uneven = pairs.filter(|((most, _), (fewest, _))| *most >= fewest + 2);
         uneven.find_map(|((_, from), (_, to))| {
-            let shards = self.settled().filter(|(group, _)| *group != GroupId::META);
+            let shards =
+                self.settled().filter(|(group, _)| *group != GroupId::META && self.size_of(*group) != Replicas::ONE);
             let movable = shards.filter(|(_, p)| p.wanted.contains(from) && !p.wanted.contains(to));
             let mut swaps = movable.map(|(group, _)| Swap { group, from: *from, to: *to });
             swaps.find(|swap| {

@@ -75,6 +75,29 @@ pub enum ClusterCommand {
         /// The level, which all members must understand.
         level: u32,
     },
+    /// Adds a shard group, which its voters then create. From data format 3 on.
+    AddGroup {
+        /// The id after the highest; any other is refused with `Outdated`.
+        group: GroupId,
+        /// Its size.
+        replicas: super::Replicas,
+        /// Its first voters; at least one.
+        voters: BTreeSet<NodeId>,
+    },
+    /// Does as `Remove` for a member whose disk is lost, and which has only groups of one replica left. These begin again on
+    /// another node. Their queues are replaced by empty ones with the same bindings.
+    Abandon {
+        /// The member.
+        node: NodeId,
+        /// The node that gets its groups.
+        to: NodeId,
+        /// As for `Remove`.
+        heir: Option<Home>,
+    },
+    /// Makes a member leave, and allows `Abandon` for it. From data format 3 on.
+    Forget(NodeId),
+    /// Changes the moves of queues between groups.
+    Move(crate::MoveCommand),
 }
 
 /// A node that asks to be a member, for [`ClusterCommand::Admit`].
@@ -139,4 +162,13 @@ pub enum ClusterRefusal {
     /// The wanted voters of the group were set by another command since the proposer looked.
     #[error("the placement of the group has changed in the meantime")]
     Outdated,
+    /// The cluster has [`GROUPS_MAX`](super::GROUPS_MAX) shard groups.
+    #[error("the cluster cannot have more than {} groups", super::GROUPS_MAX)]
+    TooManyGroups,
+    /// The queue does not exist, is not replicated, or is the history of an exchange.
+    #[error("only durable queues and streams can move")]
+    NotMovable,
+    /// The queue's policy or argument demands this other replica count.
+    #[error("the queue's target-group-size demands {0} replicas: change its policy, or choose a group of that size")]
+    OtherTarget(usize),
 }

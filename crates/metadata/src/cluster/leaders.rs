@@ -1,6 +1,6 @@
 //! Chooses which node should lead each group, so that every node has its share. All nodes compute the same result.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use types::{GroupId, NodeId};
 
@@ -29,6 +29,15 @@ impl Cluster {
                 *led.entry(leader).or_default() += 1;
             }
         }
+        // Older versions stop here. A cluster has added groups only after all its members were upgraded.
+        for replicas in self.added.values().collect::<BTreeSet<_>>() {
+            let candidates = |group: GroupId| {
+                let voters = self.placements[&group].voters.iter().copied();
+                (group, voters.filter(|node| pinned(&group).is_none() && self.may_lead(group, *node)).collect())
+            };
+            let candidates = self.groups_of(*replicas).map(candidates).collect();
+            while shift_leaders(&candidates, &mut leaders) {}
+        }
         leaders
     }
 
@@ -38,4 +47,37 @@ impl Cluster {
         let is_up = self.members.get(&node).is_some_and(|member| member.state == MemberState::Up);
         votes && is_up && self.successor(node).is_none()
     }
+}
+
+/// Looks for a chain of leader changes among these groups from one node to another that leads at least two fewer of them, by a
+/// breadth-first search. Returns whether it has found and applied one. Without one, no choice of leaders is more even.
+fn shift_leaders(candidates: &BTreeMap<GroupId, Vec<NodeId>>, leaders: &mut BTreeMap<GroupId, NodeId>) -> bool {
+    let mut led = BTreeMap::<NodeId, Vec<GroupId>>::new();
+    for (group, leader) in leaders.iter().filter(|(group, _)| candidates.contains_key(group)) {
+        led.entry(*leader).or_default().push(*group);
+    }
+    let led_by = |node| led.get(&node).map_or(&[][..], Vec::as_slice);
+    let mut starts: Vec<NodeId> = led.keys().copied().collect();
+    starts.sort_by_key(|node| std::cmp::Reverse(led_by(*node).len()));
+    // Each node that was reached, with the group that it would take over.
+    let mut reached = BTreeMap::<NodeId, Option<GroupId>>::new();
+    for start in starts {
+        let mut open = VecDeque::from([(start, None)]);
+        while let Some((mut node, through)) = open.pop_front() {
+            if reached.contains_key(&node) {
+                continue;
+            }
+            reached.insert(node, through);
+            if led_by(node).len() + 2 <= led_by(start).len() {
+                while let Some(before) = reached[&node].and_then(|group| leaders.insert(group, node)) {
+                    node = before;
+                }
+                return true;
+            }
+            open.extend(
+                led_by(node).iter().flat_map(|group| candidates[group].iter().map(|next| (*next, Some(*group)))),
+            );
+        }
+    }
+    false
 }

@@ -2,14 +2,14 @@
 //!
 //! The order is: admitted nodes that are ready; moves that are under way, which are finished or given up; nodes that
 //! take another's place; nodes that leave; nodes that have been gone for long; groups that have too few or too many
-//! replicas; groups whose voters share zones, and nodes that have more replicas than others (`balance.rs`). A group
+//! replicas; new groups; groups whose voters share zones, and nodes that have more replicas than others (`balance.rs`). A group
 //! without a live majority is not moved, and does not keep other groups from being moved.
 
 use std::{cmp::Reverse, collections::BTreeSet, ops::Deref};
 
 use types::{GroupId, NodeId};
 
-use super::{Cluster, ClusterCommand, Member, MemberState, Placement, Zones};
+use super::{Cluster, ClusterCommand, Member, MemberState, Placement, Replicas, Zones};
 
 /// What a node knows of the others at the moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,6 +28,8 @@ pub struct Observed {
     pub stalled: BTreeSet<GroupId>,
     /// Nodes that did not finish copying a group in time; they get no replicas for some time.
     pub avoided: BTreeSet<NodeId>,
+    /// The number of groups of the usual size that the cluster is to have for each node; zero: none are added.
+    pub groups_per_node: usize,
 }
 
 /// What to do next about members and placements.
@@ -81,7 +83,15 @@ impl Cluster {
             return plan;
         }
         // What one group or node waits for does not keep others from being healed.
-        let stages = [Self::stuck, Self::replacements, Self::leavers, Self::losses, Self::growth, Self::balance];
+        let stages = [
+            Self::stuck,
+            Self::replacements,
+            Self::leavers,
+            Self::losses,
+            Self::growth,
+            Self::more_groups,
+            Self::balance,
+        ];
         first(stages.into_iter().map(|stage| stage(self, observed)))
     }
 
@@ -144,6 +154,9 @@ impl Cluster {
         if observed.live.contains(&old) || !observed.silent.contains(&old) {
             return Plan::Wait(format!("node {name} has a new disk, but was reachable with its old one a moment ago"));
         }
+        if self.has_only_single_replicas(old) {
+            return act(ClusterCommand::Abandon { node: old, to: new.node, heir: None });
+        }
         self.each_of(old, |group, placement| {
             let mut wanted = placement.wanted.clone();
             wanted.remove(&old);
@@ -166,12 +179,15 @@ impl Cluster {
             }
             return remove(member.node);
         }
+        if let Some(abandon) = self.abandon(member.node, observed) {
+            return act(abandon);
+        }
         self.each_of(member.node, |group, placement| {
             let mut wanted = placement.wanted.clone();
             wanted.remove(&member.node);
             wanted.extend(self.substitute(group, placement, &wanted, observed));
             // A group gets fewer replicas than now only when there will be too few nodes.
-            if wanted.len() < placement.wanted.len().min(Cluster::voters_wanted(group, self.staying().count())) {
+            if wanted.len() < placement.wanted.len().min(self.voters_for(group, self.staying().count())) {
                 return Plan::Wait(format!(
                     "no other node can take a replica of {} from node {}",
                     named(group),
@@ -211,9 +227,9 @@ impl Cluster {
         let soon = self.staying().count();
         first(self.settled().filter_map(|(group, placement)| {
             let mut wanted = placement.wanted.clone();
-            if wanted.len() < Cluster::voters_wanted(group, there) {
+            if wanted.len() < self.voters_for(group, there) {
                 wanted.insert(self.substitute(group, placement, &wanted, observed)?);
-            } else if wanted.len() > Cluster::voters_wanted(group, soon) {
+            } else if wanted.len() > self.voters_for(group, soon) {
                 // The group has more voters than it needs: one that is not live is removed first, then one of a zone
                 // with several.
                 let neighbours = |node| observed.zones.neighbours(node, &placement.wanted);
@@ -225,6 +241,23 @@ impl Cluster {
             }
             Some(self.moving(group, placement, wanted, observed))
         }))
+    }
+
+    /// Adds a group while there are too few for the nodes. It waits for nodes that join or leave, or are down.
+    fn more_groups(&self, observed: &Seen<'_>) -> Plan {
+        let nodes = self.nodes_up().filter(|node| observed.live.contains(node)).count();
+        if nodes < self.members.len() || self.groups_of(Replicas::USUAL).count() >= nodes * observed.groups_per_node {
+            return Plan::Idle;
+        }
+        self.next_group(Replicas::USUAL, observed.zones, |_| true).map_or(Plan::Idle, act)
+    }
+
+    /// Returns the command that gives up the groups of one replica on a member that an operator has declared lost. `None` when
+    /// it still has other replicas, or no live node can take them.
+    fn abandon(&self, node: NodeId, observed: &Observed) -> Option<ClusterCommand> {
+        let to = self.nodes_up().filter(|node| observed.live.contains(node)).min_by_key(|node| self.replicas(*node))?;
+        (self.forgotten.contains(&node) && !observed.live.contains(&node) && self.has_only_single_replicas(node))
+            .then_some(ClusterCommand::Abandon { node, to, heir: None })
     }
 
     /// Returns whether the node's replicas have to move to other nodes because it has been gone for long.
@@ -252,6 +285,9 @@ impl Cluster {
 
     /// Returns the plan to wait for a group that moves, with the move in words.
     fn moves(&self, group: GroupId, placement: &Placement) -> Plan {
+        if placement.is_new {
+            return Plan::Wait(format!("{} is being created on {}", named(group), self.names(&placement.voters)));
+        }
         let (from, to) = (self.names(&placement.voters), self.names(&placement.wanted));
         Plan::Wait(format!("{} moves from {from} to {to}", named(group)))
     }

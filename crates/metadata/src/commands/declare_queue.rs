@@ -30,7 +30,11 @@ pub(crate) fn apply(
         Action::Known(queue) => return Ok(Reply::Queue { queue: queue.id, group: queue.group, created: false }),
         Action::Create(arguments, declared_type) => (compact::table(&arguments), declared_type),
     };
-    let queue = new_queue(c, machine.take_queue_id(), arguments, declared_type, now);
+    let mut queue = new_queue(c, machine.take_queue_id(), arguments, declared_type, now);
+    if let Some(replicas) = c.replicas.filter(|_| !queue.is_local()) {
+        queue.group = super::cluster::group_for(machine, replicas, (queue.id, queue.group), c.home.node, events)
+            .unwrap_or(queue.group);
+    }
     let reply = Reply::Queue { queue: queue.id, group: queue.group, created: true };
     machine.insert_queue(queue, events);
     Ok(reply)
@@ -64,6 +68,7 @@ fn new_queue(c: &DeclareQueue, id: QueueId, arguments: FieldTable, declared_type
         home: c.home,
         created_at: now,
         is_history: false,
+        first_group: None,
     }
 }
 

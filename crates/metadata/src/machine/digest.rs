@@ -47,6 +47,10 @@ fn put_record(out: &mut BytesMut, record: &Record) {
             out.put_u8(13);
             out.put_u32_le(*level);
         }
+        Record::Moves(moves) => {
+            out.put_u8(14);
+            put_bytes(out, format!("{moves:?}").as_bytes());
+        }
         Record::Vhost(vhost) => put_vhost(out, vhost),
         Record::User(user) => put_user(out, user),
         Record::Permissions { user, vhost, permissions } => {
@@ -145,6 +149,7 @@ fn put_queue(out: &mut BytesMut, queue: &Queue) {
     put_table(out, &queue.arguments);
     put_bytes(out, queue.declared_type.as_str().as_bytes());
     out.put_u32_le(queue.group.0);
+    queue.first_group.iter().for_each(|group| out.put_u32_le(group.0));
     out.put_u64_le(queue.home.node.0);
     out.put_u64_le(queue.home.boot);
     out.put_u64_le(queue.created_at.0);
@@ -182,5 +187,13 @@ fn put_cluster(out: &mut BytesMut, cluster: &Cluster) {
         out.put_u64_le(placement.leader.map_or(0, |node| node.0));
         out.put_u64_le(placement.round);
         out.put_u64_le(placement.moved_at);
+        if placement.is_new {
+            out.put_u8(1);
+        }
+    }
+    cluster.forgotten.iter().for_each(|node| out.put_u64_le(node.0));
+    for (group, replicas) in &cluster.added {
+        out.put_u32_le(group.0);
+        put_len(out, replicas.count());
     }
 }

@@ -79,6 +79,8 @@ pub enum Record {
     Queue(Queue),
     /// A binding.
     Binding(Binding),
+    /// The moves of queues; missing until there was one.
+    Moves(crate::Moves),
 }
 
 /// The reason why records do not make a machine.
@@ -102,7 +104,7 @@ impl Machine {
             permissions: permissions.clone(),
         });
         let exchanges = self.vhosts.values().flat_map(|state| state.exchanges.values());
-        let cluster = Some(&self.cluster).filter(|cluster| cluster.is_recorded()).cloned();
+        let cluster = Some(&self.cluster).filter(|cluster| **cluster != Cluster::default()).cloned();
         let zones = Some(&self.zones).filter(|zones| !zones.is_empty()).cloned();
         std::iter::once(head)
             .chain(cluster.map(Record::Cluster))
@@ -115,6 +117,7 @@ impl Machine {
             .chain(exchanges.map(|exchange| Record::Exchange(Exchange { history: None, ..exchange.clone() })))
             .chain(self.queues.values().map(|queue| Record::Queue(legacy::stored(self, queue.clone()))))
             .chain(self.vhosts.values().flat_map(VhostState::binding_records))
+            .chain((self.moves != crate::Moves::default()).then(|| Record::Moves(self.moves.clone())))
     }
 
     fn administration_records(&self) -> impl Iterator<Item = Record> {
@@ -167,6 +170,7 @@ impl Machine {
             }
             Record::Cluster(cluster) => self.cluster = cluster,
             Record::Zones(zones) => self.zones = zones,
+            Record::Moves(moves) => self.moves = moves,
             Record::FeatureLevel(level) => self.feature_level = level,
             Record::Vhost(vhost) => {
                 let (name, tags) = (vhost.name.compact(), vhost.tags.iter().map(|tag| tag.compact()).collect());
@@ -239,6 +243,7 @@ impl Machine {
             Record::Head { .. }
             | Record::Cluster(_)
             | Record::Zones(_)
+            | Record::Moves(_)
             | Record::FeatureLevel(_)
             | Record::Vhost(_)
             | Record::User(_)

@@ -239,6 +239,7 @@ impl Machine {
             state.queues.remove(&queue.name);
             state.queue_policies.remove(&id);
         }
+        self.moves.wanted.remove(&id);
         self.leave_group(id, queue.group);
         if let Some(owner) = queue.owner {
             self.by_owner.remove(&(owner, id));
@@ -253,6 +254,15 @@ impl Machine {
             group: queue.group,
         });
         Some(queue)
+    }
+
+    /// Puts a replicated queue into another replicated group.
+    pub(crate) fn regroup_queue(&mut self, id: QueueId, group: GroupId) {
+        let Some(queue) = self.queues.get_mut(&id) else { return };
+        let before = std::mem::replace(&mut queue.group, group);
+        queue.first_group.get_or_insert(before);
+        self.leave_group(id, before);
+        self.by_group.entry(group).or_default().insert(id);
     }
 
     fn leave_group(&mut self, queue: QueueId, group: GroupId) {

@@ -244,6 +244,7 @@ fn declare_queue() -> impl Strategy<Value = DeclareQueue> {
                 auto_delete,
                 exclusive,
                 default_type,
+                replicas: None,
                 arguments,
                 connection,
                 home,

@@ -41,6 +41,7 @@ pub(crate) fn queue(name: &'static str) -> DeclareQueue {
         vhost: VHOST,
         name: s(name),
         default_type: None,
+        replicas: None,
         server_named: false,
         durable: true,
         auto_delete: false,

@@ -123,6 +123,7 @@ impl Default for DefaultsSection {
             user: guest(),
             password: guest(),
             queue_type: String::new(),
+            replicas: metadata::Replicas::USUAL.into(),
             loopback_users: vec![guest()],
         }
     }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use metadata::{Admission, Cluster, ClusterCommand, Member, MemberState, Placement, Zones};
+use metadata::{Admission, Cluster, ClusterCommand, Member, MemberState, Placement, Replicas, Zones};
 use types::{GroupId, NodeId, ShortStr};
 
 use super::names::{home_from_wire, home_to_wire, name};
@@ -33,6 +33,14 @@ pub(super) fn command_to_wire(command: &ClusterCommand) -> wire::ClusterCommand 
         }
         ClusterCommand::SetZone { node, zone } => W::SetZone(zone_to_wire(*node, zone)),
         ClusterCommand::UseFeatureLevel { level } => W::UseFeatureLevel(*level),
+        ClusterCommand::AddGroup { group, replicas, voters } => {
+            W::AddGroup(wire::AddGroup { group: group.0, replicas: (*replicas).into(), voters: numbers(voters) })
+        }
+        ClusterCommand::Abandon { node, to, heir } => {
+            W::Abandon(wire::Abandon { node: node.0, to: to.0, heir: heir.map(home_to_wire) })
+        }
+        ClusterCommand::Forget(node) => W::Forget(node.0),
+        ClusterCommand::Move(command) => W::Move(super::moves::command_to_wire(command)),
     };
     wire::ClusterCommand { command: Some(command) }
 }
@@ -57,6 +65,16 @@ pub(super) fn command_from_wire(command: wire::ClusterCommand) -> Option<Cluster
         W::Prefer(c) => ClusterCommand::Prefer { group: GroupId(c.group), leader: some_node(c.leader) },
         W::SetZone(c) => ClusterCommand::SetZone { node: NodeId(c.node), zone: name(c.zone)? },
         W::UseFeatureLevel(level) => ClusterCommand::UseFeatureLevel { level },
+        W::AddGroup(c) => ClusterCommand::AddGroup {
+            group: GroupId(c.group),
+            replicas: Replicas::new(c.replicas)?,
+            voters: nodes(c.voters),
+        },
+        W::Abandon(c) => {
+            ClusterCommand::Abandon { node: NodeId(c.node), to: NodeId(c.to), heir: c.heir.map(home_from_wire) }
+        }
+        W::Forget(node) => ClusterCommand::Forget(NodeId(node)),
+        W::Move(c) => ClusterCommand::Move(super::moves::command_from_wire(c)?),
     })
 }
 
@@ -77,8 +95,20 @@ pub(super) fn to_wire(cluster: &Cluster) -> wire::Cluster {
         holders: numbers(&placement.holders),
         round: placement.round,
         moved_at: placement.moved_at,
+        is_new: placement.is_new,
     });
-    wire::Cluster { last_node: cluster.last_node, members: members.collect(), placements: placements.collect() }
+    let added = cluster.added.iter().map(|(group, replicas)| wire::AddGroup {
+        group: group.0,
+        replicas: (*replicas).into(),
+        voters: Vec::new(),
+    });
+    wire::Cluster {
+        last_node: cluster.last_node,
+        added: added.collect(),
+        forgotten: numbers(&cluster.forgotten),
+        members: members.collect(),
+        placements: placements.collect(),
+    }
 }
 
 pub(super) fn from_wire(cluster: wire::Cluster) -> Option<Cluster> {
@@ -103,10 +133,14 @@ pub(super) fn from_wire(cluster: wire::Cluster) -> Option<Cluster> {
             holders: nodes(placement.holders),
             round: placement.round,
             moved_at: placement.moved_at,
+            is_new: placement.is_new,
         };
         (group, placement)
     });
+    let added = cluster.added.iter().map(|added| Some((GroupId(added.group), Replicas::new(added.replicas)?)));
     Some(Cluster {
+        added: added.collect::<Option<_>>()?,
+        forgotten: nodes(cluster.forgotten),
         last_node: cluster.last_node,
         members: members.collect::<Option<_>>()?,
         placements: placements.collect(),

@@ -122,6 +122,7 @@ fn declare_queue_to_wire(c: &DeclareQueue) -> wire::DeclareQueue {
         home: Some(home_to_wire(c.home)),
         group: c.group.0,
         default_type: queue_type_to_wire(c.default_type),
+        replicas: c.replicas.map(u32::from),
     }
 }
 
@@ -255,6 +256,10 @@ fn declare_queue(c: wire::DeclareQueue) -> Option<DeclareQueue> {
         home: home_from_wire(c.home?),
         group: GroupId(c.group),
         default_type: queue_type_from_wire(c.default_type)?,
+        replicas: match c.replicas {
+            Some(count) => Some(metadata::Replicas::new(count)?),
+            None => None,
+        },
     })
 }
 

@@ -23,6 +23,7 @@ pub(super) fn to_wire(record: &Record) -> wire::Record {
         }
         Record::Cluster(cluster) => W::Cluster(cluster::to_wire(cluster)),
         Record::Zones(zones) => W::Zones(cluster::zones_to_wire(zones)),
+        Record::Moves(moves) => W::Moves(super::moves::to_wire(moves)),
         Record::FeatureLevel(level) => W::FeatureLevel(*level),
         Record::Vhost(vhost) => W::Vhost(vhost_to_wire(vhost)),
         Record::User(user) => W::User(wire::PutUser {
@@ -127,6 +128,7 @@ fn queue_to_wire(queue: &Queue) -> wire::Queue {
         arguments: fields::to_wire(&queue.arguments),
         declared_type: queue_type_to_wire(Some(queue.declared_type)),
         group: queue.group.0,
+        first_group: queue.first_group.map(|group| group.0),
         home: Some(home_to_wire(queue.home)),
         created_at: queue.created_at.0,
         is_history: queue.is_history,
@@ -153,6 +155,7 @@ pub(super) fn from_wire(record: wire::Record) -> Option<Record> {
         W::Head(head) => Record::Head { bootstrapped: head.bootstrapped, last_queue_id: QueueId(head.last_queue_id) },
         W::Cluster(cluster) => Record::Cluster(cluster::from_wire(cluster)?),
         W::Zones(zones) => Record::Zones(cluster::zones_from_wire(zones)?),
+        W::Moves(moves) => Record::Moves(super::moves::from_wire(moves)?),
         W::FeatureLevel(level) => Record::FeatureLevel(level),
         W::Vhost(vhost) => Record::Vhost(vhost_from_wire(vhost)?),
         W::User(user) => Record::User(User {
@@ -248,6 +251,7 @@ fn queue_from_wire(queue: wire::Queue) -> Option<Queue> {
         arguments: fields::from_wire(queue.arguments)?,
         declared_type: queue_type_from_wire(queue.declared_type)??,
         group: GroupId(queue.group),
+        first_group: queue.first_group.map(GroupId),
         home: home_from_wire(queue.home?),
         created_at: Timestamp(queue.created_at),
         is_history: queue.is_history,

@@ -41,6 +41,15 @@ impl Machine {
         }
     }
 
+    /// Ends a move that the backup has interrupted, in an entry of its own. `is_here` says whether the metadata of the same
+    /// backup has a queue in this group.
+    pub fn end_move(&mut self, is_here: impl Fn(QueueId) -> bool) {
+        if let Some((attempt, queue)) = self.transit() {
+            let end = Command::Move(crate::Move::End { attempt, keep: queue.is_some_and(is_here) });
+            self.apply_own(self.time, &[Chunk { commands: vec![end], ..Chunk::default() }]);
+        }
+    }
+
     /// Returns the number of messages that the next ticks remove, because their time to live or their stream's maximum
     /// age is over.
     pub fn overdue_messages(&self) -> u64 {

@@ -1,7 +1,7 @@
 //! Deliveries that are sent once more: those that may have been lost with a leader or a link, and those that a session
 //! asks for.
 
-use types::{ConsumerKey, NodeId, QueueId};
+use types::{ConsumerKey, NodeId, QueueId, SessionId};
 
 use crate::{DeadLetters, Delivery, Machine, Outcome, consumers::Consumer};
 
@@ -39,6 +39,14 @@ impl Machine {
             for consumer in state.consumers.iter().filter(|consumer| consumer.key.session.node == node) {
                 reissue_consumer(*queue, consumer, &mut out.deliveries);
             }
+        }
+    }
+
+    /// Adds to `out` the deliveries of [`Machine::reissue`] for one session in one queue.
+    pub(crate) fn reissue_in(&self, queue: QueueId, session: SessionId, out: &mut Outcome) {
+        let Some(consumers) = self.queues.get(&queue).map(|state| &state.consumers) else { return };
+        for slot in consumers.of_session(session) {
+            reissue_consumer(queue, consumers.get(slot), &mut out.deliveries);
         }
     }
 

@@ -8,9 +8,9 @@ use types::{ConsumerKey, NodeId, QueueId, SessionId, Timestamp};
 
 use super::{
     FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, RestoreError, TAG_CONFIG, TAG_CONSUMER, TAG_ENDED,
-    TAG_HELD, TAG_LETTER, TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RECEIPT,
-    TAG_RETRY, TAG_RUN, TAG_SOURCE, VERSION, VERSION_BEFORE_STREAM_FORMAT, VERSION_MIN, config, legacy_runs, letters,
-    receipts,
+    TAG_HELD, TAG_LETTER, TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_MOVES, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE,
+    TAG_RECEIPT, TAG_RETRY, TAG_RUN, TAG_SOURCE, TAG_TABLES, VERSION, VERSION_BEFORE_STREAM_FORMAT, VERSION_MIN,
+    config, legacy_runs, letters, moves, receipts,
     values::{COUNTER_MAX, Parsed, Values},
     varint,
 };
@@ -27,8 +27,10 @@ use crate::{
 };
 
 /// Builds a machine from the segments of a snapshot.
-pub(super) fn restore(segments: impl IntoIterator<Item = (u64, Bytes)>) -> Result<Machine, RestoreError> {
-    let mut segments = segments.into_iter();
+pub(super) fn restore(
+    segments: &mut dyn Iterator<Item = (u64, Bytes)>,
+    may_have_moves: bool,
+) -> Result<Machine, RestoreError> {
     let (key, header) = segments.next().ok_or(RestoreError::Empty)?;
     if key != 0 {
         return Err(RestoreError::Missing { expected: 0 });
@@ -40,6 +42,7 @@ pub(super) fn restore(segments: impl IntoIterator<Item = (u64, Bytes)>) -> Resul
     }
     let (mut reader, counts) =
         read_header(version, header).map_err(|what| RestoreError::Damaged { segment: 0, what })?;
+    reader.may_have_moves = may_have_moves && reader.machine.has_stream_format;
     for expected in 1..counts.segments {
         let Some((_, bytes)) = segments.next().filter(|(key, _)| *key == expected) else {
             return Err(RestoreError::Missing { expected });
@@ -49,6 +52,7 @@ pub(super) fn restore(segments: impl IntoIterator<Item = (u64, Bytes)>) -> Resul
     let last = counts.segments.saturating_sub(1);
     reader.end_queue().map_err(|what| RestoreError::Damaged { segment: last, what })?;
     let mut machine = reader.machine;
+    moves::finish(&mut machine, reader.inactive)?;
     let keys = counts.segments..counts.segments.saturating_add(counts.stream_segments);
     let streams = keys.map(|expected| match segments.next() {
         Some((key, bytes)) if key == expected => Ok(bytes),
@@ -102,7 +106,10 @@ fn read_header(version: u64, mut header: Values<'_>) -> Parsed<(Reader, Counts)>
     machine.has_stream_format = version > VERSION_BEFORE_STREAM_FORMAT;
     let stream_segments = if machine.has_stream_format { header.value()? } else { 0 };
     header.end()?;
-    Ok((Reader { version, machine, queue: None, consumer: None }, Counts { queues, segments, stream_segments }))
+    Ok((
+        Reader { version, machine, queue: None, consumer: None, may_have_moves: false, inactive: Vec::new() },
+        Counts { queues, segments, stream_segments },
+    ))
 }
 
 /// Reads the items of segments into a machine.
@@ -111,6 +118,9 @@ struct Reader {
     machine: Machine,
     queue: Option<PartialQueue>,
     consumer: Option<PartialConsumer>,
+    may_have_moves: bool,
+    /// The segments of a queue that moves.
+    inactive: Vec<Bytes>,
 }
 
 /// A queue whose items are being read.
@@ -166,8 +176,13 @@ impl Reader {
                 TAG_CONSUMER => self.consumer(&mut values)?,
                 TAG_HELD => self.held(&mut values)?,
                 TAG_ENDED => self.ended(&mut values)?,
-                TAG_SOURCE => letters::source_from_values(&mut values, &mut self.machine.sources)?,
-                TAG_RECEIPT if self.machine.has_stream_format => receipts::from_values(&mut values, &mut self.machine)?,
+                TAG_SOURCE => letters::source_from_values(&mut values, moves::open_tables(&mut self.machine).0)?,
+                TAG_RECEIPT if self.machine.has_stream_format => {
+                    receipts::from_values(&mut values, moves::open_tables(&mut self.machine).1)?
+                }
+                TAG_MOVES..=TAG_TABLES if self.may_have_moves => {
+                    moves::read(tag, &mut values, &mut self.machine, &mut self.inactive)?
+                }
                 TAG_LETTERS => self.letters(&mut values)?,
                 TAG_LETTER => self.letter(&mut values)?,
                 TAG_RETRY => self.retry(&mut values)?,
@@ -458,7 +473,7 @@ fn message(values: &mut Values<'_>, version: u64) -> Parsed<Taken> {
     Ok(Taken { index, position, slot, size, expires_at, delivery_count, priority, redelivered })
 }
 
-fn refer(machine: &mut Machine, index: u64, count: u32) -> Parsed<()> {
+pub(super) fn refer(machine: &mut Machine, index: u64, count: u32) -> Parsed<()> {
     if index >= machine.next_index {
         return Err("a message refers to an entry that did not come yet");
     }

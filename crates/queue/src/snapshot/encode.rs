@@ -3,38 +3,40 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use types::{ConsumerKey, QueueId, Timestamp};
+use types::{ConsumerKey, MessageRef, QueueId, Timestamp};
 
 use super::{
     FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, TAG_CONFIG, TAG_CONSUMER, TAG_ENDED, TAG_HELD, TAG_LETTER,
     TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RECEIPT, TAG_RETRY, TAG_RUN,
-    TAG_SOURCE, VERSION, VERSION_BEFORE_STREAM_FORMAT, config, legacy_runs, letters, receipts, varint,
+    TAG_SOURCE, VERSION, VERSION_BEFORE_STREAM_FORMAT, config, legacy_runs, letters, moves, receipts, varint,
 };
-use crate::{Machine, QueueConfig, consumers::Consumer, held::Taken, number, queue::Queue};
+use crate::{
+    Machine, QueueConfig, consumers::Consumer, held::Taken, letters::Letter, number, queue::Queue, receipts::Receipts,
+    sources::Sources,
+};
 
 /// The size at which a segment is ended. Large enough that a hundred thousand idle queues are a few dozen values in the
 /// store, small enough that one is written at a time without notice. Unit: bytes.
 const SEGMENT_BYTES: usize = 256 * 1024;
 
+/// Gets the first record of a run and its length, and returns the reference that is written for it.
+type Relocate<'a> = &'a dyn Fn(MessageRef, u32) -> MessageRef;
+
 /// The segments that are written, and the one that is being filled.
-#[derive(Debug, Default)]
-struct Segments {
+pub(super) struct Segments<'a> {
+    relocate: Relocate<'a>,
     done: Vec<Bytes>,
     current: Vec<u8>,
 }
 
 /// Writes a machine's state as segments with their keys.
-pub(super) fn snapshot(machine: &Machine) -> Vec<(u64, Bytes)> {
-    let mut segments = Segments::default();
+pub(crate) fn relocated(machine: &Machine, relocate: Relocate<'_>) -> Vec<(u64, Bytes)> {
+    let mut segments = Segments { relocate, done: Vec::new(), current: Vec::new() };
     for id in &machine.ended {
         segments.item(TAG_ENDED, &[id.0]);
     }
-    for (queue, source) in machine.sources.iter() {
-        segments.item(TAG_SOURCE, &letters::source_to_values(queue, source));
-    }
-    for (source, receipt) in machine.receipts.iter() {
-        segments.item(TAG_RECEIPT, &receipts::to_values(source, receipt));
-    }
+    segments.tables(&machine.sources, &machine.receipts);
+    moves::write(&mut segments, &machine.moves);
     for (id, queue) in &machine.queues {
         write_queue(&mut segments, *id, queue);
     }
@@ -44,8 +46,33 @@ pub(super) fn snapshot(machine: &Machine) -> Vec<(u64, Bytes)> {
     (0..).zip(std::iter::once(header).chain(segments.done).chain(streams)).collect()
 }
 
-impl Segments {
-    fn item(&mut self, tag: u8, values: &[u64]) {
+impl Segments<'_> {
+    pub(super) fn tables(&mut self, sources: &Sources, receipts: &Receipts) {
+        for (queue, source) in sources.iter() {
+            self.item(TAG_SOURCE, &letters::source_to_values(queue, source));
+        }
+        for (source, receipt) in receipts.iter() {
+            self.item(TAG_RECEIPT, &receipts::to_values(source, receipt));
+        }
+    }
+
+    pub(super) fn bytes(&mut self, tag: u8, bytes: &[u8]) {
+        self.item(tag, &[number::count(bytes.len())]);
+        self.current.extend_from_slice(bytes);
+    }
+
+    /// Adds a message to the last item.
+    fn message(&mut self, message: &Taken) {
+        let MessageRef { index, slot } = (self.relocate)(MessageRef { index: message.index, slot: message.slot }, 1);
+        self.values(&message_values(&Taken { index, slot, ..*message }));
+    }
+
+    fn letter(&mut self, tag: u8, first: u64, letter: &Letter) {
+        let MessageRef { index, slot } = (self.relocate)(MessageRef { index: letter.index, slot: letter.slot }, 1);
+        self.item(tag, &letters::letter_to_values(first, &Letter { index, slot, ..*letter }));
+    }
+
+    pub(super) fn item(&mut self, tag: u8, values: &[u64]) {
         if self.current.len() >= SEGMENT_BYTES {
             self.end();
         }
@@ -92,7 +119,7 @@ fn header(machine: &Machine, segments: u64, stream_segments: u64) -> Bytes {
     Bytes::from(bytes)
 }
 
-fn write_queue(segments: &mut Segments, id: QueueId, queue: &Queue) {
+fn write_queue(segments: &mut Segments<'_>, id: QueueId, queue: &Queue) {
     let counters = queue.counters;
     segments.item(
         TAG_QUEUE,
@@ -124,15 +151,15 @@ fn write_queue(segments: &mut Segments, id: QueueId, queue: &Queue) {
     for (due, message, is_new) in queue.delayed.iter().flat_map(|delayed| delayed.iter()) {
         let position = if is_new { 0 } else { message.position };
         segments.item(TAG_PARKED, &[due.0, u64::from(is_new)]);
-        segments.values(&message_values(&Taken { position, ..message }));
+        segments.message(&Taken { position, ..message });
     }
     if let Some(letters) = &queue.letters {
         segments.item(TAG_LETTERS, &letters::to_values(letters));
         for (number, letter) in letters.pending() {
-            segments.item(TAG_LETTER, &letters::letter_to_values(number, &letter));
+            segments.letter(TAG_LETTER, number, &letter);
         }
         for (due, letter) in &letters.retries {
-            segments.item(TAG_RETRY, &letters::letter_to_values(due.0, letter));
+            segments.letter(TAG_RETRY, due.0, letter);
         }
     }
     let ring: BTreeMap<ConsumerKey, u64> = queue.consumers.ring().map(|consumer| consumer.key).zip(1..).collect();
@@ -142,7 +169,7 @@ fn write_queue(segments: &mut Segments, id: QueueId, queue: &Queue) {
     }
 }
 
-fn write_lanes(segments: &mut Segments, queue: &Queue) {
+fn write_lanes(segments: &mut Segments<'_>, queue: &Queue) {
     let mut place = None;
     for lane in queue.lanes.descending() {
         let mut last_index = 0;
@@ -152,15 +179,17 @@ fn write_lanes(segments: &mut Segments, queue: &Queue) {
                 segments.item(TAG_PLACE, &[u64::from(piece.priority), piece.position, expiry]);
             }
             place = Some((piece.priority, piece.position + u64::from(piece.count), piece.expires_at));
+            let first = (segments.relocate)(MessageRef { index: piece.index, slot: piece.first_slot }, piece.count);
             // Entries come in ascending order as a rule, so the difference is small.
-            let delta = piece.index.wrapping_sub(last_index);
-            last_index = piece.index;
-            segments.item(TAG_PIECE, &[delta, u64::from(piece.first_slot), u64::from(piece.count), u64::from(size)]);
+            let delta = first.index.wrapping_sub(last_index);
+            last_index = first.index;
+            segments.item(TAG_PIECE, &[delta, u64::from(first.slot), u64::from(piece.count), u64::from(size)]);
         });
     }
     for lane in queue.lanes.descending() {
         for message in lane.loose.iter() {
-            segments.item(TAG_LOOSE, &message_values(&message));
+            segments.item(TAG_LOOSE, &[]);
+            segments.message(&message);
         }
     }
 }
@@ -177,7 +206,7 @@ fn expiry_value(expires_at: Timestamp) -> u64 {
     expires_at.0.wrapping_add(1)
 }
 
-fn write_consumer(segments: &mut Segments, consumer: &Consumer, ring_place: u64, is_active: bool) {
+fn write_consumer(segments: &mut Segments<'_>, consumer: &Consumer, ring_place: u64, is_active: bool) {
     let options = consumer.options;
     let flags = [
         (consumer.attached, FLAG_ATTACHED),
@@ -211,7 +240,7 @@ fn write_consumer(segments: &mut Segments, consumer: &Consumer, ring_place: u64,
     let mut last_seq = 0;
     for (seq, message) in consumer.held.iter() {
         segments.item(TAG_HELD, &[seq - last_seq]);
-        segments.values(&message_values(message));
+        segments.message(message);
         last_seq = seq;
     }
 }

@@ -3,7 +3,10 @@
 use types::{QueueId, Timestamp};
 
 use super::values::{Parsed, Values};
-use crate::{Machine, number, receipts::Receipt};
+use crate::{
+    number,
+    receipts::{Receipt, Receipts},
+};
 
 pub(super) fn to_values(source: u64, Receipt { used_at, runs, rejections }: &Receipt) -> Vec<u64> {
     let head = [source, used_at.0, number::count(runs.len()), number::count(rejections.len())];
@@ -11,7 +14,7 @@ pub(super) fn to_values(source: u64, Receipt { used_at, runs, rejections }: &Rec
     head.into_iter().chain(runs).chain(rejections.iter().flat_map(|(position, queue)| [*position, queue.0])).collect()
 }
 
-pub(super) fn from_values(values: &mut Values<'_>, machine: &mut Machine) -> Parsed<()> {
+pub(super) fn from_values(values: &mut Values<'_>, receipts: &mut Receipts) -> Parsed<()> {
     let source = values.value()?;
     let mut receipt = Receipt { used_at: Timestamp(values.value()?), ..Receipt::default() };
     let (runs, rejections) = (values.value()?, values.value()?);
@@ -26,6 +29,6 @@ pub(super) fn from_values(values: &mut Values<'_>, machine: &mut Machine) -> Par
     for _ in 0..rejections {
         receipt.rejections.insert((values.value()?, QueueId(values.value()?)));
     }
-    machine.receipts.put(source, receipt);
+    receipts.put(source, receipt);
     Ok(())
 }

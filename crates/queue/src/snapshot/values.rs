@@ -53,6 +53,12 @@ impl Values<'_> {
         Ok(Timestamp(self.value()?.wrapping_sub(1)))
     }
 
+    /// Reads a length and that many bytes.
+    pub(super) fn bytes(&mut self) -> Parsed<&[u8]> {
+        let len = usize::try_from(self.value()?).unwrap_or(usize::MAX);
+        self.0.split_off(..len).ok_or("bytes are cut short")
+    }
+
     /// Checks that no bytes are left.
     pub(super) fn end(self) -> Parsed<()> {
         if self.0.is_empty() { Ok(()) } else { Err("bytes are left over") }

@@ -139,7 +139,7 @@ pub fn chunk(session: SessionId, commands: Vec<Command>) -> Chunk {
         _ => 0,
     };
     let slots = commands.iter().map(slots).max().unwrap_or(0);
-    Chunk { producer: Producer::default(), seq: 0, session, commands, slots }
+    Chunk { producer: Producer::default(), seq: 0, session, commands, slots, epoch: 0 }
 }
 
 /// As [`chunk`], numbered by a node.

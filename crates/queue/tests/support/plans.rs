@@ -73,7 +73,7 @@ impl Numberer {
         let mut slots = 0;
         let commands = plan.steps.iter().map(|step| step.command(&mut slots)).collect();
         let session = SessionId { node: NodeId(plan.node), serial: plan.serial };
-        Chunk { producer: Producer { node: NodeId(node), boot }, seq, session, commands, slots }
+        Chunk { producer: Producer { node: NodeId(node), boot }, seq, session, commands, slots, epoch: 0 }
     }
 }
 

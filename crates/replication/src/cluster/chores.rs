@@ -53,6 +53,13 @@ impl Supervisor<MetaMachine, Moves> {
                 let heir = Some(metadata::Home { node: self.node, boot: self.boot });
                 ClusterCommand::Remove { node, heir }
             }
+            ClusterCommand::Abandon { node, to, .. } => {
+                tracing::warn!(
+                    node = self.meta.members().name(node),
+                    "the queues with their only replica on this lost disk start again without messages"
+                );
+                ClusterCommand::Abandon { node, to, heir: Some(metadata::Home { node: self.node, boot: self.boot }) }
+            }
             command => command,
         };
         let change = in_words(&cluster, &command);
@@ -70,6 +77,9 @@ impl Supervisor<MetaMachine, Moves> {
         let mut observed = observe(self.node, cluster, &self.liveness, &self.group.health, &self.timers);
         let caught_up = |node: &NodeId| *node == self.node || self.group.is_caught_up(*node);
         observed.caught_up = cluster.members.keys().copied().filter(caught_up).collect();
+        if self.meta.read().has_stream_format() {
+            observed.groups_per_node = self.groups_per_node;
+        }
         self.kept.look(cluster, &mut observed, Instant::now());
         observed
     }
@@ -135,12 +145,17 @@ pub(crate) fn in_words(cluster: &Cluster, command: &ClusterCommand) -> String {
             let names: Vec<String> = wanted.iter().map(name).collect();
             format!("group {group} is about to move to {}", names.join(", "))
         }
-        ClusterCommand::Remove { node, .. } => format!("node {} is about to be removed", name(node)),
+        ClusterCommand::AddGroup { group, .. } => format!("group {group} is about to be added"),
+        ClusterCommand::Abandon { node, .. } | ClusterCommand::Remove { node, .. } => {
+            format!("node {} is about to be removed", name(node))
+        }
         ClusterCommand::SetState { node, state, .. } => {
             format!("node {} is about to be {}", name(node), state.as_str())
         }
         ClusterCommand::Record(_)
         | ClusterCommand::Admit(_)
+        | ClusterCommand::Forget(_)
+        | ClusterCommand::Move(_)
         | ClusterCommand::Moved { .. }
         | ClusterCommand::Prefer { .. }
         | ClusterCommand::SetZone { .. }

@@ -10,7 +10,7 @@
 //! it asks the cluster that it finds to let it join.
 
 mod known;
-mod plan;
+pub(crate) mod plan;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

@@ -134,7 +134,7 @@ pub fn recover_lost_majority(store: &Arc<dyn LogStore>) -> Result<Recovered, Rec
     record.cluster_id = other_id(&record.cluster_id);
     store.write_node_value(CLUSTER, record.encode_to_vec().into())?;
     store.write_node_value(MEMBERS, Members { members: vec![own.clone()] }.encode_to_vec().into())?;
-    for group in (0..=record.shards).map(GroupId) {
+    for group in (0..=super::added::shard_count(&**store, record.shards)?).map(GroupId) {
         let had_data = go_on_alone(store, group, own.node)?;
         if had_data { recovered.kept.push(group) } else { recovered.emptied.push(group) }
     }

@@ -5,7 +5,7 @@ mod contents;
 use std::{collections::BTreeSet, io::Read, sync::Arc};
 
 use bytes::Bytes;
-use metadata::{Command, Home, NodeGone, Record};
+use metadata::{Cluster, Command, Home, Moves, NodeGone, Record};
 use proto::generated::peer::FoundRequest;
 use storage::{Checkpoint, InstalledSnapshot, LogStore};
 use types::{GroupId, NodeId, Timestamp};
@@ -96,7 +96,14 @@ pub fn into_store(
 
 /// Returns the metadata without the old cluster's nodes. The queues in their memory end, or begin anew on this one.
 fn without_members(metadata: &metadata::Machine, node: NodeId, now: Timestamp) -> Result<metadata::Machine, Error> {
-    let records = metadata.records().filter(|record| !matches!(record, Record::Cluster(_) | Record::Zones(_)));
+    let records = metadata.records().filter_map(|record| match record {
+        Record::Zones(_) => None,
+        Record::Cluster(Cluster { added, .. }) => Some(Record::Cluster(Cluster { added, ..Cluster::default() })),
+        Record::Moves(Moves { last_attempt, epochs, .. }) => {
+            Some(Record::Moves(Moves { last_attempt, epochs, ..Moves::default() }))
+        }
+        other => Some(other),
+    });
     let mut machine =
         metadata::Machine::from_records(records).map_err(|why| contents::unreadable(GroupId::META, why))?;
     for home in metadata.local_homes() {

@@ -91,6 +91,25 @@ impl Members {
         table.is_recorded.then(|| table.cluster.clone())
     }
 
+    /// Returns the command that records the founders in the metadata, if that is still to be done.
+    pub(crate) fn record_command(&self) -> Option<metadata::ClusterCommand> {
+        let table = self.table.read();
+        (!table.is_recorded && !table.cluster.placements.is_empty())
+            .then(|| metadata::ClusterCommand::Record(table.cluster.clone()))
+    }
+
+    /// Returns the number of shard groups whose placements are known.
+    pub(crate) fn shard_count(&self) -> u32 {
+        self.table.read().cluster.shard_count()
+    }
+
+    /// Returns whether the cluster is ready without this group: it is being created, or has only one replica by choice.
+    pub(crate) fn is_optional(&self, group: GroupId) -> bool {
+        let cluster = &self.table.read().cluster;
+        cluster.size_of(group) == metadata::Replicas::ONE
+            || cluster.placements.get(&group).is_some_and(|placement| placement.is_new)
+    }
+
     /// All members.
     pub(crate) fn nodes(&self) -> Vec<NodeId> {
         self.table.read().cluster.members.keys().copied().collect()

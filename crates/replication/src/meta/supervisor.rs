@@ -40,6 +40,8 @@ pub(crate) struct Supervisor<M: Machine, K> {
     pub checkpoints: Checkpoints,
     pub shutdown: Shutdown,
     pub boot: u64,
+    /// See [`metadata::Observed::groups_per_node`].
+    pub groups_per_node: usize,
     pub meta: Arc<MetaState>,
     /// Queues of the group whose settings have changed.
     pub changes: Arc<GroupChanges>,

@@ -159,7 +159,7 @@ impl Replication {
     }
 
     /// Removes a member that is down for ever. Its replicas are created anew on other nodes, as far as there are any
-    /// without one.
+    /// without one. Queues that had their only replica there start again without messages.
     ///
     /// # Errors
     /// When the node is up or was heard of a moment ago ([`Timers::replace_after`](crate::Timers::replace_after)), or
@@ -175,7 +175,9 @@ impl Replication {
                 "node '{name}' was reachable a moment ago; try again when it has been silent for {seconds} more seconds"
             )));
         }
-        self.0.set_state(node, MemberState::Leaving, true).await?;
+        let has_added_groups = !self.0.meta.read().cluster().added.is_empty();
+        let leave = ClusterCommand::SetState { node, state: MemberState::Leaving, force: true };
+        self.0.change(if has_added_groups { ClusterCommand::Forget(node) } else { leave }).await?;
         self.0.until(|inner| inner.members.is_gone(node)).await;
         Ok(self.0.outcome(name, node, "was removed from the cluster", "is being removed from the cluster"))
     }
@@ -269,6 +271,9 @@ impl Inner {
         let mut observed = observe(self.identity.node, &cluster, &self.liveness, &self.health, &self.config.timers);
         // Whether a newcomer has caught up only the leader knows.
         observed.caught_up.clear();
+        if self.meta.read().has_stream_format() && self.meta.known_leader() == Some(self.identity.node) {
+            observed.groups_per_node = founding::plan::groups_per_node(&self.config);
+        }
         let zones = self.meta.read().zones().clone();
         match cluster.plan_in(&zones, &observed) {
             Plan::Wait(why) => Some(why),
@@ -289,7 +294,7 @@ impl Inner {
         format!("node {name} {under_way}; waiting: {waiting}")
     }
 
-    async fn until(&self, is_so: impl Fn(&Self) -> bool + Send + Sync) {
+    pub(super) async fn until(&self, is_so: impl Fn(&Self) -> bool + Send + Sync) {
         let waiting = async {
             while !is_so(self) {
                 tokio::time::sleep(LOOK).await;
@@ -308,9 +313,8 @@ impl Inner {
     /// Records the founding members in the metadata. This happens only with the first order, so that a cluster in the
     /// middle of an upgrade to this version gets no commands that some of its nodes do not know.
     pub(super) async fn record(&self) -> Result<(), ClusterError> {
-        let is_founder = !self.identity.founded.placements.is_empty();
-        if self.members.recorded().is_none() && is_founder {
-            self.change(ClusterCommand::Record(self.identity.founded.clone())).await?;
+        if let Some(record) = self.members.record_command() {
+            self.change(record).await?;
         }
         Ok(())
     }

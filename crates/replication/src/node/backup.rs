@@ -73,7 +73,8 @@ impl Replication {
     async fn cut(&self, pause_ms_max: u64) -> Result<Backup, BackupError> {
         let (inner, id) = (&self.0, rand::random::<u64>() | 1);
         let (mut sources, mut led) = (VecDeque::new(), BTreeMap::<NodeId, Vec<u32>>::new());
-        for group in 0..=inner.identity.shards {
+        let shards = inner.shard_count();
+        for group in 0..=shards {
             let leader = self.leader(GroupId(group)).filter(|node| self.is_node_up(*node));
             let leader = leader.ok_or_else(|| BackupError(format!("group {group} has no leader")))?;
             sources.push_back(leader);
@@ -96,10 +97,13 @@ impl Replication {
         ask_all(Step::Pause, Duration::from_millis(pause_ms_max) + RETRY_DELAY).await?;
         let time_ms = inner.clock.now().0;
         let cuts = ask_all(Step::Cut, ANSWER_TIMEOUT).await?;
+        if cuts.iter().any(|cut| cut.shards > shards) {
+            return Err(BackupError("a group was added meanwhile".to_owned()));
+        }
         let manifest = Manifest {
             id,
             time_ms,
-            shards: inner.identity.shards,
+            shards,
             blobs: cuts.iter().map(|cut| cut.blobs).sum(),
             pause_us: cuts.iter().map(|cut| cut.pause_us).max().unwrap_or(0),
             cluster_name: inner.config.cluster_name.clone(),

@@ -5,10 +5,8 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use queue::Command;
-
 use super::{Inner, Replication};
-use crate::{blocking, features::Features, queues::client::Encoding};
+use crate::{blocking, features::Features};
 
 impl Replication {
     /// Switches the cluster to data format 3 if all members understand it. Returns whether the cluster has that format.
@@ -45,21 +43,15 @@ impl Inner {
         self.without_stream_format().is_none()
     }
 
-    /// Returns how a chunk with these commands is encoded.
-    pub(super) fn encoding(&self, commands: &[Command]) -> Encoding {
-        let takes_target_sets = self.is_format_marked.load(Ordering::Relaxed);
-        if takes_target_sets && proto::chunk::has_fan_out(commands) { Encoding::TargetSets } else { Encoding::Plain }
-    }
-
     /// Raises the format of the data directory once the cluster has switched. What fails is tried again by the next call.
     pub(super) async fn mark_data_format(&self) {
         let level = Features(self.meta.read().feature_level());
-        if level < Features::TARGET_SETS || self.is_format_marked.load(Ordering::Relaxed) {
+        if level < Features::TARGET_SETS || self.router.is_format_marked.load(Ordering::Relaxed) {
             return;
         }
         let store = Arc::clone(&self.store);
         let marked = blocking::read(store.is_in_memory(), move || store.mark_target_sets()).await;
-        if matches!(marked, Ok(Ok(()))) && !self.is_format_marked.swap(true, Ordering::Relaxed) {
+        if matches!(marked, Ok(Ok(()))) && !self.router.is_format_marked.swap(true, Ordering::Relaxed) {
             tracing::info!("the data directory has format 3, older versions cannot open it");
         }
     }

@@ -84,8 +84,7 @@ impl Inner {
             self.peers.forward(peer, wire::applied(applied));
         }
         self.meta.link_up(peer);
-        let clients: Vec<_> = self.clients.read().values().cloned().collect();
-        for client in clients {
+        for client in self.router.clients().values() {
             client.link_up(peer);
         }
     }

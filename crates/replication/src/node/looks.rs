@@ -21,7 +21,6 @@ use crate::{
     api::{Answer, ChunkReplies},
     features::Features,
     peers::wire,
-    queues::client::Encoding,
 };
 
 /// Most queues that are asked for at once.
@@ -56,20 +55,21 @@ impl Inner {
     /// Has a leader answer commands that only look. Returns them when they have to go the usual way.
     pub(super) fn look(&self, request: Request) -> Result<(), Request> {
         let Some(queues) = looked_at(&request.commands) else { return Err(request) };
-        let client = self.client(request.group);
+        let group = self.router.group_of(request.group, queues[0]);
+        let client = self.client(group);
         let Some(leader) = client.known_leader() else { return Err(request) };
-        if request.group.local_node().is_some() || client.is_waiting() {
+        if group.local_node().is_some() || !self.router.is_idle() || client.is_waiting() {
             return Err(request);
         }
         if leader == self.identity.node {
-            let Some(depths) = self.depths(request.group, &queues) else { return Err(request) };
+            let Some(depths) = self.depths(group, &queues) else { return Err(request) };
             self.tell(request, &depths);
             return Ok(());
         }
         if !self.liveness.understands(leader, Features::LOOKS) {
             return Err(request);
         }
-        let (group, number) = (request.group, self.looks.next.fetch_add(1, Ordering::Relaxed));
+        let number = self.looks.next.fetch_add(1, Ordering::Relaxed);
         self.looks.asked.lock().insert(number, Look { leader, since: Instant::now(), request });
         let queues = queues.into_iter().map(|queue| queue.0).collect();
         self.peers.forward(leader, wire::message(p::message::Kind::Look(p::Look { group: group.0, number, queues })));
@@ -107,7 +107,7 @@ impl Inner {
     }
 
     fn submit(&self, Request { group, session, token, commands }: Request) {
-        self.client(group).submit(Encoding::Plain, session, token, commands, Blob::default());
+        self.router.submit(group, session, token, commands, Blob::default());
     }
 
     fn tell(&self, Request { group, session, token, commands }: Request, depths: &[(u64, u32)]) {

@@ -73,8 +73,7 @@ impl Inner {
     }
 
     fn answer_for_dead_nodes(&self) {
-        let clients: Vec<_> = self.clients.read().iter().map(|(group, client)| (*group, Arc::clone(client))).collect();
-        for (group, client) in clients {
+        for (group, client) in self.router.clients() {
             let Some(node) = group.local_node().filter(|node| *node != self.identity.node) else { continue };
             let is_gone = || {
                 self.members.is_gone(node)
@@ -163,7 +162,10 @@ mod tests {
             Command::Touch { queue },
         ];
         let producer = Producer { node: NodeId(1), boot: 5 };
-        answers_of_nobody(Chunk { producer, seq: 9, session: SessionId::default(), commands, slots: 2 }, was_sent)
+        answers_of_nobody(
+            Chunk { producer, seq: 9, session: SessionId::default(), commands, slots: 2, epoch: 0 },
+            was_sent,
+        )
     }
 
     #[test]

@@ -114,7 +114,7 @@ impl Inner {
             let shards: Vec<_> = self.shards.read().values().cloned().collect();
             let samples: BTreeMap<_, _> = shards.iter().map(|group| Sample::of(group)).chain(meta).collect();
             self.health.set_reports(samples.iter().map(|(group, sample)| (*group, sample.report)).collect());
-            let shards = (1..=self.identity.shards).map(GroupId).filter(|group| self.members.concerns(*group));
+            let shards = (1..=self.shard_count()).map(GroupId).filter(|group| self.members.concerns(*group));
             let behind = std::iter::once(GroupId::META).chain(shards).filter_map(|group| {
                 // A replica that could not be opened has applied nothing.
                 let sample = samples.get(&group).copied().unwrap_or_default();

@@ -54,7 +54,7 @@ enum Told {
 
 impl Replication {
     /// Returns the groups that would have no majority if this node stopped now: too few of their other voters are up
-    /// and have caught up with the log. A cluster of a single node has none.
+    /// and have caught up with the log. A cluster of a single node has none. Groups of one replica do not count.
     ///
     /// Waits for the leaders of the groups, for at most two seconds.
     pub async fn critical_groups(&self) -> Vec<CriticalGroup> {
@@ -72,7 +72,8 @@ impl Replication {
             let is_up = |node| inner.liveness.is_up(node) && inner.health.could_lead(node, standing.group);
             needs(own, &standing.voters, |node| is_up(node) && told.has(standing.group, node))
         };
-        let critical = standings.iter().filter(|standing| is_critical(standing));
+        let critical =
+            standings.iter().filter(|standing| !inner.members.is_optional(standing.group) && is_critical(standing));
         let view = |standing: &Standing| CriticalGroup {
             group: standing.group,
             is_temporary: !needs(own, &standing.voters, |_| true),

@@ -10,7 +10,7 @@ use types::GroupId;
 use super::Inner;
 use crate::{
     blocking,
-    cluster::founding,
+    cluster::{added, founding},
     peers::PeerAddress,
     queues::shard::ShardMachine,
     raft::group::{Context, Group},
@@ -33,14 +33,18 @@ impl Reconciler {
     pub(super) async fn run(self) {
         let mut changes = self.inner.members.subscribe();
         let mut remembered = Cluster::default();
-        let mut unwanted = BTreeMap::new();
+        let (mut unwanted, mut shards) = (BTreeMap::new(), self.inner.identity.shards);
         loop {
             if let Some(cluster) = self.inner.members.recorded() {
                 self.link(&cluster);
+                let count = cluster.shard_count();
+                if count > shards && self.remember_shards(count).await {
+                    shards = count;
+                }
                 if remembered.members != cluster.members && self.remember(&cluster).await {
                     remembered = cluster;
                 }
-                self.groups(&mut unwanted).await;
+                self.groups(shards.min(count), &mut unwanted).await;
                 self.say_where().await;
             }
             self.inner.say_zone().await;
@@ -76,17 +80,42 @@ impl Reconciler {
         }
     }
 
+    /// Stores the number of groups for the next start. Returns whether that succeeded.
+    async fn remember_shards(&self, count: u32) -> bool {
+        let store = Arc::clone(&self.context.store);
+        let written = blocking::read(store.is_in_memory(), move || added::remember_shard_count(&*store, count)).await;
+        written.is_ok_and(|written| {
+            written.inspect_err(|error| tracing::warn!(%error, "cannot save the number of groups")).is_ok()
+        })
+    }
+
+    async fn close(&self, group: GroupId) {
+        self.inner.routes.batchers.write().remove(&group);
+        let closing = self.inner.shards.write().remove(&group);
+        if let Some(closing) = closing {
+            closing.close().await;
+        }
+    }
+
     /// Opens and closes replicas, so that this node has those that are placed here.
-    async fn groups(&self, unwanted: &mut BTreeMap<GroupId, Instant>) {
+    async fn groups(&self, shards: u32, unwanted: &mut BTreeMap<GroupId, Instant>) {
         let inner = &self.inner;
-        for group in (1..=inner.identity.shards).map(GroupId) {
+        for group in (1..=shards).map(GroupId) {
             let replica = inner.shards.read().get(&group).cloned();
             let is_unwanted = !inner.members.concerns(group);
             let since = is_unwanted.then(|| *unwanted.entry(group).or_insert_with(Instant::now));
             if since.is_none() {
                 unwanted.remove(&group);
             }
+            let restart_term = inner.members.placement(group).as_ref().and_then(added::restart_term);
             match replica {
+                // It was copying the replica that is lost.
+                Some(replica)
+                    if restart_term.is_some_and(|term| replica.term() < term)
+                        && !replica.is_alone(inner.identity.node) =>
+                {
+                    self.close(group).await
+                }
                 None if !is_unwanted => {
                     tracing::info!(group_id = %group, "creating a replica of the group on this node");
                     if let Err(error) = inner.open_shard(&self.context, group, None).await {
@@ -96,13 +125,7 @@ impl Reconciler {
                 Some(replica) if is_unwanted && self.is_needed(group, &replica) => {
                     unwanted.remove(&group);
                 }
-                Some(_) if since.is_some_and(|since| since.elapsed() >= UNWANTED_FOR) => {
-                    inner.routes.batchers.write().remove(&group);
-                    let closing = inner.shards.write().remove(&group);
-                    if let Some(closing) = closing {
-                        closing.close().await;
-                    }
-                }
+                Some(_) if since.is_some_and(|since| since.elapsed() >= UNWANTED_FOR) => self.close(group).await,
                 Some(_) | None => {}
             }
         }

@@ -22,7 +22,8 @@ use crate::{
     api::{MetadataObserver, Sessions},
     blocking,
     cluster::{
-        founding::FoundingError,
+        added,
+        founding::{FoundingError, plan},
         majority::{self, Majorities},
     },
     machine::Machine,
@@ -40,6 +41,7 @@ use crate::{
         deadlines::{Deadlines, Ticker},
         effects::{self, Blobs, EffectQueue, Effects, StoredBlobs},
         local::{Bodies, LocalGroup, LocalSupervisor},
+        router::Router,
         shard::ShardMachine,
         trim::{self, Ledger, Replica, Trimmer},
     },
@@ -109,7 +111,8 @@ impl Replication {
             .open_meta(&context, founding(GroupId::META))
             .await
             .map_err(|source| StartError::Group { group: GroupId::META, source })?;
-        for group in (1..=inner.identity.shards).map(GroupId) {
+        let known = inner.shard_count();
+        for group in (1..=with_store(&context, move |store| added::shard_count(store, known)).await?).map(GroupId) {
             let founding = founding(group).filter(|voters| voters.contains(&inner.identity.node));
             let is_here = founding.is_some() || inner.members.concerns(group);
             let has_data = move |store: &dyn LogStore| store.recover(group).map(|state| state != GroupState::default());
@@ -169,9 +172,10 @@ impl Inner {
         let routes =
             Arc::new(Routes { node, peers: Arc::clone(&peers), batchers: RwLock::default(), local: Arc::default() });
         let route: Arc<dyn Route> = routes.clone();
+        let router = Arc::new(Router::new(node, joined.boot, Arc::clone(&route), Arc::clone(&sessions), observer));
         let others =
             Others { peers: Arc::clone(&peers), route, liveness: Arc::clone(&liveness), members: Arc::clone(&members) };
-        let meta = MetaState::new(node, joined.boot, observer, others);
+        let meta = MetaState::new(node, joined.boot, router.clone(), others);
         let majorities = Majorities::new(node, &joined.config.timers, Arc::clone(&members), Arc::clone(&liveness));
         let alarms = Alarms::new(node, Arc::clone(&peers), Arc::clone(&liveness), Arc::clone(&sessions));
         Inner {
@@ -196,7 +200,8 @@ impl Inner {
             meta: Arc::new(meta),
             meta_group: OnceLock::new(),
             shards: RwLock::default(),
-            clients: RwLock::default(),
+            router,
+            rates: Mutex::default(),
             local_machine: Arc::new(Mutex::new(queue::Machine::new())),
             local_effects: Arc::default(),
             leaders: Mutex::default(),
@@ -206,16 +211,18 @@ impl Inner {
             looks: Looks::default(),
             backups: super::backup::Tasks::default(),
             streams: super::streams::Streams::default(),
-            is_format_marked: AtomicBool::new(false),
+
             caches: Arc::default(),
             rounds: Rounds::begin(),
             paced: Mutex::default(),
         }
     }
 
-    /// Starts the tasks that follow the progress of this node's replicas and of its peers'.
+    /// Starts the tasks that follow the progress of this node's replicas, of its peers', and of moves.
     fn start_watches(self: &Arc<Self>, shutdown: &Shutdown) {
         let kind = || TaskKind::Critical(shutdown.clone());
+        telemetry::task::spawn(kind(), "router", until(Arc::clone(&self.router).run(), shutdown.clone()));
+        telemetry::task::spawn(kind(), "mover of queues", until(Arc::clone(self).move_queues(), shutdown.clone()));
         telemetry::task::spawn(
             kind(),
             "progress of replicas",
@@ -237,10 +244,10 @@ impl Inner {
             waited += period;
             if waited >= self.sync_of_cluster() / 2 {
                 waited = Duration::ZERO;
-                let clients: Vec<_> = self.clients.read().values().cloned().collect();
-                clients.iter().for_each(|client| client.tick());
+                self.router.tick();
             }
             self.look_no_more(None);
+            self.sample_rates();
         }
     }
 
@@ -319,6 +326,7 @@ impl Inner {
         id: GroupId,
         founding: Option<BTreeSet<NodeId>>,
     ) -> Result<(), io::Error> {
+        let founding = founding.or(self.prepare_new_group(id).await?);
         let context = &Context { shutdown: context.shutdown.child(), ..context.clone() };
         let batcher = Arc::new(Batcher::default());
         self.routes.batchers.write().insert(id, Arc::clone(&batcher));
@@ -364,6 +372,7 @@ impl Inner {
             meta: Arc::clone(&self.meta),
             sessions: Arc::clone(&self.sessions),
             duty: Duty::default(),
+            groups_per_node: plan::groups_per_node(&self.config),
             kept: K::default(),
         }
     }

@@ -78,13 +78,26 @@ impl Inner {
         };
         let read = async {
             loop {
-                match self.try_read(group, place).await {
+                match self.until_moved(group, place.0, |group| self.try_read(group, place)).await {
                     Some(page) => return page,
                     None => sleep(PAUSE).await,
                 }
             }
         };
         page.get_or_init(|| read).await.clone()
+    }
+
+    /// Works with the group that has a stream. Returns `None` as soon as the stream is in another one.
+    async fn until_moved<T, F: Future<Output = Option<T>>>(
+        &self,
+        address: GroupId,
+        stream: QueueId,
+        work: impl FnOnce(GroupId) -> F,
+    ) -> Option<T> {
+        let (mut changes, group) = (self.router.subscribe(), self.router.group_of(address, stream));
+        let moved =
+            async { while changes.changed().await.is_ok() && self.router.group_of(address, stream) == group {} };
+        tokio::select! { biased; result = work(group) => result, () = moved => None }
     }
 
     async fn try_read(&self, group: GroupId, place: Place) -> Option<StreamBatches> {

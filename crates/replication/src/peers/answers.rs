@@ -18,6 +18,7 @@ pub(crate) enum AnswerResult {
     Duplicate,
     Gap { expected: u64 },
     Fenced,
+    Outdated { expected: u64, epoch: u64 },
 }
 
 impl AnswerResult {
@@ -28,6 +29,7 @@ impl AnswerResult {
             ChunkResult::Applied(replies) => AnswerResult::Applied(replies.into_iter().map(Answer::Reply).collect()),
             ChunkResult::Duplicate => AnswerResult::Duplicate,
             ChunkResult::Gap { expected } => AnswerResult::Gap { expected },
+            ChunkResult::Outdated { expected, epoch } => AnswerResult::Outdated { expected, epoch },
             ChunkResult::Fenced => AnswerResult::Fenced,
         }
     }

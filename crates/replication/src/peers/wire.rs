@@ -66,7 +66,7 @@ pub(crate) fn cancelled(cancelled: &Cancelled) -> p::Message {
         number: cancelled.consumer.number,
         queue: cancelled.queue.0,
         timeout_ms: match cancelled.reason {
-            CancelReason::QueueGone => 0,
+            CancelReason::SessionLost | CancelReason::QueueGone => 0,
             CancelReason::Timeout { after_ms } => after_ms.max(1),
         },
     }))
@@ -158,6 +158,10 @@ fn reply(answered: Answered) -> p::ChunkReply {
             reply.set_result(R::Gap);
             reply.expected = expected;
         }
+        AnswerResult::Outdated { expected, epoch } => {
+            reply.set_result(R::Outdated);
+            (reply.expected, reply.epoch) = (expected, epoch);
+        }
         AnswerResult::Fenced => reply.set_result(R::Fenced),
     }
     reply
@@ -186,6 +190,7 @@ fn reply_from(reply: p::ChunkReply) -> Result<Answered, DecodeError> {
         R::Duplicate => AnswerResult::Duplicate,
         R::Gap => AnswerResult::Gap { expected: reply.expected },
         R::Fenced => AnswerResult::Fenced,
+        R::Outdated => AnswerResult::Outdated { expected: reply.expected, epoch: reply.epoch },
     };
     Ok(Answered { boot: reply.boot, seq: reply.seq, result })
 }
@@ -216,6 +221,7 @@ fn answer(answer: Answer) -> p::Answer {
         Answer::Reply(Reply::Positions(runs)) => {
             W::Positions(p::Positions { runs: runs.iter().flat_map(|run| [run.first, run.last]).collect() })
         }
+        Answer::Reply(Reply::Staged(MessageRef { index, slot })) => W::Staged(p::Staged { index, slot }),
         Answer::Reply(Reply::Refused(refusal)) => W::Refused(refusal_code(refusal)),
     };
     p::Answer { answer: Some(answer) }
@@ -252,6 +258,7 @@ fn answer_from(answer: p::Answer) -> Result<Answer, DecodeError> {
             let (runs, []) = runs.as_chunks() else { return Err(unknown) };
             Reply::Positions(runs.iter().map(|&[first, last]| SeqRange { first, last }).collect())
         }
+        W::Staged(p::Staged { index, slot }) => Reply::Staged(MessageRef { index, slot }),
         W::Refused(code) => Reply::Refused(refusal_from(code).ok_or(unknown)?),
     }))
 }
@@ -275,6 +282,9 @@ fn refusal_code(refusal: Refusal) -> u32 {
         Refusal::TooManyNames => 6,
         Refusal::NoSuchEntry => 7,
         Refusal::Malformed => 8,
+        Refusal::Superseded => 9,
+        Refusal::TimesDiffer => 10,
+        Refusal::NoSuchConsumer => 11,
     }
 }
 
@@ -288,6 +298,9 @@ fn refusal_from(code: u32) -> Option<Refusal> {
         6 => Refusal::TooManyNames,
         7 => Refusal::NoSuchEntry,
         8 => Refusal::Malformed,
+        9 => Refusal::Superseded,
+        10 => Refusal::TimesDiffer,
+        11 => Refusal::NoSuchConsumer,
         _ => return None,
     })
 }

@@ -3,6 +3,8 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use futures_util::future::join_all;
+use metadata::{ClusterCommand, MoveCommand};
 use queue::{Chunk, Command, Producer};
 use types::{Blob, NodeId, SessionId};
 
@@ -38,7 +40,7 @@ impl Chores for Supervisor<ShardMachine, Reconcile> {
         }
         // Before metadata says otherwise, the group has no learners.
         self.reconfigure(BTreeSet::clone).await;
-        let mut commands = Vec::new();
+        let mut resize = std::collections::BTreeMap::new();
         loop {
             let round = {
                 // In this order: who reads both takes metadata first.
@@ -46,7 +48,8 @@ impl Chores for Supervisor<ShardMachine, Reconcile> {
                 let machine = self.group.machine.lock();
                 self.kept.round(self.group.id, &self.changes, &meta, machine.queues())
             };
-            commands.extend(round.commands);
+            self.push(&round.commands);
+            resize.extend(round.resize);
             if !round.ended.is_empty() {
                 self.sessions.queues_ended(self.group.id, round.ended);
             }
@@ -55,11 +58,23 @@ impl Chores for Supervisor<ShardMachine, Reconcile> {
             }
             tokio::task::yield_now().await;
         }
-        self.push(&commands);
+        self.resize(resize.into_iter().take(COMMANDS_MAX).collect());
     }
 }
 
 impl Supervisor<ShardMachine, Reconcile> {
+    /// Asks the metadata to move queues. What fails is found again by a later comparison.
+    fn resize(&self, queues: Vec<(types::QueueId, metadata::Replicas)>) {
+        if queues.is_empty() || !self.meta.read().has_stream_format() {
+            return;
+        }
+        let moves =
+            queues.into_iter().map(|(queue, replicas)| MoveCommand::Resize { queue, replicas, node: self.node });
+        let commands = self.meta.members().record_command().into_iter().chain(moves.map(ClusterCommand::Move));
+        let changes = join_all(commands.map(|command| self.meta.change(&metadata::Command::Cluster(command))));
+        telemetry::spawn(telemetry::TaskKind::Background, "resize-queues", async { drop(changes.await) });
+    }
+
     fn push(&self, commands: &[Command]) {
         for commands in commands.chunks(COMMANDS_MAX) {
             self.group.batcher.push(system_chunk(commands.to_vec()));
@@ -128,7 +143,7 @@ pub(crate) fn system_chunk(commands: Vec<Command>) -> Submission {
 
 /// Encodes commands that the leader proposes on behalf of a session. The session gets no reply.
 fn chunk_for(session: SessionId, commands: Vec<Command>) -> Submission {
-    let chunk = Chunk { producer: Producer::default(), seq: 0, session, commands, slots: 0 };
+    let chunk = Chunk { producer: Producer::default(), seq: 0, session, commands, slots: 0, epoch: 0 };
     Submission { chunk: proto::chunk::encode(&chunk), blob: Blob::default() }
 }
 

@@ -8,11 +8,14 @@
 //! those who wait are told that the outcome is unknown. The chunks are kept, since later ones depend on them. When they
 //! take up too many bytes, new messages are refused at once until the group answers again ([`GroupClient::tick`]).
 
+mod epoch;
+
 use std::{collections::VecDeque, sync::Arc};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use queue::{Chunk, Command, Producer};
+use tokio::sync::Notify;
 use types::{Blob, GroupId, NodeId, SessionId};
 
 use crate::{
@@ -21,6 +24,7 @@ use crate::{
         MESSAGE_BYTES_MAX,
         answers::{AnswerResult, Answered},
     },
+    queues::request::{Origin, Request, Waiter},
     raft::batcher::{Route, Submission},
 };
 
@@ -28,7 +32,7 @@ use crate::{
 pub(crate) const TICK_MS: u64 = 1000;
 /// Ticks without any answer after which those who wait are told: 15 s. That is longer than any failover takes, and than
 /// the 10 s for which a disk may stall.
-const TICKS_MAX: u32 = 15;
+pub(super) const TICKS_MAX: u32 = 15;
 /// Ticks that a leader has for its first answer after it has announced itself.
 const TICKS_OF_GRACE: u32 = 3;
 
@@ -55,6 +59,8 @@ pub(crate) struct GroupClient {
     route: Arc<dyn Route>,
     sessions: Arc<dyn Sessions>,
     inner: Mutex<Inner>,
+    /// Wakes the router.
+    wake: Arc<Notify>,
 }
 
 struct Inner {
@@ -74,6 +80,9 @@ struct Inner {
     kept_bytes: usize,
     /// The first number that was not sent, while the link to the leader is down.
     unsent_from: Option<u64>,
+    epoch: epoch::Epoch,
+    /// Set when the group has fenced this node, with the requests to end sessions that were dropped then.
+    unclosed: Option<Vec<Request>>,
 }
 
 /// A chunk that will never be answered, because the memory that its queues lived in is gone.
@@ -87,10 +96,7 @@ pub(crate) struct Orphan {
 }
 
 struct Pending {
-    session: SessionId,
-    token: u64,
-    /// Whether the session still waits for the answer.
-    is_awaited: bool,
+    origin: Origin,
     chunk: Bytes,
     blob: Blob,
 }
@@ -122,8 +128,10 @@ impl GroupClient {
             seq_at_tick: 1,
             kept_bytes: 0,
             unsent_from: None,
+            epoch: epoch::Epoch::default(),
+            unclosed: None,
         };
-        GroupClient { group, node, route, sessions, inner: Mutex::new(inner) }
+        GroupClient { group, node, route, sessions, inner: Mutex::new(inner), wake: Arc::default() }
     }
 
     /// Sends commands to the group. The session gets an answer with its token in any case.
@@ -135,48 +143,57 @@ impl GroupClient {
         commands: Vec<Command>,
         blob: Blob,
     ) {
-        let mut inner = self.inner.lock();
-        if inner.is_given_up && inner.kept_bytes >= KEPT_BYTES_MAX && blob.slot_count() > 0 {
-            // More would fill the memory. Commands alone are small, and some must not be lost: that a session is over.
-            drop(inner);
-            self.sessions.replied(session, self.group, token, ChunkReplies::Unavailable);
-            return;
-        }
-        let Some(submission) = self.enqueue(&mut inner, encoding, (session, token), commands, blob) else {
-            drop(inner);
-            tracing::warn!(group_id = %self.group, %session, bytes_max = SUBMISSION_BYTES_MAX, "refused a request that is too large to replicate");
-            self.sessions.replied(session, self.group, token, ChunkReplies::Unavailable);
-            return;
-        };
-        if let Some((leader, _)) = inner.leader {
-            self.route.submit(leader, self.group, submission);
-        }
+        let request = Request { blob, ..Request::new(self.group, session, commands) };
+        Waiter::fail_all(self.send(encoding, request.with_token(token)), &*self.sessions);
     }
 
-    /// Numbers a chunk and keeps it. Returns `None` for one that no link would carry: with a number it would be sent again
-    /// and again, and hold up all later chunks of this node.
-    fn enqueue(
-        &self,
-        inner: &mut Inner,
-        encoding: Encoding,
-        (session, token): (SessionId, u64),
-        commands: Vec<Command>,
-        blob: Blob,
-    ) -> Option<Submission> {
-        let seq = inner.next_seq;
-        let producer = Producer { node: self.node, boot: inner.boot };
-        let chunk = Chunk { producer, seq, session, commands, slots: blob.slot_count() };
+    /// Sends a request to the group. If it is refused, returns its waiter, which the caller has to tell.
+    #[must_use]
+    pub(crate) fn send(&self, encoding: Encoding, request: Request) -> Option<Waiter> {
+        let mut inner = self.inner.lock();
+        let is_full = inner.is_given_up && inner.kept_bytes >= KEPT_BYTES_MAX;
+        if is_full && request.blob.slot_count() > 0 && request.origin.closes.is_empty() {
+            // More would fill the memory. Commands alone are small, and some must not be lost: that a session is over.
+            return request.origin.waiter;
+        }
+        match (self.enqueue(&mut inner, encoding, request), inner.leader) {
+            (Ok(submission), Some((leader, _))) => self.route.submit(leader, self.group, submission),
+            (Ok(_), None) => {}
+            (Err(Origin { session, waiter, .. }), _) => {
+                tracing::warn!(group_id = %self.group, %session, bytes_max = SUBMISSION_BYTES_MAX, "refused a request that is too large to replicate");
+                return waiter;
+            }
+        }
+        None
+    }
+
+    /// Numbers a chunk and keeps it. Refuses one that no link would carry: with a number it would be sent again and again, and
+    /// hold up all later chunks of this node.
+    fn enqueue(&self, inner: &mut Inner, encoding: Encoding, request: Request) -> Result<Submission, Origin> {
+        let Request { origin, commands, blob } = request;
+        let (producer, seq) = (Producer { node: self.node, boot: inner.boot }, inner.next_seq);
+        let chunk = Chunk {
+            producer,
+            seq,
+            session: origin.session,
+            commands,
+            slots: blob.slot_count(),
+            epoch: inner.epoch.current,
+        };
         let chunk = match encoding {
             Encoding::Plain => proto::chunk::encode(&chunk),
             Encoding::TargetSets => proto::chunk::encode_with_target_sets(&chunk),
         };
         if chunk.len() + blob.as_bytes().len() > SUBMISSION_BYTES_MAX {
-            return None;
+            return Err(origin);
         }
         inner.next_seq += 1;
+        if origin.waiter.is_none() {
+            inner.kept_bytes += blob.as_bytes().len();
+        }
         let submission = Submission { chunk: chunk.clone(), blob: blob.clone() };
-        inner.in_flight.push_back(Some(Pending { session, token, is_awaited: true, chunk, blob }));
-        Some(submission)
+        inner.in_flight.push_back(Some(Pending { origin, chunk, blob }));
+        Ok(submission)
     }
 
     /// Notes that a node leads the group, and sends it everything that is unanswered. A leader of an older term is
@@ -195,7 +212,7 @@ impl GroupClient {
         if inner.in_flight.is_empty() && inner.next_seq > 1 {
             // Idle consumers hear nothing when the group has given this node up meanwhile: an empty chunk asks.
             let nobody = SessionId { node: self.node, serial: 0 };
-            self.enqueue(&mut inner, Encoding::Plain, (nobody, 0), Vec::new(), Blob::default());
+            self.enqueue(&mut inner, Encoding::Plain, Request::new(self.group, nobody, Vec::new()).with_token(0)).ok();
         }
         self.resend(&inner);
     }
@@ -237,12 +254,11 @@ impl GroupClient {
         let mut inner = self.inner.lock();
         let unsent_from = inner.unsent_from.unwrap_or(u64::MAX);
         let numbered = (inner.base_seq..).zip(std::mem::take(&mut inner.in_flight));
-        let awaited = numbered.filter_map(|(seq, pending)| Some((seq, pending.filter(|pending| pending.is_awaited)?)));
-        let orphans = awaited.map(|(seq, Pending { session, token, chunk, .. })| Orphan {
-            session,
-            token,
-            chunk,
-            was_sent: seq < unsent_from,
+        let orphans = numbered.filter_map(|(seq, pending)| {
+            let Pending { origin, chunk, .. } = pending?;
+            // Only sessions submit to a memory group.
+            let Waiter::Session { session, token, .. } = origin.waiter? else { return None };
+            Some(Orphan { session, token, chunk, was_sent: seq < unsent_from })
         });
         let orphans = orphans.collect();
         let boot = boot.max(inner.boot + 1);
@@ -272,9 +288,7 @@ impl GroupClient {
         if is_news {
             tracing::warn!(group_id = %self.group, chunks = told.len(), "group does not answer, requests to it fail until it does");
         }
-        for (session, token) in told {
-            self.sessions.replied(session, self.group, token, ChunkReplies::Unavailable);
-        }
+        Waiter::fail_all(told, &*self.sessions);
     }
 
     pub(crate) fn answered(&self, answers: Vec<Answered>) {
@@ -286,9 +300,13 @@ impl GroupClient {
                 if answer.boot != inner.boot {
                     continue;
                 }
-                inner.silent_ticks = 0;
-                inner.is_given_up = false;
+                // A node that cannot learn the epoch makes no progress, so its requests time out.
+                if !matches!(answer.result, AnswerResult::Outdated { .. }) {
+                    inner.silent_ticks = 0;
+                    inner.is_given_up = false;
+                }
                 match answer.result {
+                    AnswerResult::Outdated { expected, epoch } => inner.epoch.refused(expected, epoch),
                     AnswerResult::Applied(replies) => {
                         done.extend(inner.take(answer.seq).map(|p| (p, ChunkReplies::Applied(replies))));
                     }
@@ -305,24 +323,25 @@ impl GroupClient {
                     }
                     AnswerResult::Gap { .. } | AnswerResult::Fenced => {
                         let boot = inner.boot + 1;
-                        fenced = Some(inner.restart(boot));
+                        let dropped = inner.restart(boot);
+                        inner.note_unclosed(&dropped);
+                        fenced = Some(dropped);
                     }
                 }
             }
+            if inner.epoch.is_ending || fenced.is_some() {
+                self.wake.notify_one();
+            }
         }
-        for (pending, replies) in done.into_iter().filter(|(pending, _)| pending.is_awaited) {
-            self.sessions.replied(pending.session, self.group, pending.token, replies);
+        for (pending, replies) in done {
+            if let Some(waiter) = pending.origin.waiter {
+                waiter.answer(&*self.sessions, replies);
+            }
         }
         if let Some(fenced) = fenced {
             tracing::warn!(group_id = %self.group, chunks = fenced.len(), "the group considered this node down and ended its sessions");
-            self.unavailable(fenced);
+            Waiter::fail_all(fenced.into_iter().filter_map(|pending| pending.origin.waiter), &*self.sessions);
             self.sessions.sessions_lost(self.group);
-        }
-    }
-
-    fn unavailable(&self, pending: Vec<Pending>) {
-        for pending in pending.into_iter().filter(|pending| pending.is_awaited) {
-            self.sessions.replied(pending.session, self.group, pending.token, ChunkReplies::Unavailable);
         }
     }
 
@@ -339,7 +358,7 @@ impl Inner {
     fn take(&mut self, seq: u64) -> Option<Pending> {
         let at = usize::try_from(seq.checked_sub(self.base_seq)?).ok()?;
         let pending = self.in_flight.get_mut(at)?.take();
-        if let Some(pending) = pending.as_ref().filter(|pending| !pending.is_awaited) {
+        if let Some(pending) = pending.as_ref().filter(|pending| pending.origin.waiter.is_none()) {
             self.kept_bytes -= pending.blob.as_bytes().len();
         }
         while let Some(None) = self.in_flight.front() {
@@ -351,14 +370,11 @@ impl Inner {
 
     /// Stops waiting for the answers to chunks with smaller numbers than `before`, and returns who waited for them. The
     /// chunks are kept: they may still be applied.
-    fn give_up(&mut self, before: u64) -> Vec<(SessionId, u64)> {
+    fn give_up(&mut self, before: u64) -> Vec<Waiter> {
         self.is_given_up = true;
         let count = usize::try_from(before.saturating_sub(self.base_seq)).unwrap_or(usize::MAX);
-        let waiting = self.in_flight.iter_mut().take(count).flatten().filter(|pending| pending.is_awaited);
-        let told = waiting.map(|pending| {
-            pending.is_awaited = false;
-            self.kept_bytes += pending.blob.as_bytes().len();
-            (pending.session, pending.token)
+        let told = self.in_flight.iter_mut().take(count).flatten().filter_map(|pending| {
+            pending.origin.waiter.take().inspect(|_| self.kept_bytes += pending.blob.as_bytes().len())
         });
         told.collect()
     }
@@ -366,6 +382,7 @@ impl Inner {
     /// Starts a new incarnation. Returns what the old one had not answered.
     fn restart(&mut self, boot: u64) -> Vec<Pending> {
         self.boot = boot;
+        self.epoch.refused_from = None;
         self.next_seq = 1;
         self.base_seq = 1;
         self.gap_resent = 0;

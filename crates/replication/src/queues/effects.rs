@@ -61,6 +61,7 @@ impl Effects {
                     Effect::Lead(term) => self.announce(term),
                     Effect::Outcome(outcome) => self.act(outcome).await,
                     Effect::Anew(node) => self.behind.forget(node),
+                    Effect::Resume(session, queue) => self.behind.forget_in(session, queue),
                     Effect::Pause(consumer, queue) => self.behind.insert(consumer, queue),
                     Effect::More(consumer, queue, part) => self.go_on(consumer, queue, part).await,
                     Effect::Barrier(done) => done.send(()).unwrap_or_default(),
@@ -268,7 +269,7 @@ impl Effects {
 fn wanted(outcome: &Outcome) -> impl Iterator<Item = u64> + '_ {
     let fetched = outcome.replies.iter().flat_map(|reply| match &reply.result {
         ChunkResult::Applied(replies) => replies.as_slice(),
-        ChunkResult::Duplicate | ChunkResult::Gap { .. } | ChunkResult::Fenced => &[],
+        ChunkResult::Duplicate | ChunkResult::Gap { .. } | ChunkResult::Fenced | ChunkResult::Outdated { .. } => &[],
     });
     let fetched = fetched.flat_map(|reply| match reply {
         Reply::Got(got) => std::slice::from_ref(&got.message),

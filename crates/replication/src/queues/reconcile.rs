@@ -34,6 +34,8 @@ pub(crate) struct Round {
     pub commands: Vec<Command>,
     /// Queues that the metadata has to forget.
     pub ended: Vec<QueueEnded>,
+    /// Queues that have to move to a group of another size.
+    pub resize: Vec<(QueueId, metadata::Replicas)>,
     /// Whether another round is needed at once.
     pub again: bool,
 }
@@ -72,11 +74,16 @@ impl Reconcile {
             if meta.has_stream_format() && !queues.has_stream_format() {
                 round.commands.push(Command::AdoptStreamFormat);
             }
-            self.queues(group, meta, queues, &mut round);
+            // With older metadata, a queue that has arrived would be deleted, and one that has left created.
+            if meta.moves().epoch(group) >= queues.epoch()
+                && queues.transit().is_none_or(|(_, inactive)| inactive.is_none())
+            {
+                self.queues(group, meta, queues, &mut round);
+            }
         }
         self.ended(meta, queues, &mut round);
         self.changed.append(&mut changes.take());
-        self.settings(meta, queues, &mut round);
+        self.settings(group, meta, queues, &mut round);
         round
     }
 
@@ -125,11 +132,14 @@ impl Reconcile {
         self.reminded_at = Some(Instant::now());
     }
 
-    fn settings(&mut self, meta: &metadata::Machine, queues: &queue::Machine, round: &mut Round) {
+    fn settings(&mut self, group: GroupId, meta: &metadata::Machine, queues: &queue::Machine, round: &mut Round) {
         let changed_count = self.changed.len();
         let changed: Vec<QueueId> = self.changed.iter().copied().take(WORK_MAX).collect();
+        let resize = |queue: &QueueId| Some((*queue, meta.resize_due(*queue)?));
+        round.resize.extend(changed.iter().filter_map(resize));
         for queue in changed {
-            let is_awaited = meta.queue_by_id(queue).is_some() && queues.stats(queue).is_none();
+            let is_awaited =
+                meta.queue_by_id(queue).is_some_and(|queue| queue.group == group) && queues.stats(queue).is_none();
             round.commands.extend(configure_command(meta, queues, queue));
             // Whoever creates it may have read the settings before they changed. Then it is told once it is there.
             if !is_awaited {
@@ -141,6 +151,7 @@ impl Reconcile {
         let some: Vec<QueueId> = queues.queues_after(self.settled_to).take(count).collect();
         self.settled_to = some.last().copied().filter(|_| some.len() == count);
         self.all_settled |= self.settled_to.is_none();
+        round.resize.extend(some.iter().filter_map(resize));
         round.commands.extend(some.into_iter().filter_map(|queue| configure_command(meta, queues, queue)));
         round.again = !self.all_settled || changed_count > WORK_MAX;
     }
@@ -167,7 +178,9 @@ fn disagreements(
         };
         let is_here = here.next_if_eq(&queue).is_some();
         let is_wanted = wanted.next_if_eq(&queue).is_some();
-        if is_here && !is_wanted && queue < next {
+        if meta.moves().pausing(queue).is_some() {
+            // Its move decides where it is.
+        } else if is_here && !is_wanted && queue < next {
             // One with a higher id than metadata has given out here is one that this node has not heard of yet.
             commands.push(Command::DeleteQueue { queue, if_unused: false, if_empty: false });
         } else if is_wanted && !is_here && !queues.has_ended(queue) {

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use queue::{At, Chunk, Command, Mark, Outcome, StreamFacts, StreamQuestion, StreamStart};
+use queue::{At, Chunk, Command, Mark, Move, Outcome, StreamFacts, StreamQuestion, StreamStart};
 use storage::LogStore;
 use tokio::sync::{Notify, watch};
 use types::{ConsumerKey, GroupId, NodeId, QueueId, Timestamp};
@@ -43,6 +43,8 @@ pub(crate) struct ShardMachine {
     /// What the commands have cost since other tasks were last given the thread. Unit: bytes.
     cost: usize,
     disconnected: Disconnected,
+    /// The number of messages in the entries since the last sample.
+    messages: u64,
 }
 
 /// A leader's answer about a stream.
@@ -79,6 +81,7 @@ impl ShardMachine {
             awaited: BTreeMap::new(),
             watched: BTreeMap::new(),
             cost: 0,
+            messages: 0,
             disconnected: Disconnected::default(),
         }
     }
@@ -122,13 +125,25 @@ impl ShardMachine {
                 Command::Forget { queues } if !queues.iter().copied().all(Mark::is_row) => {
                     self.awaited.retain(|_, readers| !readers.is_closed());
                 }
-                Command::Attach { queue, .. } | Command::Detach { queue, .. } | Command::Credit { queue, .. } => {
+                Command::Move(Move::Freeze { .. } | Move::End { .. }) => {
+                    self.awaited.clear();
+                    self.watched.clear();
+                }
+                Command::Move(Move::Leave { queue })
+                | Command::Attach { queue, .. }
+                | Command::Detach { queue, .. }
+                | Command::Credit { queue, .. } => {
                     self.watched.remove(queue);
                 }
                 Command::CloseSession | Command::NodeDown { .. } => self.watched.clear(),
                 _ => {}
             }
         }
+    }
+
+    /// Returns the number of messages that were applied since the last call.
+    pub(crate) fn take_message_count(&mut self) -> u64 {
+        std::mem::take(&mut self.messages)
     }
 
     /// Returns the queue machine, for reading.
@@ -205,7 +220,13 @@ impl Machine for ShardMachine {
         let slots = chunks.iter().fold(0, |slots, chunk| chunk.slots.saturating_add(slots));
         self.ledger.applied(at.index, slots, &batch.blob);
         metrics::applied(slots);
+        self.messages += u64::from(slots);
         if at.leading {
+            for chunk in &chunks {
+                if let Some(Command::Move(Move::Reissue { queue })) = chunk.commands.first() {
+                    self.effects.push(Effect::Resume(chunk.session, *queue));
+                }
+            }
             self.effects.push(Effect::Outcome(outcome));
             self.batcher.applied();
             self.deadlines.applied(deadlines::due(&self.queues), chunks.iter().any(deadlines::is_tick));

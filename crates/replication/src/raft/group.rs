@@ -194,6 +194,8 @@ impl<M: Machine> Group<M> {
         };
         // Once openraft has answered, its metrics show the stored state.
         let is_initialized = group.raft.is_initialized().await.map_err(io::Error::other)?;
+        // Metadata that is replayed may call a group new of which this node has had and deleted a replica.
+        let is_initialized = is_initialized || promise != Promise::default();
         if let Some(voters) = founding.filter(|voters| !is_initialized && voters.contains(&context.node)) {
             group.initialize(&voters).await?;
         }

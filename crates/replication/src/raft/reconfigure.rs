@@ -74,7 +74,9 @@ impl<M: Machine> Group<M> {
         if !wanted.contains(&node) && stays && !now.is_joint {
             return Progress::LeadElsewhere;
         }
-        let voters = wanted.iter().map(|voter| voter.0).collect();
+        // A single voter that is replaced first shares the group with its successor, so that it can hand over.
+        let interim = (now.voters.len() == 1).then_some(&node);
+        let voters = wanted.iter().chain(interim).map(|voter| voter.0).collect();
         // Who loses its vote learns on when it is meant to.
         let retain = now.voters.difference(wanted).any(|leaver| learners.contains(leaver));
         self.change(ChangeMembers::ReplaceAllVoters(voters), retain, "changing the voters").await;

@@ -15,6 +15,7 @@ fn declare(node: &Node) -> QueueId {
         vhost: ShortStr::from_static(VHOST),
         name: ShortStr::from_static("q"),
         default_type: None,
+        replicas: None,
         server_named: false,
         durable: false,
         auto_delete: false,

@@ -27,6 +27,7 @@ fn the_first_stream_switches_a_cluster_without_a_key_and_a_follower_learns_of_a_
         vhost,
         name: ShortStr::from_static("s"),
         default_type: None,
+        replicas: None,
         server_named: false,
         durable: true,
         auto_delete: false,

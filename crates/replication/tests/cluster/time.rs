@@ -63,6 +63,7 @@ fn declare(node: &Node, group: GroupId) -> QueueId {
         vhost: name("/"),
         name: name("q"),
         default_type: None,
+        replicas: None,
         server_named: false,
         durable: true,
         auto_delete: false,

@@ -12,6 +12,7 @@ use super::{
     Worker,
 };
 use crate::{
+    dead_letter::retry::Waiting,
     message::ranges,
     metrics::{self, Origin},
     services::Backend,
@@ -21,7 +22,9 @@ impl Worker {
     /// Puts back what has waited long enough.
     pub(crate) fn retry(&mut self, backend: &Backend, now: Instant) {
         let mut numbers: BTreeMap<(GroupId, QueueId), Vec<u64>> = BTreeMap::new();
-        let is_led = |group: GroupId| group.local_node().is_some() || backend.groups.is_leader(group);
+        let is_led = |&Waiting { group, queue, .. }: &Waiting| {
+            group.local_node().is_some() || backend.groups.leads_queue(group, queue)
+        };
         for waiting in self.retries.take_due(now, is_led) {
             numbers.entry((waiting.group, waiting.queue)).or_default().push(waiting.number);
         }

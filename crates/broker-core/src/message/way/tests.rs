@@ -68,6 +68,7 @@ impl Site {
             vhost: VHOST,
             name: s(name),
             default_type: None,
+            replicas: None,
             server_named: false,
             durable: true,
             auto_delete: false,

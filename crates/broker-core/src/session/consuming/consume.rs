@@ -61,7 +61,7 @@ impl Consuming {
             let queue = machine
                 .queue_for(&cx.shared.client.vhost, &name, cx.shared.client.id)
                 .map_err(|why| Failure::from_metadata(&why))?;
-            (Place { queue: queue.id, group: queue.group }, machine.effective_queue(queue), queue.is_stream())
+            (Place { queue: queue.id, group: queue.address() }, machine.effective_queue(queue), queue.is_stream())
         };
         let arguments = Arguments::read(&consume.arguments, &name, &cx.shared.client.vhost)?;
         let view = SenderView::asked(cx.shared, &consume.arguments, &name)?;

@@ -194,7 +194,7 @@ pub(super) fn readable(
         let named = failure::queue(&name, &cx.shared.client.vhost);
         return Err(Failure::not_implemented(format!("{method} not supported by stream queues {named}")));
     }
-    let place = Place { queue: queue.id, group: queue.group };
+    let place = Place { queue: queue.id, group: queue.address() };
     drop(machine);
     Ok((name, place))
 }

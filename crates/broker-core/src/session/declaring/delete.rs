@@ -24,7 +24,7 @@ impl Declaring {
         let looked_up = {
             let machine = cx.shared.client.services.metadata().read();
             let queue = machine.queue_for(&cx.shared.client.vhost, &name, cx.shared.client.id);
-            queue.map(|queue| Place { queue: queue.id, group: queue.group })
+            queue.map(|queue| Place { queue: queue.id, group: queue.address() })
         };
         let place = match looked_up {
             Ok(place) => place,

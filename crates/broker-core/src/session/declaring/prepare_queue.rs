@@ -28,6 +28,7 @@ pub(crate) fn declare(
         auto_delete: declare.auto_delete,
         exclusive: declare.exclusive,
         default_type: cx.shared.client.services.config().default_queue_type,
+        replicas: None,
         arguments: declare.arguments,
         connection: cx.shared.client.id,
         home: cx.shared.client.services.config().home(),
@@ -57,7 +58,7 @@ pub(crate) fn declare_passively(
         let queue = machine
             .queue_for(&cx.shared.client.vhost, &name, cx.shared.client.id)
             .map_err(|why| Failure::from_metadata(&why))?;
-        Place { queue: queue.id, group: queue.group }
+        Place { queue: queue.id, group: queue.address() }
     };
     Ok(Prepared::Declare {
         declaring: DeclaringQueue { name, no_wait, command: None, is_new: false },
@@ -71,7 +72,7 @@ fn look_up(cx: &Context<'_, impl Protocol>, command: &mut DeclareQueue) -> Resul
     let groups = cx.shared.client.services.groups();
     let machine = cx.shared.client.services.metadata().read();
     // Without shards yet, the local group stands: the metadata machine decides whether that can be.
-    place_queue(groups, &machine, command);
+    place_queue(groups, &machine, cx.shared.client.services.config().default_replicas, command);
     match machine.refusal_with_streams(command) {
         // A node that is cut off may not know yet that what differs is gone: a majority decides.
         Some(Refusal::Inequivalent(_)) => return Ok(There::Differs),
@@ -79,7 +80,7 @@ fn look_up(cx: &Context<'_, impl Protocol>, command: &mut DeclareQueue) -> Resul
         None => {}
     }
     Ok(match machine.answer_if_unchanged(&metadata::Command::DeclareQueue(command.clone())) {
-        Some(MetadataReply::Queue { queue, group, .. }) => There::Same(Place { queue, group }),
+        Some(MetadataReply::Queue { queue, group, .. }) => There::Same(Place::of(&machine, queue, group)),
         _ => There::Nothing,
     })
 }

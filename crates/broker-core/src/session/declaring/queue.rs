@@ -66,7 +66,7 @@ impl Declaring {
         let MetadataReply::Queue { queue, group, created } = *reply else {
             return Err(Failure::internal("unexpected answer from the metadata group"));
         };
-        let place = Place { queue, group };
+        let place = Place::of(&cx.shared.client.services.metadata().read(), queue, group);
         if created {
             declaring.is_new = true;
             self.create(cx, endpoint, caller, declaring, place);

@@ -109,6 +109,13 @@ pub(crate) struct Place {
     pub(crate) group: GroupId,
 }
 
+impl Place {
+    /// Returns the place of a queue that a reply of the metadata has found in that group.
+    pub(crate) fn of(machine: &metadata::Machine, queue: QueueId, group: GroupId) -> Self {
+        Place { queue, group: machine.queue_by_id(queue).map_or(group, metadata::Queue::address) }
+    }
+}
+
 /// A declaration of a queue in progress.
 #[derive(Clone, Debug)]
 pub(crate) struct DeclaringQueue {

@@ -127,7 +127,7 @@ impl Publishing {
             more_keys,
             properties: &publish.view(),
             random: rand::random(),
-            is_local: &|queue| queue.group == here || groups.is_leader(queue.group),
+            is_local: &|queue| queue.group == here || groups.is_leader(groups.group_of(queue.group, queue.queue)),
             ..Message::with_key(publish.routing_key.as_bytes())
         };
         let table = shared.client.services.tables().read();

@@ -26,6 +26,11 @@ fn shards_for_cores() -> u32 {
     u32::try_from(cores).unwrap_or(2)
 }
 
+/// Returns the number of groups for each node to which a cluster grows; zero if their number is configured.
+pub(crate) fn groups_per_node(config: &Config) -> usize {
+    if config.shards == 0 { usize::try_from(shards_for_cores()).unwrap_or(0) } else { 0 }
+}
+
 /// Returns the plan that follows from this node's configuration.
 pub(super) fn own(config: &Config, cluster_id: Bytes) -> FoundingPlan {
     let member = |founder: &Founder| Member {

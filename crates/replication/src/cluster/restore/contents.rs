@@ -98,6 +98,7 @@ impl<R: Read> Contents<R> {
             if item != Some(Item::End) {
                 return Err(unreadable(group, "it has an unknown layout"));
             }
+            queues.end_move(|queue| self.metadata.queue_by_id(queue).is_some_and(|queue| queue.group == group));
             queues.leave_cluster(now);
             totals.messages += queues.live_messages();
             totals.overdue += queues.overdue_messages();

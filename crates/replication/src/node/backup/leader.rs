@@ -138,7 +138,7 @@ impl Task {
         if of_meta.contains(&false) || of_shards.contains(&false) {
             return Err(NOT_LEADER.to_owned());
         }
-        self.reply(Ok(BackupReply { blobs, pause_us, ..BackupReply::default() }));
+        self.reply(Ok(BackupReply { blobs, pause_us, shards: self.inner.shard_count(), ..BackupReply::default() }));
         Ok(groups)
     }
 

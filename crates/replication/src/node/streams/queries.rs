@@ -22,11 +22,19 @@ impl Inner {
     /// Asks until there is an answer. Cancel safe.
     pub(in crate::node) async fn query_stream(self: Arc<Self>, group: GroupId, id: QueueId, query: Query) -> Answer {
         loop {
-            match self.try_query(group, id, &query).await {
+            match self.until_moved(group, id, |group| self.try_query(group, id, &query)).await {
+                Some(Answer::NoSuchStream) if self.may_have_moved(group, id).await => sleep(PAUSE).await,
                 Some(answer) => return answer,
                 None => sleep(PAUSE).await,
             }
         }
+    }
+
+    /// Returns whether a stream that a leader lacks may exist all the same. A command in the log follows a move.
+    async fn may_have_moved(&self, address: GroupId, queue: QueueId) -> bool {
+        let is_declared = self.meta.read().queue_by_id(queue).is_some_and(metadata::Queue::is_stream);
+        let inspect = || self.router.ask(address, queue::Command::Inspect { queue }, types::Blob::default());
+        is_declared && !matches!(inspect().await, Some(queue::Reply::Refused(_)))
     }
 
     async fn try_query(&self, group: GroupId, id: QueueId, query: &Query) -> Option<Answer> {

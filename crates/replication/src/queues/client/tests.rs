@@ -154,6 +154,7 @@ fn a_chunk_carries_its_producer_its_session_and_its_blob_each_time() {
         session: SESSION,
         commands: vec![Command::Tick],
         slots: 2,
+        epoch: 0,
     };
     assert_eq!(*bench.ends.sent.lock(), [(NodeId(2), expected.clone()), (NodeId(3), expected)]);
 }

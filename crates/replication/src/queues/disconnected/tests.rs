@@ -65,7 +65,7 @@ impl World {
     fn submit(&mut self, boot: u64, session: SessionId, command: Command) -> bool {
         let seq = *self.seqs.entry(boot).and_modify(|seq| *seq += 1).or_insert(1);
         let producer = Producer { node: NODE, boot };
-        self.apply(Chunk { producer, seq, session, commands: vec![command], slots: 0 }) != ChunkResult::Fenced
+        self.apply(Chunk { producer, seq, session, commands: vec![command], slots: 0, epoch: 0 }) != ChunkResult::Fenced
     }
 
     fn proposals(&mut self, status: NodeStatus) -> Proposals {

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use queue::{Delivered, Delivery};
-use types::{ConsumerKey, NodeId, QueueId};
+use types::{ConsumerKey, NodeId, QueueId, SessionId};
 
 /// Most bytes that a consumer is given at once, though always one message. This keeps a link busy until the session has
 /// asked for more. Unit: bytes.
@@ -44,6 +44,13 @@ impl Behind {
     /// Forgets all consumers, because all sessions are sent everything again.
     pub(crate) fn clear(&mut self) {
         self.0.clear();
+    }
+
+    /// Forgets the consumers of a session in one queue, because they are sent everything again.
+    pub(crate) fn forget_in(&mut self, session: SessionId, queue: QueueId) {
+        let key = |number| (ConsumerKey { session, number }, queue);
+        let of_session: Vec<_> = self.0.range(key(0)..=key(u32::MAX)).map(|(consumer, _)| *consumer).collect();
+        of_session.into_iter().for_each(|consumer| self.remove(consumer, queue));
     }
 
     /// Forgets the consumers of a node, because its sessions are sent everything again.

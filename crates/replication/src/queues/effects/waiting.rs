@@ -6,7 +6,7 @@ use std::{collections::VecDeque, sync::Arc};
 use parking_lot::Mutex;
 use queue::{HeldPart, Outcome};
 use tokio::sync::{Notify, oneshot};
-use types::{ConsumerKey, NodeId, QueueId};
+use types::{ConsumerKey, NodeId, QueueId, SessionId};
 
 /// Number of waiting outcomes from which on no more entries are applied. There is one per log entry, so together they
 /// refer to the message bodies of no more entries than that.
@@ -21,6 +21,8 @@ pub(crate) enum Effect {
     Outcome(Outcome),
     /// The next outcome sends everything that the sessions of that node hold again.
     Anew(NodeId),
+    /// The next outcome sends everything that a session holds in a queue again.
+    Resume(SessionId, QueueId),
     /// A session has enough messages for this consumer for now.
     Pause(ConsumerKey, QueueId),
     /// A session asks for the next messages of this consumer. `None` when it holds no more.

@@ -47,6 +47,7 @@ impl World {
             vhost: name("/"),
             name: name(queue),
             default_type: None,
+            replicas: None,
             server_named: false,
             durable: true,
             auto_delete,

@@ -1,0 +1,48 @@
+//! An operator who keeps moving the queues and streams that the other clients use, cancels moves, and changes replica counts.
+
+use std::time::Duration;
+
+use metadata::Replicas;
+use rand::{
+    Rng,
+    seq::{IndexedRandom, IteratorRandom},
+};
+use replication::{Groups, Metadata, MoveTarget, Replication};
+use tokio::time::sleep;
+use types::QueueId;
+
+use super::Agent;
+use crate::{plan::Fault, world::Phase};
+
+pub(super) async fn run(mut agent: Agent) {
+    let Some(running) = agent.world.running(agent.at) else { return };
+    while agent.world.phase() == Phase::Work {
+        if running.replication.adopt_stream_format().await
+            && let Some((queue, target)) = draw(&mut agent, &running.replication)
+        {
+            let told = running.replication.move_queue(queue, target).await;
+            agent.event(format_args!("queue {queue} is to move to {target:?}: {told:?}"));
+        }
+        sleep(Duration::from_millis(agent.random.random_range(50..1500))).await;
+    }
+}
+
+fn draw(Agent { random, plan, .. }: &mut Agent, replication: &Replication) -> Option<(QueueId, MoveTarget)> {
+    let (metadata, takes_any) = (replication.read(), plan.has_backups || random.random_bool(0.25));
+    let is_busy = |queue: &metadata::Queue| {
+        queue.is_stream() || plan.queues.iter().any(|busy| queue.name.as_bytes() == busy.name.as_bytes())
+    };
+    let queue = metadata.queues().filter(|queue| takes_any || is_busy(queue)).choose(random)?;
+    // A single replica is lost with its disk, and is not repaired while its disk hangs.
+    let needs_replicas = plan
+        .faults
+        .iter()
+        .any(|(_, fault)| matches!(fault, Fault::Wipe { .. } | Fault::Revert { .. } | Fault::Expect(_)));
+    let target = match random.random_range(0..20) {
+        0 => MoveTarget::Group(queue.group),
+        1 if !needs_replicas => MoveTarget::Replicas(Replicas::ONE),
+        2 => MoveTarget::Replicas(Replicas::at_least(*[3, 5, 7].choose(random)?)),
+        _ => MoveTarget::Group(replication.shards().into_iter().filter(|group| *group != queue.group).choose(random)?),
+    };
+    Some((queue.id, target))
+}

@@ -1,0 +1,68 @@
+//! Commands on their way to a group, and who gets their answers.
+
+use queue::Command;
+use types::{Blob, GroupId, QueueId, SessionId};
+
+use crate::api::{ChunkReplies, Sessions};
+
+/// A chunk that has no number yet.
+pub(crate) struct Request {
+    pub origin: Origin,
+    pub commands: Vec<Command>,
+    pub blob: Blob,
+}
+
+/// What stays the same when a chunk is sent to another group.
+pub(crate) struct Origin {
+    pub session: SessionId,
+    /// The group to which it was submitted.
+    pub address: GroupId,
+    /// The queues in which it ends the session.
+    pub closes: Vec<QueueId>,
+    /// `None` when nobody waits for the answers.
+    pub waiter: Option<Waiter>,
+}
+
+/// Gets the answers to a request, once. No lock may be held then.
+pub(crate) enum Waiter {
+    Session { session: SessionId, address: GroupId, token: u64 },
+    Callback(Box<dyn FnOnce(ChunkReplies) + Send + Sync>),
+}
+
+impl Request {
+    /// Returns a request without messages, for whose answers nobody waits.
+    pub(crate) fn new(address: GroupId, session: SessionId, commands: Vec<Command>) -> Self {
+        Request {
+            origin: Origin { session, address, closes: Vec::new(), waiter: None },
+            commands,
+            blob: Blob::default(),
+        }
+    }
+
+    /// Has the answers go to the session.
+    pub(crate) fn with_token(mut self, token: u64) -> Self {
+        self.origin.waiter =
+            Some(Waiter::Session { session: self.origin.session, address: self.origin.address, token });
+        self
+    }
+
+    /// Has the answers go to a function.
+    pub(crate) fn with_callback(mut self, callback: impl FnOnce(ChunkReplies) + Send + Sync + 'static) -> Self {
+        self.origin.waiter = Some(Waiter::Callback(Box::new(callback)));
+        self
+    }
+}
+
+impl Waiter {
+    pub(crate) fn answer(self, sessions: &dyn Sessions, replies: ChunkReplies) {
+        match self {
+            Waiter::Session { session, address, token } => sessions.replied(session, address, token, replies),
+            Waiter::Callback(callback) => callback(replies),
+        }
+    }
+
+    /// Tells each waiter that no answer will come.
+    pub(crate) fn fail_all(waiters: impl IntoIterator<Item = Waiter>, sessions: &dyn Sessions) {
+        waiters.into_iter().for_each(|waiter| waiter.answer(sessions, ChunkReplies::Unavailable));
+    }
+}

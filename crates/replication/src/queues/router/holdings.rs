@@ -1,0 +1,92 @@
+//! The replicated queues in which this node's sessions may have consumers or messages, as their commands show.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use parking_lot::Mutex;
+use queue::Command;
+use types::{GroupId, QueueId, SessionId};
+
+use crate::queues::request::Request;
+
+/// One session in one queue.
+#[derive(Debug)]
+pub(super) struct Holding {
+    pub(super) session: SessionId,
+    pub(super) address: GroupId,
+    pub(super) queue: QueueId,
+    /// The consumers that it has attached and not detached.
+    pub(super) consumers: BTreeSet<u32>,
+}
+
+type Holder = (SessionId, GroupId);
+
+#[derive(Debug, Default)]
+pub(super) struct Holdings {
+    consumers: BTreeMap<(QueueId, Holder), BTreeSet<u32>>,
+    /// Index of `consumers`.
+    queues: BTreeSet<(Holder, QueueId)>,
+}
+
+impl Holdings {
+    /// Follows a new request, and notes in it the queues in which it ends its session. Most requests need no lock.
+    pub(super) fn follow(this: &Mutex<Self>, Request { origin, commands, .. }: &mut Request) {
+        let holder = (origin.session, origin.address);
+        for command in commands {
+            match *command {
+                Command::Attach { queue, number, .. }
+                | Command::Stream(stream::Command::Subscribe { stream: queue, number, .. }) => {
+                    this.lock().add(holder, queue, Some(number));
+                }
+                Command::Get { queue, .. } => this.lock().add(holder, queue, None),
+                Command::Detach { queue, number } => {
+                    this.lock().consumers.get_mut(&(queue, holder)).map(|consumers| consumers.remove(&number));
+                }
+                Command::CloseSession => origin.closes.extend(this.lock().close(holder)),
+                _ => {}
+            }
+        }
+    }
+
+    pub(super) fn of_queue(&self, queue: QueueId) -> Vec<Holding> {
+        let of_queue = self.consumers.range((queue, Holder::default())..).take_while(|((there, _), _)| *there == queue);
+        of_queue
+            .map(|(&(_, (session, address)), consumers)| Holding {
+                session,
+                address,
+                queue,
+                consumers: consumers.clone(),
+            })
+            .collect()
+    }
+
+    /// Returns a holding without the consumers that were detached since; `None` if it has ended.
+    pub(super) fn refresh(&self, holding: Holding) -> Option<Holding> {
+        let now = self.consumers.get(&(holding.queue, (holding.session, holding.address)))?;
+        Some(Holding { consumers: now & &holding.consumers, ..holding })
+    }
+
+    pub(super) fn queues(&self) -> Vec<QueueId> {
+        self.consumers.keys().map(|(queue, _)| *queue).collect()
+    }
+
+    pub(super) fn forget(&mut self, queue: QueueId) {
+        self.of_queue(queue).into_iter().for_each(|holding| self.remove((holding.session, holding.address), queue));
+    }
+
+    fn add(&mut self, holder: Holder, queue: QueueId, consumer: Option<u32>) {
+        self.consumers.entry((queue, holder)).or_default().extend(consumer);
+        self.queues.insert((holder, queue));
+    }
+
+    fn close(&mut self, holder: Holder) -> Vec<QueueId> {
+        let queues: Vec<QueueId> =
+            self.queues.range((holder, QueueId(0))..=(holder, QueueId(u64::MAX))).map(|(_, queue)| *queue).collect();
+        queues.iter().for_each(|queue| self.remove(holder, *queue));
+        queues
+    }
+
+    fn remove(&mut self, holder: Holder, queue: QueueId) {
+        self.consumers.remove(&(queue, holder));
+        self.queues.remove(&(holder, queue));
+    }
+}

@@ -1,0 +1,105 @@
+//! Divides a request whose queues are in several groups, and joins the answers.
+
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
+
+use parking_lot::Mutex;
+use queue::{Command, Move, Reply, SlotRange};
+use types::{Blob, GroupId};
+
+use super::places::Places;
+use crate::{
+    api::{Answer, ChunkReplies, Sessions},
+    queues::request::{Origin, Request, Waiter},
+};
+
+/// The answers to a request so far.
+struct Join {
+    replies: ChunkReplies,
+    parts_left: usize,
+    waiter: Option<Waiter>,
+}
+
+/// Returns one request for each group. Records keep their slots.
+pub(super) fn by_group(request: Request, places: &Places, sessions: &Arc<dyn Sessions>) -> Vec<(GroupId, Request)> {
+    let Request { origin: Origin { session, address, closes, waiter }, commands, blob } = request;
+    let group_of = |queue| places.group_of(address, queue);
+    let replies = ChunkReplies::Applied(vec![Answer::Reply(Reply::Done); commands.len()]);
+    let mut parts = BTreeMap::<GroupId, (Vec<usize>, Vec<Command>)>::new();
+    for (at, command) in commands.into_iter().enumerate() {
+        let mut add = |group, command| parts.entry(group).or_default().extend([(at, command)]);
+        let first_queue = command.queues().next();
+        match (command, first_queue) {
+            // In a group it would also end the session in queues with other addresses, whose last acks may be on their way.
+            (Command::CloseSession, _) => {
+                closes.iter().for_each(|&queue| add(group_of(queue), Command::Move(Move::Leave { queue })))
+            }
+            (command, None) => add(address, command),
+            (Command::Enqueue(enqueue), _) => {
+                enqueue.split_by(group_of).for_each(|(group, part)| add(group, Command::Enqueue(part)))
+            }
+            (Command::EnqueueOnce(enqueue, from), _) => {
+                enqueue
+                    .split_by(group_of)
+                    .for_each(|(group, part)| add(group, Command::EnqueueOnce(part, from.clone())));
+            }
+            (command, Some(queue)) => add(group_of(queue), command),
+        }
+    }
+    if parts.is_empty() {
+        parts.entry(address).or_default();
+    }
+    let join = Arc::new(Mutex::new(Join { replies, parts_left: parts.len(), waiter }));
+    let requests = parts.into_iter().map(|(group, (positions, commands))| {
+        let (join, sessions) = (Arc::clone(&join), Arc::clone(sessions));
+        let mut part = Request { blob: needed(&blob, &commands), ..Request::new(address, session, commands) };
+        part.origin.closes.extend(closes.iter().filter(|queue| group_of(**queue) == group));
+        let on_replies = move |replies| {
+            let whole = join.lock().add(&positions, replies);
+            whole.into_iter().for_each(|(waiter, replies)| waiter.answer(&*sessions, replies));
+        };
+        (group, part.with_callback(on_replies))
+    });
+    requests.collect()
+}
+
+/// Returns the blob without the records that the commands do not name.
+fn needed(blob: &Blob, commands: &[Command]) -> Blob {
+    let mut slots = Vec::new();
+    for command in commands {
+        match command {
+            Command::Enqueue(enqueue) | Command::EnqueueOnce(enqueue, _) => {
+                slots.extend(enqueue.runs.iter().map(|run| SlotRange { first: run.first_slot, count: run.count }));
+            }
+            Command::Replace { slot, .. } => slots.push(SlotRange { first: *slot, count: 1 }),
+            Command::Stream(stream::Command::Append(_)) => return blob.clone(),
+            _ => {}
+        }
+    }
+    let slots: Vec<Range<u32>> =
+        SlotRange::merged(slots).into_iter().map(|run| run.first..run.first + run.count).collect();
+    if slots.first() == Some(&(0..blob.slot_count())) {
+        return blob.clone();
+    }
+    blob.trimmed(|slot| slots.get(slots.partition_point(|run| run.end <= slot)).is_some_and(|run| run.contains(&slot)))
+}
+
+impl Join {
+    /// Adds the answers to the commands at these positions. Returns all answers after the last part.
+    fn add(&mut self, positions: &[usize], replies: ChunkReplies) -> Option<(Waiter, ChunkReplies)> {
+        match (&mut self.replies, replies) {
+            (ChunkReplies::Applied(all), ChunkReplies::Applied(answers)) => {
+                for (at, answer) in positions.iter().zip(answers) {
+                    all[*at] = match (&all[*at], answer) {
+                        (Answer::Reply(known), Answer::Reply(reply)) => Answer::Reply(known.clone().merge(reply)),
+                        (_, answer) => answer,
+                    };
+                }
+            }
+            (ChunkReplies::Unavailable, _) | (_, ChunkReplies::Applied(_)) => {}
+            (all, less_certain) => *all = less_certain,
+        }
+        self.parts_left -= 1;
+        let waiter = self.waiter.take_if(|_| self.parts_left == 0)?;
+        Some((waiter, std::mem::replace(&mut self.replies, ChunkReplies::Unavailable)))
+    }
+}
