@@ -132,7 +132,7 @@ pub struct ExchangeSettings {
 impl QueueSettings {
     /// Returns the replica count that a new queue asks for, if any.
     pub fn replicas(&self) -> Option<crate::Replicas> {
-        self.target_group_size.or(self.initial_group_size).map(crate::Replicas::at_least)
+        self.target_group_size.or(self.initial_group_size).filter(|count| *count > 0).map(crate::Replicas::at_least)
     }
 
     /// Returns whether a queue works the same under both settings. The names of the policies do not matter.

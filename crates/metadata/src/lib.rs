@@ -4,7 +4,7 @@
 //!
 //! Architecture invariant: no IO, no clock, no randomness, and no knowledge of AMQP's bytes, of routing or of queue
 //! contents. Two machines that were given the same commands at the same times are equal, and so are their replies and
-//! events. Whatever has to be chosen (a generated name, a password's salt, a queue's group) is chosen before a command
+//! events. Whatever is random (a generated name, a password's salt, a queue's group) is chosen before a command
 //! is proposed, and is part of the command.
 //!
 //! Start at [`Command`] (what may change), [`Machine::apply`] (which applies a command; one file per command in

@@ -242,6 +242,6 @@ impl Machine {
     }
 
     fn target_replicas(&self, queue: &Queue) -> Option<Replicas> {
-        self.effective_queue(queue).target_group_size.map(Replicas::at_least)
+        self.effective_queue(queue).target_group_size.filter(|count| *count > 0).map(Replicas::at_least)
     }
 }

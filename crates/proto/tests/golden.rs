@@ -5,6 +5,8 @@
 
 #[path = "../../metadata/tests/behaviour/generate.rs"]
 mod generate;
+#[path = "golden/moves.rs"]
+mod moves;
 #[path = "golden/streams.rs"]
 mod streams;
 

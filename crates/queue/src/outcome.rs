@@ -279,7 +279,10 @@ pub enum CancelReason {
         after_ms: u64,
     },
     /// The queue took the consumer's node for dead while it moved. The messages that the consumer held have returned.
-    SessionLost,
+    SessionLost {
+        /// The queue, which the number of the consumer of `basic.get` does not tell.
+        queue: QueueId,
+    },
 }
 
 /// Messages that died in one queue, to be forwarded to its dead letter exchange.

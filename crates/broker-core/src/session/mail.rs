@@ -104,8 +104,8 @@ impl Session {
 
     /// Ends a consumer whose client did not ask for that.
     fn cancelled(&mut self, cx: &mut Context<'_, impl Protocol>, number: u32, reason: CancelReason) {
-        if reason == CancelReason::SessionLost
-            && self.consuming.consumers.get(number).is_some()
+        if let CancelReason::SessionLost { queue } = reason
+            && self.consuming.has_consumer(queue, number)
             && !self.endpoint.has_failed
         {
             return self.fail(cx, &Failure::internal(SESSION_LOST), Caller::default());

@@ -120,7 +120,7 @@ pub(super) const CHECKED: [(QueueArgument, Check); 20] = [
     (
         QueueArgument {
             name: "x-quorum-initial-group-size",
-            value: "not honoured; see [Replicas](#replicas)",
+            value: "the replica count of a new queue; see [Replicas](#replicas)",
             with_policy: "no policy key",
         },
         |value, _| positive(value).map(drop),
@@ -128,16 +128,16 @@ pub(super) const CHECKED: [(QueueArgument, Check); 20] = [
     (
         QueueArgument {
             name: "x-quorum-target-group-size",
-            value: "not honoured; see [Replicas](#replicas)",
-            with_policy: "`target-group-size` is not honoured either",
+            value: "the replica count, also of an existing queue; see [Replicas](#replicas)",
+            with_policy: "`target-group-size`; the larger value wins",
         },
         |value, _| positive(value).map(drop),
     ),
     (
         QueueArgument {
             name: "x-initial-cluster-size",
-            value: "not honoured; see [Replicas](#replicas)",
-            with_policy: "not honoured either",
+            value: "the replica count of a new stream; see [Replicas](#replicas)",
+            with_policy: "the argument wins",
         },
         |value, _| positive(value).map(drop),
     ),

@@ -8,6 +8,7 @@ use types::{GroupId, NodeId, ShortStr};
 use super::*;
 use crate::{Change, Reply};
 
+mod groups;
 mod zones;
 
 const SHARDS: u32 = 6;
@@ -85,7 +86,9 @@ impl World {
         self.steps += 1;
         assert!(self.steps < 200, "it comes to no end: {step:?}");
         self.apply(step.command.clone()).unwrap();
-        if let ClusterCommand::Place { group, wanted, .. } = step.command {
+        if let ClusterCommand::AddGroup { group, voters, .. } = step.command {
+            self.moved(group, voters);
+        } else if let ClusterCommand::Place { group, wanted, .. } = step.command {
             let before = self.voters(group);
             let live = |voters: &BTreeSet<NodeId>| voters.intersection(&self.observed.live).count();
             assert!(2 * live(&before) > before.len(), "group {group} is moved without a majority of {before:?}");

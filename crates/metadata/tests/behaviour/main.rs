@@ -6,6 +6,7 @@ mod exchange_types;
 mod exchanges;
 mod generate;
 mod mirror;
+mod moves;
 mod node_gone;
 mod policies;
 mod properties;

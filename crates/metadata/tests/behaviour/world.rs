@@ -227,6 +227,7 @@ fn word(event: &Event) -> String {
         Event::PolicyChanged { name, operator: false, .. } => format!("~policy {name}"),
         Event::PolicyChanged { name, operator: true, .. } => format!("~operator policy {name}"),
         Event::ParameterChanged { component, name, .. } => format!("~parameter {component} {name}"),
+        Event::MoveChanged { .. } => "~move".to_owned(),
         Event::ClusterChanged => "~cluster".to_owned(),
         Event::GlobalParameterChanged { name } => format!("~global parameter {name}"),
         Event::Bound(binding) => format!("+binding {} {}", binding.source, binding.routing_key),

@@ -751,6 +751,7 @@ impl Model {
                 }
                 Reply::Done
             }
+            Command::Move(_) => unreachable!("tests/moves.rs tests these"),
             Command::Locate { .. } | Command::EnqueueOnce(..) => unreachable!("tests/receipts.rs tests these"),
             Command::CloseSession => {
                 self.close(|session| session == chunk.session, effects);
@@ -965,6 +966,7 @@ fn ranges_of(slots: &BTreeSet<u32>) -> Vec<SlotRange> {
 /// What is compared of a cancelled consumer.
 pub fn cancelled(cancelled: &Cancelled) -> (ConsumerKey, QueueId, u64) {
     let after_ms = match cancelled.reason {
+        queue::CancelReason::SessionLost { .. } => unreachable!("no machine gives this reason"),
         CancelReason::QueueGone => 0,
         CancelReason::Timeout { after_ms } => after_ms,
     };

@@ -66,7 +66,7 @@ pub(crate) fn cancelled(cancelled: &Cancelled) -> p::Message {
         number: cancelled.consumer.number,
         queue: cancelled.queue.0,
         timeout_ms: match cancelled.reason {
-            CancelReason::SessionLost | CancelReason::QueueGone => 0,
+            CancelReason::SessionLost { .. } | CancelReason::QueueGone => 0,
             CancelReason::Timeout { after_ms } => after_ms.max(1),
         },
     }))

@@ -210,12 +210,15 @@ impl Router {
         }) else {
             return;
         };
-        let holdings: Vec<Holding> = resumed.iter().flat_map(|queue| self.holdings.lock().of_queue(*queue)).collect();
+        let mut holdings: Vec<Holding> =
+            resumed.iter().flat_map(|queue| self.holdings.lock().of_queue(*queue)).collect();
         let waiting = std::mem::take(&mut state.waiting);
         state.blocked.clear();
         // What a group has refused was submitted before all that waits for the same queues.
-        let earlier = taken_back.into_iter().map(|request| (request, 0)).chain(waiting);
-        for request in earlier.chain(holdings.into_iter().map(|holding| (self.resume(holding), 0))) {
+        let unsent: Vec<_> = taken_back.into_iter().map(|request| (request, 0)).chain(waiting).collect();
+        // A session that was ended must hear of it before its next acks are reported as committed.
+        holdings::undo(&mut holdings, unsent.iter().map(|(request, _)| request));
+        for request in holdings.into_iter().map(|holding| (self.resume(holding), 0)).chain(unsent) {
             self.dispatch_or_wait(&mut state, request, &mut refused);
         }
         drop(state);
@@ -243,7 +246,7 @@ impl Router {
                     router.sessions.cancelled(Cancelled {
                         consumer: ConsumerKey { session, number },
                         queue,
-                        reason: CancelReason::SessionLost,
+                        reason: CancelReason::SessionLost { queue },
                     });
                 }
             }

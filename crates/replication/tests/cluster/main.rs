@@ -15,6 +15,7 @@ mod majority;
 mod membership;
 mod memories;
 mod metadata;
+mod moves;
 mod quorum;
 mod recorder;
 mod snapshots;

@@ -62,6 +62,15 @@ pub(crate) fn purge(
 }
 
 impl Consuming {
+    /// Returns whether a queue must have this consumer. That of `basic.get` exists from its first message on.
+    pub(crate) fn has_consumer(&self, queue: QueueId, number: u32) -> bool {
+        if number == ConsumerKey::GET {
+            self.gets.last.contains_key(&queue)
+        } else {
+            self.consumers.get(number).is_some()
+        }
+    }
+
     /// Sends the client a message that was fetched.
     pub(crate) fn got<P: Protocol>(
         &mut self,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
 use queue::Command;
-use types::{GroupId, QueueId, SessionId};
+use types::{ConsumerKey, GroupId, QueueId, SessionId};
 
 use crate::queues::request::Request;
 
@@ -14,7 +14,7 @@ pub(super) struct Holding {
     pub(super) session: SessionId,
     pub(super) address: GroupId,
     pub(super) queue: QueueId,
-    /// The consumers that it has attached and not detached.
+    /// The consumers that it has attached and not detached, and that of `basic.get` if it has asked for a message.
     pub(super) consumers: BTreeSet<u32>,
 }
 
@@ -35,9 +35,9 @@ impl Holdings {
             match *command {
                 Command::Attach { queue, number, .. }
                 | Command::Stream(stream::Command::Subscribe { stream: queue, number, .. }) => {
-                    this.lock().add(holder, queue, Some(number));
+                    this.lock().add(holder, queue, number);
                 }
-                Command::Get { queue, .. } => this.lock().add(holder, queue, None),
+                Command::Get { queue, .. } => this.lock().add(holder, queue, ConsumerKey::GET),
                 Command::Detach { queue, number } => {
                     this.lock().consumers.get_mut(&(queue, holder)).map(|consumers| consumers.remove(&number));
                 }
@@ -73,8 +73,8 @@ impl Holdings {
         self.of_queue(queue).into_iter().for_each(|holding| self.remove((holding.session, holding.address), queue));
     }
 
-    fn add(&mut self, holder: Holder, queue: QueueId, consumer: Option<u32>) {
-        self.consumers.entry((queue, holder)).or_default().extend(consumer);
+    fn add(&mut self, holder: Holder, queue: QueueId, consumer: u32) {
+        self.consumers.entry((queue, holder)).or_default().insert(consumer);
         self.queues.insert((holder, queue));
     }
 
@@ -88,5 +88,25 @@ impl Holdings {
     fn remove(&mut self, holder: Holder, queue: QueueId) {
         self.consumers.remove(&(queue, holder));
         self.queues.remove(&(holder, queue));
+    }
+}
+
+/// Sets the consumers back to those before these requests, which the groups have not applied.
+pub(super) fn undo<'a>(holdings: &mut [Holding], unsent: impl DoubleEndedIterator<Item = &'a Request>) {
+    let mut consumers: BTreeMap<_, _> =
+        holdings.iter_mut().map(|holding| ((holding.session, holding.queue), &mut holding.consumers)).collect();
+    for Request { origin, commands, .. } in unsent.rev() {
+        for command in commands.iter().rev() {
+            match *command {
+                Command::Attach { queue, number, .. }
+                | Command::Stream(stream::Command::Subscribe { stream: queue, number, .. }) => {
+                    consumers.get_mut(&(origin.session, queue)).map(|consumers| consumers.remove(&number));
+                }
+                Command::Detach { queue, number } => {
+                    consumers.get_mut(&(origin.session, queue)).map(|consumers| consumers.insert(number));
+                }
+                _ => {}
+            }
+        }
     }
 }

@@ -1,0 +1,98 @@
+//! Replica counts of queues, and the decisions about their moves.
+
+use metadata::{
+    Cluster, ClusterCommand, ClusterRefusal, Command, DeclareQueue, Machine, Member, MemberState, MoveCommand as Step,
+    Refusal, Replicas, Reply,
+};
+use types::{FieldValue, GroupId, NodeId, QueueId};
+
+use crate::world::{NODE, World, queue, s, table};
+
+fn world(nodes: u64) -> World {
+    let member = |node| Member {
+        node: NodeId(node),
+        name: s("n"),
+        uuid: node.to_string().into(),
+        address: String::new(),
+        state: MemberState::Up,
+        replaces: None,
+    };
+    let mut world = World::new();
+    world.apply(Command::Cluster(ClusterCommand::Record(Cluster::founded((1..=nodes).map(member), 3))));
+    world
+}
+
+fn accepted<const N: usize>(world: &mut World, steps: [Step; N]) -> [bool; N] {
+    steps.map(|step| {
+        let reply = world.apply(Command::Cluster(ClusterCommand::Move(step)));
+        assert_eq!(Machine::from_records(world.machine.records()).as_ref(), Ok(&world.machine));
+        matches!(reply, Reply::Done(_))
+    })
+}
+
+fn group_of(world: &World, queue: QueueId) -> u32 {
+    world.machine.queue_by_id(queue).expect("it was declared").group.0
+}
+
+#[test]
+fn an_attempt_commits_or_aborts_but_never_both() {
+    let (mut world, to) = (world(3), GroupId(1));
+    let (other, queue) = (world.declare(queue("other")), world.declare(queue("q")));
+    let (begin, abort) =
+        (|attempt, queue| Step::Begin { attempt, queue }, |attempt| Step::Abort(attempt, "why".to_owned()));
+    assert_eq!(
+        accepted(&mut world, [Step::Request { queue, to }, Step::Request { queue: other, to }, begin(1, queue)]),
+        [true; 3]
+    );
+    assert_eq!(accepted(&mut world, [begin(2, other), Step::Commit(1), Step::End(1)]), [false; 3]);
+    assert_eq!(
+        accepted(&mut world, [Step::HandOver(1), abort(1), Step::Commit(1), Step::End(1)]),
+        [true, true, false, true]
+    );
+    assert_eq!((group_of(&world, queue), world.machine.moves().wanted[&queue].failures), (3, 1));
+    assert_eq!(
+        accepted(&mut world, [begin(1, queue), begin(2, queue), Step::HandOver(2), Step::Commit(2), abort(2)]),
+        [false, true, true, true, false]
+    );
+    assert_eq!((group_of(&world, queue), world.machine.queue_by_id(queue).unwrap().address()), (1, GroupId(3)));
+}
+
+#[test]
+fn a_cancelled_move_and_that_of_a_deleted_queue_do_not_commit() {
+    let (mut world, to) = (world(3), GroupId(1));
+    let queue = world.declare(queue("q"));
+    accepted(&mut world, [Step::Request { queue, to }, Step::Begin { attempt: 1, queue }, Step::HandOver(1)]);
+    assert_eq!(accepted(&mut world.clone(), [Step::Request { queue, to: GroupId(3) }, Step::Commit(1)]), [true, false]);
+    world.apply(Command::DeleteQueue { queue });
+    assert_eq!(
+        accepted(&mut world, [Step::Commit(1), Step::Abort(1, String::new()), Step::End(1)]),
+        [false, true, true]
+    );
+}
+
+#[test]
+fn groups_of_other_sizes_are_added_up_to_one_for_each_node_and_keep_nodes_from_leaving() {
+    let mut world = world(5);
+    let queues = ["a", "b", "c", "d", "e", "f"]
+        .map(|name| world.declare(DeclareQueue { replicas: Replicas::new(5), ..queue(name) }));
+    assert_eq!(queues.map(|queue| group_of(&world, queue)), [4, 5, 6, 7, 8, 5]);
+    let leave = ClusterCommand::SetState { node: NODE, state: MemberState::Leaving, force: false };
+    assert_eq!(
+        world.refused(Command::Cluster(leave)),
+        Refusal::Cluster(ClusterRefusal::TooFewNodes { nodes: 4, replicas: 5 })
+    );
+}
+
+#[test]
+fn only_a_target_size_binds_a_queue_that_exists() {
+    let mut world = world(5);
+    let [initial, queue] = ["x-quorum-initial-group-size", "x-quorum-target-group-size"]
+        .map(|name| world.declare(DeclareQueue { arguments: table(&[(name, FieldValue::I32(4))]), ..queue(name) }));
+    assert_eq!([initial, queue].map(|queue| world.machine.resize_due(queue)), [None, Replicas::new(5)]);
+    let resize = |count| Step::Resize { queue, replicas: Replicas::at_least(count), node: NODE };
+    assert_eq!(
+        accepted(&mut world, [resize(1), Step::Request { queue, to: GroupId(1) }, resize(5), resize(5)]),
+        [false, false, true, true]
+    );
+    assert_eq!((world.machine.resize_due(queue), world.machine.cluster().shard_count()), (None, 4));
+}
