@@ -25,6 +25,7 @@ mod links;
 pub(crate) mod list;
 mod may;
 mod messages;
+mod moves;
 mod nodes;
 pub(crate) mod outcome;
 mod overview;
@@ -39,6 +40,7 @@ mod resources;
 mod rights;
 pub(crate) mod senders;
 mod session;
+mod shards;
 pub(crate) mod stored;
 mod streams;
 mod trace;
@@ -70,6 +72,7 @@ pub(crate) fn routes() -> Routes {
         health::routes(),
         documents::routes(),
         cluster::routes(),
+        moves::routes(),
         vhosts::routes(),
         users::routes(),
         permissions::routes(),

@@ -27,6 +27,7 @@ mod name_filter;
 mod node;
 mod peers;
 mod prometheus;
+mod rebalance;
 mod route_table;
 mod routes;
 mod rules;

@@ -14,11 +14,11 @@ use std::{
     time::Instant,
 };
 
-use metadata::MemberState;
+use metadata::{MemberState, Replicas};
 use queue::QueueStats;
 use replication::{
-    ClusterError, CriticalGroup, LogFigures, Metadata, OwnState, ReplicaState, Replication, ResourceLimits, Resources,
-    StuckReplicas,
+    ClusterError, CriticalGroup, LogFigures, LostMajority, Metadata, OwnState, ReplicaState, Replication,
+    ResourceLimits, Resources, StuckReplicas,
 };
 use serde_json::Value;
 use types::{GroupId, NodeId, QueueId};
@@ -75,6 +75,16 @@ impl Node {
         nodes.iter().map(|node| self.name(*node)).collect()
     }
 
+    /// Returns the lost majorities that concern the health of the cluster. A group of one replica is expected to stop with
+    /// its node, and must not fail the probes of the others.
+    fn lost_of_replicated(&self) -> Option<LostMajority> {
+        let mut lost = self.replication.lost_majority()?;
+        let machine = self.replication.read();
+        lost.groups.retain(|group| machine.cluster().size_of(*group) != Replicas::ONE);
+        lost.of = lost.of.saturating_sub(machine.cluster().groups_of(Replicas::ONE).count());
+        (!lost.groups.is_empty()).then_some(lost)
+    }
+
     /// Without whom some groups have no leader.
     fn waits_for(&self) -> Option<String> {
         let nodes = self.replication.cluster_status().nodes;
@@ -98,7 +108,7 @@ impl Health for Node {
         if !self.replication.read().is_bootstrapped() {
             reasons.push("the cluster is not set up yet".to_owned());
         }
-        let lost = self.replication.lost_majority().unwrap_or_default();
+        let lost = self.lost_of_replicated().unwrap_or_default();
         if lost.is_most() {
             reasons.push(lost.to_string());
         }
@@ -128,7 +138,7 @@ impl Health for Node {
     }
 
     fn lost_majority(&self) -> Option<LostMajorityView> {
-        self.replication.lost_majority().map(|lost| LostMajorityView {
+        self.lost_of_replicated().map(|lost| LostMajorityView {
             refused: lost.refused(),
             groups: lost.groups.iter().map(|group| group.0).collect(),
             missing: lost.missing,
@@ -139,7 +149,7 @@ impl Health for Node {
         let alarms = self.replication.alarms().into_iter();
         let alarms = alarms.map(|(node, kind)| format!("{} alarm on node {}", kind.as_str(), self.name(node)));
         let stuck = self.stuck_replicas().into_iter().map(|stuck| stuck.to_string());
-        alarms.chain(self.replication.lost_majority().map(|lost| lost.to_string())).chain(stuck).collect()
+        alarms.chain(self.lost_of_replicated().map(|lost| lost.to_string())).chain(stuck).collect()
     }
 
     fn standing_alarms(&self) -> Vec<AlarmView> {

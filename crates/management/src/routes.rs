@@ -32,7 +32,7 @@ pub(crate) struct App {
     pub(crate) broker: Arc<Broker>,
     /// `None` for a server whose node runs no links.
     pub(crate) links: Option<Arc<links::Links>>,
-    /// The source of backups; `None` for a server without one.
+    /// The source of backups, which also adds groups and moves queues; `None` for a server without one.
     pub(crate) replication: Option<replication::Replication>,
     /// Bearer token with administrator rights.
     pub(crate) token: Arc<str>,

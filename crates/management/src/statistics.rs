@@ -6,6 +6,7 @@
 mod news;
 mod partitions;
 mod ranges;
+mod rate;
 mod sampler;
 mod series;
 mod show;
@@ -38,7 +39,10 @@ use self::{
     state::State,
     usage::Meter,
 };
-use crate::prometheus::{depths::Depth, memory::QueueMemory};
+use crate::{
+    prometheus::{depths::Depth, memory::QueueMemory},
+    rebalance::Load,
+};
 
 /// How long it is from one count to the next. Unit: seconds.
 pub(crate) const TICK_S: u64 = 5;
@@ -101,6 +105,19 @@ impl Statistics {
     /// Returns how full a queue was at the last count; `None`: it is idle and empty since this node started.
     pub(crate) fn levels_of_queue(&self, queue: QueueId) -> Option<Levels> {
         self.state.read().queues.get(&queue).map(|entry| entry.levels)
+    }
+
+    /// Returns whether the first sample has been taken.
+    pub(crate) fn has_sampled(&self) -> bool {
+        self.state.read().own_depths.is_some()
+    }
+
+    /// Returns a queue's recent message rate and its stored bytes, also if this node has no replica of it.
+    pub(crate) fn load_of_queue(&self, queue: QueueId) -> Load {
+        let state = self.state.read();
+        let (levels, rate) = state.queues.get(&queue).map(|entry| (entry.levels, entry.rate)).unwrap_or_default();
+        let bytes = levels.ready_bytes + levels.unacked_bytes + levels.dead_letter_bytes;
+        Load { queues: 1, message_rate: rate.per_second(), bytes }
     }
 
     /// Returns the offsets that a stream retained at the last count; `None` if it has never had a message or consumer.

@@ -12,6 +12,8 @@ mod clients;
 mod health;
 #[path = "http/messages.rs"]
 mod messages;
+#[path = "http/moves.rs"]
+mod moves;
 #[path = "http/names.rs"]
 mod names;
 #[path = "http/page.rs"]

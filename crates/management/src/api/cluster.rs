@@ -8,6 +8,7 @@ use types::GroupId;
 use super::{
     body::Json,
     outcome::{Failure, Outcome, found},
+    shards,
 };
 use crate::{
     ClusterOrder, OrderError,
@@ -43,7 +44,11 @@ pub(super) fn routes() -> Routes {
             "Runs `drain`, `undrain`, `decommission` or `forget` for a node; `{\"until_restart\": true}` ends a drain at the next restart",
             order,
         )
+        .at("/cluster/shards")
+        .get(Monitoring, "Lists the shard groups with their replica counts and load", shards::list)
+        .put(Administrator, "Adds groups until there are `count` with that many `replicas` (3 by default)", shards::grow)
         .at("/cluster/rebalance")
+        .get(Monitoring, "Proposes moves of queues that even out the measured load", shards::propose)
         .post(Administrator, "Rebalances the leaders of the Raft groups across the nodes", rebalance)
         .at("/cluster/groups/{group}/leader")
         .put(Administrator, "Transfers leadership of a Raft group to a node", transfer_leader)

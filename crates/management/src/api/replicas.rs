@@ -1,18 +1,24 @@
 //! Where the replicas of queues are, in the routes that RabbitMQ has for quorum queues.
 //!
-//! A queue shares its replicas with the other queues of its group, and the cluster places them by itself: these routes say
-//! so where something else is asked for.
+//! A queue shares its replicas with the other queues of its group, so it gains or loses one by moving to another group.
+
+mod choice;
 
 use axum::extract::State;
-use replication::LogFigures;
+use metadata::Replicas;
+use replication::{LogFigures, MoveTarget};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use types::{GroupId, ShortStr};
 
+use self::choice::Candidate;
 use super::{
+    audit::with_detail,
     body::Body,
+    moves::{self, Position},
     outcome::{Failure, Outcome, found, no_content},
     path::Names,
+    warnings::with_warnings,
 };
 use crate::{
     ClusterView, GroupView,
@@ -23,8 +29,9 @@ use crate::{
     routes::App,
 };
 
-const PLACED: &str =
-    "the cluster places the replicas automatically, by Raft group; to remove them from a node, decommission it";
+const GROW: &str = "the cluster places the replicas automatically, and gives each node its share; for more replicas of queues, set the policy key target-group-size; to spread queues, run 'quorate ctl cluster rebalance'";
+const SHRINK: &str = "the cluster places the replicas automatically, by Raft group; to remove them from a node, decommission it; for fewer replicas of queues, set the policy key target-group-size";
+const NO_GROUP: &str = "a queue has the replicas of its group, and no group fits: choose one of 'quorate ctl cluster shards', or a replica count, with 'quorate ctl queues move'; to remove all replicas from a node, decommission it";
 
 /// The version of the format that queues are stored in.
 const MACHINE_VERSION: u64 = 1;
@@ -43,11 +50,15 @@ pub(super) fn routes() -> Routes {
         .at("/queues/quorum/{vhost}/{name}/replicas/add")
         .post(
             Administrator,
-            "Returns 204 if the node already has a replica of the queue, or 400: placement is automatic",
+            "Starts to move the queue to a group of the next size with a replica on `node`, unless it has one there",
             add,
         )
         .at("/queues/quorum/{vhost}/{name}/replicas/delete")
-        .delete(Administrator, "Returns 204 if the node has no replica of the queue, or 400", delete)
+        .delete(
+            Administrator,
+            "Starts to move the queue to a group without a replica on `node`, if it has one there",
+            delete,
+        )
         .at("/queues/quorum/replicas/on/{node}/grow")
         .post(Administrator, "Returns 204 if the node has all replicas assigned to it, or 400", grow)
         .at("/queues/quorum/replicas/on/{node}/shrink")
@@ -96,26 +107,65 @@ fn add_log(log: &LogFigures, member: &mut Value) {
     }
 }
 
-async fn add(State(app): State<App>, Names([vhost, name]): Names<2>, Body(On { node }): Body<On>) -> Outcome {
+async fn add(State(app): State<App>, Names(names): Names<2>, Body(On { node }): Body<On>) -> Outcome {
     let cluster = app.view.cluster();
     check_node(&cluster, &node)?;
-    done_if(group_of(&app, &cluster, &vhost, &name)?.members.contains(&node))
+    if group_of(&app, &cluster, &names[0], &names[1])?.members.contains(&node) {
+        return no_content();
+    }
+    relocate(&app, &cluster, &names, &node, |groups, size| choice::with_node(groups, size, cluster.nodes.len())).await
 }
 
-async fn delete(State(app): State<App>, Names([vhost, name]): Names<2>, Body(On { node }): Body<On>) -> Outcome {
+async fn delete(State(app): State<App>, Names(names): Names<2>, Body(On { node }): Body<On>) -> Outcome {
     let cluster = app.view.cluster();
-    done_if(!group_of(&app, &cluster, &vhost, &name)?.members.contains(&node))
+    if !group_of(&app, &cluster, &names[0], &names[1])?.members.contains(&node) {
+        return no_content();
+    }
+    relocate(&app, &cluster, &names, &node, choice::without_node).await
+}
+
+/// Orders the move that `choose` picks, given the available groups and the queue's present size.
+async fn relocate(
+    app: &App,
+    cluster: &ClusterView,
+    names: &[ShortStr; 2],
+    node: &str,
+    choose: impl FnOnce(&[Candidate], Replicas) -> Option<MoveTarget>,
+) -> Outcome {
+    let Position { queue, group, destination } = Position::of(app, names)?;
+    if destination != group {
+        return Err(Failure::bad_request("the queue is moving to another group: wait for that, or cancel it"));
+    }
+    let target = {
+        let machine = app.broker.read_metadata();
+        let is_settled = |view: &&GroupView| view.leader.is_some() && view.members == view.wanted;
+        let groups = cluster.groups.iter().filter(|view| view.id != GroupId::META.0).filter(is_settled).map(|view| {
+            let (group, has_node) = (GroupId(view.id), view.members.iter().any(|member| member == node));
+            Candidate {
+                group,
+                size: machine.cluster().size_of(group),
+                queues: machine.queue_count_in_group(group),
+                has_node,
+            }
+        });
+        choose(&groups.collect::<Vec<_>>(), machine.cluster().size_of(group))
+            .ok_or_else(|| Failure::bad_request(NO_GROUP))?
+    };
+    moves::replication(app)?.move_queue(queue, target).await?;
+    with_detail(no_content(), format!("node={node}"))
 }
 
 async fn grow(State(app): State<App>, Names([node]): Names<1>) -> Outcome {
     let (cluster, node) = (app.view.cluster(), node.to_string());
     check_node(&cluster, &node)?;
-    done_if(cluster.groups.iter().all(|group| !group.wanted.contains(&node) || group.members.contains(&node)))
+    let has_share = cluster.groups.iter().all(|group| !group.wanted.contains(&node) || group.members.contains(&node));
+    let lacks_some = cluster.groups.iter().any(|group| !group.members.contains(&node));
+    with_warnings(done_if(has_share, GROW), lacks_some.then(|| format!("no queue was changed: {GROW}")).as_slice())
 }
 
 async fn shrink(State(app): State<App>, Names([node]): Names<1>) -> Outcome {
     let (cluster, node) = (app.view.cluster(), node.to_string());
-    done_if(cluster.groups.iter().all(|group| !group.members.contains(&node)))
+    done_if(cluster.groups.iter().all(|group| !group.members.contains(&node)), SHRINK)
 }
 
 /// Returns the group of a queue; one for a queue in the memory of a node, too.
@@ -138,6 +188,6 @@ fn check_node(cluster: &ClusterView, name: &str) -> Result<(), Failure> {
 }
 
 /// What is so already needs no doing, and nothing else can be done.
-fn done_if(is_so: bool) -> Outcome {
-    if is_so { no_content() } else { Err(Failure::bad_request(PLACED)) }
+fn done_if(is_so: bool, why_not: &str) -> Outcome {
+    if is_so { no_content() } else { Err(Failure::bad_request(why_not)) }
 }

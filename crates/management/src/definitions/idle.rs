@@ -49,7 +49,7 @@ mod tests {
             ]
         );
         for key in ["target-group-size", "initial-cluster-size"] {
-            assert_eq!(told(json!({key: 5})).len(), 1, "{key}");
+            assert_eq!(told(json!({key: 5})), [""; 0], "{key}");
         }
         assert_eq!(told(json!({"queue-leader-locator": "balanced", "consumer-disconnected-timeout": 5})), [""; 0]);
     }

@@ -64,6 +64,10 @@ fn write_queues(app: &App, text: &mut Text, prefix: &str, wanted: &MetricSelecti
         let machine = app.broker.read_metadata();
         for (group, queue, depth) in some {
             let Some(queue) = named(&machine, *queue, wanted) else { continue };
+            // A lagging replica may still have a queue that has moved.
+            if !queue.is_local() && queue.group != *group {
+                continue;
+            }
             let is_led = led.contains(group);
             infos.push(Row { labels: info_labels(queue, is_led), of: () });
             if is_led {

@@ -17,6 +17,7 @@ use super::{
     Ranges, TICK_S,
     news::{Levels, News},
     partitions::Partitions,
+    rate::AverageRate,
     series::{DAY, HOUR},
     show::{At, NODE},
     sources::{Changed, ExchangeName, Sources},
@@ -75,6 +76,7 @@ pub(crate) struct QueueEntry {
     pub(crate) is_stream: bool,
     pub(crate) levels: Levels,
     pub(crate) utilisation: Utilisation,
+    pub(crate) rate: AverageRate,
     /// The tick at which the levels last changed.
     levels_changed_at: u64,
     pub(crate) tracked: Tracked,
@@ -116,7 +118,7 @@ impl State {
         self.sources.report(node, tick, own.report, own.clients, &mut changed);
         for (group, queue, levels) in own.levels {
             self.fill(machine, (group, queue), levels, &mut changed);
-            if let Some(entry) = self.queues.get_mut(&queue) {
+            if let Some(entry) = self.queues.get_mut(&queue).filter(|entry| entry.group == group) {
                 entry.seen_at = tick;
             }
         }
@@ -186,11 +188,14 @@ impl State {
         if levels == Levels::default() && !self.queues.contains_key(&queue) {
             return;
         }
-        let tick = self.tick;
-        let Some(entry) = self.entry(machine, group, queue) else { return };
-        if entry.levels == levels {
+        let is_known = self.queues.get(&queue).is_some_and(|entry| entry.group == group && entry.levels == levels);
+        // A lagging replica may still report a queue that has moved.
+        if is_known || machine.queue_by_id(queue).is_some_and(|queue| !queue.is_local() && queue.group != group) {
             return;
         }
+        let tick = self.tick;
+        let Some(entry) = self.entry(machine, group, queue) else { return };
+        entry.group = group;
         let before = std::mem::replace(&mut entry.levels, levels);
         entry.levels_changed_at = tick;
         let vhost = Arc::clone(&entry.vhost);
@@ -214,6 +219,7 @@ impl State {
                 is_stream,
                 levels,
                 utilisation: Utilisation::default(),
+                rate: AverageRate::default(),
                 levels_changed_at: 0,
                 tracked,
                 seen_at: 0,
@@ -300,6 +306,7 @@ impl State {
             entry.utilisation.sample(entry.levels.consumers, if entry.is_stream { 0 } else { entry.levels.ready });
             let is_looked_at = entry.is_looked_at.load(Ordering::Relaxed) && self.histories < 2 * HISTORIES_MAX;
             remember(&mut entry.tracked, tick, self.histories < HISTORIES_MAX, is_looked_at);
+            entry.rate.sample(&entry.tracked, self.ticks_between * TICK_S);
             histories += usize::from(entry.tracked.history.is_some());
         }
         for tracked in self.exchanges.values_mut() {
@@ -360,6 +367,7 @@ mod tests {
                 is_stream,
                 levels: Levels { ready, ..Levels::default() },
                 utilisation: Utilisation::default(),
+                rate: AverageRate::default(),
                 levels_changed_at: 0,
                 tracked,
                 seen_at: 0,
@@ -378,5 +386,36 @@ mod tests {
         assert_eq!(vhost["backlog"], json!({"messages": 5, "messages_ready": 3}));
         let order = statistics.queue_figures(&["backlog".to_owned(), "messages_ready".to_owned()]);
         assert_eq!(order, Some(HashMap::from([(QueueId(1), 3.0)])));
+    }
+
+    /// Returns metadata whose only queue is in that group.
+    fn with_queue_in(group: u32) -> Machine {
+        let queue = json!({"vhost": "/", "name": "q", "durable": true, "auto_delete": false, "arguments": {}});
+        let mut machine = Machine::new();
+        for mut command in crate::fuzzing::commands(&json!({"vhosts": [{"name": "/"}], "queues": [queue]})).unwrap() {
+            if let metadata::Command::DeclareQueue(declare) = &mut command {
+                declare.group = GroupId(group);
+            }
+            machine.apply(&command, types::Timestamp(0));
+        }
+        machine
+    }
+
+    #[test]
+    fn a_queue_that_moves_is_counted_once_and_reported_for_its_new_group() {
+        let (mut state, before, after) = (State::default(), with_queue_in(1), with_queue_in(2));
+        let queue = before.queues().next().unwrap().id;
+        let levels = |ready| Levels { ready, enqueued: ready, ..Levels::default() };
+        let own = |groups: &[(u32, u64)]| Own {
+            levels: groups.iter().map(|(group, ready)| (GroupId(*group), queue, levels(*ready))).collect(),
+            ..Own::default()
+        };
+        state.update(&before, 1, 1, own(&[(1, 100)]), Vec::new());
+        state.update(&before, 2, 1, own(&[]), Vec::new());
+        assert_eq!(state.cluster.now[READY], 100, "no group has it during the hand-over");
+        state.update(&after, 3, 1, own(&[(2, 400), (1, 100)]), Vec::new());
+        assert_eq!(state.cluster.now[READY], 400);
+        assert_eq!(state.levels_of(|group| group == GroupId(2), false), [(queue.0, 2, levels(400))]);
+        assert_eq!(state.queues[&queue].rate.per_second(), 10, "a sixth of 300 messages in 5 seconds");
     }
 }

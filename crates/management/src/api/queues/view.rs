@@ -11,7 +11,7 @@ use types::{GroupId, QueueId};
 
 use super::{places::Places, stream};
 use crate::{
-    api::{clients::consumers, list::ListQuery, messages::properties},
+    api::{clients::consumers, list::ListQuery, messages::properties, moves},
     definitions, fields,
     routes::App,
     statistics::{EMPTY_QUEUE_BYTES, TICK_S, backlog},
@@ -64,10 +64,11 @@ pub(super) async fn alone(app: &App, queue: QueueId, query: &ListQuery) -> Optio
         let machine = app.broker.read_metadata();
         draft(app, &machine, &places, machine.queue_by_id(queue)?)
     };
-    // A request to a group without a leader would wait until the HTTP request times out.
+    // A request to a group without a leader would wait until the HTTP request times out. A move may delay one, too.
     let is_running = !places.is_unavailable(draft.group);
     let mut asked = None;
     if is_running
+        && draft.view["move"].is_null()
         && app.view.queue_stats(draft.group, queue).is_none()
         && let Ok(depths) = app.broker.depths(draft.group, &[queue]).await
         && let Some(Some((ready, consumers))) = depths.first()
@@ -107,6 +108,13 @@ fn draft(app: &App, machine: &Machine, places: &Places, queue: &Queue) -> Draft 
         view["owner_pid_details"] = json!({"name": name, "peer_host": peer.ip().to_string(), "peer_port": peer.port()});
     }
     places.add(queue.group, &mut view);
+    if !queue.is_local() {
+        view["group"] = json!(queue.group.0);
+        view["group_size"] = json!(machine.cluster().size_of(queue.group).count());
+    }
+    if let Some(moving) = moves::view(machine, queue) {
+        view["move"] = moving;
+    }
     Draft { queue: queue.id, group: queue.group, is_stream: queue.is_stream(), view }
 }
 
