@@ -208,6 +208,13 @@ impl Client {
         self.document(path, request.call()).map(drop)
     }
 
+    /// Sends `body` with DELETE.
+    pub(crate) fn delete_with(&self, path: &str, body: &Value) -> Result<()> {
+        let request =
+            self.agent.delete(self.url(path)).header("authorization", self.authorization()?).force_send_body();
+        self.document(path, request.header("content-type", "application/json").send(body.to_string())).map(drop)
+    }
+
     fn authorization(&self) -> Result<&str> {
         self.authorization.as_deref().ok_or_else(|| Error::NoCredentials(self.data_dir.clone()))
     }

@@ -6,6 +6,7 @@ mod backup;
 mod cluster;
 mod links;
 mod migrate;
+mod moves;
 mod senders;
 mod status;
 mod streams;
@@ -57,7 +58,7 @@ pub(crate) enum Topic {
     Nodes,
     /// Shows a live view of memory, disk, message rates and the busiest queues
     Top(top::Top),
-    /// Shows the members of the cluster; adds, removes and drains nodes; moves leaders
+    /// Shows the members of the cluster; adds, removes and drains nodes; adds groups; balances the load
     #[command(subcommand)]
     Cluster(Cluster),
     /// Lists active alarms
@@ -284,5 +285,12 @@ mod tests {
         let args = Cli::try_parse_from(words).unwrap().args;
         assert_eq!(args.target.node, "http://h:1");
         assert!(matches!(args.topic, Topic::Cluster(Cluster::TransferLeader { group: 3, name }) if name == "n2"));
+    }
+
+    #[test]
+    fn a_move_has_exactly_one_destination() {
+        let is_valid = |line: &str| Cli::try_parse_from(format!("ctl queues move q {line}").split_whitespace()).is_ok();
+        assert_eq!(["--group 2 --wait", "--replicas 5 --vhost v", "--cancel"].map(is_valid), [true; 3]);
+        assert_eq!(["--wait", "--group 2 --replicas 5", "--cancel --group 2"].map(is_valid), [false; 3]);
     }
 }

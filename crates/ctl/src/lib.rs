@@ -11,6 +11,7 @@ mod client;
 mod commands;
 pub mod compat;
 mod missing;
+mod moves;
 mod output;
 mod private_file;
 pub mod progress;

@@ -11,7 +11,7 @@ use super::{
         Bindings, Channels, Connections, Consumers, Definitions, Exchanges, Limits, Parameters, Permissions, Policies,
         Queues, TopicPermissions, Users, Vhosts,
     },
-    backup, cluster, links, migrate, senders, status, streams, top,
+    backup, cluster, links, migrate, moves, senders, status, streams, top,
 };
 use crate::{
     client::{Client, part},
@@ -309,6 +309,7 @@ fn queues(client: &Client, command: &Queues, format: Format) -> Result<String> {
             let body = json!({"durable": !transient, "auto_delete": auto_delete, "arguments": arguments});
             client.put(&path(vhost, name), &body)?;
         }
+        Queues::Move { name, to, wait, vhost } => return moves::order(client, &path(vhost, name), to, *wait),
         Queues::Peek { name, count, vhost } => return senders::peek(client, &path(vhost, name), *count, format),
         Queues::Purge { name, vhost } => client.delete(&format!("{}/contents", path(vhost, name)), None)?,
         Queues::Delete { name, if_unused, if_empty, vhost } => {

@@ -28,8 +28,22 @@ pub(crate) enum Cluster {
     Drain { name: String },
     /// Undoes drain, or cancels a decommission in progress
     Undrain { name: String },
-    /// Spreads the leaders evenly over the nodes
-    Rebalance,
+    /// Spreads the leaders evenly over the nodes, and proposes moves of queues by their measured load
+    Rebalance {
+        /// Also order the moves that are shown
+        #[arg(long)]
+        apply: bool,
+    },
+    /// Lists the shard groups with their load, or adds groups
+    Shards {
+        /// Add groups until there are this many of one size; groups cannot be removed
+        count: Option<u32>,
+        /// The size of these groups: 1, 3 (the default), 5 or 7
+        #[arg(long, value_name = "N", requires = "count")]
+        replicas: Option<u32>,
+    },
+    /// Lists the queues that are moving to another group
+    Moves,
     /// Makes a node the leader of a group
     TransferLeader { group: u32, name: String },
 }
@@ -264,6 +278,17 @@ pub(crate) enum Queues {
         transient: bool,
         #[arg(long)]
         auto_delete: bool,
+        #[arg(long, default_value = VHOST)]
+        vhost: String,
+    },
+    /// Moves a queue or stream to another group, or changes its replica count, while it is in use
+    Move {
+        name: String,
+        #[command(flatten)]
+        to: super::moves::Destination,
+        /// Wait until the move has ended
+        #[arg(long)]
+        wait: bool,
         #[arg(long, default_value = VHOST)]
         vhost: String,
     },

@@ -3,7 +3,7 @@
 use anyhow::{Result, bail};
 use serde_json::{Value, json};
 
-use super::arguments::Cluster;
+use super::{arguments::Cluster, moves};
 use crate::{
     client::{Client, part},
     output::{self, Format, columns, titled},
@@ -27,6 +27,8 @@ pub(super) fn act(client: &Client, command: &Cluster, format: Format) -> Result<
     let order = |node: &str, what: &str, body: Value| {
         answer(&client.post_for(&format!("cluster/nodes/{}/{what}", part(node)), &body)?)
     };
+    let list =
+        |path: &str, fields: &[&str]| Ok(output::list(output::items(&client.get(path)?), &columns(fields), format));
     match command {
         Cluster::Status => status(&client.get("cluster")?, format),
         Cluster::Join { name } => joining(&client.get("cluster")?, name),
@@ -34,7 +36,14 @@ pub(super) fn act(client: &Client, command: &Cluster, format: Format) -> Result<
         Cluster::Forget { name } => order(name, "forget", json!({})),
         Cluster::Drain { name } => order(name, "drain", json!({})),
         Cluster::Undrain { name } => order(name, "undrain", json!({})),
-        Cluster::Rebalance => answer(&client.post_for("cluster/rebalance", &json!({}))?),
+        Cluster::Rebalance { apply } => moves::rebalance(client, *apply, format),
+        Cluster::Shards { count: None, .. } => {
+            list("cluster/shards", &["id", "replicas", "leader", "members", "queues", "message_rate", "bytes"])
+        }
+        Cluster::Shards { count: Some(count), replicas } => {
+            answer(&client.put_for("cluster/shards", &json!({"count": count, "replicas": replicas}))?)
+        }
+        Cluster::Moves => list("cluster/moves", &["vhost", "name", "from", "to", "phase", "failures", "error"]),
         Cluster::TransferLeader { group, name } => {
             answer(&client.put_for(&format!("cluster/groups/{group}/leader"), &json!({ "node": name }))?)
         }

@@ -1,5 +1,4 @@
-//! Commands for the replicas of queues and streams. The cluster places replicas itself, so the commands that would move
-//! one succeed only if it already is where they ask.
+//! Commands for the replicas of queues and streams. A queue gains or loses a replica by moving to another group.
 
 use serde_json::{Value, json};
 
@@ -7,11 +6,12 @@ use super::{Context, Failure, Output, Result, streams, upgrade};
 use crate::{
     client::part,
     compat::{
-        failure::{DATA, USAGE},
+        failure::{DATA, TEMPORARY, USAGE},
         member,
         table::key,
     },
-    output::text,
+    moves,
+    output::{items, text},
     terminal::complain,
     tracking::{OFFSETS, PUBLISHING_IDS},
 };
@@ -114,20 +114,36 @@ pub(crate) fn rebalance(context: &Context<'_>) -> Result<Output> {
 
 pub(crate) fn add(context: &Context<'_>) -> Result<Output> {
     let node = member::name_of(context.client, context.call.argument(1))?;
-    context.client.get(&context.call.path("queues/{vhost}/{0}"))?;
+    if has_replica(&context.client.get(&context.call.path("queues/{vhost}/{0}"))?, &node) {
+        return Ok(Output::Text(format!("Node {node} already has a replica")));
+    }
     context.client.post_for(&context.call.path("queues/quorum/{vhost}/{0}/replicas/add"), &json!({"node": node}))?;
-    Ok(Output::Text(format!("Node {node} already has a replica")))
+    moved(context, |queue| has_replica(queue, &node))
 }
 
 pub(crate) fn delete(context: &Context<'_>) -> Result<Output> {
     let node = member::name_of(context.client, context.call.argument(1))?;
-    context.client.get(&context.call.path("queues/{vhost}/{0}"))?;
-    if replicas(context)?.iter().any(|replica| text(&replica["Node Name"]) == node) {
-        return Err(Failure::unavailable(format!(
-            "the cluster places the replicas automatically; 'quorate ctl cluster decommission {node}' moves all of them off that node"
-        )));
+    if !has_replica(&context.client.get(&context.call.path("queues/{vhost}/{0}"))?, &node) {
+        return Ok(Output::Text(format!("Node {node} has no replica")));
     }
-    Ok(Output::Text(format!("Node {node} has no replica")))
+    context
+        .client
+        .delete_with(&context.call.path("queues/quorum/{vhost}/{0}/replicas/delete"), &json!({"node": node}))?;
+    moved(context, |queue| !has_replica(queue, &node))
+}
+
+fn has_replica(queue: &Value, node: &str) -> bool {
+    items(&queue["members"]).iter().any(|member| member == node)
+}
+
+/// Waits for the queue's move, and reports where its replicas are then.
+fn moved(context: &Context<'_>, is_as_ordered: impl Fn(&Value) -> bool) -> Result<Output> {
+    let queue = moves::wait(context.client, &context.call.path("queues/{vhost}/{0}"), Some(context.call.timeout()?))?;
+    let queue =
+        queue.ok_or_else(|| Failure::new(TEMPORARY, "the queue is still moving; see 'quorate ctl cluster moves'"))?;
+    let members: Vec<String> = items(&queue["members"]).iter().map(text).collect();
+    let result = format!("The queue is in group {}, with replicas on {}", queue["group"], members.join(", "));
+    if is_as_ordered(&queue) { Ok(Output::Text(result)) } else { Err(Failure::unavailable(result)) }
 }
 
 pub(crate) fn grow(context: &Context<'_>) -> Result<Output> {

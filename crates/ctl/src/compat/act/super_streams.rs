@@ -48,11 +48,6 @@ pub(crate) fn add(context: &Context<'_>) -> Result<Output> {
         }
         return Err(error.into());
     }
-    if call.flag("initial-cluster-size") {
-        complain(
-            "Warning: --initial-cluster-size is not honoured: a stream has three replicas, or one on each node if there are fewer",
-        );
-    }
     Ok(Output::Text(context.fill("Super stream {0} has been created")))
 }
 
