@@ -7,7 +7,7 @@ use std::{
 
 use anyhow::Context as _;
 use ctl::{Client, Target, part};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::{
     members::{Member, members, ordinal},
@@ -73,6 +73,12 @@ impl ScaleDown {
             };
             let surplus = surplus(members, &self.name_prefix, self.to);
             for member in &surplus {
+                if !member.is_live
+                    && let Err(why) = check_forgettable(&client, &member.name)
+                {
+                    tell(format!("node {}: {why}", member.name));
+                    continue;
+                }
                 // A node that is dead has nothing to give away.
                 let order = if member.is_live { "decommission" } else { "forget" };
                 let path = format!("cluster/nodes/{}/{order}", part(&member.name));
@@ -90,6 +96,24 @@ impl ScaleDown {
         eprintln!("error: the nodes have not left in time; run this again, or see `quorate ctl cluster status`");
         Ok(ExitCode::FAILURE)
     }
+}
+
+/// Fails if forgetting a node would lose the messages of queues with one replica.
+fn check_forgettable(client: &Client, node: &str) -> anyhow::Result<()> {
+    let shards = match client.get("cluster/shards") {
+        // Older versions have no such queues.
+        Err(ctl::Error::NotFound(_)) => return Ok(()),
+        answer => answer?,
+    };
+    anyhow::ensure!(
+        !has_only_replica(&shards, node),
+        "it is down and has the only replica of some queues; start it, or discard their messages with `quorate ctl cluster forget`"
+    );
+    Ok(())
+}
+
+fn has_only_replica(shards: &Value, node: &str) -> bool {
+    shards.as_array().into_iter().flatten().any(|shard| shard["members"] == json!([node]) && shard["queues"] != 0)
 }
 
 /// Reads the size of a StatefulSet. Errors are retried, because a new RoleBinding takes a moment to apply.
@@ -127,5 +151,13 @@ mod tests {
         let all = ["mq-0", "mq-10", "mq-3", "mq-4", "other-9"].map(member).to_vec();
         let names: Vec<_> = surplus(all, "mq-", 3).into_iter().map(|member| member.name).collect();
         assert_eq!(names, ["mq-10", "mq-4", "mq-3"]);
+    }
+
+    #[test]
+    fn only_a_group_with_queues_and_no_other_member_keeps_a_dead_node() {
+        let shards = json!([
+            {"members": ["a"], "queues": 1}, {"members": ["b"], "queues": 0}, {"members": ["a", "b", "c"], "queues": 9},
+        ]);
+        assert_eq!(["a", "b", "c"].map(|node| has_only_replica(&shards, node)), [true, false, false]);
     }
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use kubernetes::{Release, Size, ordinal};
-use replication::Replication;
+use replication::{Metadata, Replication};
 use telemetry::{Shutdown, task::TaskKind};
 use types::{GroupId, NodeId};
 
@@ -77,6 +77,14 @@ async fn record(release: Release, id: String, replication: Replication, shutdown
     }
 }
 
+/// Returns whether forgetting a node would lose the messages of queues with one replica.
+fn has_only_replica(replication: &Replication, name: &str) -> bool {
+    replication.status().iter().any(|status| {
+        matches!(status.members[..], [only] if replication.name_of(only).as_deref() == Some(name))
+            && replication.read().queue_count_in_group(status.group) > 0
+    })
+}
+
 /// Looks for members that are silent and have no pods.
 struct Surplus {
     release: Release,
@@ -103,6 +111,13 @@ impl Surplus {
             let release = self.release.clone();
             let Ok(Ok(Size::Pods(pods))) = tokio::task::spawn_blocking(move || release.size()).await else { continue };
             for name in due.iter().filter(|name| ordinal(name, &self.prefix).is_some_and(|number| number >= pods)) {
+                if has_only_replica(&replication, name) {
+                    tracing::warn!(
+                        node = name,
+                        "a node without a pod has the only replica of queues, start or forget it"
+                    );
+                    continue;
+                }
                 match replication.forget(name).await {
                     Ok(_) => tracing::warn!(node = name, pods, "removed an unreachable node that has no pod"),
                     Err(error) => tracing::warn!(node = name, %error, "cannot remove a node that has no pod"),
