@@ -31,6 +31,7 @@ image:
 # Server settings by section and key, as in docs/reference/configuration.md. A change causes a rolling restart.
 #   config:
 #     limits: { message_bytes_max: 32MiB }
+#     defaults: { replicas: 5 }
 #     log: { json: true }
 config: {}
 

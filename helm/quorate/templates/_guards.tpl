@@ -25,7 +25,7 @@
   {{- end -}}
 {{- end -}}
 {{- if gt (int .Values.podDisruptionBudget.maxUnavailable) 1 -}}
-  {{- $wrong = append $wrong "podDisruptionBudget.maxUnavailable: a queue has three replicas, and stops when two of them are evicted; set 1 or 0" -}}
+  {{- $wrong = append $wrong "podDisruptionBudget.maxUnavailable: a queue with three replicas stops when two of them are evicted; set 1 or 0" -}}
 {{- end -}}
 {{- if and .Values.topologyOperator.enabled .Values.auth.existingSecret (not (include "quorate.credentials" . | fromJson).password) -}}
   {{- $wrong = append $wrong (printf "topologyOperator: the Secret %s cannot be read while rendering; disable topologyOperator.enabled, and create a Secret with uri, username and password yourself" .Values.auth.existingSecret) -}}

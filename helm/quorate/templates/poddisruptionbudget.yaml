@@ -1,4 +1,4 @@
-{{- /* Queues have three replicas however many nodes there are, so they can miss one. */}}
+{{- /* Queues have three replicas by default, however many nodes there are, so they can miss one. */}}
 {{- define "quorate.podDisruptionBudget" -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget

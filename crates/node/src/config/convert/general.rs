@@ -1,5 +1,8 @@
 //! Converts limits, the first user, login mechanisms, definitions and the log.
 
+use std::num::NonZeroU32;
+
+use metadata::Replicas;
 use toml::Value;
 
 use super::{conversion::Conversion, source::unescaped};
@@ -89,10 +92,25 @@ pub(super) fn convert(conversion: &mut Conversion) {
         conversion.check("proxy_protocol.from trusts every address, as RabbitMQ does: narrow it to your proxies");
     }
     sizes(conversion);
+    replicas(conversion);
     first_user(conversion);
     mechanisms(conversion);
     certificate_login(conversion);
     log(conversion);
+}
+
+fn replicas(conversion: &mut Conversion) {
+    for key in ["quorum_cluster_size", "quorum_queue.initial_cluster_size"] {
+        let Some(count) = conversion.source.parse::<NonZeroU32>(key, "a positive whole number") else { continue };
+        let replicas = Replicas::at_least(count.get());
+        conversion.translate(key, "defaults.replicas", i64::from(u32::from(replicas)));
+        if count.get() != u32::from(Replicas::USUAL) {
+            conversion.check(format!(
+                "{key} became defaults.replicas = {}, which also applies to streams and durable classic queues",
+                replicas.count()
+            ));
+        }
+    }
 }
 
 fn sizes(conversion: &mut Conversion) {

@@ -307,3 +307,10 @@ fn a_file_that_is_closed_to_the_node_or_shows_a_password_is_reported() {
     assert!(advice(0o644, true).unwrap().starts_with("Warning: every user can read q.toml"));
     assert_eq!(advice(0o644, false), None);
 }
+
+#[test]
+fn the_initial_cluster_size_is_rounded_up_to_a_replica_count() {
+    let converted = converted("quorum_queue.initial_cluster_size = 4");
+    assert_eq!(load(&converted).defaults.replicas, 5);
+    assert_reports(&converted, &["defaults.replicas = 5"]);
+}
