@@ -128,6 +128,43 @@ test("a queue is added, published to, looked into, moved, purged and deleted", a
   await page.getByRole("heading", { name: "Queues", level: 1 }).waitFor();
 });
 
+test("a queue changes its group, and the proposed moves are applied", { timeout: 60_000 }, async () => {
+  const names = ["a", "b", "c", "d", "e", "f"].map((letter) => `crowded-${letter}`);
+  const groupOf = async (name: string) => ((await cluster.api("GET", `queues/%2F/${name}`)) as { group: number }).group;
+  const moved = () =>
+    until("the moves end", async () => ((await cluster.api("GET", "cluster/moves")) as unknown[]).length === 0);
+  const confirm = async (): Promise<void> => {
+    await page.getByRole("dialog").locator("button[type=submit]").click();
+    await page.getByRole("dialog").waitFor({ state: "detached" });
+    await moved();
+  };
+  for (const name of names) {
+    await cluster.api("PUT", `queues/%2F/${name}`, { durable: true });
+    await cluster.api("POST", `queues/%2F/${name}/move`, { group: 1 });
+  }
+  await moved();
+  await visit(page, ["queues", "/", "crowded-a"]);
+  await page.getByText("1, for 3 replicas").waitFor();
+  await page.getByRole("button", { name: "Change group…" }).click();
+  await page.getByRole("dialog").getByLabel("Destination").selectOption('{"group":2}');
+  await confirm();
+  expect(await groupOf("crowded-a")).toBe(2);
+
+  await until(
+    "the load is measured",
+    async () => ((await cluster.api("GET", "cluster/rebalance")) as { measured: boolean }).measured,
+  );
+  await visit(page, ["nodes"]);
+  await page.getByText("Rebalance queues").click();
+  await page.getByRole("region", { name: "Proposed moves" }).waitFor();
+  await expectAccessible(page, "the proposal");
+  await page.getByRole("button", { name: "Apply moves…" }).click();
+  await confirm();
+  await page.getByText("No moves are needed.").waitFor();
+  expect((await Promise.all(names.map(groupOf))).filter((group) => group === 1).length).toBeLessThan(4);
+  for (const name of names) await cluster.api("DELETE", `queues/%2F/${name}`);
+});
+
 test("many queues are searched, sorted and turned over by the server", async () => {
   const queues = Array.from({ length: 120 }, (_, at) => ({
     name: `many.${at}`,

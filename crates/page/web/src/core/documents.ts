@@ -77,6 +77,15 @@ export interface Group {
   wanted: string[];
 }
 
+/** The move of a queue to another group. */
+export interface Move {
+  from: number;
+  to: number;
+  phase: string;
+  failures: number;
+  error: string | null;
+}
+
 export interface Queue extends Totals {
   name: string;
   vhost: string;
@@ -89,6 +98,9 @@ export interface Queue extends Totals {
   policy?: string | null;
   operator_policy?: string | null;
   effective_policy_definition?: Record<string, unknown> | null;
+  group?: number;
+  group_size?: number;
+  move?: Move;
   consumers?: number;
   message_bytes?: number;
   message_stats?: MessageStats;

@@ -56,3 +56,9 @@ test("a drained node, a group with one voter and mixed versions are warnings", (
 test("a disk that fills up is told in words", () => {
   expect([shown(3.5), shown(0.5), shown(0.01)]).toEqual(["3 days", "12 hours", "less than an hour"]);
 });
+
+test("a group that is meant to have one replica is reported only while its node is down", () => {
+  const groups = [{ id: 4, leader: "n3", members: ["n3"], wanted: ["n3"] }];
+  expect(findings({ ...cluster({ n1: true, n2: true, n3: true }), groups }, [], [])).toEqual([]);
+  expect(findings({ ...cluster({ n1: true, n2: true, n3: false }), groups }, [], [])[1]?.text).toContain("no majority");
+});

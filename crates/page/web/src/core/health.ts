@@ -60,7 +60,10 @@ export function findings(
     if (live.has(name) && state !== "up") add("warning", `Node ${name} ${STATES[state]}.`);
   }
   // A cluster of one node never had a spare one.
-  const endangered = cluster.nodes.length > 1 ? votes.filter((spare) => spare === 0).length : 0;
+  const endangered =
+    cluster.nodes.length > 1
+      ? cluster.groups.filter((group, at) => votes[at] === 0 && !isUnreplicated(group)).length
+      : 0;
   if (endangered > 0) {
     add("warning", `${plural(endangered, "Raft group")} would stop if one more node failed. Do not stop another node.`);
   }
@@ -77,6 +80,11 @@ export function findings(
   // Without a majority no change makes progress.
   if (cluster.waiting && lost === 0) add("warning", `Cluster change in progress: ${cluster.waiting}`);
   return found;
+}
+
+/** Whether a shard group is meant to have a single replica. */
+export function isUnreplicated({ id, wanted }: Group): boolean {
+  return id !== 0 && wanted.length === 1;
 }
 
 /** As `spareVotes`. The node learns of a lost majority some seconds before it declares the other nodes down. */

@@ -1,8 +1,10 @@
+import { useState } from "preact/hooks";
 import { request } from "../core/client";
 import type { Cluster as Document, Group, Member, Node } from "../core/documents";
-import { count, plural } from "../core/format";
+import { bytes, count, plural } from "../core/format";
 import { isLive, NODES, spareVotesOf } from "../core/health";
 import { useLive } from "../core/live";
+import type { Shard } from "../core/moves";
 import { path } from "../core/url";
 import { administrates } from "../core/user";
 import { Action } from "../ui/action";
@@ -13,6 +15,8 @@ import { Loaded } from "../ui/notice";
 import { Table } from "../ui/table";
 import { Health, Line, Resources, stateOf } from "./health";
 import { Join } from "./join";
+import { Moves } from "./moves";
+import { AddGroups, Rebalance } from "./rebalance";
 
 /** Changes of the cluster are followed more closely than figures. */
 const PAUSE_MS = 2_000;
@@ -36,6 +40,7 @@ export function Cluster() {
                   about="Spreads queue leaders evenly over the nodes. Clients may see a short pause."
                   done={cluster.reload}
                 />
+                <AddGroups done={cluster.reload} />
               </div>
             )}
             <section class="cards" aria-label="Nodes">
@@ -51,6 +56,8 @@ export function Cluster() {
             </section>
             {administrates() && <Join cluster={data} />}
             <Groups cluster={data} />
+            <Rebalance />
+            <Moves />
           </>
         )}
       </Loaded>
@@ -95,7 +102,7 @@ function Orders({ member: { name, live, state }, done }: { member: Member; done:
           path={to("forget")}
           kind="danger"
           typed={name}
-          about="Removes a node that is permanently lost, and recreates its replicas on other nodes. It can rejoin only with an empty data directory."
+          about="Removes a node that is permanently lost, and recreates its replicas on other nodes. Queues with their only replica on it lose their messages. It can rejoin only with an empty data directory."
           done={done}
         />
       </div>
@@ -165,8 +172,10 @@ function Order({ label, path, about, kind = "plain", typed, canForce = false, do
 
 function Groups({ cluster }: { cluster: Document }) {
   const live = new Set(cluster.nodes.filter((node) => isLive(node, cluster)).map(({ name }) => name));
+  const [isOpen, setOpen] = useState(false);
+  const shards = new Map(useLive<Shard[]>(isOpen ? "cluster/shards" : null).data?.map((shard) => [shard.id, shard]));
   return (
-    <details>
+    <details onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>{plural(cluster.groups.length, "Raft group")}</summary>
       <Table<Group>
         label="Groups"
@@ -187,6 +196,10 @@ function Groups({ cluster }: { cluster: Document }) {
                 </Badge>
               )),
           },
+          { title: "Replicas", isNumber: true, cell: ({ id }) => count(shards.get(id)?.replicas) },
+          { title: "Queues", isNumber: true, cell: ({ id }) => count(shards.get(id)?.queues) },
+          { title: "Messages per second", isNumber: true, cell: ({ id }) => count(shards.get(id)?.message_rate) },
+          { title: "Stored", isNumber: true, cell: ({ id }) => bytes(shards.get(id)?.bytes) },
           {
             title: "Moving to",
             cell: ({ members, wanted }) =>

@@ -2,7 +2,7 @@
 
 import type { Cluster, Member, Node, Overview } from "../core/documents";
 import { bytes, duration } from "../core/format";
-import { type CriticalCheck, findings, isLive, nodeDaysLeft, shown } from "../core/health";
+import { type CriticalCheck, findings, isLive, isUnreplicated, nodeDaysLeft, shown } from "../core/health";
 import { type Live, PAUSE_MS, useLive } from "../core/live";
 import { Meter } from "../ui/meter";
 
@@ -51,6 +51,7 @@ export function Health({ cluster, nodes }: { cluster: Live<Cluster>; nodes: Live
           {length === 1
             ? "The node is up. It is the only one, so nothing is replicated."
             : `All ${length} nodes are up, and the cluster can tolerate the loss of any one.`}
+          {length > 1 && cluster.data.groups.some(isUnreplicated) && " Queues with one replica depend on their node."}
         </p>
       )}
     </section>

@@ -23,6 +23,7 @@ const SETTINGS = {
   "dead-letter-exchange": "text",
   "dead-letter-routing-key": "text",
   "delivery-limit": "number",
+  "target-group-size": "number",
   "consumer-timeout": "number",
   "max-age": "text",
   "stream-max-segment-size-bytes": "number",

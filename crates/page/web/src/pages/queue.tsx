@@ -5,10 +5,12 @@ import { retention } from "../core/features";
 import { bytes, count, plural, rate, time } from "../core/format";
 import { type Live, useLive } from "../core/live";
 import { date } from "../core/meaning";
+import { progress } from "../core/moves";
 import { go } from "../core/router";
 import { levels, rates } from "../core/samples";
 import { offsets } from "../core/streams";
 import { path } from "../core/url";
+import { administrates } from "../core/user";
 import { Action } from "../ui/action";
 import { Chart } from "../ui/chart";
 import { Badge, Facts, State } from "../ui/facts";
@@ -20,6 +22,7 @@ import { Pairs } from "../ui/pairs";
 import { Bindings } from "./bindings";
 import { Consumers } from "./consumers";
 import { Messages } from "./messages";
+import { ChangeGroup } from "./moves";
 import { Publish } from "./publish";
 import { StreamDetails } from "./stream";
 
@@ -81,6 +84,7 @@ function Actions({ queue, live }: { queue: Document; live: Live<Document> }) {
     <div class="tools">
       <Publish vhost={vhost} exchange="amq.default" routingKey={name} done={live.reload} />
       {!isStream && <MoveAndPurge queue={queue} live={live} />}
+      {administrates() && <ChangeGroup queue={queue} done={live.reload} />}
       <Action
         label="Delete…"
         title={`Delete this ${isStream ? "stream" : "queue"}?`}
@@ -220,6 +224,11 @@ function About({ queue }: { queue: Document }) {
           queue.type === "stream" && ["Offsets", offsets(queue)],
           ["Policy", policy ? policyLink(policy) : "none"],
           operator ? ["Operator policy", policyLink(operator)] : undefined,
+          queue.group !== undefined && [
+            "Group",
+            `${queue.group}, for ${plural(queue.group_size ?? members.length, "replica")}`,
+          ],
+          queue.move !== undefined && ["Moving", `to group ${queue.move.to}: ${progress(queue.move)}`],
           [
             "Replicas",
             <>

@@ -44,6 +44,7 @@ const ARGUMENTS = {
   "x-single-active-consumer": "boolean",
   "x-max-priority": "number",
   "x-delivery-limit": "number",
+  "x-quorum-initial-group-size": "number",
 } as const;
 
 /** A stream keeps its messages after delivery, so they are neither ready nor unacknowledged. */
