@@ -67,6 +67,7 @@ PAGES: dict[str, dict[str, Step]] = {
     "how-to/administer.md": {"QUORATE_CTL_USER=admin": shell(ADD_ADMIN)},
     "how-to/back-up-and-restore.md": {"create today.backup": shell(ADD_GREETINGS)},
     "how-to/change-the-cluster.md": {
+        "queues move greetings": shell(ADD_GREETINGS),
         "forget node3": lose_node3,
         "recover-lost-majority": lose_majority,
         "forget node2": lambda cluster: cluster.start(1),
