@@ -51,7 +51,7 @@ fn skewed_loads_move_only_between_available_groups_of_one_size_and_only_once() {
             group.replicas = if below(3) == 0 { 5 } else { 3 };
             group.leader = group.leader.filter(|_| below(6) > 0);
         }
-        let any = |at| Queue { is_movable: below(8) > 0, ..queue(at % 5, 1 << below(16), 1 << below(64)) };
+        let any = |at: usize| Queue { is_movable: below(8) > 0, ..queue(at % 5, 1 << below(16), 1 << below(64)) };
         let mut queues: Vec<_> = (0..50).map(any).collect();
         let proposal = propose(&groups, &queues);
         for step in &proposal.moves {
