@@ -1,5 +1,7 @@
 //! A client for a node's HTTP API, as far as the runs use it.
 
+pub(crate) mod groups;
+
 use std::time::Duration;
 
 use anyhow::{Context, Result};

@@ -16,6 +16,7 @@ mod phantom;
 mod redelivered;
 pub mod replicas;
 mod returns;
+pub(crate) mod shares;
 pub(crate) mod signatures;
 mod single;
 

@@ -16,6 +16,7 @@ pub mod api;
 pub mod check;
 pub mod history;
 pub mod host;
+mod numbered;
 pub mod plan;
 pub mod report;
 pub mod scenario;

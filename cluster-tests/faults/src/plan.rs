@@ -146,4 +146,14 @@ impl Plan {
         let queues = vec![queue("fenced", fenced), queue("requeued", requeuing), queue("dying", dying)];
         Plan { queues, strayers: 1, has_amqp10: true, ..Plan::default() }
     }
+
+    /// Makes the standard plan for a larger cluster: each queue has a slower publisher and a consumer on every node.
+    pub fn on_nodes(nodes: usize) -> Self {
+        let mut plan = Plan::standard();
+        for queue in &mut plan.queues {
+            queue.publishers = vec![PublisherPlan { rate: 25, ..PublisherPlan::default() }; nodes];
+            queue.consumers.resize(nodes, queue.consumers[0]);
+        }
+        plan
+    }
 }

@@ -6,16 +6,19 @@ mod clocks;
 mod damage;
 mod disks;
 mod fanout;
+mod growth;
 mod herd;
 mod kills;
 mod letters;
 mod links;
 mod members;
 mod mixed;
+mod moves;
 mod partitions;
 mod pauses;
 mod power;
 mod races;
+mod replicas;
 mod restarts;
 mod single;
 mod slow;
@@ -41,6 +44,8 @@ pub struct Scenario {
     pub need: Need,
     /// How many nodes the cluster has.
     pub nodes: usize,
+    /// How many of them are not founders, and start when the scenario adds them.
+    pub joiners: usize,
     /// Whether links between nodes go through proxies, which can make them slow.
     pub detours: bool,
     /// Whether nodes run with the shim, which can make their clocks wrong and their syncs slow or failing.
@@ -77,6 +82,7 @@ impl Scenario {
             title,
             need,
             nodes: 3,
+            joiners: 0,
             detours: false,
             shimmed: false,
             settings: SMALL,
@@ -113,6 +119,8 @@ mod bounds {
     pub(super) const STALL: Duration = Duration::from_secs(10);
     /// A leader hands over and stops.
     pub(super) const HAND_OVER: Duration = Duration::from_millis(300);
+    /// A queue moves to another group.
+    pub(super) const MOVE: Duration = Duration::from_secs(1);
 }
 
 /// All scenarios, in the order of their numbers.
@@ -180,4 +188,10 @@ pub const ALL: &[Scenario] = &[
     fanout::KILLS,
     upgrades::FROM_LAST,
     upgrades::FROM_FIRST,
+    growth::GROW,
+    replicas::FIVE,
+    upgrades::then_growth::FROM_LAST,
+    upgrades::then_growth::FROM_FIRST,
+    moves::BACKLOG,
+    moves::KILLS,
 ];

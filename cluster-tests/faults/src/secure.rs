@@ -23,7 +23,7 @@ use xtask::shell;
 use crate::world::net;
 
 /// The most nodes that a scenario has.
-const NODES_MAX: usize = 5;
+const NODES_MAX: usize = 7;
 /// The name of the clients' certificate.
 const CLIENT: &str = "client";
 

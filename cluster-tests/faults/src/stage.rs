@@ -78,6 +78,8 @@ pub struct Stage {
     pub plan: Arc<Plan>,
     /// What the scenario itself found wrong.
     pub findings: Vec<Finding>,
+    /// Whether gaps that exceed their bounds are findings.
+    pub is_timed: bool,
     clock: Clock,
     marks: Vec<Mark>,
     until: Instant,
@@ -262,6 +264,7 @@ pub fn run(scenario: &'static Scenario, setting: &Setting) -> Result<Outcome> {
     fs::create_dir_all(&history).with_context(|| format!("cannot make {}", history.display()))?;
     let shape = Shape {
         nodes: scenario.nodes,
+        members: scenario.nodes - scenario.joiners,
         need: scenario.need,
         detours: scenario.detours,
         shim: scenario.shimmed.then(|| setting.shim.clone()),
@@ -275,14 +278,14 @@ pub fn run(scenario: &'static Scenario, setting: &Setting) -> Result<Outcome> {
     plan.has_amqp10 &= scenario.upgrades_from.is_none();
     let plan = Arc::new(plan);
     let witness = Witness::start(&setting.world, clock)?;
-    let nodes = world.all().into_iter().map(|node| world.amqp(node)).collect();
-    let load = Load::start(&plan, nodes, &history, clock, setting.seed)?;
+    let load = Load::start(&plan, &world, &history, clock, setting.seed)?;
     let mut stage = Stage {
         world,
         load,
         rng: StdRng::seed_from_u64(setting.seed),
         plan: Arc::clone(&plan),
         findings: Vec::new(),
+        is_timed: setting.is_timed,
         clock,
         marks: Vec::new(),
         until: Instant::now() + setting.faults_for,

@@ -32,7 +32,7 @@ pub struct Tour {
     pub shim: PathBuf,
     /// The last release of the broker. Without it, the scenarios that upgrade from it are skipped.
     pub old_binary: Option<PathBuf>,
-    /// The first release of the broker. Without it, the scenario that upgrades from it is skipped.
+    /// The first release of the broker. Without it, the scenarios that upgrade from it are skipped.
     pub first_binary: Option<PathBuf>,
     /// The folder for histories and reports. A run replaces what an earlier one with the same scenario and seed has
     /// left.

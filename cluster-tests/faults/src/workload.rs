@@ -28,6 +28,7 @@ use crate::{
     check::{Finding, Findings},
     history::{Clock, Event, Op, Phase, Recorder},
     plan::{ConsumerPlan, Plan, QueuePlan},
+    world::World,
 };
 
 pub use self::{declarer::DECLARED, locker::LOCK, racer::RACED, strayer::STRAYED};
@@ -80,8 +81,9 @@ impl Load {
     ///
     /// # Errors
     /// When a queue cannot be declared, or a history cannot be written.
-    pub fn start(plan: &Arc<Plan>, nodes: Vec<SocketAddr>, folder: &Path, clock: Clock, seed: u64) -> Result<Self> {
-        declare(plan, &nodes)?;
+    pub fn start(plan: &Arc<Plan>, world: &World, folder: &Path, clock: Clock, seed: u64) -> Result<Self> {
+        let nodes = world.amqp_addresses();
+        declare(plan, &nodes[..world.all().len()])?;
         // A queue that nobody publishes to has no confirms to wait for.
         let never = |queue: &QueuePlan| if queue.publishers.is_empty() { u64::MAX } else { 0 };
         let last_confirm = plan.queues.iter().map(|queue| AtomicU64::new(never(queue))).collect();

@@ -4,6 +4,7 @@
 //! Names are fixed, so that whatever an earlier run left behind, however it ended, is found and removed by the next.
 
 pub mod disk;
+mod members;
 pub mod net;
 mod node;
 pub(crate) mod peer_tls;
@@ -51,6 +52,8 @@ const DISK_MIB: u64 = 1024;
 pub struct Shape {
     /// How many nodes there are.
     pub nodes: usize,
+    /// How many of them are in the cluster, at first as its founders.
+    pub members: usize,
     /// What each node has of its own.
     pub need: Need,
     /// Whether links between nodes go through proxies, which can make them slow.
@@ -96,7 +99,7 @@ pub fn sweep(folder: &Path) {
 }
 
 impl World {
-    /// Empties the folder, makes networks and disks for the nodes, and starts all of them.
+    /// Empties the folder, makes networks and disks for the nodes, and starts the founders.
     ///
     /// # Errors
     /// When the machine does not allow that, or a node does not become ready.
@@ -123,7 +126,7 @@ impl World {
             if shape.old_binary.is_some() {
                 node.listen_for_streams();
             }
-            node.write_config(&peers, shape.settings)?;
+            node.write_config(&peers[..shape.members], shape.settings)?;
             node.shim = shape.shim.as_deref().map(|library| Shim::create(library, &node.folder)).transpose()?;
         }
         let detours = vec![Vec::new(); shape.nodes];
@@ -151,9 +154,9 @@ impl World {
         self.apply_links()
     }
 
-    /// Returns the numbers of all nodes, from 1.
+    /// Returns the numbers of all nodes in the cluster, from 1.
     pub fn all(&self) -> Vec<usize> {
-        (1..=self.shape.nodes).collect()
+        (1..=self.shape.members).collect()
     }
 
     /// Returns the numbers of all nodes but these.

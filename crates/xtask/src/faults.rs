@@ -34,7 +34,7 @@ pub struct FaultsArgs {
     /// Binary of the last release, from which nodes are upgraded; without it those scenarios are skipped
     #[arg(long, value_name = "FILE")]
     old_binary: Option<PathBuf>,
-    /// Binary of the first release, from which nodes are upgraded; without it that scenario is skipped
+    /// Binary of the first release, from which nodes are upgraded; without it those scenarios are skipped
     #[arg(long, value_name = "FILE")]
     first_binary: Option<PathBuf>,
     /// Times without confirms are told, but not held against the bounds: others may use the machine meanwhile

@@ -21,7 +21,7 @@ pub(super) const PARTITIONS: Scenario = Scenario {
 
 /// Makes the plan: a queue whose messages expire after a second, if they are not refused before, and another where all
 /// of them end. Publishers to the first are refused when it is full.
-fn letters() -> Plan {
+pub(super) fn letters() -> Plan {
     // Slow enough for many to expire.
     let refusing = ConsumerPlan { prefetch: 1, reject_percent: 30, ..ConsumerPlan::default() };
     let work = QueuePlan {

@@ -2,6 +2,7 @@
 //! Beside the usual clients it has definitions, a backlog, and a stream with clients of both protocols.
 
 mod backlog;
+pub(super) mod then_growth;
 
 use std::time::Duration;
 

@@ -16,7 +16,7 @@ use xtask::{process, shell};
 
 const BRIDGE: &str = "qfaults0";
 const NAMESPACE: &str = "quorate-faults-";
-/// More nodes than any scenario has.
+/// The most nodes of a scenario that needs networks.
 pub(super) const NODES_MAX: usize = 5;
 /// The IP address of the clients and of this program.
 pub(super) const HOST_ADDRESS: &str = "10.77.0.254";

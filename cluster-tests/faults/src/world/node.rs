@@ -92,17 +92,22 @@ impl Node {
         self.folder.join("log")
     }
 
-    /// Writes the node's configuration: all settings are the defaults but those of the store that are given.
-    pub(super) fn write_config(&self, peers: &[(String, String)], storage: &str) -> Result<()> {
-        let peers = peers.iter().map(|(name, peer)| format!("  {{ name = {name:?}, peer = {peer:?} }},\n"));
+    /// Writes the node's configuration: all settings are the defaults but those of the store that are given. A node
+    /// that is not among the founders joins through them.
+    pub(super) fn write_config(&self, founders: &[(String, String)], storage: &str) -> Result<()> {
+        let peers = if self.number <= founders.len() {
+            let nodes = founders.iter().map(|(name, peer)| format!("  {{ name = {name:?}, peer = {peer:?} }},\n"));
+            format!("nodes = [\n{}]", nodes.collect::<String>())
+        } else {
+            format!("seeds = {:?}", founders.iter().map(|(_, peer)| peer).collect::<Vec<_>>())
+        };
         let (listen, tls) = secure::settings(&self.name(), self.amqp, &self.http);
         let text = format!(
             "[node]\nname = {:?}\ndata_dir = {:?}\n[listen]\n{listen}peer = {:?}\n[cluster]\n\
-             name = \"faults\"\nnodes = [\n{}]\n[defaults]\nloopback_users = []\n{tls}[storage]\n{storage}",
+             name = \"faults\"\n{peers}\n[defaults]\nloopback_users = []\n{tls}[storage]\n{storage}",
             self.name(),
             self.data_dir().to_string_lossy(),
             self.peer,
-            peers.collect::<String>(),
         );
         fs::write(self.config_file(), text).context("cannot write a configuration")
     }

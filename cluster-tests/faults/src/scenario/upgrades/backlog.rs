@@ -15,7 +15,7 @@ use crate::{
     check::signatures::Verifier,
 };
 
-const QUEUE: &str = "kept";
+pub(super) const QUEUE: &str = "kept";
 const EXCHANGE: &str = "orders";
 const ROUTING_KEY: &str = "eu.books";
 const HEADER: &str = "number";

@@ -1,0 +1,54 @@
+//! S34-last and S34-first: the cluster of a release is upgraded and grows from three nodes to five. Then its queues and
+//! its stream move to the new groups, with the messages that the release has written.
+
+use anyhow::Result;
+
+use super::{Upgrade, backlog};
+use crate::{
+    api::groups::Move,
+    host::Need,
+    numbered::{self, Expected},
+    scenario::{Release, Scenario, bounds, growth, moves},
+    stage::Stage,
+    streams::STREAM,
+    world::Version,
+};
+
+pub(in crate::scenario) const FROM_LAST: Scenario = Scenario {
+    nodes: NODES,
+    joiners: 2,
+    upgrades_from: Some(Release::Last),
+    ..Scenario::new("S34-last", "an upgrade from the last release, and growth", Need::Processes, |stage| {
+        upgrade_and_grow(stage, Release::Last)
+    })
+};
+pub(in crate::scenario) const FROM_FIRST: Scenario = Scenario {
+    id: "S34-first",
+    title: "an upgrade from the first release, and growth",
+    upgrades_from: Some(Release::First),
+    run: |stage| upgrade_and_grow(stage, Release::First),
+    ..FROM_LAST
+};
+
+const NODES: usize = 5;
+/// A queue to which only the release writes.
+const QUEUE: &str = "old";
+const MESSAGES: usize = 5000;
+
+fn upgrade_and_grow(stage: &mut Stage, release: Release) -> Result<()> {
+    numbered::fill(stage.world.amqp(1), QUEUE, MESSAGES)?;
+    let mut upgrade = Upgrade::begin(stage, release, true)?;
+    for node in stage.world.all() {
+        upgrade.restart(stage, node, Version::New, None)?;
+    }
+    upgrade.wait_for_switch(stage)?;
+    let added = growth::grow(stage, NODES)?;
+    let names = [QUEUE, STREAM, backlog::QUEUE].into_iter().chain(stage.plan.queues.iter().map(|queue| &*queue.name));
+    let all: Vec<Move> =
+        names.zip(added.iter().cycle()).map(|(name, &to)| Move { name: name.to_owned(), to }).collect();
+    stage.fault("all queues and the stream move to new groups", bounds::MOVE, |stage| moves::apply(stage, &all))?;
+    upgrade.step(stage)?;
+    Expected::new([MESSAGES]).drain(stage.world.amqp(NODES), QUEUE)?;
+    println!("   the {MESSAGES} messages that the release has written are complete and in order");
+    upgrade.finish(stage)
+}
