@@ -108,7 +108,9 @@ class TestWithAnswersThatLastAnHour:
             done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=700, start_new_session=True)
             if done.returncode != 0:
                 findings = re.findall(r"^(?:FAIL|ERROR|[\w.]+(?:Error|Empty|Timeout))\b.*", done.stderr, re.MULTILINE)
-                failures.append(f"{part} with {vhost}: {findings or done.stderr[-300:]}")
+                # The report is cut short, and the exception that ended the test comes last.
+                latest_first = list(dict.fromkeys(reversed(findings)))
+                failures.append(f"{part} with {vhost}: {latest_first or done.stderr[-300:]}")
 
         serial = list(OSLO_OPTIONS)[-1:] if "QUICK" in os.environ else list(OSLO_OPTIONS)
         # A run sleeps for most of its time, so they run in parallel, except those with fixed ports.
