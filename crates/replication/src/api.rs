@@ -42,6 +42,11 @@ pub trait Groups: Send + Sync + 'static {
         self.is_leader(group)
     }
 
+    /// Returns whether a group has been created, and this node can reach a majority of its voters.
+    fn is_available(&self, _group: GroupId) -> bool {
+        true
+    }
+
     /// Returns the messages per second that a group has taken recently; `None` when this node has no replica of it.
     fn message_rate(&self, _group: GroupId) -> Option<u64> {
         None

@@ -278,6 +278,10 @@ impl Groups for Replication {
         has_it(group) || has_it(self.group_of(group, queue))
     }
 
+    fn is_available(&self, group: GroupId) -> bool {
+        self.0.members.has_majority(group, |node| self.is_node_up(node))
+    }
+
     fn message_rate(&self, group: GroupId) -> Option<u64> {
         self.0.rates.lock().get(&group).copied()
     }

@@ -1,6 +1,6 @@
 //! Where a new queue is to live.
 
-use metadata::{DeclareQueue, LeaderLocator, Machine, Placement, QueueSettings, Replicas};
+use metadata::{DeclareQueue, LeaderLocator, Machine, QueueSettings, Replicas};
 use rand::Rng;
 use replication::Groups;
 use types::GroupId;
@@ -44,18 +44,25 @@ pub(super) fn choose_group(
     size: Replicas,
 ) -> Option<GroupId> {
     let (mut candidates, cluster) = (groups.shards(), machine.cluster());
-    let is_usable = |placement: &Placement| {
-        !placement.is_new && (size != Replicas::ONE || placement.voters.iter().all(|node| groups.is_node_up(*node)))
-    };
-    candidates.retain(|group| cluster.size_of(*group) == size && cluster.placements.get(group).is_none_or(is_usable));
+    candidates.retain(|group| cluster.size_of(*group) == size);
+    prefer(&mut candidates, |group| groups.is_available(group));
+    if size == Replicas::ONE {
+        // Without one, the metadata machine adds a group on this node.
+        candidates.retain(|group| groups.is_available(*group));
+    }
     if locator == LeaderLocator::ClientLocal {
-        let led: Vec<GroupId> = candidates.iter().copied().filter(|group| groups.is_leader(*group)).collect();
-        if !led.is_empty() {
-            candidates = led;
-        }
+        prefer(&mut candidates, |group| groups.is_leader(group));
     }
     let traffic = |group| usize::try_from(groups.message_rate(group)? / RATE_OF_A_QUEUE).ok();
     less_loaded_of_two(&candidates, |group| machine.queue_count_in_group(group) + traffic(group).unwrap_or(0))
+}
+
+/// Keeps only the preferred groups, if there are any.
+fn prefer(candidates: &mut Vec<GroupId>, is_preferred: impl Fn(GroupId) -> bool) {
+    let preferred: Vec<GroupId> = candidates.iter().copied().filter(|group| is_preferred(*group)).collect();
+    if !preferred.is_empty() {
+        *candidates = preferred;
+    }
 }
 
 fn less_loaded_of_two(candidates: &[GroupId], load: impl Fn(GroupId) -> usize) -> Option<GroupId> {

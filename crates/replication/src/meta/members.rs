@@ -110,6 +110,13 @@ impl Members {
             || cluster.placements.get(&group).is_some_and(|placement| placement.is_new)
     }
 
+    /// Returns whether a group has been created, and a majority of its voters is up.
+    pub(crate) fn has_majority(&self, group: GroupId, is_up: impl Fn(NodeId) -> bool) -> bool {
+        self.table.read().cluster.placements.get(&group).is_some_and(|Placement { voters, is_new, .. }| {
+            !is_new && 2 * voters.iter().filter(|node| is_up(**node)).count() > voters.len()
+        })
+    }
+
     /// All members.
     pub(crate) fn nodes(&self) -> Vec<NodeId> {
         self.table.read().cluster.members.keys().copied().collect()

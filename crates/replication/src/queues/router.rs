@@ -145,11 +145,17 @@ impl Router {
     /// Does as [`GroupClient::tick`] for all requests. Messages that have waited too long here are dropped.
     pub(crate) fn tick(&self) {
         self.clients().values().for_each(|client| client.tick());
-        let mut late = Vec::new();
+        let (mut late, mut interrupted) = (Vec::new(), BTreeSet::new());
         self.state.write().waiting.retain_mut(|(request, ticks)| {
             *ticks = ticks.saturating_add(1);
-            late.extend(request.origin.waiter.take_if(|_| *ticks > TICKS_MAX));
-            *ticks <= TICKS_MAX || request.blob.slot_count() == 0 || !request.origin.closes.is_empty()
+            let (origin, has_messages) = (&mut request.origin, request.blob.slot_count() > 0);
+            // Later messages go too: after them, a stream would take the repeated earlier ones for duplicates.
+            let is_late =
+                *ticks > TICKS_MAX || (has_messages && interrupted.contains(&(origin.session, origin.address)));
+            let is_dropped = is_late && has_messages && origin.closes.is_empty();
+            late.extend(origin.waiter.take_if(|_| is_late));
+            interrupted.extend(is_dropped.then_some((origin.session, origin.address)));
+            !is_dropped
         });
         Waiter::fail_all(late, &*self.sessions);
     }

@@ -2,7 +2,7 @@
 
 use metadata::{ConnectionId, DeclareQueue, Home, PutPolicy, PutVhost, Replicas};
 use queue::{Command, ConsumerOptions};
-use replication::{Checkpoints, Metadata, MoveTarget};
+use replication::{Checkpoints, Groups, Metadata, MoveTarget};
 use types::{ConsumerKey, FieldTable, FieldValue, GroupId, QueueId, ShortStr};
 
 use crate::{
@@ -79,6 +79,8 @@ fn a_policy_moves_a_queue_with_its_consumer_to_five_replicas_which_survive_two_l
     victims.into_iter().for_each(|at| cluster.kill(at));
     publish(cluster.node(0), 2, "second");
     assert_eq!(cluster.node(0).recorder.received(consumer, 2), ["first", "second"]);
+    let node = &cluster.node(0).replication;
+    until("only the group of five takes new queues", || node.is_available(ADDED) && !node.is_available(GroupId(1)));
 }
 
 #[test]

@@ -237,7 +237,10 @@ fn a_long_pause_fails_the_requests_for_its_queue_and_holds_up_no_other_session()
     world.publish(SESSION, 1, &[(MOVING, b'a')]);
     world.publish(SessionId { serial: 8, ..SESSION }, 2, &[(STAYING, b'x')]);
     world.run();
-    (0..=TICKS_MAX).for_each(|_| world.router.tick());
+    (0..TICKS_MAX).for_each(|_| world.router.tick());
+    world.publish(SESSION, 3, &[(MOVING, b'b')]);
+    world.router.tick();
+    assert_eq!(world.ends.replies.lock()[&3], ChunkReplies::Unavailable);
     assert_eq!(world.ends.replies.lock()[&1], ChunkReplies::Unavailable);
     world.commit();
     world.hear();
