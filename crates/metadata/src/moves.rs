@@ -75,6 +75,8 @@ pub enum MoveCommand {
         /// A live node, on which a new group is placed.
         node: NodeId,
     },
+    /// Leaves a queue in the group that it has now.
+    Cancel(QueueId),
     /// Begins an attempt, if neither group takes part in one.
     Begin {
         /// The number after [`Moves::last_attempt`].
@@ -155,6 +157,7 @@ impl Machine {
     pub(crate) fn apply_move(&mut self, command: &MoveCommand, events: &mut Vec<Event>) -> Result<Change, Refusal> {
         let queue = match *command {
             MoveCommand::Request { queue, to } => self.request_move(queue, to)?,
+            MoveCommand::Cancel(queue) => self.request_move(queue, self.movable(queue)?.group)?,
             MoveCommand::Resize { queue, replicas, node } => {
                 let there = self.movable_to(queue, replicas)?;
                 let known = [there.group, self.destination(there)];

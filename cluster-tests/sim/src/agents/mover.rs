@@ -39,7 +39,7 @@ fn draw(Agent { random, plan, .. }: &mut Agent, replication: &Replication) -> Op
         .iter()
         .any(|(_, fault)| matches!(fault, Fault::Wipe { .. } | Fault::Revert { .. } | Fault::Expect(_)));
     let target = match random.random_range(0..20) {
-        0 => MoveTarget::Group(queue.group),
+        0 => MoveTarget::Stay,
         1 if !needs_replicas => MoveTarget::Replicas(Replicas::ONE),
         2 => MoveTarget::Replicas(Replicas::at_least(*[3, 5, 7].choose(random)?)),
         _ => MoveTarget::Group(replication.shards().into_iter().filter(|group| *group != queue.group).choose(random)?),

@@ -96,7 +96,7 @@ async fn start(State(app): State<App>, Names(names): Names<2>, Body(target): Bod
 async fn cancel(State(app): State<App>, Names(names): Names<2>) -> Outcome {
     let Position { queue, group, destination } = Position::of(&app, &names)?;
     if destination != group {
-        replication(&app)?.move_queue(queue, MoveTarget::Group(group)).await?;
+        replication(&app)?.move_queue(queue, MoveTarget::Stay).await?;
     }
     no_content()
 }

@@ -62,7 +62,7 @@ fn a_cancelled_move_and_that_of_a_deleted_queue_do_not_commit() {
     let (mut world, to) = (world(3), GroupId(1));
     let queue = world.declare(queue("q"));
     accepted(&mut world, [Step::Request { queue, to }, Step::Begin { attempt: 1, queue }, Step::HandOver(1)]);
-    assert_eq!(accepted(&mut world.clone(), [Step::Request { queue, to: GroupId(3) }, Step::Commit(1)]), [true, false]);
+    assert_eq!(accepted(&mut world.clone(), [Step::Cancel(queue), Step::Commit(1)]), [true, false]);
     world.apply(Command::DeleteQueue { queue });
     assert_eq!(
         accepted(&mut world, [Step::Commit(1), Step::Abort(1, String::new()), Step::End(1)]),

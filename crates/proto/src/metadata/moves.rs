@@ -14,6 +14,7 @@ pub(super) fn command_to_wire(command: &MoveCommand) -> wire::MoveCommand {
             W { queue: queue.0, replicas: replicas.into(), node: node.0, ..step(Step::Resize, 0) }
         }
         MoveCommand::Begin { attempt, queue } => W { queue: queue.0, ..step(Step::Begin, attempt) },
+        MoveCommand::Cancel(queue) => W { queue: queue.0, ..step(Step::Cancel, 0) },
         MoveCommand::HandOver(attempt) => step(Step::HandOver, attempt),
         MoveCommand::Commit(attempt) => step(Step::Commit, attempt),
         MoveCommand::Abort(attempt, ref error) => W { error: error.clone(), ..step(Step::Abort, attempt) },
@@ -29,6 +30,7 @@ pub(super) fn command_from_wire(c: wire::MoveCommand) -> Option<MoveCommand> {
         Step::Request => MoveCommand::Request { queue, to: group },
         Step::Resize => MoveCommand::Resize { queue, replicas: Replicas::new(c.replicas)?, node: NodeId(c.node) },
         Step::Begin => MoveCommand::Begin { attempt, queue },
+        Step::Cancel => MoveCommand::Cancel(queue),
         Step::HandOver => MoveCommand::HandOver(attempt),
         Step::Commit => MoveCommand::Commit(attempt),
         Step::Abort => MoveCommand::Abort(attempt, c.error),

@@ -15,10 +15,12 @@ const GROUPS_PER_NODE_MAX: usize = 32;
 /// Where a queue is to move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MoveTarget {
-    /// This group. The queue's own cancels its move.
+    /// This group.
     Group(GroupId),
     /// Any group of this size, which is added if necessary.
     Replicas(Replicas),
+    /// The group that has the queue when the order is applied, which cancels its move.
+    Stay,
 }
 
 impl Replication {
@@ -66,6 +68,7 @@ impl Replication {
         self.0.prepare_growth().await?;
         let command = match target {
             MoveTarget::Group(to) => MoveCommand::Request { queue, to },
+            MoveTarget::Stay => MoveCommand::Cancel(queue),
             MoveTarget::Replicas(replicas) => MoveCommand::Resize { queue, replicas, node: self.node() },
         };
         self.0.change(ClusterCommand::Move(command)).await.map(drop)
