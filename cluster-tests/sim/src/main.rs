@@ -2,7 +2,8 @@
 //! seed.
 //!
 //! `sim run --seed S` runs one seed, `sim batch` many, each in a process of its own ([`determinism`]). [`plan`] draws
-//! from the seed what happens, [`run`] carries it out, and [`invariants`] check what must hold.
+//! from the seed what happens, [`run`] carries it out, and [`invariants`] check what must hold. `sim scale` counts
+//! traffic and memory in larger clusters ([`scale`]).
 //!
 //! Architecture invariant: the nodes are the product's own code. What is replaced is what a machine gives: network,
 //! disk, clocks and random numbers.
@@ -24,6 +25,7 @@ mod node;
 mod oracle;
 mod plan;
 mod run;
+mod scale;
 mod stream_connection;
 mod streams;
 mod trace;
@@ -60,12 +62,15 @@ enum Command {
     Batch(batch::BatchArgs),
     /// Names the bugs on purpose
     Mutations,
+    /// Counts how traffic and memory grow with nodes and queues
+    Scale(scale::ScaleArgs),
 }
 
 fn main() -> ExitCode {
     let done = match Command::parse() {
         Command::Run { seed, trace, mutation } => one(seed, trace, mutation),
         Command::Batch(args) => batch::run(&args),
+        Command::Scale(args) => scale::run(&args).map(|()| true),
         Command::Mutations => {
             InjectedBug::value_variants().iter().for_each(|bug| println!("{}", bug.name()));
             Ok(true)
@@ -81,15 +86,19 @@ fn main() -> ExitCode {
     }
 }
 
+/// Runs a simulation on a new thread, whose hash maps begin with the seed: those of this one depend on whether there is a log.
+fn on_own_thread<T: Send + 'static>(simulate: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+    let simulation = thread::Builder::new().stack_size(STACK_BYTES).spawn(simulate)?;
+    simulation.join().map_err(|_| anyhow!("the simulation panicked"))?
+}
+
 /// Runs one seed and prints its outcome; returns `false` if something was found.
 fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
     if trace && std::env::var_os("RUST_LOG").is_some() {
         let filter = tracing_subscriber::EnvFilter::from_default_env();
         tracing_subscriber::fmt().with_env_filter(filter).without_time().with_ansi(false).init();
     }
-    // On a thread of its own, whose hash maps begin with the seed: those of this one depend on whether there is a log.
-    let simulation = thread::Builder::new().stack_size(STACK_BYTES).spawn(move || run::run(seed, bug, trace))?;
-    let outcome = simulation.join().map_err(|_| anyhow!("the simulation panicked"))??;
+    let outcome = on_own_thread(move || run::run(seed, bug, trace))?;
     let run::Outcome {
         violations,
         digest,

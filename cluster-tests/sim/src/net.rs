@@ -38,10 +38,7 @@ impl Network for SimNetwork {
     }
 
     fn listen(&self, address: SocketAddr) -> BoxFuture<io::Result<Box<dyn Listening>>> {
-        Box::pin(async move {
-            let listening: Box<dyn Listening> = Box::new(Listener(TcpListener::bind(address).await?));
-            Ok(listening)
-        })
+        Box::pin(listen(address))
     }
 }
 
@@ -69,6 +66,11 @@ impl Service<Uri> for SimNetwork {
             }
         })
     }
+}
+
+/// Listens for other nodes on the current host.
+pub(crate) async fn listen(address: SocketAddr) -> io::Result<Box<dyn Listening>> {
+    Ok(Box::new(Listener(TcpListener::bind(address).await?)))
 }
 
 /// The socket at which a node listens for others.

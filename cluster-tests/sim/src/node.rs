@@ -8,13 +8,14 @@ use replication::{
     Checkpoints, Clock, Config, Counts, Environment, Founder, Groups, Joined, Metadata, MetadataObserver, OwnState,
     Replication, Sessions, Timers,
 };
-use storage::LogStore;
+use storage::{LogStore, sim::SimStore};
 use telemetry::{Shutdown, TaskKind};
 use types::{ShortStr, Timestamp};
 
 use crate::{
     agents, buggy_parts,
     disk::Disk,
+    injected_bug::InjectedBug,
     net::SimNetwork,
     plan::Plan,
     witness::NodeWitness,
@@ -23,7 +24,7 @@ use crate::{
 
 const PORT: u16 = 25671;
 /// The time of day when a simulation begins. Unit: milliseconds since the Unix epoch.
-const BEGIN_MS: u64 = 1_800_000_000_000;
+pub(crate) const BEGIN_MS: u64 = 1_800_000_000_000;
 /// The pause between two looks or attempts of the node's background tasks.
 const RETRY: Duration = Duration::from_millis(500);
 
@@ -48,7 +49,7 @@ pub(crate) async fn run(setup: Setup) -> turmoil::Result {
     let syncing = Arc::clone(&disk).run(Arc::clone(&world), at);
     telemetry::spawn(TaskKind::Background, "syncer", syncing);
     let shutdown = Shutdown::new();
-    let started = start(&world, &plan, &disk, at, &shutdown).await;
+    let started = start(config(&world, &plan, &disk, at), &disk.store, world.bug, &shutdown).await;
     let (running, root) = match started {
         Ok(running) => (running, shutdown),
         Err(error) => {
@@ -75,30 +76,34 @@ pub(crate) async fn run(setup: Setup) -> turmoil::Result {
     std::future::pending().await
 }
 
-async fn start(
-    world: &Arc<World>,
-    plan: &Plan,
-    disk: &Disk,
-    at: usize,
+/// Joins the cluster, and starts the groups and the broker.
+pub(crate) async fn start(
+    config: Config,
+    store: &Arc<SimStore>,
+    bug: Option<InjectedBug>,
     shutdown: &Shutdown,
 ) -> anyhow::Result<Running> {
-    let store: Arc<dyn LogStore> = buggy_parts::store(world.bug, &disk.store);
+    let store: Arc<dyn LogStore> = buggy_parts::store(bug, store);
     let listen = SocketAddr::from(([0, 0, 0, 0], PORT));
-    let joined = Joined::join(config(world, plan, disk, at), listen, store, shutdown.clone()).await?;
+    let joined = Joined::join(config, listen, store, shutdown.clone()).await?;
     let settings = broker_core::Config::new(joined.identity().node, joined.boot(), joined.first_session_serial());
     let broker = Broker::new(settings);
-    let sessions: Arc<dyn Sessions> = buggy_parts::sessions(world.bug, &broker);
+    let sessions: Arc<dyn Sessions> = buggy_parts::sessions(bug, &broker);
     let observer: Arc<dyn MetadataObserver> = broker.clone();
     let replication = Replication::start(joined, sessions, observer).await?;
-    let groups: Arc<dyn Groups> = buggy_parts::groups(world.bug, &replication, &broker);
+    let groups: Arc<dyn Groups> = buggy_parts::groups(bug, &replication, &broker);
     let metadata: Arc<dyn Metadata> = Arc::new(replication.clone());
     let counts: Arc<dyn Counts> = Arc::new(replication.clone());
     broker.attach(groups, metadata, counts);
     Ok(Running { replication, broker })
 }
 
+/// Returns the address at which a node listens for the others.
+pub(crate) fn address(at: usize) -> String {
+    format!("{}:{PORT}", name(at))
+}
+
 pub(crate) fn config(world: &Arc<World>, plan: &Plan, disk: &Disk, at: usize) -> Config {
-    let address = |at| format!("{}:{PORT}", name(at));
     let founders = (0..plan.founders).map(|at| Founder { name: name(at), address: address(at) });
     let clock = {
         let world = Arc::clone(world);
@@ -137,17 +142,19 @@ pub(crate) fn config(world: &Arc<World>, plan: &Plan, disk: &Disk, at: usize) ->
 }
 
 /// Sets up the new cluster, as the server does.
-async fn bootstrap(replication: Replication) {
+pub(crate) async fn bootstrap(replication: Replication) {
     while !replication.read().is_bootstrapped() {
-        let salted = auth::hash_password(auth::Algorithm::Sha256, b"guest");
-        let password = PasswordHash { algorithm: HashAlgorithm::Sha256, salted };
-        let (vhost, user) = (ShortStr::from_static("/"), ShortStr::from_static("guest"));
-        replication
-            .propose(Command::Bootstrap(Bootstrap { vhost, user, password, defaults: VhostDefaults::default() }))
-            .await
-            .ok();
+        replication.propose(bootstrap_command()).await.ok();
         tokio::time::sleep(RETRY).await;
     }
+}
+
+/// Returns the command that creates the default virtual host and user.
+pub(crate) fn bootstrap_command() -> Command {
+    let salted = auth::hash_password(auth::Algorithm::Sha256, b"guest");
+    let password = PasswordHash { algorithm: HashAlgorithm::Sha256, salted };
+    let (vhost, user) = (ShortStr::from_static("/"), ShortStr::from_static("guest"));
+    Command::Bootstrap(Bootstrap { vhost, user, password, defaults: VhostDefaults::default() })
 }
 
 /// Gives the operator's orders to the cluster, until they are carried out.

@@ -1,5 +1,5 @@
 //! `cargo xtask sim`: builds the simulation and runs many seeds, or one seed with a trace of all events, or the
-//! deliberate bugs.
+//! deliberate bugs, or the measurements of scale.
 
 use std::{fs, path::Path, process::Command};
 
@@ -50,6 +50,9 @@ pub struct SimArgs {
     /// Check that each bug on purpose is found by the seed that the documentation names
     #[arg(long)]
     mutations: bool,
+    /// Count how traffic and memory grow with up to 81 nodes and a million queues
+    #[arg(long, exclusive = true)]
+    scale: bool,
 }
 
 /// Builds the simulation and runs what the command line asks for.
@@ -61,6 +64,9 @@ pub fn run(args: &SimArgs) -> Result<()> {
     build(&root)?;
     if args.mutations {
         return mutations(&root);
+    }
+    if args.scale {
+        return shell::run(sim()?.arg("scale"));
     }
     let mut sim = sim()?;
     match args.seed {
