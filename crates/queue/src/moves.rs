@@ -115,6 +115,11 @@ impl Machine {
         Some((self.moves.attempt, inactive.and_then(|inactive| inactive.queues().next())))
     }
 
+    /// Returns whether a queue has been inactive. Its sessions may be of nodes that have sent nothing to this group.
+    pub fn has_moved(&self, id: QueueId) -> bool {
+        self.moves.tables.contains_key(&id)
+    }
+
     pub(crate) fn has_queue(&self, id: QueueId) -> bool {
         self.queues.contains_key(&id) || self.is_stream(id)
     }

@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use types::QueueId;
 
 use super::Agent;
-use crate::{plan::Fault, world::Phase};
+use crate::{expectations::Expectation, plan::Fault, world::Phase};
 
 pub(super) async fn run(mut agent: Agent) {
     let Some(running) = agent.world.running(agent.at) else { return };
@@ -33,15 +33,14 @@ fn draw(Agent { random, plan, .. }: &mut Agent, replication: &Replication) -> Op
         queue.is_stream() || plan.queues.iter().any(|busy| queue.name.as_bytes() == busy.name.as_bytes())
     };
     let queue = metadata.queues().filter(|queue| takes_any || is_busy(queue)).choose(random)?;
-    // A single replica is lost with its disk, and is not repaired while its disk hangs.
-    let needs_replicas = plan
-        .faults
-        .iter()
-        .any(|(_, fault)| matches!(fault, Fault::Wipe { .. } | Fault::Revert { .. } | Fault::Expect(_)));
+    let has = |is_it: fn(&Fault) -> bool| plan.faults.iter().any(|(_, fault)| is_it(fault));
+    let loses_disk = has(|fault| matches!(fault, Fault::Wipe { .. } | Fault::Revert { .. }));
+    // A node saves the number of groups with a blocking write. The simulated store cannot block, and would sync a disk that hangs.
+    let may_add_groups = !has(|fault| matches!(fault, Fault::Expect(Expectation::Stuck { .. })));
     let target = match random.random_range(0..20) {
         0 => MoveTarget::Stay,
-        1 if !needs_replicas => MoveTarget::Replicas(Replicas::ONE),
-        2 => MoveTarget::Replicas(Replicas::at_least(*[3, 5, 7].choose(random)?)),
+        1 if may_add_groups && !loses_disk => MoveTarget::Replicas(Replicas::ONE),
+        2 if may_add_groups => MoveTarget::Replicas(Replicas::at_least(*[3, 5, 7].choose(random)?)),
         _ => MoveTarget::Group(replication.shards().into_iter().filter(|group| *group != queue.group).choose(random)?),
     };
     Some((queue.id, target))

@@ -5,7 +5,10 @@ use types::NodeId;
 use crate::{Machine, Outcome, Reply};
 
 pub(super) fn apply(machine: &mut Machine, node: NodeId, boot: u64, sessions_up_to: u64, out: &mut Outcome) -> Reply {
-    machine.producers.fence(node, boot);
+    // With zero, the leader knew the node only from a queue that had arrived. It may have sent its first chunk since.
+    let since =
+        machine.producers().into_iter().find(|producer| producer.node == node && boot == 0 && machine.epoch() > 0);
+    machine.producers.fence(node, since.map_or(boot, |producer| producer.boot));
     for (session, queue) in machine.sessions.close_node(node, sessions_up_to) {
         machine.close_session_in(queue, session, out);
     }

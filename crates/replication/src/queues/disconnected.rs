@@ -81,7 +81,9 @@ impl Disconnected {
     pub(crate) fn note_fenced(&mut self, queues: &queue::Machine) {
         self.fenced.retain(|session| queues.has_session(*session));
         for known in queues.nodes().into_iter().filter(|known| known.boot.is_none()) {
-            self.fenced.extend(queues.sessions_of(known.node).map(|(session, _)| session));
+            // Those of a queue that has just arrived are alive. In such queues the node's router repeats the ends of sessions.
+            let own = queues.sessions_of(known.node).filter(|(_, queue)| !queues.has_moved(*queue));
+            self.fenced.extend(own.map(|(session, _)| session));
         }
     }
 

@@ -179,3 +179,19 @@ fn consumers_are_not_scanned_in_every_round() {
     }
     assert_eq!(scans.get(), 5);
 }
+
+#[test]
+fn the_sessions_of_a_queue_that_arrives_before_their_node_has_sent_anything_stay_open() {
+    let (mut queues, mut disconnected) = (queue::Machine::new(), Disconnected::default());
+    let commands = vec![
+        Command::CreateQueue { queue: PLAIN, config: QueueConfig::default() },
+        attach(PLAIN),
+        Command::Move(queue::Move::Freeze { attempt: 1, queue: PLAIN }),
+        Command::Move(queue::Move::End { attempt: 1, keep: true }),
+        Command::NodeDown { node: NodeId(99), boot: 1, sessions_up_to: 0 },
+    ];
+    let chunks = [Chunk { session: session(1), commands, ..Chunk::default() }];
+    queues.apply_entry(At::default(), &chunks, &mut Outcome::default());
+    disconnected.applied(&chunks, &queues);
+    assert!(queues.has_session(session(1)) && disconnected.fenced.is_empty());
+}
