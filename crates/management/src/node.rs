@@ -335,13 +335,26 @@ impl Peers for Node {
     }
 }
 
+/// Forgets a node, and says how many queues lose their messages.
+async fn forget(replication: &Replication, node: &str) -> Result<String, ClusterError> {
+    let is_there = |member: &NodeId| replication.name_of(*member).as_deref() == Some(node);
+    let alone = replication.status().into_iter().filter(|group| group.members.iter().all(is_there));
+    let emptied: usize = alone.map(|group| replication.read().queue_count_in_group(group.group)).sum();
+    let done = replication.forget(node).await?;
+    Ok(if emptied == 0 {
+        done
+    } else {
+        format!("{done}; queues that had their only replica there and start again empty: {emptied}")
+    })
+}
+
 impl Control for Node {
     fn order(&self, order: ClusterOrder) -> BoxFuture<Result<String, OrderError>> {
         let replication = self.replication.clone();
         Box::pin(async move {
             let done = match order {
                 ClusterOrder::Decommission { node, force } => replication.decommission(&node, force).await,
-                ClusterOrder::Forget { node } => replication.forget(&node).await,
+                ClusterOrder::Forget { node } => forget(&replication, &node).await,
                 ClusterOrder::Drain { node } => replication.drain(&node).await,
                 ClusterOrder::Undrain { node } => replication.undrain(&node).await,
                 ClusterOrder::Rebalance => replication.rebalance().await,

@@ -75,7 +75,15 @@ fn status(cluster: &Value, format: Format) -> Result<String> {
     } else {
         ("", "")
     };
-    Ok(format!("{nodes_title}{nodes}{groups_title}{groups}{waiting}\n{}", lost_majority(&cluster["lost_majority"])))
+    let is_down = |group: &&Value| group["leader"].is_null() && output::items(&group["members"]).len() == 1;
+    let describe = |group: &Value| {
+        format!("group {} is unavailable: its only replica is on {}\n", group["id"], output::text(&group["members"][0]))
+    };
+    let down: String = output::items(&cluster["groups"]).iter().filter(is_down).map(describe).collect();
+    Ok(format!(
+        "{nodes_title}{nodes}{groups_title}{groups}{waiting}\n{down}{}",
+        lost_majority(&cluster["lost_majority"])
+    ))
 }
 
 /// Describes groups that have lost their majority: which they are, which nodes do not answer, and what fails until
@@ -152,6 +160,15 @@ mod tests {
         let shown = status(&cluster, Format::Tabs).unwrap();
         let expected = "no change in progress\nMAJORITY LOST in groups 0, 1\n  nodes that do not answer: b, c\n  unavailable until they are back: everything\n";
         assert!(shown.ends_with(expected), "{shown}");
+    }
+
+    #[test]
+    fn a_single_replica_that_is_down_is_named() {
+        let mut cluster = cluster("up", Value::Null);
+        cluster["groups"] = json!([{"id": 9, "leader": null, "members": ["d"]}]);
+        assert!(
+            status(&cluster, Format::Tabs).unwrap().ends_with("group 9 is unavailable: its only replica is on d\n")
+        );
     }
 
     #[test]

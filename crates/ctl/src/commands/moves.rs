@@ -25,10 +25,10 @@ const NODE_COLUMNS: [(&str, &str); 7] = [
 #[derive(Clone, Debug, clap::Args)]
 #[group(required = true, multiple = false)]
 pub(crate) struct Destination {
-    /// Move it to this group
+    /// Move it to this group, which must not have fewer replicas
     #[arg(long, value_name = "ID")]
     group: Option<u32>,
-    /// Move it to any group with this many replicas: 1, 3, 5 or 7
+    /// Move it to any group with this many replicas: 1, 3, 5 or 7; even numbers are rounded up
     #[arg(long, value_name = "N")]
     replicas: Option<u32>,
     /// Cancel its move
@@ -44,6 +44,9 @@ pub(super) fn order(client: &Client, path: &str, to: &Destination, wait: bool) -
         client.delete(&format!("{path}/move"), None)?;
         from.clone()
     } else {
+        if let Some(warning) = check(items(&client.get("cluster/shards")?), &from, to.group)? {
+            terminal::complain(&warning);
+        }
         client.post_for(&format!("{path}/move"), &json!({"group": to.group, "replicas": to.replicas}))?["group"].take()
     };
     if wait && let Some(queue) = moves::wait(client, path, None)? {
@@ -54,6 +57,21 @@ pub(super) fn order(client: &Client, path: &str, to: &Destination, wait: bool) -
     } else {
         format!("the queue {} from group {from} to group {group}\n", if wait { "has moved" } else { "is moving" })
     })
+}
+
+/// Refuses a group with fewer replicas, whose id may be mistyped. Returns a warning if the move cannot begin yet.
+fn check(shards: &[Value], from: &Value, to: Option<u32>) -> Result<Option<String>> {
+    let [from, to] = [from, &json!(to)].map(|id| shards.iter().find(|shard| shard["id"] == *id));
+    if let Some((from, to)) = from.zip(to) {
+        let (id, size) = (&to["id"], &to["replicas"]);
+        ensure!(
+            size.as_u64() >= from["replicas"].as_u64(),
+            "group {id} has fewer replicas than the queue: use --replicas {size} to reduce them"
+        );
+    }
+    let leaderless = from.into_iter().chain(to).find(|shard| shard["leader"].is_null());
+    Ok(leaderless
+        .map(|shard| format!("warning: group {} has no leader, and the move waits until it has one", shard["id"])))
 }
 
 /// Spreads the leaders and prints the proposed moves. With `apply`, it then orders exactly those.
@@ -125,5 +143,13 @@ mod tests {
         let proposal = json!({"moves": [step], "nodes": nodes});
         assert!(shown(&proposal, Format::Tabs).ends_with("/\tq\t1\t2\tbytes\t0\t7\n"));
         assert!(["queues led", "90", "45"].iter().all(|part| shown(&proposal, Format::Table).contains(part)));
+    }
+
+    #[test]
+    fn a_smaller_group_is_refused_and_one_without_a_leader_is_warned_about() {
+        let shards = [json!({"id": 1, "replicas": 3, "leader": "a"}), json!({"id": 2, "replicas": 1, "leader": null})];
+        assert!(check(&shards, &json!(1), Some(2)).unwrap_err().to_string().contains("--replicas 1"));
+        assert!(check(&shards, &json!(2), Some(1)).unwrap().unwrap().contains("group 2 has no leader"));
+        assert_eq!(check(&shards, &json!(1), None).unwrap(), None);
     }
 }
