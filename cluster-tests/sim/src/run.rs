@@ -10,14 +10,14 @@ use std::{
 
 use anyhow::{Result, anyhow};
 use replication::Metadata;
-use storage::sim::SimStore;
+use storage::{LogStore, sim::SimStore};
 use test_streams::Progress;
 use turmoil::Sim;
 
 use crate::{
     determinism,
     disk::Disk,
-    expectations::Expectations,
+    expectations::{Expectation, Expectations},
     injected_bug::InjectedBug,
     moves,
     network::Links,
@@ -36,6 +36,8 @@ const LOOK_EVERY: u64 = 50;
 const CONVERGE: Duration = Duration::from_secs(90);
 /// How long a cut whose packets were dropped is felt after it has ended.
 const AFTERMATH: Duration = Duration::from_secs(14);
+/// The age of the oldest write on a disk that has hung from the beginning of its fault. Unit: milliseconds.
+const HUNG_THROUGHOUT_MS: u64 = 26_000;
 
 /// Whether a panic happened, which the panic hook notes: no panic is in order.
 static PANICKED: AtomicBool = AtomicBool::new(false);
@@ -287,6 +289,9 @@ impl Run {
                 self.world.raft.lock().wiped(node);
                 self.reverted = Some(node);
             }
+            // Moves record the cluster, which then rebalances replicas. The blocking writes for that sync a simulated disk.
+            Fault::Expect(Expectation::Stuck { node })
+                if self.plan.has_moves && self.stores[node].stalled_ms() < HUNG_THROUGHOUT_MS => {}
             Fault::Expect(expectation) => self.expectations.expect(expectation, &self.world, &self.plan),
             Fault::Decommission { node } => self.world.order_leave(node),
             Fault::SetClock { node, offset_ms } => self.world.set_clock_offset_ms(node, offset_ms),

@@ -20,7 +20,7 @@ const STAYING: QueueId = QueueId(2);
 
 #[derive(Default)]
 struct Ends {
-    sent: Mutex<Vec<(GroupId, Submission)>>,
+    sent: Mutex<VecDeque<(GroupId, Submission)>>,
     replies: Mutex<BTreeMap<u64, ChunkReplies>>,
     cancelled: Mutex<Vec<CancelReason>>,
     lost: Mutex<Vec<GroupId>>,
@@ -28,7 +28,7 @@ struct Ends {
 
 impl Route for Ends {
     fn submit(&self, _: NodeId, group: GroupId, submission: Submission) {
-        self.sent.lock().push((group, submission));
+        self.sent.lock().push_back((group, submission));
     }
 }
 
@@ -112,12 +112,12 @@ impl World {
         self.apply(group, Chunk { commands: vec![command], slots: 1, ..Chunk::default() });
     }
 
-    /// Lets chunks and answers arrive, the newest first, until none is left.
+    /// Lets chunks and answers arrive until none is left.
     fn run(&mut self) {
         loop {
             self.router.follow_fences();
             self.router.release();
-            let Some((group, Submission { chunk, blob })) = self.ends.sent.lock().pop() else { return };
+            let Some((group, Submission { chunk, blob })) = self.ends.sent.lock().pop_front() else { return };
             let answer = self.apply(group, proto::chunk::decode(chunk).unwrap());
             if matches!(answer.result, AnswerResult::Applied(_)) {
                 self.records.entry(group).or_default().extend(&blob.as_bytes()[..blob.record_bytes()]);
@@ -209,7 +209,7 @@ impl World {
 fn refused_chunks_follow_their_queues_once_and_in_order() {
     let mut world = World::new();
     world.publish(SESSION, 1, &[(MOVING, b'a')]);
-    let (_, unanswered) = world.ends.sent.lock().remove(0);
+    let (_, unanswered) = world.ends.sent.lock().pop_front().unwrap();
     world.apply(FROM, proto::chunk::decode(unanswered.chunk).unwrap());
     world.publish(SESSION, 2, &[(STAYING, b'x'), (MOVING, b'b'), (QueueId(9), b'y')]);
     let late_copies = world.ends.sent.lock().clone();
@@ -220,7 +220,7 @@ fn refused_chunks_follow_their_queues_once_and_in_order() {
     world.run();
     assert!(world.records.is_empty(), "the outcome of the first chunk is not known");
     world.router.client(FROM).leader(NODE, 2);
-    world.ends.sent.lock().splice(..0, late_copies);
+    world.ends.sent.lock().extend(late_copies);
     world.run();
     assert_eq!(world.records, [(FROM, b"xy".to_vec()), (TO, b"bc".to_vec())].into());
     let missing = Reply::NotTaken { rejected: Vec::new(), missing: vec![SlotRange { first: 2, count: 1 }] };
