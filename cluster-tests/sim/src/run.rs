@@ -36,8 +36,6 @@ const LOOK_EVERY: u64 = 50;
 const CONVERGE: Duration = Duration::from_secs(90);
 /// How long a cut whose packets were dropped is felt after it has ended.
 const AFTERMATH: Duration = Duration::from_secs(14);
-/// The age of the oldest write on a disk that has hung from the beginning of its fault. Unit: milliseconds.
-const HUNG_THROUGHOUT_MS: u64 = 26_000;
 
 /// Whether a panic happened, which the panic hook notes: no panic is in order.
 static PANICKED: AtomicBool = AtomicBool::new(false);
@@ -114,6 +112,8 @@ struct Run {
     /// The place of the next fault in the plan.
     next: usize,
     steps: u64,
+    /// Set once a disk has completed writes though it was meant to hang.
+    has_synced_in_stall: bool,
 }
 
 impl Run {
@@ -157,6 +157,7 @@ impl Run {
             shaken_until: vec![Duration::ZERO; plan.nodes],
             next: 0,
             steps: 0,
+            has_synced_in_stall: false,
         }
     }
 
@@ -220,7 +221,11 @@ impl Run {
                 self.world.trouble(node);
             }
         }
+        let stalled =
+            self.stores.iter().find(|store| store.stalled_ms() > 0).map(|store| (store, store.queued_bytes()));
         self.sim.step().map_err(|error| anyhow!("{error}"))?;
+        self.has_synced_in_stall |=
+            stalled.is_some_and(|(store, before)| store.stalled_ms() > 0 && store.queued_bytes() < before);
         self.steps += 1;
         for node in 0..self.plan.nodes {
             if let Some(why) = self.world.failure(node) {
@@ -290,8 +295,7 @@ impl Run {
                 self.reverted = Some(node);
             }
             // Moves record the cluster, which then rebalances replicas. The blocking writes for that sync a simulated disk.
-            Fault::Expect(Expectation::Stuck { node })
-                if self.plan.has_moves && self.stores[node].stalled_ms() < HUNG_THROUGHOUT_MS => {}
+            Fault::Expect(Expectation::Stuck { .. }) if self.plan.has_moves && self.has_synced_in_stall => {}
             Fault::Expect(expectation) => self.expectations.expect(expectation, &self.world, &self.plan),
             Fault::Decommission { node } => self.world.order_leave(node),
             Fault::SetClock { node, offset_ms } => self.world.set_clock_offset_ms(node, offset_ms),
