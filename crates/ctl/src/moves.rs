@@ -15,7 +15,7 @@ use crate::{
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Returns the queue at `path` once it no longer moves, or `None` after the timeout. Failed attempts are reported on
+/// Returns the queue at `path` once its move has ended, or `None` after the timeout. Failed attempts are reported on
 /// standard error; the cluster repeats them.
 pub(crate) fn wait(client: &Client, path: &str, timeout: Option<Duration>) -> Result<Option<Value>, Error> {
     let (start, mut reported) = (Instant::now(), Value::Null);

@@ -27,7 +27,7 @@ const AIM: Tolerance = Tolerance { percent: 8, share_min: Load { queues: 1, mess
 const ACCEPTED: Tolerance =
     Tolerance { percent: 20, share_min: Load { queues: 4, message_rate: 500, bytes: 16 << 20 } };
 
-/// What a proposal must gain at least: the imbalance of one group that is a tenth of its share outside [`ACCEPTED`].
+/// The least gain of a proposal: the imbalance of one group that is a tenth of its share outside [`ACCEPTED`].
 const GAIN_MIN: i128 = (SHARE / 10).pow(2);
 
 /// The load of one queue or of several.

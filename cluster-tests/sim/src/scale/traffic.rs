@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-/// What an HTTP/2 client sends before its first frame.
+/// The bytes that an HTTP/2 client sends before its first frame.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const FRAME_HEADER_BYTES: usize = 9;
 const DATA_FRAME: u8 = 0;
@@ -49,7 +49,7 @@ pub(super) struct Count {
     pub(super) bytes: f64,
 }
 
-/// What the nodes have sent to each other in a period.
+/// The traffic between the nodes in a period.
 #[derive(Debug, Default)]
 pub(super) struct Traffic {
     flows: BTreeMap<Flow, Count>,

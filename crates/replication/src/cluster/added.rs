@@ -1,4 +1,4 @@
-//! What a node stores for groups that were added after the founding.
+//! Stores the number of groups, and the first entry of a group that replaces a lost one.
 
 use std::sync::Arc;
 

@@ -12,7 +12,7 @@ pub(crate) struct Request {
     pub blob: Blob,
 }
 
-/// What stays the same when a chunk is sent to another group.
+/// The part of a request that stays the same when it is sent to another group.
 pub(crate) struct Origin {
     pub session: SessionId,
     /// The group to which it was submitted.

@@ -35,7 +35,7 @@ const INTERVAL: Duration = Duration::from_millis(5);
 /// How long clients go on after the move, while the old group deletes its copy.
 const AFTERMATH: Duration = Duration::from_secs(2);
 
-/// What one client has seen.
+/// The observations of one client.
 #[derive(Debug, Default)]
 struct Seen {
     confirmed: usize,

@@ -10,7 +10,7 @@ pub(super) struct Candidate {
     pub(super) group: GroupId,
     pub(super) size: Replicas,
     pub(super) queues: usize,
-    /// Whether it has a replica on the node.
+    /// Set if the group has a replica on the node.
     pub(super) has_node: bool,
 }
 

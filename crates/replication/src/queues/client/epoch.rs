@@ -1,4 +1,4 @@
-//! What the router needs of a group's client when queues move (ADR 0061).
+//! Changes the epoch of a group's client, for the router (ADR 0061).
 
 use std::sync::Arc;
 

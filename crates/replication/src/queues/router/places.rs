@@ -19,7 +19,7 @@ pub(super) struct Places {
     paused: BTreeMap<QueueId, Next>,
 }
 
-/// What the metadata says of a paused queue.
+/// The state of a paused queue in the metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Next {
     Undecided,
