@@ -34,6 +34,7 @@ impl Tool {
             let mut install = cargo::command(root, &["install", self.name, "--locked", "--version", self.version])?;
             // These programs run for seconds, and would take minutes to optimise.
             install.args(["--debug", "--config", "profile.dev.debug=false", "--root"]).arg(&folder);
+            install.args(["--config", "profile.dev.package.\"*\".opt-level=0"]);
             shell::run(install.env_remove("CARGO_TARGET_DIR"))?;
         }
         Ok(program)
