@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 46] = [
+const LAYERS: [(&str, u8); 48] = [
     ("types", 0),
     ("patterns", 0),
     ("page", 0),
@@ -16,6 +16,7 @@ const LAYERS: [(&str, u8); 46] = [
     ("tls", 1),
     ("certs", 1),
     ("amqp-codec", 1),
+    ("mqtt-codec", 1),
     ("routing", 1),
     ("metadata", 1),
     ("stream", 1),
@@ -37,6 +38,7 @@ const LAYERS: [(&str, u8); 46] = [
     ("protocol-amqp091", 6),
     ("protocol-amqp10", 6),
     ("protocol-stream", 6),
+    ("protocol-mqtt", 6),
     ("links", 6),
     ("perf", 6),
     ("ctl", 6),
@@ -68,10 +70,11 @@ const USERS: [(&str, &[&str]); 4] = [
 ];
 
 /// The crates of each wire protocol. Those of one may not depend on those of another.
-const PROTOCOLS: [&[&str]; 3] = [
+const PROTOCOLS: [&[&str]; 4] = [
     &["amqp-codec", "amqp-connection", "protocol-amqp091"],
     &["stream-codec", "protocol-stream"],
     &["amqp10-codec", "amqp10-connection", "amqp10-client", "protocol-amqp10"],
+    &["mqtt-codec", "protocol-mqtt"],
 ];
 /// The crate that may depend on no protocol's crates. It reads messages through `message`.
 const CORE: &str = "broker-core";

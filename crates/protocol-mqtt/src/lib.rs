@@ -1,0 +1,5 @@
+//! Serves MQTT.
+
+mod config;
+
+pub use config::Config;
