@@ -96,6 +96,10 @@ pub struct Client {
     mechanism: ShortStr,
     /// The name that it has given to its connection.
     connection_name: Option<ShortStr>,
+    /// The value of `{client_id}` in topic permissions.
+    client_id: Option<ShortStr>,
+    /// Set if a web page has opened the connection.
+    is_browser: bool,
     /// Its description of itself, encoded.
     client_properties: Bytes,
     /// Set once its refusal is in the log.
@@ -149,6 +153,8 @@ impl Client {
             login: None,
             mechanism: ShortStr::EMPTY,
             connection_name: None,
+            client_id: None,
+            is_browser: false,
             client_properties: Bytes::new(),
             is_refused: false,
             user: None,
@@ -178,6 +184,31 @@ impl Client {
     /// Notes the SHA-256 and the host names of the client's certificate. To be called before its login.
     pub fn certified(&mut self, digest: [u8; 32], hosts: Vec<String>) {
         self.certified = Some(Box::new(Certified { digest, hosts }));
+    }
+
+    /// Notes that a web page has opened the connection: it cannot log in as a user who is limited to loopback.
+    pub fn note_browser(&mut self) {
+        self.is_browser = true;
+    }
+
+    /// Notes the value of `{client_id}` in topic permissions. To be called before the login.
+    pub fn note_client_id(&mut self, id: ShortStr) {
+        self.client_id = Some(id);
+    }
+
+    /// Returns whether the client has shown a certificate.
+    pub fn has_certificate(&self) -> bool {
+        self.secured.as_ref().is_some_and(|secured| secured.certificate.is_some())
+    }
+
+    /// Returns the port to which the client has connected.
+    pub fn local_port(&self) -> u16 {
+        self.local.port()
+    }
+
+    /// Returns the value of a global parameter, in JSON.
+    pub fn global_parameter(&self, name: &str) -> Option<String> {
+        self.services.metadata().read().global_parameter(name.as_bytes()).map(str::to_owned)
     }
 
     /// Returns the mailbox, at which the connection's task waits.

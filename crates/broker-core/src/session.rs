@@ -30,6 +30,7 @@ mod publishing;
 pub mod request;
 mod retry;
 mod shared;
+mod state;
 mod time_slices;
 
 use std::{collections::BTreeMap, sync::Arc};
@@ -131,6 +132,17 @@ impl Connection {
     pub fn open_link_session(&mut self, channel: u16) -> Result<(), Failure> {
         self.open_session(channel)?;
         self.channels.entry(channel).and_modify(|session| session.endpoint.serves_link = true);
+        Ok(())
+    }
+
+    /// Opens a session as [`Connection::open_link_session`] does, in which a call [fails](Response::Failed) alone too, unless
+    /// the failure is internal. The protocol must not declare or bind before its last declaration or binding is answered.
+    ///
+    /// # Errors
+    /// When the node or the user has reached the limit of channels.
+    pub fn open_tolerant_session(&mut self, channel: u16) -> Result<(), Failure> {
+        self.open_link_session(channel)?;
+        self.channels.entry(channel).and_modify(|session| session.endpoint.is_tolerant = true);
         Ok(())
     }
 

@@ -87,6 +87,10 @@ impl Stored {
                 });
                 (edited.map_err(|_| InvalidAnnotations::Unreadable)?, self.message.body.clone())
             }
+            Format::Mqtt => {
+                let mut edited = self.editable();
+                return edited.annotate(annotations).map(|()| *self = edited);
+            }
             Format::Amqp10 => {
                 let mut edit = HeadEdit::default();
                 for (name, value) in annotations.items().entries().map_while(Result::ok) {

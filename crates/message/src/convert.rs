@@ -1,14 +1,16 @@
-//! Converts messages between AMQP 0-9-1 and AMQP 1.0 with RabbitMQ's mapping (`docs/reference/message-conversion.md`).
+//! Converts messages between AMQP 0-9-1 and the other formats with RabbitMQ's mapping (`docs/reference/message-conversion.md`).
 
+mod mqtt;
 mod text;
 mod to_amqp091;
 mod to_amqp10;
 
-pub use self::{to_amqp10::put_table, to_amqp091::table_of};
 pub(crate) use self::{
+    mqtt::{from_mqtt, text_of, to_mqtt},
     to_amqp10::{put_amqp10, put_value, text_value},
     to_amqp091::{payload, properties, reply_to, scalar, to_amqp091},
 };
+pub use self::{to_amqp10::put_table, to_amqp091::table_of};
 
 /// The annotation that stands for the header `CC`.
 pub(crate) const CC_ANNOTATION: &str = "x-cc";

@@ -72,6 +72,7 @@ impl Stored {
         let Rewritten { properties, body, priority, own_keys, history } = match self.format {
             Format::Amqp091 => rewrite_amqp091(self, death)?,
             Format::Amqp10 => rewrite_amqp10(self, death),
+            Format::Mqtt => return self.editable().dead_letter(death),
             Format::CompressedSubEntry | Format::Placeholder => return Err(RecordError),
         };
         let routing_key = death.routing_key.unwrap_or(&self.message.routing_key).clone();
@@ -88,6 +89,16 @@ impl Stored {
 }
 
 impl DeadLetter {
+    /// Returns a will, which is routed like a dead letter but stays as it is.
+    pub fn unchanged(stored: Stored) -> Self {
+        DeadLetter {
+            routing_keys: vec![stored.message.routing_key.clone()],
+            stored,
+            priority: None,
+            history: History::default(),
+        }
+    }
+
     /// Returns the names of the queues in which the message has died since a consumer last rejected it. To send it to one
     /// of them would be a cycle that never ends.
     pub fn cycle_queues(&self) -> impl Iterator<Item = &[u8]> {

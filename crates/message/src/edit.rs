@@ -56,7 +56,7 @@ impl Edits {
                 edit.set(DELAY_HEADER, Value::Long(delay?));
                 message.with_amqp10(|message| edit.apply_to_head(message))
             }
-            Format::CompressedSubEntry | Format::Placeholder => None,
+            Format::Mqtt | Format::CompressedSubEntry | Format::Placeholder => None,
         }
     }
 }
@@ -90,6 +90,7 @@ pub fn set_stream_offset(
             edit.set(OFFSET_HEADER, Value::Long(offset.cast_signed()));
             (message.properties, message.body) = edit.apply(Encoded { head: &message.properties, rest: &message.body });
         }
+        Format::Mqtt => {}
         Format::CompressedSubEntry | Format::Placeholder => return Err(RecordError),
     }
     Ok(())

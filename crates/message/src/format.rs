@@ -21,6 +21,8 @@ pub enum Format {
     /// No message. A compressed sub-entry of N messages follows N - 1 of these, so that each offset has a record and a
     /// reader that begins in the middle comes to the sub-entry.
     Placeholder,
+    /// The properties are a [`Head`](crate::mqtt::Head), and the body is the payload of a PUBLISH.
+    Mqtt,
 }
 
 impl Format {
@@ -44,6 +46,7 @@ impl Format {
             Format::Amqp10 => 1,
             Format::CompressedSubEntry => 2,
             Format::Placeholder => 3,
+            Format::Mqtt => 4,
         };
         RecordMeta::new(number, stamp)
     }
@@ -54,6 +57,7 @@ impl Format {
             1 => Ok(Format::Amqp10),
             2 => Ok(Format::CompressedSubEntry),
             3 => Ok(Format::Placeholder),
+            4 => Ok(Format::Mqtt),
             _ => Err(RecordError),
         }
     }

@@ -34,7 +34,7 @@ pub(crate) fn upgrade(stored: &mut Stored) {
 /// Returns the exchange name that stands for a format.
 pub(crate) fn exchange(format: Format) -> &'static [u8] {
     match format {
-        Format::Amqp091 => b"",
+        Format::Amqp091 | Format::Mqtt => b"",
         Format::Amqp10 => AMQP10,
         Format::CompressedSubEntry => COMPRESSED_SUB_ENTRY,
         Format::Placeholder => PLACEHOLDER,

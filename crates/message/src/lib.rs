@@ -18,6 +18,7 @@ mod expiration;
 mod format;
 mod forward;
 mod legacy;
+pub mod mqtt;
 mod options;
 mod stored;
 mod stream_records;

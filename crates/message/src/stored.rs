@@ -92,7 +92,14 @@ impl Stored {
     pub fn into_format(self, format: Format, queue: &ShortStr) -> Result<Stamped, RecordError> {
         match (format, self.format) {
             (Format::Amqp091, _) => Ok(self.into_amqp091(queue)),
-            (Format::Amqp10, Format::Amqp10) => Ok(Stamped { message: self.message, stamp: self.stamp }),
+            (Format::Amqp10, Format::Amqp10) | (Format::Mqtt, Format::Mqtt) => {
+                Ok(Stamped { message: self.message, stamp: self.stamp })
+            }
+            (Format::Mqtt, _) => {
+                let Stamped { mut message, stamp } = self.into_amqp091(queue);
+                message.properties = convert::to_mqtt(message.properties, &stamp)?.encode();
+                Ok(Stamped { message, stamp })
+            }
             (Format::Amqp10, _) => {
                 let (is_dead_letter, mut sections) = (self.is_dead_letter, BytesMut::new());
                 let Stamped { message, stamp } = self.into_amqp091(queue);
@@ -103,6 +110,11 @@ impl Stored {
             }
             (Format::CompressedSubEntry | Format::Placeholder, _) => Err(RecordError),
         }
+    }
+
+    /// Returns a copy in AMQP 0-9-1, for a change that the message's own format cannot hold.
+    pub(crate) fn editable(&self) -> Stored {
+        Stored { format: Format::Amqp091, message: self.to_amqp091(&ShortStr::EMPTY, &[]), ..self.clone() }
     }
 
     /// Returns the message in AMQP 0-9-1, as a consumer of that queue or stream gets it.
@@ -130,6 +142,7 @@ impl Stored {
     pub fn put_amqp10(&self, out: &mut BytesMut) -> Result<(), RecordError> {
         match self.format {
             Format::Amqp091 => convert::put_amqp10(out, &self.message, self.is_dead_letter),
+            Format::Mqtt => convert::put_amqp10(out, &self.to_amqp091(&ShortStr::EMPTY, &[]), false),
             Format::Amqp10 => {
                 out.put_slice(&self.message.properties);
                 out.put_slice(&self.message.body);

@@ -15,6 +15,7 @@ use crate::{
     amqp10::{Section, Sections, Value},
     convert,
     encoded::Encoded,
+    mqtt,
     options::{self, DELAY_HEADER},
 };
 
@@ -46,6 +47,7 @@ impl<'a> View<'a> {
         match self.format {
             Format::Amqp091 => options::are_any_in_amqp091(self.properties),
             Format::Amqp10 => self.with_amqp10(options::are_any_in_amqp10),
+            Format::Mqtt => mqtt::has_properties(self.properties),
             Format::CompressedSubEntry | Format::Placeholder => false,
         }
     }
@@ -58,6 +60,10 @@ impl<'a> View<'a> {
         match self.format {
             Format::Amqp091 => Options::of_amqp091(self.properties),
             Format::Amqp10 => Ok(self.with_amqp10(Options::of_amqp10).unwrap_or_default()),
+            Format::Mqtt => Ok(Options {
+                ttl_ms: mqtt::Head::decode(self.properties).and_then(|head| head.ttl_ms()),
+                ..Options::default()
+            }),
             Format::CompressedSubEntry | Format::Placeholder => Ok(Options::default()),
         }
     }
@@ -100,7 +106,9 @@ impl<'a> View<'a> {
     pub fn payload(self) -> Cow<'a, [Bytes]> {
         match self.format {
             Format::Amqp10 => Cow::Owned(vec![self.with_amqp10(convert::payload)]),
-            Format::Amqp091 | Format::CompressedSubEntry | Format::Placeholder => Cow::Borrowed(self.body),
+            Format::Amqp091 | Format::Mqtt | Format::CompressedSubEntry | Format::Placeholder => {
+                Cow::Borrowed(self.body)
+            }
         }
     }
 
@@ -114,6 +122,9 @@ impl<'a> View<'a> {
 
     /// Returns the filter value in the properties. A stream client's message has its value beside it instead.
     pub(crate) fn filter_header(self) -> Result<Option<Bytes>, RecordError> {
+        if self.format == Format::Mqtt {
+            return Ok(self.header(FILTER_HEADER.as_bytes()).and_then(convert::text_of));
+        }
         if self.format != Format::Amqp091 {
             let annotations = Sections::scan(&[self.properties]).ok().and_then(|sections| sections.annotations);
             let [value] = Section::items(annotations).lookup([FILTER_HEADER]).unwrap_or_default();
@@ -136,9 +147,13 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Returns the properties of a message of AMQP 1.0.
+    /// Returns the properties of a message of AMQP 1.0 or MQTT.
     fn converted(self) -> Option<BasicProperties> {
-        (self.format == Format::Amqp10).then(|| self.with_amqp10(convert::properties)).flatten()
+        match self.format {
+            Format::Amqp10 => self.with_amqp10(convert::properties),
+            Format::Mqtt => convert::from_mqtt(self.properties),
+            Format::Amqp091 | Format::CompressedSubEntry | Format::Placeholder => None,
+        }
     }
 
     /// Reads a property from the bytes of AMQP 0-9-1, or else from the converted properties.

@@ -66,7 +66,7 @@ pub use moves::{Attempt, MoveCommand, Moves, Phase, WantedMove};
 pub use no_effect::POLICY_KEYS_WITHOUT_EFFECT;
 pub use pattern::{Pattern, PatternError};
 pub use policy::{AppliedPolicies, ApplyTo, Policy, policy_keys};
-pub use queue::{ConnectionId, Home, Queue, QueueType};
+pub use queue::{ConnectionId, Home, Queue, QueueType, STATE_QUEUE};
 pub use refusal::{BindingInvalid, ExchangeInvalid, Inequivalence, InvalidArg, LimitReached, Refusal, Resource, Shown};
 pub use reply::{Change, Reply};
 pub use stream::{ARGUMENTS as STREAM_ARGUMENTS, FORMAT_LEVEL as STREAM_FORMAT_LEVEL, StreamSettings, interval_ms};

@@ -86,7 +86,15 @@ impl QueueType {
     }
 }
 
+/// The name of the queue that has the client ids, wills and retained messages of a virtual host. No client can declare it.
+pub const STATE_QUEUE: ShortStr = ShortStr::from_static("amq.state");
+
 impl Queue {
+    /// Returns whether it is the [`STATE_QUEUE`] of its virtual host.
+    pub fn is_state(&self) -> bool {
+        self.name == STATE_QUEUE
+    }
+
     /// Returns the group to which sessions submit their commands for the queue. It stays the same when the queue moves, so
     /// that these keep their order. Replication passes them on.
     pub fn address(&self) -> GroupId {

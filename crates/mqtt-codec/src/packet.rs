@@ -18,6 +18,7 @@ pub enum Version {
 
 /// A quality of service.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[expect(clippy::enum_variant_names, reason = "the names are those of the standard")]
 pub enum Qos {
     /// QoS 0.
     #[default]
@@ -95,7 +96,7 @@ pub struct Ack {
 
 /// The type of an [`Ack`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[expect(missing_docs, reason = "the names are those of the standard")]
+#[expect(clippy::enum_variant_names, missing_docs, reason = "the names are those of the standard")]
 pub enum AckKind {
     PubAck,
     PubRec,

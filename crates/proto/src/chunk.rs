@@ -2,6 +2,7 @@
 
 mod config;
 mod fan_out;
+mod keyed;
 mod moves;
 
 use bytes::Bytes;
@@ -119,6 +120,8 @@ fn command_to_wire(command: &Command) -> wire::Command {
             W::NodeDown(wire::NodeDown { node: node.0, boot: *boot, sessions_up_to: *sessions_up_to })
         }
         Command::Move(step) => W::Move(moves::to_wire(step)),
+        Command::Keyed { queue, number, command } => W::Keyed(keyed::to_wire(*queue, *number, command)),
+        &Command::Lease { queue, number, ms, evicts } => W::Lease(wire::Lease { queue: queue.0, number, ms, evicts }),
         Command::Tick => W::Tick(wire::Nothing {}),
         Command::Touch { queue } => W::Touch(wire::Queue { queue: queue.0 }),
         Command::SettleDead { queue, ranges } => W::SettleDead(held_to_wire(*queue, 0, ranges)),
@@ -200,18 +203,7 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
         }
         W::Enqueue(c) => Command::Enqueue(enqueue_from_wire(c)?),
         W::FanOut(c) => Command::Enqueue(fan_out::from_wire(c)?),
-        W::Attach(c) => Command::Attach {
-            queue: QueueId(c.queue),
-            number: c.number,
-            options: ConsumerOptions {
-                no_ack: c.no_ack,
-                exclusive: c.exclusive,
-                prefetch: c.prefetch,
-                initial_credit: c.initial_credit,
-                priority: c.priority,
-                timeout_ms: c.timeout_ms,
-            },
-        },
+        W::Attach(c) => attach_from_wire(&c),
         W::Detach(c) => Command::Detach { queue: QueueId(c.queue), number: c.number },
         W::Credit(c) => Command::Credit { queue: QueueId(c.queue), number: c.number, up_to: c.up_to },
         W::Settle(c) => {
@@ -242,6 +234,8 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
         W::CloseSession(_) => Command::CloseSession,
         W::NodeDown(c) => Command::NodeDown { node: NodeId(c.node), boot: c.boot, sessions_up_to: c.sessions_up_to },
         W::Move(c) => Command::Move(moves::from_wire(c).ok_or(missing)?),
+        W::Keyed(c) => keyed::from_wire(c).ok_or(missing)?,
+        W::Lease(c) => Command::Lease { queue: QueueId(c.queue), number: c.number, ms: c.ms, evicts: c.evicts },
         W::Tick(_) => Command::Tick,
         W::Touch(c) => Command::Touch { queue: QueueId(c.queue) },
         W::SettleDead(c) => held_from_wire(&c).map(|(queue, _, ranges)| Command::SettleDead { queue, ranges })?,
@@ -255,6 +249,21 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
 /// Most messages of one chunk, over all its commands. A chunk comes from one read of a socket, so it has far fewer.
 /// More can only be damage, and a few damaged bytes must not make the node allocate much memory.
 const ENQUEUE_COUNT_MAX: u64 = 1 << 20;
+
+fn attach_from_wire(c: &wire::Attach) -> Command {
+    Command::Attach {
+        queue: QueueId(c.queue),
+        number: c.number,
+        options: ConsumerOptions {
+            no_ack: c.no_ack,
+            exclusive: c.exclusive,
+            prefetch: c.prefetch,
+            initial_credit: c.initial_credit,
+            priority: c.priority,
+            timeout_ms: c.timeout_ms,
+        },
+    }
+}
 
 fn enqueue_count(command: &wire::Command) -> u64 {
     match &command.command {

@@ -309,6 +309,50 @@ fn commands_for_links_are_written_and_read_as_ever() {
 }
 
 #[test]
+fn client_ids_retained_messages_and_leases_are_written_and_read_as_ever() {
+    use queue::{Claim, KeyedCommand, NewRetained, NewWill, Quota};
+    let (queue, number, text) = (QueueId(5), 2, types::ShortStr::from_static);
+    let retained = |slot| NewRetained { key: text("a.b"), slot, size: 7, ttl_ms: Some(900) };
+    let will = Some(NewWill { slot: 0, size: 6, delay_ms: 30, retained: Some(retained(Some(1))) });
+    let claim = |id, will| {
+        KeyedCommand::Claim(Claim {
+            id: text(id),
+            is_clean: true,
+            expiry_ms: 50,
+            will,
+            quota: Quota { messages: 8, bytes: 99 },
+        })
+    };
+    let keyed = |number, command| Command::Keyed { queue, number, command: Box::new(command) };
+    let attach = |number| Command::Attach { queue, number, options: Default::default() };
+    let commands = vec![
+        Command::CreateQueue { queue, config: QueueConfig::default() },
+        attach(1),
+        keyed(1, claim("away", None)),
+        Command::Detach { queue, number: 1 },
+        attach(number),
+        keyed(number, claim("here", will)),
+        keyed(
+            number,
+            KeyedCommand::Update {
+                notes: vec![(text("n"), "v".into())],
+                retained: vec![retained(None), retained(Some(2))],
+            },
+        ),
+        keyed(number, KeyedCommand::Release { expiry_ms: 60, keeps_will: true }),
+        keyed(number, KeyedCommand::Scan { pattern: text("a.#"), from: text("a") }),
+        Command::Lease { queue, number, ms: 70, evicts: true },
+    ];
+    let (written, mut machine) = ([Chunk { slots: 3, commands, ..Chunk::default() }], Machine::new());
+    machine.apply_entry(At { index: 1, proposed_at: Timestamp(1000) }, &written, &mut Outcome::default());
+    let segments = machine.snapshot().into_iter().map(|(_, segment)| segment);
+    let kept = golden("format-3-keyed.bin", &Vec::from_iter([chunk::encode(&written[0])].into_iter().chain(segments)));
+    assert_eq!(chunk::decode(kept[0].clone()).as_ref(), Ok(&written[0]));
+    let restored = Machine::restore((0..).zip(kept[1..].to_vec())).unwrap();
+    assert_eq!((restored.live_messages(), restored.digest()), (3, machine.digest()));
+}
+
+#[test]
 fn commands_and_receipts_of_shovels_are_written_and_read_as_ever() {
     let (queue, config) = (QueueId(5), QueueConfig::default());
     let runs = vec![EnqueueRun { queue, count: 3, ..EnqueueRun::default() }];

@@ -68,6 +68,8 @@ impl Protocol for Results<'_> {
             | Response::Bindings(_)
             | Response::Page { .. }
             | Response::Positions(_)
+            | Response::State(_)
+            | Response::Failed(_)
             | Response::Flow(_) => return,
         };
         self.0.send(channel, method);
@@ -184,7 +186,8 @@ fn done(request: RequestKind) -> Option<Method> {
         | RequestKind::ListBindings
         | RequestKind::Browse
         | RequestKind::Annotate
-        | RequestKind::Locate => return None,
+        | RequestKind::Locate
+        | RequestKind::State => return None,
     })
 }
 
@@ -212,6 +215,7 @@ fn method_of(request: RequestKind) -> Option<&'static MethodInfo> {
         | RequestKind::ListBindings
         | RequestKind::Browse
         | RequestKind::Annotate
-        | RequestKind::Locate => return None,
+        | RequestKind::Locate
+        | RequestKind::State => return None,
     })
 }

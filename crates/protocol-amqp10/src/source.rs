@@ -157,6 +157,7 @@ impl Amqp10Connection {
             arguments,
             no_wait: false,
             explicit_credit: true,
+            lease: None,
             selector: link.filters.selector(),
         };
         self.call(id, Call::Subscribe(subscribe), move |this, response| {

@@ -87,6 +87,10 @@ fn check_queue(queue: &Queue) -> Result<(), String> {
     if queue.config.retention().is_some() && queue.ready() + queue.stats().unacked + queue.stats().delayed > 0 {
         return Err("a stream has messages as a queue has".to_owned());
     }
+    let owners = queue.keyed.iter().flat_map(|keyed| keyed.clients.owners());
+    if !owners.chain(queue.leases.iter().flat_map(|leases| leases.waiting.keys())).all(|key| queue.is_attached(key)) {
+        return Err("a client id or a lease belongs to no attached consumer".to_owned());
+    }
     if queue.end.is_some() {
         return Err("it has come to its end, but is here".to_owned());
     }

@@ -250,6 +250,27 @@ pub enum Command {
     EnqueueOnce(Enqueue, Box<Provenance>),
     /// A step in moving a queue or stream between groups. It switches the group first, as `AdoptStreamFormat` does.
     Move(crate::Move),
+    /// Acts on a queue's keyed state for an attached consumer. It switches the group first, as `AdoptStreamFormat` does.
+    Keyed {
+        /// The queue.
+        queue: QueueId,
+        /// The consumer's number in the session.
+        number: u32,
+        /// The request.
+        command: Box<crate::KeyedCommand>,
+    },
+    /// Has the queue end once it has no consumers, but not before a time has passed after the end of this one. It switches the
+    /// group first. Reply: `Done`, or a refusal `NoSuchQueue`, `NoSuchConsumer`.
+    Lease {
+        /// The queue.
+        queue: QueueId,
+        /// The consumer's number in the session.
+        number: u32,
+        /// The time. Unit: milliseconds.
+        ms: u64,
+        /// Set to close all other sessions in the queue, and to forget their leases.
+        evicts: bool,
+    },
 }
 
 /// Identifies the messages of a [`Command::EnqueueOnce`].
@@ -366,6 +387,8 @@ impl Command {
             | Command::PeekHeld { queue, .. }
             | Command::Replace { queue, .. }
             | Command::Locate { queue, .. }
+            | Command::Keyed { queue, .. }
+            | Command::Lease { queue, .. }
             | Command::Purge { queue }
             | Command::Inspect { queue }
             | Command::Touch { queue } => (Some(*queue), &[]),

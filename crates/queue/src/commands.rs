@@ -13,6 +13,8 @@ mod enqueue_once;
 mod forget;
 mod get;
 mod inspect;
+mod keyed;
+mod lease;
 mod locate;
 mod node_down;
 mod peek;
@@ -101,6 +103,10 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         Command::EnqueueOnce(enqueue, provenance) => moves::for_each_table(machine, enqueue, |machine, part| {
             enqueue_once::apply(machine, scope, part, provenance, out)
         }),
+        Command::Keyed { queue, number, command } => keyed::apply(machine, scope, (*queue, *number), command, out),
+        &Command::Lease { queue, number, ms, evicts } => {
+            lease::apply(machine, queue, scope.consumer(number), ms, evicts, out)
+        }
         Command::Move(step) => moves::apply(machine, scope, step, out).unwrap_or_else(Reply::Refused),
         Command::Replace { queue, number, seq, slot } => {
             replace::apply(machine, scope, (*queue, *number), *seq, *slot, out)

@@ -4,7 +4,7 @@
 //! control and batching therefore count this cost beside the bytes of messages. Its unit is bytes, since it is about the
 //! memory that the machine takes for the command, and CPU time grows in step with that.
 
-use crate::{Command, Delay, EnqueueOptions, EnqueueRun, number};
+use crate::{Command, Delay, EnqueueOptions, EnqueueRun, KeyedCommand, number};
 
 /// The cost of any command. Unit: bytes.
 const COMMAND_COST: usize = 64;
@@ -14,6 +14,10 @@ const RANGE_COST: usize = 16;
 const MESSAGE_COST: usize = 4;
 /// The cost of a message with a TTL or a delay in one queue, which may have to keep it apart from its run. Unit: bytes.
 const TIMED_MESSAGE_COST: usize = 32;
+/// The cost of changing one key of keyed state. Unit: bytes.
+const KEY_COST: usize = 256;
+/// The cost of a scan of retained messages. Unit: bytes.
+const SCAN_COST: usize = 32 * 1024;
 
 impl Command {
     /// The cost at which a chunk or a log entry takes no more commands. Applying that much takes a few milliseconds, and
@@ -32,6 +36,11 @@ impl Command {
             | Command::SettleDead { ranges, .. }
             | Command::RetryDead { ranges, .. } => ranges.len() * RANGE_COST,
             Command::Stream(stream::Command::Append(append)) => append.messages.ids.len().saturating_mul(MESSAGE_COST),
+            Command::Keyed { command, .. } => match &**command {
+                KeyedCommand::Update { notes, retained } => (notes.len() + retained.len()) * KEY_COST,
+                KeyedCommand::Scan { .. } => SCAN_COST,
+                KeyedCommand::Claim(_) | KeyedCommand::Release { .. } => KEY_COST,
+            },
             _ => 0,
         };
         variable.saturating_add(COMMAND_COST)

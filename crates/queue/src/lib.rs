@@ -18,7 +18,9 @@ mod config;
 mod consumers;
 mod cost;
 mod held;
+mod keyed;
 mod lanes;
+mod leases;
 mod legacy_stream;
 mod letters;
 mod live;
@@ -44,6 +46,7 @@ pub use command::{
     Chunk, Command, ConsumerOptions, DeadLetterSource, Delay, Enqueue, EnqueueOptions, EnqueueRun, Producer, Provenance,
 };
 pub use config::{DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, RetryKind};
+pub use keyed::{Claim, Earlier, KeyedCommand, NewRetained, NewWill, Quota};
 pub use lanes::PEEKED_MAX;
 pub use legacy_stream::{GroupMember, Mark, StreamFacts, StreamQuestion};
 pub use machine::{At, HeldPart, Machine};

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use types::{ConsumerKey, MessageRef, QueueId, SeqRange, SessionId, Timestamp};
+use types::{ConsumerKey, MessageRef, QueueId, SeqRange, SessionId, ShortStr, Timestamp};
 
 use crate::Producer;
 
@@ -126,6 +126,13 @@ pub enum Reply {
     Positions(Vec<SeqRange>),
     /// The answer to [`Move::Stage`](crate::Move::Stage): where the first of its records is stored.
     Staged(MessageRef),
+    /// The answer to [`KeyedCommand::Claim`](crate::KeyedCommand::Claim).
+    Claimed {
+        /// The session that the client id had.
+        earlier: crate::Earlier,
+        /// The notes of the session, by name.
+        notes: Vec<(ShortStr, bytes::Bytes)>,
+    },
     /// The command was refused and changed nothing.
     Refused(Refusal),
 }
@@ -169,6 +176,8 @@ pub struct Peeked {
     pub messages: Vec<MessageRef>,
     /// The position from which the next `Peek` goes on; `None` when there are no more messages.
     pub next: Option<u64>,
+    /// The key from which the next [scan](crate::KeyedCommand::Scan) goes on; `None` after the last.
+    pub next_key: Option<ShortStr>,
 }
 
 /// Why a command was refused.
@@ -184,7 +193,7 @@ pub enum Refusal {
     NotEmpty,
     /// `Get` is refused since the queue has a single active consumer, which alone gets its messages.
     SingleActiveConsumer,
-    /// A stream has no room for another stored offset or publishing id.
+    /// A stream has no room for another stored offset or publishing id, or keyed state for a client id or note.
     TooManyNames,
     /// A stream has no such stored offset or publishing id.
     NoSuchEntry,
@@ -273,6 +282,8 @@ pub enum CancelReason {
     /// The consumer's queue is gone.
     #[default]
     QueueGone,
+    /// Another consumer has claimed its client id, or has evicted it from the queue.
+    TakenOver,
     /// The consumer held a message for too long. The messages that it held have returned to the queue.
     Timeout {
         /// The longest time that the consumer may hold a message. Unit: milliseconds.

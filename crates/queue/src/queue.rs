@@ -25,7 +25,9 @@ use crate::{
     QueueConfig, QueueStats, Reference,
     consumers::{Consumer, Consumers},
     held::Taken,
+    keyed::Keyed,
     lanes::{Lanes, Portion},
+    leases::Leases,
     letters::{Letters, reason_index},
     live::Releaser,
     machine::NEVER,
@@ -50,6 +52,10 @@ pub(crate) struct Queue {
     pub(crate) delayed: Option<Box<Delayed>>,
     /// The queue's dead letters; `None` when there never were any.
     pub(crate) letters: Option<Box<Letters>>,
+    /// Retained messages and the sessions of client ids; `None` before the first claim.
+    pub(crate) keyed: Option<Box<Keyed>>,
+    /// `None` before the first lease.
+    pub(crate) leases: Option<Box<Leases>>,
     /// The consumers, with the messages that they hold.
     pub(crate) consumers: Consumers,
     /// How often each thing has happened to the queue's messages.
@@ -145,6 +151,8 @@ impl Queue {
             next_position: 0,
             delayed: None,
             letters: None,
+            keyed: None,
+            leases: None,
             consumers: Consumers::default(),
             counters: Counters::default(),
             marked: false,
@@ -172,6 +180,7 @@ impl Queue {
             self.touch(work.now);
         }
         if config.dead_letter.is_none()
+            && self.keyed.is_none()
             && let Some(letters) = &mut self.letters
         {
             letters.clear(|slots| work.releaser.release(slots.index, slots.count));
@@ -212,7 +221,10 @@ impl Queue {
     pub(crate) fn purge(&mut self, releaser: &mut Releaser<'_>) -> u64 {
         let purged = self.ready();
         self.lanes.clear(|slots| releaser.release(slots.index, slots.count));
-        if let Some(letters) = &mut self.letters {
+        // The dead letters of keyed state are wills.
+        if self.keyed.is_none()
+            && let Some(letters) = &mut self.letters
+        {
             letters.clear(|slots| releaser.release(slots.index, slots.count));
         }
         self.counters.purged += purged;
@@ -242,6 +254,10 @@ impl Queue {
         self.consumers.insert_next(consumer);
         work.sessions.insert(key.session, work.id);
         self.elect();
+    }
+
+    pub(crate) fn is_attached(&self, key: &ConsumerKey) -> bool {
+        self.consumers.find(key).is_some_and(|slot| self.consumers.get(slot).attached)
     }
 
     /// Determines which consumers may get messages.
@@ -278,12 +294,18 @@ impl Queue {
             self.give_up_range(slot, all, Verdict::Return { failed: true }, work);
             self.consumers.remove(slot);
         }
+
         work.sessions.remove(session, work.id);
     }
 
     /// Detaches a consumer. When it was the last one, the queue's time to expire starts, and an auto-delete queue ends.
     fn detach_slot(&mut self, slot: u32, now: Timestamp) {
-        let was_attached = self.consumers.get(slot).attached;
+        let Consumer { key, attached: was_attached, .. } = *self.consumers.get(slot);
+        self.leases.iter_mut().for_each(|leases| leases.start(key, now));
+        if let Some(keyed) = &mut self.keyed {
+            keyed.clients.disown(key, now);
+            self.due_at = self.due_at.min(keyed.next_due());
+        }
         self.consumers.detach(slot);
         if self.config.single_active_consumer {
             self.elect();
@@ -314,6 +336,7 @@ impl Queue {
         self.lanes.for_each_reference(&mut on_reference);
         self.stream.iter().flat_map(|stream| stream.runs()).map(Reference::of_run).for_each(&mut on_reference);
         self.letters.iter().for_each(|letters| letters.for_each_reference(&mut on_reference));
+        self.keyed.iter().for_each(|keyed| keyed.for_each_reference(&mut on_reference));
         let delayed = self.delayed.iter().flat_map(|delayed| delayed.iter());
         delayed.for_each(|(_, message, _)| on_reference(Reference::of_message(&message)));
         for consumer in self.consumers.iter() {

@@ -30,6 +30,12 @@
 //! pending  = tag 11 | number | letter (2)
 //! retry    = tag 12 | due | letter (2)
 //! letter   = index | slot | size | delivery count | reason | died at (2)
+//! leases   = tag 22 | until | how many | node, serial, number and duration, for each (3)
+//! quota    = tag 23 | messages | bytes (3), if it has keyed state, then its
+//! retained = tag 24 | key | record | expiry, where a key is a length and bytes, and a record is index | slot | size
+//! client   = tag 25 | key | 1, node, serial, number and earlier session, or 0 and since | duration | 1 and will, or 0
+//!                  | how many | name and value as keys, for each note
+//! will     = record | delay | 0, or 1 | key | 1 or 0 | time to live | 1 and record, or 0
 //! consumer = tag 4 | place in the ring + 1 or 0 | node | serial | number | flags | prefetch | initial credit | credit
 //!                  | next seq | order (2) | priority, zigzag (2) | 1 or 0 | timeout (2), then its
 //! mark     = tag 13 | seq | since when it and those after it are held (2)
@@ -46,6 +52,7 @@
 mod config;
 mod decode;
 mod encode;
+mod keyed;
 mod legacy_runs;
 mod letters;
 mod moves;
@@ -86,6 +93,10 @@ const TAG_STAGED: u8 = 18;
 const TAG_STATE: u8 = 19;
 const TAG_INACTIVE: u8 = 20;
 const TAG_TABLES: u8 = 21;
+const TAG_LEASES: u8 = 22;
+const TAG_QUOTA: u8 = 23;
+const TAG_RETAINED: u8 = 24;
+const TAG_CLIENT: u8 = 25;
 
 const FLAG_ATTACHED: u64 = 1;
 const FLAG_NO_ACK: u64 = 2;

@@ -224,6 +224,8 @@ pub struct PeekedRecords {
     pub records: Vec<Bytes>,
     /// The position from which the next [`Command::Peek`] goes on; `None` when there are no more messages.
     pub next: Option<u64>,
+    /// The key from which the next [scan](queue::KeyedCommand::Scan) goes on; `None` after the last.
+    pub next_key: Option<types::ShortStr>,
 }
 
 /// Messages for one consumer of this node, with their records.

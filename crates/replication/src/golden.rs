@@ -115,7 +115,13 @@ fn messages() -> Vec<Kind> {
         Kind::Applied(p::Applied { index: 99 }),
         Kind::Alarms(p::Alarms { memory: true, disk: true }),
         Kind::Health(p::Health { clock_ms: 1_700_000_000_000, disk_stalled: true, ..p::Health::default() }),
-        Kind::Cancelled(p::Cancelled { session_serial: 1 << 50, number: 3, queue: 5, timeout_ms: 10 }),
+        Kind::Cancelled(p::Cancelled {
+            session_serial: 1 << 50,
+            number: 3,
+            queue: 5,
+            timeout_ms: 10,
+            is_taken_over: false,
+        }),
         Kind::Health(p::Health { clock_ms: 1, failed_groups: vec![1, 7], ..p::Health::default() }),
         Kind::Health(p::Health { clock_ms: 1, may_have_clients: true, ..p::Health::default() }),
     ]

@@ -27,7 +27,7 @@ impl Form {
     /// Returns the form of a record, without decoding it.
     pub fn of(record: &[u8]) -> Form {
         match Format::of(record) {
-            Ok(Format::Amqp091) | Err(_) => Form::Amqp,
+            Ok(Format::Amqp091 | Format::Mqtt) | Err(_) => Form::Amqp,
             Ok(Format::Amqp10) => Form::Encoded,
             Ok(Format::CompressedSubEntry) => Form::Compressed,
             Ok(Format::Placeholder) => Form::Placeholder,

@@ -32,6 +32,8 @@ pub struct Timers {
     handshake: Countdown,
     /// Zero without heartbeats.
     interval_ms: u64,
+    /// The silence after which the peer is dead; zero: never.
+    silence_ms: u64,
     received: Timestamp,
     sent: Timestamp,
     reading: bool,
@@ -82,7 +84,15 @@ impl Timers {
     /// Starts the timer of the handshake.
     pub fn new(now: Timestamp, handshake_timeout_ms: u64) -> Self {
         let handshake = Countdown::At(now.plus_ms(handshake_timeout_ms));
-        Timers { handshake, interval_ms: 0, received: now, sent: now, reading: true, close: Countdown::Off }
+        Timers {
+            handshake,
+            interval_ms: 0,
+            silence_ms: 0,
+            received: now,
+            sent: now,
+            reading: true,
+            close: Countdown::Off,
+        }
     }
 
     /// Notes that it is `now`; `before` is the last time that was known.
@@ -119,7 +129,13 @@ impl Timers {
 
     /// Starts heartbeats at the interval that both sides agreed on; zero means none.
     pub fn start_heartbeats(&mut self, now: Timestamp, interval_s: u16) {
-        self.interval_ms = u64::from(interval_s) * 1000;
+        let interval_ms = u64::from(interval_s) * 1000;
+        self.start_uneven_heartbeats(now, interval_ms, SILENT_INTERVALS * interval_ms);
+    }
+
+    /// Starts to send two heartbeats in each `interval_ms`, and takes a peer for dead after `silence_ms`. Zero turns either off.
+    pub fn start_uneven_heartbeats(&mut self, now: Timestamp, interval_ms: u64, silence_ms: u64) {
+        (self.interval_ms, self.silence_ms) = (interval_ms, silence_ms);
         self.received = now;
         self.sent = now;
     }
@@ -127,14 +143,14 @@ impl Timers {
     /// Stops all timers but that of closing, which starts to run.
     pub fn start_close(&mut self, timeout_ms: u64) {
         self.handshake = Countdown::Off;
-        self.interval_ms = 0;
+        (self.interval_ms, self.silence_ms) = (0, 0);
         self.close = Countdown::Requested(timeout_ms);
     }
 
     /// Stops all timers.
     pub fn stop(&mut self) {
         self.handshake = Countdown::Off;
-        self.interval_ms = 0;
+        (self.interval_ms, self.silence_ms) = (0, 0);
         self.close = Countdown::Off;
     }
 
@@ -176,7 +192,7 @@ impl Timers {
     }
 
     fn silent_at(&self) -> Option<Timestamp> {
-        (self.interval_ms > 0 && self.reading).then(|| self.received.plus_ms(SILENT_INTERVALS * self.interval_ms))
+        (self.silence_ms > 0 && self.reading).then(|| self.received.plus_ms(self.silence_ms))
     }
 
     fn heartbeat_at(&self) -> Option<Timestamp> {

@@ -193,7 +193,7 @@ impl Broker {
             let command = Command::Peek { queue, from, bytes_max };
             let answers = self.services.backend().ask(group, vec![command], Blob::default()).await;
             let Some(answers) = answers.map_err(|_| AdminError::Unavailable)? else { continue };
-            let Some(Answer::Peeked(PeekedRecords { records, next })) = answers.into_iter().next() else {
+            let Some(Answer::Peeked(PeekedRecords { records, next, .. })) = answers.into_iter().next() else {
                 return Ok(Page::default());
             };
             // A record that is damaged on this disk cannot be shown.

@@ -38,7 +38,7 @@ impl Broker {
         let found = self.services.tables().read().exchange(vhost.as_bytes(), exchange.as_bytes()).map(|info| info.kind);
         match found {
             Some(ExchangeKind::Topic) => {
-                self.services.check_topic(user, vhost, access, (exchange, key), &[]).map_err(|failure| failure.text)
+                self.services.check_topic(user, vhost, access, (exchange, key), (&[], None)).map_err(|failure| failure.text)
             }
             Some(_) | None => Ok(()),
         }

@@ -103,7 +103,7 @@ async fn replay(
     while let Some(position) = from
         && left > 0
     {
-        let PeekedRecords { mut records, next } = peek(backend, group, queue, position).await?;
+        let PeekedRecords { mut records, next, .. } = peek(backend, group, queue, position).await?;
         records.truncate(usize::try_from(left).unwrap_or(usize::MAX));
         left -= u64::try_from(records.len()).unwrap_or(left);
         give(backend, vhost, destination, records).await?;

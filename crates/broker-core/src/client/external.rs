@@ -66,6 +66,11 @@ impl Client {
         true
     }
 
+    /// Returns whether a check has failed only because a back end has not been asked yet.
+    pub(crate) fn has_unanswered(&self) -> bool {
+        self.external.as_ref().is_some_and(|external| external.unanswered.is_some())
+    }
+
     /// Asks the question for whose answer a check has failed, if there is one; `then` comes when the answer is known.
     pub(crate) fn ask_unanswered(&mut self, vhost: ShortStr, then: Mail) -> bool {
         let Some(external) = &mut self.external else { return false };

@@ -55,10 +55,7 @@ pub(crate) struct Login {
 impl Client {
     /// Begins a login with a SASL mechanism that the protocol has offered, and its initial response.
     pub fn log_in(&mut self, mechanism: &ShortStr, response: &Bytes, client_properties: &FieldTable) {
-        self.mechanism = mechanism.compact();
-        self.note_name(client_properties);
-        let client_properties = client_properties.clone();
-        self.login = Some(Box::new(Login { client_properties, claimed: ShortStr::EMPTY, stored: None, scram: None }));
+        self.begin_login(mechanism.compact(), client_properties);
         match Mechanism::parse(mechanism.as_bytes()) {
             Some(Mechanism::Plain) => {
                 self.check_credentials(auth::parse_plain(response).map_err(LoginError::malformed));
@@ -86,6 +83,20 @@ impl Client {
         }
     }
 
+    /// Begins a login with a password, for a protocol without SASL. It counts as the mechanism PLAIN.
+    pub fn log_in_with_password(&mut self, user: &[u8], password: Bytes, client_properties: &FieldTable) {
+        self.begin_login(ShortStr::from_static("PLAIN"), client_properties);
+        let user = ShortStr::from_bytes(Bytes::copy_from_slice(user)).map_err(LoginError::malformed);
+        self.check_credentials(user.map(|user| Credentials { user, password }));
+    }
+
+    fn begin_login(&mut self, mechanism: ShortStr, client_properties: &FieldTable) {
+        self.mechanism = mechanism;
+        self.note_name(client_properties);
+        let client_properties = client_properties.clone();
+        self.login = Some(Box::new(Login { client_properties, claimed: ShortStr::EMPTY, stored: None, scram: None }));
+    }
+
     /// Logs a client in whose user was checked elsewhere.
     pub(crate) fn log_in_as(
         &mut self,
@@ -93,10 +104,7 @@ impl Client {
         identity: Option<Arc<Identity>>,
         client_properties: &FieldTable,
     ) {
-        self.mechanism = ShortStr::from_static("PLAIN");
-        self.note_name(client_properties);
-        let client_properties = client_properties.clone();
-        self.login = Some(Box::new(Login { client_properties, claimed: ShortStr::EMPTY, stored: None, scram: None }));
+        self.begin_login(ShortStr::from_static("PLAIN"), client_properties);
         self.is_of_api = true;
         match identity.map(|identity| self.assume(identity, user.clone())) {
             Some(user) => self.end_login(Ok(user)),
@@ -201,7 +209,8 @@ impl Client {
     pub(super) fn end_login(&mut self, verdict: Result<User, LoginError>) {
         let Some(login) = self.login.take() else { return };
         let Login { client_properties, claimed, .. } = *login;
-        match verdict {
+        let is_refused = |user: &User| self.is_browser && self.services.config().loopback_users.0.contains(&user.name);
+        match verdict.and_then(|user| if is_refused(&user) { Err(LoginError::NotLocal(user.name)) } else { Ok(user) }) {
             Ok(user) => {
                 self.authorize_by_backend(&user.name);
                 self.tell_login(&user.name, &self.mechanism, None);

@@ -51,7 +51,10 @@ impl Client {
             Some(false) => {
                 Err(Failure::access_refused(text::topic_refused(access, key.as_bytes(), exchange, &self.vhost, &user)))
             }
-            None => self.services.check_topic(&user, &self.vhost, access, (exchange, key), self.variables().hosts),
+            None => {
+                let variables = (self.variables().hosts, self.client_id.as_ref().map(ShortStr::as_bytes));
+                self.services.check_topic(&user, &self.vhost, access, (exchange, key), variables)
+            }
         }
     }
 

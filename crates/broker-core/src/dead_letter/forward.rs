@@ -4,7 +4,7 @@ mod answers;
 
 use std::sync::Arc;
 
-use message::{Death, Stored};
+use message::Stored;
 use queue::{Command, DeadLetterSource, EnqueueOptions};
 use replication::DeadLetterBatch;
 use routing::Routes;
@@ -122,15 +122,8 @@ impl Worker {
                     finished.extend(self.pending.unrouted(id));
                     continue;
                 };
-                let death = Death {
-                    queue: &settings.queue,
-                    reason: letter.reason.as_str(),
-                    time: letter.died_at,
-                    delivery_count: letter.delivery_count,
-                    exchange: &settings.exchange,
-                    routing_key: settings.routing_key.as_ref(),
-                };
-                let Ok(mut rewritten) = stored.dead_letter(&death) else {
+
+                let Ok(mut rewritten) = settings.rewrite(stored, &letter, &backend.senders) else {
                     error!(queue_id = %queue, number = letter.number, "a stored message cannot be read");
                     finished.extend(self.pending.unrouted(id));
                     continue;
@@ -143,14 +136,18 @@ impl Worker {
                     letters.left.push_front((id, letter, record));
                     break;
                 };
-                let stamp = backend.senders.passed_on(&stored.stamp, death.reason, settings.queue.as_bytes());
+                let stamp = rewritten.stored.stamp.clone();
                 if has_guards {
                     let keys: Vec<_> = rewritten.routing_keys.iter().map(ShortStr::as_bytes).collect();
                     let guard = backend.senders.guard_of_stored(&machine, settings.vhost.as_bytes(), &stamp, &keys);
-                    guard.restrict(Some((&settings.exchange, &self.routes)), Arc::make_mut(&mut route));
+                    let guard = if settings.exchange.is_some() { guard } else { guard.direct() };
+                    guard.restrict(Some((&rewritten.stored.message.exchange, &self.routes)), Arc::make_mut(&mut route));
                 }
                 let delay = options::delay(if route.is_delayed() { rewritten.stored.take_delay_ms() } else { None });
-                let options = EnqueueOptions { priority: rewritten.priority, ..EnqueueOptions::default() };
+                // Only a will still has an expiration.
+                let ttl_ms =
+                    settings.exchange.is_none().then(|| rewritten.stored.view().options().ok()?.ttl_ms).flatten();
+                let options = EnqueueOptions { priority: rewritten.priority, ttl_ms, ..EnqueueOptions::default() };
                 let (parts, meta) = (rewritten.stored.parts(), rewritten.stored.meta(&stamp));
                 finished.extend(self.gather(&mut drafts, id, route, (&parts, &meta), Asks { options, delay }));
             }

@@ -51,7 +51,7 @@ impl<'a> Router<'a> {
 
     fn find(&mut self, settings: &Settings, letter: &DeadLetter, routes: &mut Routes) -> Option<Arc<Route>> {
         let Some((key, more_keys)) = letter.routing_keys.split_first() else { return Some(Arc::default()) };
-        let known = self.known.as_mut().filter(|_| more_keys.is_empty());
+        let known = self.known.as_mut().filter(|_| more_keys.is_empty() && settings.exchange.is_some());
         if let Some(route) = known.as_ref().and_then(|known| known.get(key)) {
             return Some(Arc::clone(route));
         }
@@ -62,7 +62,7 @@ impl<'a> Router<'a> {
             random: rand::random(),
             ..Message::with_key(key.as_bytes())
         };
-        let (vhost, exchange) = (settings.vhost.as_bytes(), settings.exchange.as_bytes());
+        let (vhost, exchange) = (settings.vhost.as_bytes(), letter.stored.message.exchange.as_bytes());
         let outcome = self.table.route_part(vhost, exchange, &message, routes, ROUTING_STEPS)?;
         let RouteOutcome::Routed(routed) = outcome else { return Some(Arc::default()) };
         let route = Arc::new(Route::of(routes));

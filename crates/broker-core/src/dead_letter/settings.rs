@@ -1,7 +1,10 @@
 //! Where a queue's dead letters go.
 
+use message::{DeadLetter, Death, Stored};
 use metadata::{DeadLetterStrategy, Machine};
-use types::{QueueId, ShortStr};
+use types::{QueueId, RecordError, ShortStr};
+
+use crate::services::Senders;
 
 /// What a queue says of its dead letters.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -10,8 +13,8 @@ pub(crate) struct Settings {
     pub(crate) vhost: ShortStr,
     /// The queue's name.
     pub(crate) queue: ShortStr,
-    /// The dead letter exchange.
-    pub(crate) exchange: ShortStr,
+    /// The dead letter exchange; `None` for the state queue, whose dead letters are wills and name their own.
+    pub(crate) exchange: Option<ShortStr>,
     /// The routing key instead of the messages' own.
     pub(crate) routing_key: Option<ShortStr>,
     /// What cannot be delivered stays in the queue.
@@ -19,6 +22,27 @@ pub(crate) struct Settings {
 }
 
 impl Settings {
+    /// Returns the message that is forwarded for a dead letter, with its new stamp.
+    pub(super) fn rewrite(
+        &self,
+        stored: Stored,
+        letter: &queue::DeadLetter,
+        senders: &Senders,
+    ) -> Result<DeadLetter, RecordError> {
+        let Some(exchange) = &self.exchange else { return Ok(DeadLetter::unchanged(stored)) };
+        let death = Death {
+            queue: &self.queue,
+            reason: letter.reason.as_str(),
+            time: letter.died_at,
+            delivery_count: letter.delivery_count,
+            exchange,
+            routing_key: self.routing_key.as_ref(),
+        };
+        let mut rewritten = stored.dead_letter(&death)?;
+        rewritten.stored.stamp = senders.passed_on(&stored.stamp, death.reason, self.queue.as_bytes()).into();
+        Ok(rewritten)
+    }
+
     /// Reads what that queue says; `None` when it is gone, or does not ask for dead letters any more.
     pub(crate) fn of(machine: &Machine, queue: QueueId) -> Option<Self> {
         let queue = machine.queue_by_id(queue)?;
@@ -26,7 +50,7 @@ impl Settings {
         Some(Settings {
             vhost: queue.vhost.clone(),
             queue: queue.name.clone(),
-            exchange: effective.dead_letter_exchange?,
+            exchange: if queue.is_state() { None } else { Some(effective.dead_letter_exchange?) },
             routing_key: effective.dead_letter_routing_key,
             at_least_once: effective.dead_letter_strategy == DeadLetterStrategy::AtLeastOnce,
         })

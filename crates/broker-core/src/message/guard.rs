@@ -27,6 +27,11 @@ pub(crate) struct Guard<'a> {
 }
 
 impl Guard<'_> {
+    /// Returns the guard of a stored message whose own publisher has chosen its way, such as a will.
+    pub(crate) fn direct(self) -> Self {
+        Guard { via: None, ..self }
+    }
+
     /// Refuses with 403 unless everything on the way takes the message.
     pub(crate) fn check(&self, exchange: &ShortStr, routes: &Routes) -> Result<(), Failure> {
         let mut queues = routes.queues().iter().chain(routes.delayed());

@@ -72,12 +72,12 @@ impl Services {
         vhost: &ShortStr,
         access: Access,
         (exchange, key): (&ShortStr, &ShortStr),
-        hosts: &[String],
+        (hosts, client_id): (&[String], Option<&[u8]>),
     ) -> Result<(), Failure> {
         let machine = self.metadata().read();
         let permissions = machine.topic_permissions(user.as_bytes(), vhost.as_bytes(), exchange.as_bytes());
         let Some(permissions) = permissions else { return Ok(()) };
-        let who = TopicContext { username: user.as_bytes(), vhost: vhost.as_bytes(), client_id: None };
+        let who = TopicContext { username: user.as_bytes(), vhost: vhost.as_bytes(), client_id };
         let variables = Variables { username: who.username, vhost: who.vhost, hosts };
         let [write, read] = [&permissions.write, &permissions.read].map(|pattern| variables.expand(pattern));
         if TopicGrants::new(&self.access().patterns, &who, &write, &read).allows(access, key.as_bytes()) {

@@ -39,6 +39,7 @@ impl Session {
             Call::Browse(browse) => Some(consuming::browse(cx, browse)?),
             Call::Annotate(annotate) => consuming.annotate(cx, endpoint, annotate),
             Call::Locate(held) => Some(consuming.locate(cx.shared, held)?),
+            Call::State(call) => return self.state_call(cx, caller, call),
             Call::Commit => {
                 self.commit(cx, caller);
                 return Ok(());
@@ -49,7 +50,10 @@ impl Session {
             }
         };
         if let Some(step) = step {
+            let lease = step.lease();
             declaring.begin(cx, endpoint, caller, step);
+            // In one entry with the consumer's start, so that the messages of evicted consumers come first.
+            lease.into_iter().for_each(|(group, lease)| _ = endpoint.chunk(cx.shared, group).push(lease));
         }
         Ok(())
     }

@@ -46,6 +46,7 @@ impl Session {
         self.publishing.transaction.forget(shared);
         self.declaring.operations.clear();
         self.consuming.end_all(shared, &mut self.endpoint);
+        self.leave_state_queue(shared);
         for group in std::mem::take(&mut self.endpoint.holding) {
             self.endpoint.chunk(shared, group).push(Command::CloseSession);
         }

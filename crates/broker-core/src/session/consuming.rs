@@ -28,7 +28,7 @@ use std::collections::BTreeSet;
 use types::{GroupId, QueueId, ShortStr};
 
 pub(crate) use self::{
-    browse::{browse, browsed},
+    browse::{browse, browsed, shown},
     get::{get, purge},
 };
 use self::{consumer::Consumers, get::Gets};

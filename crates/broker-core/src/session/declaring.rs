@@ -93,7 +93,7 @@ impl Declaring {
     }
 
     /// Submits a command whose answer continues the caller's operation at `step`.
-    fn ask(
+    pub(super) fn ask(
         &mut self,
         cx: &mut Context<'_, impl Protocol>,
         endpoint: &mut Endpoint,
@@ -108,7 +108,7 @@ impl Declaring {
     }
 
     /// Begins a step that waits for a change of metadata.
-    fn propose(
+    pub(super) fn propose(
         &mut self,
         cx: &Context<'_, impl Protocol>,
         endpoint: &Endpoint,

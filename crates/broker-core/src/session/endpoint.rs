@@ -28,6 +28,8 @@ pub(crate) struct Endpoint {
     pub(crate) has_failed: bool,
     /// It was opened by [`Connection::open_link_session`](super::Connection::open_link_session).
     pub(crate) serves_link: bool,
+    /// It was opened by [`Connection::open_tolerant_session`](super::Connection::open_tolerant_session).
+    pub(crate) is_tolerant: bool,
     /// The name of its direct reply-to queue, which goes with its consumer.
     pub(crate) reply_name: Option<ShortStr>,
     /// What the next flush submits.
@@ -53,6 +55,7 @@ impl Endpoint {
             is_draining: false,
             has_failed: false,
             serves_link: false,
+            is_tolerant: false,
             reply_name: None,
             outbox: Outbox::default(),
             pending: BTreeMap::new(),

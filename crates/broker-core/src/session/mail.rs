@@ -104,6 +104,12 @@ impl Session {
 
     /// Ends a consumer whose client did not ask for that.
     fn cancelled(&mut self, cx: &mut Context<'_, impl Protocol>, number: u32, reason: CancelReason) {
+        if reason == CancelReason::TakenOver && self.endpoint.is_open {
+            cx.protocol.taken_over(self.endpoint.number);
+        }
+        if number == super::state::OWNER {
+            return self.client_id_lost(cx);
+        }
         if let CancelReason::SessionLost { queue } = reason
             && self.consuming.has_consumer(queue, number)
             && !self.endpoint.has_failed

@@ -43,6 +43,8 @@ pub(crate) struct Session {
     pub(crate) consuming: Consuming,
     /// What it knows of what its client declares, and of what it waits for.
     pub(crate) declaring: Declaring,
+    /// The state queue in which it has claimed a client id.
+    pub(super) state_queue: Option<super::declaring::Place>,
     /// What its client has done.
     pub(crate) activity: Activity,
     /// Whether it is noted for operators after this batch.
@@ -63,6 +65,7 @@ impl Session {
             publishing: Publishing::default(),
             consuming: Consuming::default(),
             declaring: Declaring::default(),
+            state_queue: None,
             activity: Activity::default(),
             is_touched: false,
             is_paused: false,
@@ -174,12 +177,16 @@ impl Session {
         self.consuming.recheck_consumers(cx, &mut self.endpoint, is_deleting);
     }
 
-    /// Tells the client of an error, which ends the session.
+    /// Tells the client of an error, which ends the session unless that is tolerant.
     pub(crate) fn fail(&mut self, cx: &mut Context<'_, impl Protocol>, failure: &Failure, caller: Caller) {
         debug!(session = %self.endpoint.session, code = failure.kind.code(), text = failure.text, "client error");
         note_failure(cx.shared, failure);
-        self.forget_backlog(cx.shared);
         self.declaring.operations.clear();
+        let is_of_call = caller.request.is_some() && caller.request != Caller::PUBLISH.request;
+        if self.endpoint.is_tolerant && is_of_call && failure.kind != crate::FailureKind::Internal {
+            return self.endpoint.send(cx, Response::Failed(failure.clone()));
+        }
+        self.forget_backlog(cx.shared);
         self.endpoint.has_failed = true;
         if self.endpoint.is_open {
             cx.protocol.fail(self.endpoint.number, failure, caller.request);
@@ -290,7 +297,7 @@ impl Session {
     }
 }
 
-fn note_failure(shared: &Shared, failure: &Failure) {
+pub(super) fn note_failure(shared: &Shared, failure: &Failure) {
     metrics::client_error();
     if failure.is_denial {
         audit::access_refused(&shared.client.who(), &failure.text);

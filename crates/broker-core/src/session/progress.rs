@@ -28,7 +28,11 @@ impl Session {
             return;
         }
         let Some((caller, step)) = self.declaring.operations.take(operation) else { return };
-        if let Err(failure) = self.continue_with(cx, caller, step, answer) {
+        let result = match step {
+            Step::State(asked) => self.state_answered(cx, asked, answer),
+            step => self.continue_with(cx, caller, step, answer),
+        };
+        if let Err(failure) = result {
             self.operation_failed(cx, caller, &failure);
         }
     }
@@ -42,6 +46,11 @@ impl Session {
         let Some((caller, step)) = declaring.operations.take(operation) else { return };
         let step = match step {
             Step::Get { place, no_ack, .. } if consuming.answer_get_again(cx, endpoint, place, no_ack) => return,
+            Step::State(asked) => {
+                return self
+                    .state_call_again(cx, caller, asked)
+                    .unwrap_or_else(|failure| self.fail(cx, &failure, caller));
+            }
             Step::Create(queue, place) => return declaring.create(cx, endpoint, caller, queue, place),
             Step::Delete(deleting) => Step::Delete(Deleting { is_again: true, ..deleting }),
             Step::Purge { place, name, no_wait, .. } => Step::Purge { place, name, no_wait, is_again: true },
@@ -132,6 +141,7 @@ impl Session {
             }
             Step::Declare(queue) => declaring.declared(cx, endpoint, caller, queue, reply),
             Step::Replace(queue) => declaring.declare_again(cx, endpoint, caller, queue),
+            Step::State(asked) => self.state_call_again(cx, caller, asked),
             Step::Retry(retry) => self.try_again(cx, caller, *retry),
             Step::Create(..)
             | Step::Inspect(..)
@@ -211,6 +221,7 @@ impl Session {
             },
             Step::Change { .. }
             | Step::Declare(_)
+            | Step::State(_)
             | Step::Replace(_)
             | Step::Retry(_)
             | Step::Annotate(..)

@@ -44,6 +44,10 @@ pub trait Protocol {
     /// Reports that a consumer has ended because it held a delivery for longer than `timeout_ms`.
     fn consumer_timed_out(&mut self, channel: u16, consumer_tag: &ShortStr, timeout_ms: u64);
 
+    /// Reports that another session has claimed this one's client id, or has evicted one of its consumers. The session's
+    /// failure or the consumer's end follows.
+    fn taken_over(&mut self, _channel: u16) {}
+
     /// Reports a failure, with the request that has caused it, if one has. The session takes no further requests, and
     /// has to be closed.
     fn fail(&mut self, channel: u16, failure: &Failure, request: Option<RequestKind>);
@@ -108,6 +112,10 @@ pub enum Response {
     /// News for a session that [serves a link](super::Connection::open_link_session). It answers no call, and may come
     /// between the responses.
     Flow(FlowResponse),
+    /// The result of a [`Call::State`](super::request::Call::State).
+    State(super::request::StateResponse),
+    /// A call has failed in a session that [survives that](super::Connection::open_tolerant_session).
+    Failed(Failure),
 }
 
 /// The answers to credit and to publishes, which are no calls.

@@ -3,6 +3,12 @@
 //! Names may be slices of a receive buffer. Where a request uses an existing queue, an empty name stands for the queue
 //! that the session has declared last. A request with `no_wait` gets no response unless it fails.
 
+mod state;
+
+pub use self::state::{
+    Claim, Earlier, Lease, Quota, RETAINED_PER_UPDATE_MAX, Scan, StateCall, StateResponse, SurveyedQueue, Will,
+};
+
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -84,6 +90,8 @@ pub enum Call {
     Annotate(Annotate),
     /// Finds the positions in their queue of messages that the client holds. Needs data format 3.
     Locate(Settled),
+    /// Acts on a client id or on retained messages.
+    State(Box<StateCall>),
 }
 
 /// The kind of a request, by which responses and failures refer to it.
@@ -113,6 +121,7 @@ pub enum RequestKind {
     Browse,
     Annotate,
     Locate,
+    State,
 }
 
 /// A published message. The protocol has checked its size and the layout of its properties.
@@ -294,6 +303,8 @@ pub struct Subscribe {
     pub no_wait: bool,
     /// Set if it gets messages only by [`Request::Credit`], whatever the client holds and whatever the prefetch.
     pub explicit_credit: bool,
+    /// The time for which the queue outlives it. Needs data format 3.
+    pub lease: Option<Lease>,
     /// The messages that it wants. A stream keeps the others, and a queue drops them.
     pub selector: Option<Arc<Selector>>,
 }
@@ -411,6 +422,7 @@ impl Call {
             Call::Browse(_) => RequestKind::Browse,
             Call::Annotate(_) => RequestKind::Annotate,
             Call::Locate(_) => RequestKind::Locate,
+            Call::State(_) => RequestKind::State,
         }
     }
 }

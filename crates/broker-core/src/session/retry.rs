@@ -75,6 +75,7 @@ pub(crate) fn may_miss(call: &Call) -> bool {
         Call::FindQueue(find) => &find.queue,
         Call::Browse(browse) => &browse.queue,
         Call::CheckExchange(_) => return true,
+        Call::State(call) => return matches!(**call, super::request::StateCall::Survey { .. }),
         _ => return false,
     };
     !reply_to::is_reserved(queue.as_bytes())

@@ -46,6 +46,10 @@ pub(crate) fn to_amqp091(stored: &Stored, sender: &[u8]) -> Option<(Bytes, Bytes
     };
     let converted = match stored.format {
         Format::Amqp091 => return None,
+        Format::Mqtt => {
+            let properties = super::from_mqtt(message.head).map(encode).filter(|all| all.len() <= METADATA_BYTES_MAX);
+            Some((properties.unwrap_or_else(|| encode(BasicProperties::default())), message.rest.clone()))
+        }
         Format::Amqp10 => message.sections().ok().and_then(|sections| {
             let properties = encode(properties_of(message, &sections)?);
             (properties.len() <= METADATA_BYTES_MAX).then(|| (properties, body_of(message, &sections)))

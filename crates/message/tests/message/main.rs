@@ -5,6 +5,7 @@
 
 mod conversions;
 mod deliveries;
+mod mqtt;
 mod properties;
 mod records;
 mod views;

@@ -30,9 +30,15 @@ const TARGET_GROUP_SIZE: Names = Names("x-quorum-target-group-size", "target-gro
 const DELIVERY_LIMIT_QUORUM: i64 = 20;
 
 pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> QueueSettings {
-    // A stream shares only the settings for placement and for disconnected consumers.
+    // For a stream and for the state queue, policies only set the placement and the timeout of disconnected consumers.
     let (none, shared) = (FieldTable::default(), Sources::new(&queue.arguments, applied));
-    let sources = if queue.is_stream() { Sources::new(&none, None) } else { shared };
+    let sources = if queue.is_stream() {
+        Sources::new(&none, None)
+    } else if queue.is_state() {
+        Sources::new(&queue.arguments, None)
+    } else {
+        shared
+    };
     let overflow = overflow(&sources, queue.declared_type);
     let dead_letter_exchange = name(&sources, DEAD_LETTER_EXCHANGE);
     let dead_letter_strategy = strategy(&sources, overflow, dead_letter_exchange.is_some());

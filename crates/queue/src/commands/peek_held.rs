@@ -17,5 +17,5 @@ pub(super) fn apply(
         let slot = state.consumers.find(&scope.consumer(number))?;
         state.consumers.get_mut(slot).held.get_mut(seq).map(|message| message.message())
     });
-    Reply::Peeked(Peeked { messages: found.flatten().into_iter().collect(), next: None })
+    Reply::Peeked(Peeked { messages: found.flatten().into_iter().collect(), ..Peeked::default() })
 }

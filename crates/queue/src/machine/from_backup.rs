@@ -31,10 +31,13 @@ impl Machine {
         let chunks: Vec<_> =
             returns.chain(sessions.map(|(session, _)| chunk(session, Command::CloseSession))).collect();
         self.apply_own(self.time, &chunks);
+        let age_ms = now.0.saturating_sub(self.time.0);
         (self.producers, self.time) = (Producers::default(), self.time.max(now));
         for (id, queue) in &mut self.queues {
             let queue = Arc::make_mut(queue);
             queue.used_at = self.time;
+            queue.leases.iter_mut().for_each(|leases| leases.until = leases.until.plus_ms(age_ms));
+            queue.keyed.iter_mut().for_each(|keyed| keyed.clients.postpone(age_ms));
             if kept.binary_search(id).is_ok() {
                 Arc::make_mut(&mut queue.config).auto_delete = true;
             }

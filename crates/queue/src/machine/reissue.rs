@@ -25,6 +25,7 @@ impl Machine {
         for (queue, state) in &self.queues {
             for consumer in state.consumers.iter() {
                 reissue_consumer(*queue, consumer, &mut out.deliveries);
+                out.cancelled.extend(state.displaced(*queue, consumer.key));
             }
             let messages = state.letters.as_ref().map(|letters| letters.told()).unwrap_or_default();
             if !messages.is_empty() {
@@ -38,15 +39,18 @@ impl Machine {
         for (queue, state) in &self.queues {
             for consumer in state.consumers.iter().filter(|consumer| consumer.key.session.node == node) {
                 reissue_consumer(*queue, consumer, &mut out.deliveries);
+                out.cancelled.extend(state.displaced(*queue, consumer.key));
             }
         }
     }
 
     /// Adds to `out` the deliveries of [`Machine::reissue`] for one session in one queue.
     pub(crate) fn reissue_in(&self, queue: QueueId, session: SessionId, out: &mut Outcome) {
-        let Some(consumers) = self.queues.get(&queue).map(|state| &state.consumers) else { return };
-        for slot in consumers.of_session(session) {
-            reissue_consumer(queue, consumers.get(slot), &mut out.deliveries);
+        let Some(state) = self.queues.get(&queue) else { return };
+        for slot in state.consumers.of_session(session) {
+            let consumer = state.consumers.get(slot);
+            reissue_consumer(queue, consumer, &mut out.deliveries);
+            out.cancelled.extend(state.displaced(queue, consumer.key));
         }
     }
 

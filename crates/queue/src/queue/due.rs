@@ -12,6 +12,7 @@ impl Queue {
         self.unpark(budget, work);
         self.expire(budget, work);
         self.retain(budget, work);
+        self.keyed_due(budget, work);
         if let Some(letters) = &mut self.letters {
             letters.due(work.now, budget);
         }
@@ -27,7 +28,8 @@ impl Queue {
         let delayed = self.delayed.as_ref().map_or(NEVER, |delayed| delayed.next_due());
         let retries = self.letters.as_ref().map_or(NEVER, |letters| letters.next_due());
         let expiry = self.lanes.next_expiry().min(self.retention_due());
-        self.lease_end().min(expiry).min(delayed).min(retries).min(self.consumers.next_timeout())
+        let keyed = self.keyed.as_ref().map_or(NEVER, |keyed| keyed.next_due());
+        self.lease_end().min(expiry).min(keyed).min(delayed).min(retries).min(self.consumers.next_timeout())
     }
 
     /// Notes that something is due at that time.
@@ -37,11 +39,10 @@ impl Queue {
 
     /// When the queue ends unless somebody uses it.
     pub(super) fn lease_end(&self) -> Timestamp {
-        match self.config.expires_ms {
-            Some(expires_ms) if self.consumers.attached() == 0 && self.config.retention().is_none() => {
-                self.used_at.plus_ms(expires_ms)
-            }
-            Some(_) | None => NEVER,
+        if self.consumers.attached() > 0 || self.config.retention().is_some() {
+            return NEVER;
         }
+        let of_config = self.config.expires_ms.map_or(NEVER, |ms| self.used_at.plus_ms(ms));
+        self.leases.as_ref().map_or(of_config, |leases| leases.until.min(of_config))
     }
 }

@@ -57,7 +57,19 @@ impl Segments<'_> {
     }
 
     pub(super) fn bytes(&mut self, tag: u8, bytes: &[u8]) {
-        self.item(tag, &[number::count(bytes.len())]);
+        self.item(tag, &[]);
+        self.more_bytes(bytes);
+    }
+
+    /// Adds a record to the last item.
+    pub(super) fn record(&mut self, record: crate::keyed::Record) {
+        let MessageRef { index, slot } = (self.relocate)(record.at, 1);
+        self.values(&[index, slot.into(), record.size.into()]);
+    }
+
+    /// Adds a length and bytes to the last item.
+    pub(super) fn more_bytes(&mut self, bytes: &[u8]) {
+        self.values(&[number::count(bytes.len())]);
         self.current.extend_from_slice(bytes);
     }
 
@@ -84,7 +96,7 @@ impl Segments<'_> {
     }
 
     /// Adds values to the last item.
-    fn values(&mut self, values: &[u64]) {
+    pub(super) fn values(&mut self, values: &[u64]) {
         for value in values {
             varint::put(&mut self.current, *value);
         }
@@ -162,6 +174,7 @@ fn write_queue(segments: &mut Segments<'_>, id: QueueId, queue: &Queue) {
             segments.letter(TAG_RETRY, due.0, letter);
         }
     }
+    super::keyed::write(segments, queue);
     let ring: BTreeMap<ConsumerKey, u64> = queue.consumers.ring().map(|consumer| consumer.key).zip(1..).collect();
     for consumer in queue.consumers.iter() {
         let is_active = queue.consumers.active() == Some(consumer.key);

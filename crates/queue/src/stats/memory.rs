@@ -23,7 +23,8 @@ impl Machine {
         let stream = queue.stream.as_ref().map_or(0, |stream| stream.allocated());
         let delayed = queue.delayed.as_ref().map_or(0, |delayed| delayed.allocated());
         let letters = queue.letters.as_ref().map_or(0, |letters| letters.allocated());
-        Some(number::count(Self::EMPTY_QUEUE_BYTES + ready + consumers + stream + delayed + letters))
+        let keyed = queue.keyed.as_ref().map_or(0, |keyed| keyed.retention.allocated() + keyed.clients.weight());
+        Some(number::count(Self::EMPTY_QUEUE_BYTES + ready + consumers + stream + delayed + letters + keyed))
     }
 }
 

@@ -129,6 +129,7 @@ impl Queue {
         });
         let count = fits.count().max(1).min(all.len());
         Peeked {
+            next_key: None,
             messages: all[..count].iter().map(|message| message.reference).collect(),
             next: all.get(count).map(|message| message.place),
         }
@@ -743,7 +744,11 @@ impl Model {
             }
             Command::PeekHeld { queue, number, seq } => {
                 let held = self.at(*queue, effects).and_then(|queue| queue.held(chunk.consumer(*number), *seq));
-                Reply::Peeked(Peeked { messages: held.map(|held| held.reference).into_iter().collect(), next: None })
+                Reply::Peeked(Peeked {
+                    messages: held.map(|held| held.reference).into_iter().collect(),
+                    next: None,
+                    next_key: None,
+                })
             }
             Command::Replace { queue, number, seq, slot } => {
                 if let Some(queue) = self.at(*queue, effects).filter(|_| *slot < chunk.slots) {
@@ -752,6 +757,7 @@ impl Model {
                 Reply::Done
             }
             Command::Move(_) => unreachable!("tests/moves.rs tests these"),
+            Command::Keyed { .. } | Command::Lease { .. } => unreachable!("tests/keyed.rs tests these"),
             Command::Locate { .. } | Command::EnqueueOnce(..) => unreachable!("tests/receipts.rs tests these"),
             Command::CloseSession => {
                 self.close(|session| session == chunk.session, effects);
@@ -966,6 +972,7 @@ fn ranges_of(slots: &BTreeSet<u32>) -> Vec<SlotRange> {
 /// What is compared of a cancelled consumer.
 pub fn cancelled(cancelled: &Cancelled) -> (ConsumerKey, QueueId, u64) {
     let after_ms = match cancelled.reason {
+        queue::CancelReason::TakenOver => unreachable!("tests/keyed.rs tests this"),
         queue::CancelReason::SessionLost { .. } => unreachable!("no machine gives this reason"),
         CancelReason::QueueGone => 0,
         CancelReason::Timeout { after_ms } => after_ms,

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use proto::{DecodeError, generated::peer as p};
 use queue::{CancelReason, Cancelled, Got, Refusal, Reply, SlotRange};
-use types::{ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SeqRange, SessionId};
+use types::{ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SeqRange, SessionId, ShortStr};
 
 use crate::{
     api::{Answer, DeliveredRecord, Pace, PeekedRecords, SessionDelivery},
@@ -65,8 +65,9 @@ pub(crate) fn cancelled(cancelled: &Cancelled) -> p::Message {
         session_serial: cancelled.consumer.session.serial,
         number: cancelled.consumer.number,
         queue: cancelled.queue.0,
+        is_taken_over: cancelled.reason == CancelReason::TakenOver,
         timeout_ms: match cancelled.reason {
-            CancelReason::SessionLost { .. } | CancelReason::QueueGone => 0,
+            CancelReason::TakenOver | CancelReason::SessionLost { .. } | CancelReason::QueueGone => 0,
             CancelReason::Timeout { after_ms } => after_ms.max(1),
         },
     }))
@@ -74,6 +75,7 @@ pub(crate) fn cancelled(cancelled: &Cancelled) -> p::Message {
 
 pub(crate) fn cancelled_from(cancelled: &p::Cancelled, node: NodeId) -> Cancelled {
     let reason = match cancelled.timeout_ms {
+        0 if cancelled.is_taken_over => CancelReason::TakenOver,
         0 => CancelReason::QueueGone,
         after_ms => CancelReason::Timeout { after_ms },
     };
@@ -205,7 +207,13 @@ fn answer(answer: Answer) -> p::Answer {
             remaining: got.remaining,
             record,
         }),
-        Answer::Peeked(PeekedRecords { records, next }) => W::Peeked(p::Peeked { records, next }),
+        Answer::Peeked(PeekedRecords { records, next, next_key }) => {
+            W::Peeked(p::Peeked { records, next, next_key: next_key.map(|key| key.bytes()) })
+        }
+        Answer::Reply(Reply::Claimed { earlier, notes }) => {
+            let (names, values) = notes.into_iter().map(|(name, value)| (name.bytes(), value)).unzip();
+            W::Claimed(p::Claimed { earlier: earlier.number(), names, values })
+        }
         Answer::Reply(Reply::Got(_) | Reply::Peeked(_) | Reply::Done) => W::Done(p::Nothing {}),
         Answer::Reply(Reply::Deleted { messages }) => W::Deleted(messages),
         Answer::Reply(Reply::NotTaken { rejected, missing }) => {
@@ -230,6 +238,7 @@ fn answer(answer: Answer) -> p::Answer {
 fn answer_from(answer: p::Answer) -> Result<Answer, DecodeError> {
     use p::answer::Answer as W;
     let unknown = DecodeError::new("answer");
+    let short = |bytes| ShortStr::from_bytes(bytes).map_err(|_| unknown);
     Ok(Answer::Reply(match answer.answer.ok_or(unknown)? {
         W::Got(got) => {
             let fetched = Got {
@@ -241,7 +250,16 @@ fn answer_from(answer: p::Answer) -> Result<Answer, DecodeError> {
             };
             return Ok(Answer::Got(fetched, got.record));
         }
-        W::Peeked(p::Peeked { records, next }) => return Ok(Answer::Peeked(PeekedRecords { records, next })),
+        W::Peeked(p::Peeked { records, next, next_key }) => {
+            return Ok(Answer::Peeked(PeekedRecords { records, next, next_key: next_key.map(short).transpose()? }));
+        }
+        W::Claimed(p::Claimed { earlier, names, values }) => {
+            let notes = names.into_iter().zip(values).map(|(name, value)| Ok((short(name)?, value)));
+            Reply::Claimed {
+                earlier: queue::Earlier::from_number(earlier).ok_or(unknown)?,
+                notes: notes.collect::<Result<_, _>>()?,
+            }
+        }
         W::Done(_) => Reply::Done,
         W::Deleted(messages) => Reply::Deleted { messages },
         W::Detached(consumers) => Reply::Detached { consumers, queue_ended: false },

@@ -203,7 +203,7 @@ impl Effects {
                         records.extend(self.bodies.record(message).await);
                     }
                     bytes += records.iter().map(Bytes::len).sum::<usize>();
-                    Answer::Peeked(PeekedRecords { records, next: peeked.next })
+                    Answer::Peeked(PeekedRecords { records, next: peeked.next, next_key: peeked.next_key })
                 }
                 other => Answer::Reply(other),
             });

@@ -1,7 +1,9 @@
 //! Reads the ready messages of a queue page by page, and leaves the queue as it is.
 
+use bytes::Bytes;
 use message::Stored;
 use replication::PeekedRecords;
+use types::{MessageRecord, QueueId};
 
 use super::{
     super::{
@@ -28,17 +30,27 @@ pub(crate) fn browsed<P: Protocol>(
     endpoint: &Endpoint,
     place: Place,
     browse: &Browse,
-    PeekedRecords { mut records, next }: PeekedRecords,
+    PeekedRecords { mut records, next, .. }: PeekedRecords,
 ) -> Result<(), Failure> {
     if let Some(selector) = &browse.selector {
         records.retain(|record| selector.wants(&cx.shared.client, record));
     }
+    let messages = shown(cx, place.queue, records)?;
+    endpoint.send(cx, Response::Page { messages, next });
+    Ok(())
+}
+
+/// Returns messages as the client would get them from that queue.
+pub(crate) fn shown<P: Protocol>(
+    cx: &Context<'_, P>,
+    queue: QueueId,
+    records: Vec<Bytes>,
+) -> Result<Vec<MessageRecord>, Failure> {
     let mut view = SenderView::default();
-    view.refresh(cx.shared, place.queue);
+    view.refresh(cx.shared, queue);
     let format = view.input_format(P::FORMAT);
     let converted = records.into_iter().map(|record| Stored::decode(record)?.into_format(format, &view.queue));
     let mut stamped = converted.collect::<Result<Vec<_>, _>>().map_err(|_| Failure::unreadable())?;
     view.show(cx.shared, &mut stamped, P::FORMAT)?;
-    endpoint.send(cx, Response::Page { messages: stamped.into_iter().map(|one| one.message).collect(), next });
-    Ok(())
+    Ok(stamped.into_iter().map(|one| one.message).collect())
 }

@@ -53,7 +53,7 @@ impl Consuming {
         let Some(consumer) = self.consumers.get(number) else { return };
         let (tag, was_active, held) = (consumer.tag.clone(), consumer.is_active, consumer.unacked.get());
         match reason {
-            CancelReason::SessionLost { .. } | CancelReason::QueueGone => {
+            CancelReason::SessionLost { .. } | CancelReason::TakenOver | CancelReason::QueueGone => {
                 self.end_consumer(cx, endpoint, number);
                 if was_active && endpoint.takes_deliveries() {
                     if is_deleting {

@@ -56,6 +56,9 @@ impl Consuming {
         }
         let name = last_queue.unless_named(&consume.queue)?;
         cx.shared.client.check(Access::Read, Kind::Queue, &name)?;
+        if name == metadata::STATE_QUEUE {
+            return Err(Failure::exclusive_use(&name, &cx.shared.client.vhost));
+        }
         let (place, settings, is_stream) = {
             let machine = cx.shared.client.services.metadata().read();
             let queue = machine

@@ -57,7 +57,7 @@ impl SenderView {
     /// Returns the format in which [`show`](Self::show) takes the messages for a protocol. The user id of AMQP 1.0
     /// is part of the bare message, so that view converts it.
     pub(crate) fn input_format(&self, of_protocol: Format) -> Format {
-        if self.view() == View::UserId { Format::Amqp091 } else { of_protocol }
+        if self.view() == View::UserId && of_protocol == Format::Amqp10 { Format::Amqp091 } else { of_protocol }
     }
 
     /// Puts the senders into the properties of these messages, and leaves them in the format of the protocol.
@@ -67,6 +67,9 @@ impl SenderView {
         let seal = signer.as_deref().map(|signer| Seal { signer, vhost, queue, now_s: clock::now().0 / 1000 });
         if self.view() != View::Off && self.input_format(of_protocol) == Format::Amqp10 {
             return show_senders_in_amqp10(self.view(), messages, seal).map_err(|_| Failure::unreadable());
+        }
+        if self.view() != View::Off && of_protocol == Format::Mqtt {
+            return message::mqtt::show_senders(self.view(), messages, seal).map_err(|_| Failure::unreadable());
         }
         self.view().show(messages, seal).map_err(|_| Failure::unreadable())?;
         if self.input_format(of_protocol) != of_protocol {

@@ -81,6 +81,8 @@ pub(crate) enum Step {
     Annotate(Place, Annotate),
     /// Finds the positions of held messages.
     Locate(Place, Settled),
+    /// Waits for the state queue, or for its declaration.
+    State(crate::session::state::Asked),
     /// Makes sure that this node knows of everything, then tries again what it did not find.
     Retry(Box<Retry>),
     /// Commits a transaction.
@@ -158,6 +160,14 @@ pub(crate) struct Detaching {
 }
 
 impl Step {
+    /// Returns the command that gives a new consumer its lease.
+    pub(crate) fn lease(&self) -> Option<(GroupId, Command)> {
+        let Step::Attach { number, place, consume, .. } = self else { return None };
+        consume.lease.map(|lease| {
+            (place.group, Command::Lease { queue: place.queue, number: *number, ms: lease.ms, evicts: lease.evicts })
+        })
+    }
+
     /// Returns whether it is the commit of a transaction.
     pub(crate) fn is_commit(&self) -> bool {
         matches!(self, Step::Commit)
@@ -169,6 +179,7 @@ impl Step {
             Step::Attach { name, .. } | Step::Get { name, .. } => ("consuming from", name),
             Step::Browse(_, Browse { queue, .. }) => ("browsing", queue),
             Step::Annotate(..) => return "failed annotating a message".to_owned(),
+            Step::State(_) => return format!("failed using queue '{}' in vhost '{vhost}'", metadata::STATE_QUEUE),
             Step::Locate(..) => return "failed locating messages".to_owned(),
             Step::Purge { name, .. } => ("purging", name),
             Step::Delete(Deleting { name, .. }) => ("deleting", name),
@@ -215,6 +226,7 @@ impl Step {
             Step::Change { .. }
             | Step::Declare(_)
             | Step::Create(..)
+            | Step::State(_)
             | Step::Replace(_)
             | Step::Retry(_)
             | Step::Commit

@@ -71,7 +71,7 @@ fn needed(blob: &Blob, commands: &[Command]) -> Blob {
                 slots.extend(enqueue.runs.iter().map(|run| SlotRange { first: run.first_slot, count: run.count }));
             }
             Command::Replace { slot, .. } => slots.push(SlotRange { first: *slot, count: 1 }),
-            Command::Stream(stream::Command::Append(_)) => return blob.clone(),
+            Command::Stream(stream::Command::Append(_)) | Command::Keyed { .. } => return blob.clone(),
             _ => {}
         }
     }

@@ -1,0 +1,158 @@
+//! Carries out the calls about a client id, in the state queue of the virtual host (ADR 0062).
+
+mod queues;
+mod retained;
+
+use metadata::STATE_QUEUE;
+use queue::{Command, ConsumerOptions, KeyedCommand, NewWill, Refusal, Reply};
+use replication::{Answer, create_command};
+
+use self::retained::Outcome;
+use super::{
+    Protocol, Response,
+    caller::Caller,
+    declaring::{Place, Step},
+    order::Session,
+    request::{Claim, StateCall, StateResponse},
+    shared::{Context, Shared},
+};
+use crate::failure::{self, Failure};
+
+/// The number of the consumer that owns a session's client id. It has no credit.
+pub(super) const OWNER: u32 = u32::MAX;
+
+/// A call that waits for its answer.
+#[derive(Debug)]
+pub(crate) struct Asked {
+    call: Box<StateCall>,
+    /// Of each retained message of an update.
+    outcomes: Vec<Outcome>,
+}
+
+impl Session {
+    pub(super) fn state_call(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        caller: Caller,
+        call: Box<StateCall>,
+    ) -> Result<(), Failure> {
+        if matches!(*call, StateCall::Claim(_)) && !self.enter_state_queue(cx.shared) {
+            let command = queues::declare_state_queue(&cx.shared.client)?;
+            self.declaring.propose(
+                cx,
+                &self.endpoint,
+                caller,
+                command,
+                Step::State(Asked { call, outcomes: Vec::new() }),
+            );
+            return Ok(());
+        }
+        let (place, mut outcomes) = (self.state_queue.ok_or_else(client_id_lost)?, Vec::new());
+        let command = match &*call {
+            StateCall::Claim(claim) => self.claim(cx.shared, place, claim)?,
+            &StateCall::Release { expiry_ms, keeps_will } => KeyedCommand::Release { expiry_ms, keeps_will },
+            StateCall::Update { notes, retained } => {
+                let retained = retained::store_all(cx.shared, &mut self.endpoint, place, retained, &mut outcomes)?;
+                KeyedCommand::Update { notes: notes.clone(), retained }
+            }
+            StateCall::Scan(scan) => retained::scan(&mut cx.shared.client, scan)?,
+            StateCall::Survey { queues, exchange } => return queues::survey(cx, &self.endpoint, queues, exchange),
+            StateCall::DropQueue(name) => return self.drop_queue(cx, caller, name),
+            StateCall::Lease { consumer_tag, ms } => {
+                self.change_lease(cx, consumer_tag, *ms);
+                return Ok(());
+            }
+        };
+        let command = Command::Keyed { queue: place.queue, number: OWNER, command: Box::new(command) };
+        self.declaring.ask(
+            cx,
+            &mut self.endpoint,
+            caller,
+            (place.group, command),
+            Step::State(Asked { call, outcomes }),
+        );
+        Ok(())
+    }
+
+    /// Repeats a call whose answer was lost, or for which the state queue was declared.
+    pub(super) fn state_call_again(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        caller: Caller,
+        Asked { call, .. }: Asked,
+    ) -> Result<(), Failure> {
+        let result = self.state_call(cx, caller, call.clone());
+        result.or_else(|failure| self.ask_backend(cx, super::request::Call::State(call).into(), failure))
+    }
+
+    pub(super) fn state_answered(
+        &self,
+        cx: &mut Context<'_, impl Protocol>,
+        asked: Asked,
+        answer: Answer,
+    ) -> Result<(), Failure> {
+        let response = match (*asked.call, answer) {
+            (_, Answer::Reply(Reply::Refused(Refusal::TooManyNames))) => {
+                let queue = failure::queue(&STATE_QUEUE, &cx.shared.client.vhost);
+                return Err(Failure::not_allowed(format!("{queue} has no room for more session state")));
+            }
+            (_, Answer::Reply(Reply::Refused(_))) => return Err(client_id_lost()),
+            (_, Answer::Reply(Reply::Claimed { earlier, notes })) => StateResponse::Claimed { earlier, notes },
+            (StateCall::Update { .. }, Answer::Reply(reply)) => {
+                retained::updated(&cx.shared.client, asked.outcomes, &reply)
+            }
+            (StateCall::Scan(scan), Answer::Peeked(page)) => retained::scanned(cx, &scan, page)?,
+            (_, Answer::Reply(Reply::Done)) => StateResponse::Done,
+            _ => return Err(Failure::unexpected_answer()),
+        };
+        self.endpoint.send(cx, Response::State(response));
+        Ok(())
+    }
+
+    pub(super) fn client_id_lost(&mut self, cx: &mut Context<'_, impl Protocol>) {
+        if !self.endpoint.has_failed {
+            self.fail(cx, &client_id_lost(), Caller::default());
+        }
+    }
+
+    pub(super) fn leave_state_queue(&mut self, shared: &Shared) {
+        if let Some(place) = self.state_queue.take() {
+            shared.client.services.registry().unwatch(place.queue, self.endpoint.key(OWNER));
+        }
+    }
+
+    /// Returns false if the virtual host has no state queue.
+    fn enter_state_queue(&mut self, shared: &Shared) -> bool {
+        let (services, vhost) = (&shared.client.services, shared.client.vhost.as_bytes());
+        if self.state_queue.is_none()
+            && let Some(queue) = services.metadata().read().queue(vhost, STATE_QUEUE.as_bytes())
+        {
+            self.state_queue = Some(Place { queue: queue.id, group: queue.address() });
+            services.registry().watch(queue.id, self.endpoint.key(OWNER));
+        }
+        self.state_queue.is_some()
+    }
+
+    /// Attaches the owner, and returns the command that has to follow in the same chunk.
+    fn claim(&mut self, shared: &mut Shared, place: Place, claim: &Claim) -> Result<KeyedCommand, Failure> {
+        claim.will.iter().try_for_each(|will| retained::check_publish(&mut shared.client, &will.publish))?;
+        // The queue's declarer may not have come that far.
+        let create = create_command(&shared.client.services.metadata().read(), place.queue);
+        let endpoint = &mut self.endpoint;
+        endpoint.holds_in(place.group);
+        let chunk = endpoint.chunk(shared, place.group);
+        chunk.push(create);
+        chunk.push(Command::Attach { queue: place.queue, number: OWNER, options: ConsumerOptions::default() });
+        let will = claim.will.as_ref().map(|will| {
+            let (slot, size) = retained::write(&mut shared.client, chunk, &will.publish);
+            let retained = will.is_retained.then(|| retained::store(&mut shared.client, chunk, &will.publish));
+            NewWill { slot, size, delay_ms: will.delay_ms, retained }
+        });
+        let Claim { is_clean, expiry_ms, quota, .. } = *claim;
+        Ok(KeyedCommand::Claim(queue::Claim { id: claim.id.clone(), is_clean, expiry_ms, will, quota }))
+    }
+}
+
+fn client_id_lost() -> Failure {
+    Failure::internal(format!("the client id was taken over, or queue '{STATE_QUEUE}' has lost it: reconnect"))
+}

@@ -1,0 +1,119 @@
+//! The queues of client ids: the state queue, and those that a client's last connection has left.
+
+use auth::{Access, Kind};
+use metadata::{DeclareQueue, Destination, STATE_QUEUE};
+use queue::Command;
+use types::{FieldTable, FieldValue, GroupId, ShortStr};
+
+use crate::{
+    changes::place_queue,
+    client::Client,
+    failure::Failure,
+    session::{
+        Protocol, Response,
+        caller::Caller,
+        declaring::Step,
+        endpoint::Endpoint,
+        order::Session,
+        request::{StateResponse, SurveyedQueue},
+        shared::Context,
+    },
+};
+
+const DONE: Response = Response::State(StateResponse::Done);
+
+/// Returns the declaration of the state queue, which rejects all published messages.
+pub(super) fn declare_state_queue(client: &Client) -> Result<metadata::Command, Failure> {
+    let (config, machine) = (client.services.config(), client.services.metadata().read());
+    if !machine.has_stream_format() {
+        return Err(Failure::internal(
+            "client ids need the feature flag named_stream_state: upgrade all nodes, and enable it",
+        ));
+    }
+    let arguments = [
+        ("x-queue-type", FieldValue::LongStr("classic".into())),
+        ("x-max-length", FieldValue::I32(0)),
+        ("x-overflow", FieldValue::LongStr("reject-publish".into())),
+    ];
+    let mut declare = DeclareQueue {
+        vhost: client.vhost.clone(),
+        name: STATE_QUEUE,
+        server_named: true,
+        durable: true,
+        auto_delete: false,
+        exclusive: false,
+        default_type: None,
+        replicas: None,
+        arguments: FieldTable(arguments.map(|(name, value)| (ShortStr::from_static(name), value)).into()),
+        connection: client.id,
+        home: config.home(),
+        group: GroupId::local(config.node),
+    };
+    place_queue(client.services.groups(), &machine, config.default_replicas, &mut declare);
+    if declare.group.local_node().is_some() {
+        return Err(Failure::internal("the cluster has no queue groups yet, try again later"));
+    }
+    Ok(metadata::Command::DeclareQueue(declare))
+}
+
+pub(super) fn survey(
+    cx: &mut Context<'_, impl Protocol>,
+    endpoint: &Endpoint,
+    names: &[ShortStr],
+    exchange: &ShortStr,
+) -> Result<(), Failure> {
+    if !cx.knows_all {
+        // The client is not told: the call is repeated with the newest metadata.
+        return Err(Failure::not_found("current metadata"));
+    }
+    let found = {
+        let (machine, vhost) = (cx.shared.client.services.metadata().read(), cx.shared.client.vhost.as_bytes());
+        let describe = |queue: &metadata::Queue| {
+            let destination = Destination::Queue(queue.id);
+            let bindings = machine.bindings_between(vhost, exchange, &destination);
+            let bindings = bindings.map(|binding| (binding.routing_key.clone(), binding.arguments.clone())).collect();
+            SurveyedQueue { name: queue.name.clone(), is_durable: queue.durable, bindings }
+        };
+        names.iter().filter_map(|name| machine.queue(vhost, name.as_bytes())).map(describe).collect()
+    };
+    endpoint.send(cx, Response::State(StateResponse::Surveyed(found)));
+    Ok(())
+}
+
+impl Session {
+    /// Removes a queue from the metadata, which its group follows.
+    pub(super) fn drop_queue(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        caller: Caller,
+        name: &ShortStr,
+    ) -> Result<(), Failure> {
+        let client = &mut cx.shared.client;
+        client.check(Access::Configure, Kind::Queue, name)?;
+        let found =
+            client.services.metadata().read().queue(client.vhost.as_bytes(), name.as_bytes()).map(|queue| queue.id);
+        match found.map(|queue| metadata::Command::DeleteQueue { queue }) {
+            Some(command) => {
+                self.declaring.propose(cx, &self.endpoint, caller, command, Step::Change { answer: Some(DONE) })
+            }
+            None => self.endpoint.send(cx, DONE),
+        }
+        Ok(())
+    }
+
+    /// The consumer's end follows in the same group, so the response need not wait.
+    pub(super) fn change_lease(&mut self, cx: &mut Context<'_, impl Protocol>, tag: &ShortStr, ms: u64) {
+        let consumers = &self.consuming.consumers;
+        if let Some(number) = consumers.number_of(tag)
+            && let Some(consumer) = consumers.get(number)
+        {
+            self.endpoint.chunk(cx.shared, consumer.group).push(Command::Lease {
+                queue: consumer.queue,
+                number,
+                ms,
+                evicts: false,
+            });
+        }
+        self.endpoint.send(cx, DONE);
+    }
+}

@@ -1,0 +1,80 @@
+//! Encodes and decodes the commands for keyed state.
+
+use bytes::Bytes;
+use queue::{Claim, Command, KeyedCommand, NewRetained, NewWill, Quota};
+use types::{QueueId, ShortStr};
+
+use super::wire::{
+    Keyed,
+    keyed::{self as w, Command as W},
+};
+
+pub(super) fn to_wire(queue: QueueId, number: u32, command: &KeyedCommand) -> Keyed {
+    let command = match command {
+        KeyedCommand::Claim(Claim { id, is_clean, expiry_ms, will, quota }) => W::Claim(w::Claim {
+            id: id.bytes(),
+            is_clean: *is_clean,
+            expiry_ms: *expiry_ms,
+            will: will.as_ref().map(|&NewWill { slot, size, delay_ms, ref retained }| w::Will {
+                slot,
+                size,
+                delay_ms,
+                retained: retained.as_ref().map(retained_to_wire),
+            }),
+            messages_max: quota.messages,
+            bytes_max: quota.bytes,
+        }),
+        &KeyedCommand::Release { expiry_ms, keeps_will } => W::Release(w::Release { expiry_ms, keeps_will }),
+        KeyedCommand::Update { notes, retained } => W::Update(w::Update {
+            notes: notes.iter().map(|(name, value)| w::Note { name: name.bytes(), value: value.clone() }).collect(),
+            retained: retained.iter().map(retained_to_wire).collect(),
+        }),
+        KeyedCommand::Scan { pattern, from } => W::Scan(w::Scan { pattern: pattern.bytes(), from: from.bytes() }),
+    };
+    Keyed { queue: queue.0, number, command: Some(command) }
+}
+
+pub(super) fn from_wire(Keyed { queue, number, command }: Keyed) -> Option<Command> {
+    let command = match command? {
+        W::Claim(w::Claim { id, is_clean, expiry_ms, will, messages_max, bytes_max }) => {
+            let will = match will {
+                Some(will) => Some(will_from_wire(will)?),
+                None => None,
+            };
+            KeyedCommand::Claim(Claim {
+                id: short(id)?,
+                is_clean,
+                expiry_ms,
+                will,
+                quota: Quota { messages: messages_max, bytes: bytes_max },
+            })
+        }
+        W::Release(w::Release { expiry_ms, keeps_will }) => KeyedCommand::Release { expiry_ms, keeps_will },
+        W::Update(w::Update { notes, retained }) => KeyedCommand::Update {
+            notes: notes.into_iter().map(|note| Some((short(note.name)?, note.value))).collect::<Option<_>>()?,
+            retained: retained.into_iter().map(retained_from_wire).collect::<Option<_>>()?,
+        },
+        W::Scan(w::Scan { pattern, from }) => KeyedCommand::Scan { pattern: short(pattern)?, from: short(from)? },
+    };
+    Some(Command::Keyed { queue: QueueId(queue), number, command: Box::new(command) })
+}
+
+fn retained_to_wire(&NewRetained { ref key, slot, size, ttl_ms }: &NewRetained) -> w::Retained {
+    w::Retained { key: key.bytes(), slot, size, ttl_ms }
+}
+
+fn retained_from_wire(w::Retained { key, slot, size, ttl_ms }: w::Retained) -> Option<NewRetained> {
+    Some(NewRetained { key: short(key)?, slot, size, ttl_ms })
+}
+
+fn will_from_wire(w::Will { slot, size, delay_ms, retained }: w::Will) -> Option<NewWill> {
+    let retained = match retained {
+        Some(retained) => Some(retained_from_wire(retained)?),
+        None => None,
+    };
+    Some(NewWill { slot, size, delay_ms, retained })
+}
+
+fn short(bytes: Bytes) -> Option<ShortStr> {
+    ShortStr::from_bytes(bytes).ok()
+}

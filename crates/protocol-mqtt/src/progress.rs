@@ -1,0 +1,156 @@
+//! Decides what a connection does next.
+
+use broker_core::{
+    ProtocolConnection, Response, TimeSlice,
+    request::{Call, Request, StateCall, StateResponse},
+};
+use mqtt_codec::{AckKind, Error, Packet, Reason, Version};
+
+use crate::{MqttConnection, connection::Phase, deliver::Outgoing, errors, update::Action, wire::Event};
+
+/// The largest CONNECT: its will and its password may have 64 KiB each. Unit: bytes.
+const CONNECT_BYTES_MAX: usize = 256 * 1024;
+/// The number of packets between two readings of the clock.
+const PACKETS_PER_READING: usize = 8;
+
+/// The purpose of the call in flight.
+#[derive(Debug)]
+pub(crate) enum Pending {
+    Job,
+    Update(Vec<Action>),
+    Scan,
+    /// Finds the positions of deliveries at QoS 2.
+    Locate(Vec<Outgoing>),
+    /// Makes sure that earlier acknowledgements are committed.
+    Barrier,
+}
+
+pub(crate) fn state(call: StateCall) -> Call {
+    Call::State(Box::new(call))
+}
+
+impl MqttConnection {
+    /// Does all that can be done without waiting, for one time slice.
+    pub(crate) fn advance(&mut self) {
+        let mut slice = TimeSlice::default();
+        while !self.is_closed() {
+            match self.step(&mut slice) {
+                Ok(true) => {}
+                Ok(false) => break,
+                Err(error) => self.close(error),
+            }
+        }
+    }
+
+    pub(crate) fn call(&mut self, call: Call, pending: Pending) {
+        self.pending = Some(Box::new(pending));
+        self.request(Request::Call(call));
+    }
+
+    /// Returns whether there was something to do.
+    fn step(&mut self, slice: &mut TimeSlice) -> Result<bool, Error> {
+        if let Some(event) = self.wire.events.pop_front() {
+            return self.on_event(event).map(|()| true);
+        }
+        if self.pending.is_some() || self.is_behind {
+            return Ok(false);
+        }
+        if let Some(settled) = self.flights.unsure.take() {
+            self.call(Call::Locate(settled), Pending::Barrier);
+        } else if self.update.is_due() {
+            self.store_update();
+        } else if let Some(job) = self.job.take() {
+            self.continue_job(job)?;
+            self.is_behind = slice.is_over();
+        } else {
+            return Ok(self.send_messages(slice)? || self.read_packets(slice)?);
+        }
+        Ok(true)
+    }
+
+    fn on_event(&mut self, event: Event) -> Result<(), Error> {
+        match event {
+            Event::Client(event) => return self.on_client_event(event),
+            Event::Response(response) => return self.on_response(response),
+            Event::Fatal(error) => return Err(error),
+            Event::Confirm(numbers, is_accepted) => self.inbound.confirm(numbers, is_accepted),
+            Event::Unroutable(number) => self.inbound.note_unroutable(number),
+            Event::Refused(number, error) => self.refuse_publish(number, error)?,
+        }
+        self.send_acks()
+    }
+
+    fn on_response(&mut self, response: Response) -> Result<(), Error> {
+        match (self.pending.take().map(|pending| *pending), response) {
+            (Some(Pending::Job), response) => self.on_job_response(response)?,
+            (_, Response::Failed(failure)) => return Err(errors::of_failure(&failure)),
+            (Some(Pending::Update(actions)), Response::State(StateResponse::Updated(refused))) => {
+                self.on_updated(actions, &refused)?
+            }
+            (Some(Pending::Scan), Response::State(StateResponse::Retained { messages, next })) => {
+                self.on_retained(messages, next)
+            }
+            (Some(Pending::Locate(batch)), Response::Positions(runs)) => self.on_located(batch, &runs)?,
+            (Some(Pending::Barrier), _) => {}
+            _ => return Err(Error::new(Reason::UNSPECIFIED_ERROR, "unexpected answer from the cluster")),
+        }
+        Ok(())
+    }
+
+    /// Returns whether there were any.
+    fn read_packets(&mut self, slice: &mut TimeSlice) -> Result<bool, Error> {
+        let mut count = 0_usize;
+        while !self.is_stalled() && !self.is_behind && self.job.is_none() && !self.update.is_full() {
+            let Some(packet) = self.next_packet()? else {
+                if self.has_ended && count == 0 {
+                    return Err(Error::new(Reason::SUCCESS, "the client closed its socket without DISCONNECT"));
+                }
+                break;
+            };
+            count += 1;
+            if self.update.is_due() && !matches!(packet, Packet::Publish(_) | Packet::Ack(_) | Packet::PingReq) {
+                self.deferred = Some(Box::new(packet));
+                break;
+            }
+            self.on_packet(packet)?;
+            // A refusal may end the connection, and must do so before later messages are routed.
+            while let Some(event) = self.wire.events.pop_front() {
+                self.on_event(event)?;
+            }
+            self.is_behind = count.is_multiple_of(PACKETS_PER_READING) && slice.is_over();
+        }
+        Ok(count > 0)
+    }
+
+    fn next_packet(&mut self) -> Result<Option<Packet>, Error> {
+        if let Some(packet) = self.deferred.take() {
+            return Ok(Some(*packet));
+        }
+        let mut bytes_max = usize::try_from(self.config.packet_bytes_max).unwrap_or(usize::MAX);
+        if matches!(self.phase, Phase::New) {
+            if self.input.first().is_some_and(|first| *first != 0x10) {
+                return Err(Error::protocol("this port serves MQTT, and the first bytes are no CONNECT"));
+            }
+            (self.wire.version, bytes_max) = (Version::of_connect(&self.input).unwrap_or_default(), CONNECT_BYTES_MAX);
+        }
+        Packet::decode(&mut self.input, self.wire.version, bytes_max)
+    }
+
+    fn on_packet(&mut self, packet: Packet) -> Result<(), Error> {
+        match packet {
+            Packet::Connect(connect) if matches!(self.phase, Phase::New) => self.on_connect(*connect)?,
+            Packet::Connect(_) => return Err(Error::protocol("a connection may have only one CONNECT")),
+            Packet::Publish(publish) => self.on_publish(publish)?,
+            Packet::Ack(ack) if ack.kind == AckKind::PubRel => self.on_release(ack.id),
+            Packet::Ack(ack) => self.on_ack(&ack),
+            Packet::Subscribe { id, properties, filters } => self.on_subscribe(id, &properties, filters)?,
+            Packet::Unsubscribe { id, filters, .. } => self.on_unsubscribe(id, filters),
+            Packet::PingReq => self.wire.send(&Packet::PingResp),
+            Packet::Disconnect { reason, properties } => return Err(self.on_disconnect(reason, &properties)),
+            Packet::ConnAck { .. } | Packet::SubAck { .. } | Packet::UnsubAck { .. } | Packet::PingResp => {
+                return Err(Error::protocol("only a server may send this packet"));
+            }
+        }
+        Ok(())
+    }
+}

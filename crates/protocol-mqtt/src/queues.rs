@@ -1,0 +1,89 @@
+//! The queues behind subscriptions: their names and declarations.
+
+use broker_core::request::{Call, DeclareQueue, Lease, Subscribe};
+use mqtt_codec::Qos;
+use types::{FieldTable, FieldValue, ShortStr, limits::NAME_BYTES_MAX};
+
+use crate::MqttConnection;
+
+const OWN_PREFIX: &str = "mqtt-subscription-";
+const SHARED_PREFIX: &str = "mqtt-share-";
+/// The longest client id that fits the names of its queues. Unit: bytes.
+pub(crate) const CLIENT_ID_BYTES_MAX: usize = NAME_BYTES_MAX - OWN_PREFIX.len() - "qos0".len();
+/// The most messages that wait at QoS 0 in memory for a slow client.
+const TRANSIENT_LENGTH_MAX: i64 = 100_000;
+/// The same in bytes.
+const TRANSIENT_BYTES_MAX: i64 = 64 * 1024 * 1024;
+/// The longest `x-expires`: ten years. Unit: seconds.
+const EXPIRES_S_MAX: u32 = 315_360_000;
+
+/// The queues of one client.
+#[derive(Debug, Default)]
+pub(crate) struct Queues {
+    /// Those for QoS 0 and for the rest, with RabbitMQ's names.
+    pub(crate) own: [ShortStr; 2],
+    /// Those that it consumes. Each consumer has the name of its queue.
+    pub(crate) consumed: Vec<ShortStr>,
+}
+
+impl Queues {
+    pub(crate) fn of(id: &ShortStr) -> Self {
+        Queues {
+            own: [0, 1].map(|qos| ShortStr::truncated(&format!("{OWN_PREFIX}{id}qos{qos}"))),
+            consumed: Vec::new(),
+        }
+    }
+
+    pub(crate) fn own_for(&self, qos: Qos) -> &ShortStr {
+        &self.own[usize::from(qos != Qos::AtMostOnce)]
+    }
+
+    /// Returns the lowest QoS for which that queue is; `None` for a shared queue.
+    pub(crate) fn qos_of(&self, queue: &ShortStr) -> Option<Qos> {
+        [Qos::AtLeastOnce, Qos::AtMostOnce].into_iter().find(|qos| self.own_for(*qos) == queue)
+    }
+}
+
+/// Returns the name of a shared subscription's queue, if there can be one.
+pub(crate) fn shared(group: &[u8], filter: &[u8]) -> Option<ShortStr> {
+    let name = [SHARED_PREFIX.as_bytes(), group, b"/", filter].concat();
+    ShortStr::from_bytes(name.into())
+        .ok()
+        .filter(|name| !name.as_bytes().iter().any(|byte| matches!(byte, b'\r' | b'\n')))
+}
+
+impl MqttConnection {
+    /// Returns the calls that declare a queue and consume from it.
+    pub(crate) fn open_queue(&self, queue: &ShortStr) -> [Call; 2] {
+        let (own, expiry_s) = (self.session.queues.qos_of(queue), self.config.session_expiry_s_max);
+        let (durable, mut arguments) = (own.is_none() || self.session.is_persistent(), FieldTable::default());
+        let mut set = |name, value| arguments.push(ShortStr::from_static(name), value);
+        if durable {
+            set("x-queue-type", FieldValue::LongStr("quorum".into()));
+            // A lost connection counts as a failed delivery.
+            set("x-delivery-limit", FieldValue::I64(-1));
+            set("x-queue-leader-locator", FieldValue::LongStr("balanced".into()));
+        }
+        if durable && own.is_some() && expiry_s <= EXPIRES_S_MAX {
+            // The lease ends the queue earlier, but is not part of exported definitions.
+            set("x-expires", FieldValue::I64(i64::from(expiry_s) * 1000));
+        } else if !durable && own == Some(Qos::AtMostOnce) {
+            set("x-max-length", FieldValue::I64(TRANSIENT_LENGTH_MAX));
+            set("x-max-length-bytes", FieldValue::I64(TRANSIENT_BYTES_MAX));
+        }
+        let declare =
+            DeclareQueue { queue: queue.clone(), durable, exclusive: !durable, arguments, ..DeclareQueue::default() };
+        [Call::DeclareQueue(declare), self.consume(queue, durable)]
+    }
+
+    pub(crate) fn consume(&self, queue: &ShortStr, is_durable: bool) -> Call {
+        let own = self.session.queues.qos_of(queue);
+        Call::Subscribe(Subscribe {
+            queue: queue.clone(),
+            consumer_tag: queue.clone(),
+            no_ack: own == Some(Qos::AtMostOnce),
+            lease: is_durable.then(|| Lease { ms: self.session.expiry_ms(), evicts: own.is_some() }),
+            ..Subscribe::default()
+        })
+    }
+}

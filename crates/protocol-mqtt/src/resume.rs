@@ -1,0 +1,84 @@
+//! Resumes or discards what a client id has from its last connection, or from imported definitions.
+
+use broker_core::request::{Call, Earlier, StateCall, SurveyedQueue};
+use bytes::Bytes;
+use types::ShortStr;
+
+use crate::{
+    MqttConnection,
+    job::{Item, drop_queue},
+    notes::Note,
+    progress::state,
+    subscriptions::Subscription,
+};
+
+/// The state that a CONNECT has found.
+#[derive(Debug, Default)]
+pub(crate) struct Found {
+    earlier: Option<Earlier>,
+    notes: Vec<(ShortStr, Bytes)>,
+    is_present: bool,
+}
+
+impl Found {
+    pub(crate) fn claimed(&mut self, earlier: Earlier, notes: Vec<(ShortStr, Bytes)>) {
+        (self.earlier, self.notes) = (Some(earlier), notes);
+    }
+}
+
+impl MqttConnection {
+    /// Returns what has to be done before CONNACK.
+    pub(crate) fn plan_session(&mut self, found: &mut Found, queues: Vec<SurveyedQueue>) -> Vec<Item> {
+        let notes: Vec<Note> = found.notes.iter().filter_map(Note::decode).collect();
+        let exists = |name: &ShortStr| queues.iter().any(|queue| queue.is_durable && queue.name == *name);
+        found.is_present = match found.earlier {
+            // A client whose queue was deleted has to learn that its subscriptions are gone.
+            Some(Earlier::Resumed) => {
+                !notes.iter().any(|note| matches!(note, Note::Queue(qos) if !exists(self.session.queues.own_for(*qos))))
+            }
+            Some(Earlier::Unknown) => self.session.queues.own.iter().any(exists),
+            Some(Earlier::Ended) | None => false,
+        };
+        let (mut items, mut changes) = (Vec::new(), Vec::new());
+        for SurveyedQueue { name, is_durable, bindings } in queues {
+            let Some(qos) = self.session.queues.qos_of(&name).filter(|_| found.is_present && is_durable) else {
+                items.push(drop_queue(name));
+                continue;
+            };
+            items.push(Item::Call(self.consume(&name, true)));
+            changes.extend((!notes.contains(&Note::Queue(qos))).then(|| Note::Queue(qos).encode()));
+            for (key, arguments) in bindings {
+                // A connection that ended while it replaced a subscription has left two bindings.
+                let old = self.subscriptions.own.insert(key.clone(), Subscription::of_binding(qos, arguments));
+                items.extend(old.map(|old| Item::Call(Call::Unbind(self.own_binding(&key, &old)))));
+            }
+        }
+        if found.is_present {
+            items.extend(notes.into_iter().filter_map(|note| {
+                if let Note::Shared(filter, terms) = note { Some(Item::Subscribe(filter, terms?)) } else { None }
+            }));
+        } else {
+            changes.extend(found.notes.drain(..).map(|(name, _)| (name, Bytes::new())));
+        }
+        items.extend(
+            (!changes.is_empty())
+                .then(|| Item::Call(state(StateCall::Update { notes: changes, retained: Vec::new() }))),
+        );
+        items
+    }
+
+    /// Sends CONNACK, and goes on with the unfinished exchanges at QoS 2.
+    pub(crate) fn open_session(&mut self, found: &Found) {
+        self.accept(found.is_present);
+        let mut sent = Vec::new();
+        for note in found.notes.iter().filter_map(Note::decode) {
+            match note {
+                Note::Received(id, Some(received)) => self.inbound.restore(id, received),
+                Note::Sent(id, Some(one)) => sent.push((id, one)),
+                _ => {}
+            }
+        }
+        sent.sort_by_key(|(_, one)| one.position);
+        sent.into_iter().for_each(|(id, one)| self.restore_flight(id, one));
+    }
+}

@@ -1,0 +1,183 @@
+//! SUBSCRIBE and UNSUBSCRIBE: the calls for each topic filter, and what changes when they have succeeded.
+
+use broker_core::request::{Binding, Call, Cancel, Destination, StateCall};
+use bytes::Bytes;
+use mqtt_codec::{Error, Options, Properties, Property, Qos, Reason, RetainHandling, topic};
+use types::{FieldTable, ShortStr};
+
+use crate::{
+    MqttConnection,
+    job::{Goal, Item, Job},
+    notes::Note,
+    progress::state,
+    queues,
+    subscriptions::{Subscription, Terms},
+};
+
+const SUBSCRIPTIONS_MAX: usize = 10_000;
+/// Each has a queue and a consumer of its own.
+const SHARED_MAX: usize = 100;
+
+/// A subscription that is set or, without terms, removed.
+#[derive(Debug)]
+pub(crate) struct Change {
+    pub(crate) queue: ShortStr,
+    key: ShortStr,
+    is_shared: bool,
+    terms: Option<Terms>,
+}
+
+impl MqttConnection {
+    pub(crate) fn on_subscribe(
+        &mut self,
+        id: u16,
+        properties: &Properties,
+        filters: Vec<(Bytes, Options)>,
+    ) -> Result<(), Error> {
+        if filters.iter().any(|(filter, options)| options.no_local && topic::split_shared(filter).is_some()) {
+            return Err(Error::protocol("a shared subscription may not have the option No Local"));
+        }
+        let (goal, id) = (Goal::Subscribe(id), properties.number(Property::SubscriptionId));
+        self.job = Some(Job::new(
+            goal,
+            filters.into_iter().map(|(filter, options)| Item::Subscribe(filter, Terms { options, id })),
+        ));
+        Ok(())
+    }
+
+    pub(crate) fn on_unsubscribe(&mut self, id: u16, filters: Vec<Bytes>) {
+        self.job = Some(Job::new(Goal::Unsubscribe(id), filters.into_iter().map(Item::Unsubscribe)));
+    }
+
+    pub(crate) fn plan_subscribe(&self, filter: &Bytes, mut terms: Terms) -> Result<(Vec<Call>, Change), Error> {
+        let Change { queue, key, is_shared, .. } = self.target(filter, terms.options.qos)?;
+        let (own, shared) = (&self.subscriptions.own, &self.subscriptions.shared);
+        let is_new = if is_shared { !shared.contains_key(&queue) } else { !own.contains_key(&key) };
+        let is_full = own.len() + shared.len() >= SUBSCRIPTIONS_MAX || (is_shared && shared.len() >= SHARED_MAX);
+        if (is_new && is_full) || self.outbound.scans.len() >= SUBSCRIPTIONS_MAX {
+            return Err(Error::new(
+                Reason::QUOTA_EXCEEDED,
+                format!("a client may have {SUBSCRIPTIONS_MAX} subscriptions, of which {SHARED_MAX} shared"),
+            ));
+        }
+        let mut calls = Vec::new();
+        if !self.session.queues.consumed.contains(&queue) {
+            calls.extend(self.open_queue(&queue));
+            calls.extend(self.session.queues.qos_of(&queue).and_then(|qos| self.store(&Note::Queue(qos))));
+        }
+        if is_shared {
+            // An unfinished exchange at QoS 2 could not go to another member.
+            terms.options.qos = terms.options.qos.min(Qos::AtLeastOnce);
+            calls.push(Call::Bind(self.binding(&queue, &key, FieldTable::default())));
+            calls.extend(self.store(&Note::Shared(filter.clone(), Some(terms))));
+        } else {
+            // The new binding comes first, so that no message is missed.
+            let new = self.subscription(&key, terms);
+            calls.push(Call::Bind(self.own_binding(&key, &new)));
+            calls.extend(own.get(&key).filter(|old| **old != new).map(|old| Call::Unbind(self.own_binding(&key, old))));
+        }
+        Ok((calls, Change { queue, key, is_shared, terms: Some(terms) }))
+    }
+
+    pub(crate) fn plan_unsubscribe(&self, filter: &Bytes) -> Result<(Vec<Call>, Change), Error> {
+        let (change, mut calls) = (self.target(filter, Qos::AtMostOnce)?, Vec::new());
+        if !change.is_shared {
+            calls.extend(
+                self.subscriptions.own.get(&change.key).map(|old| Call::Unbind(self.own_binding(&change.key, old))),
+            );
+        } else if self.subscriptions.shared.contains_key(&change.queue) {
+            calls.extend(self.store(&Note::Shared(filter.clone(), None)).into_iter().chain(leave(&change.queue)));
+        }
+        Ok((calls, change))
+    }
+
+    /// Returns the reason code of the filter.
+    pub(crate) fn apply_change(&mut self, Change { queue, key, is_shared, terms }: Change) -> Reason {
+        let Some(terms) = terms else {
+            let existed = if is_shared {
+                self.subscriptions.shared.remove(&queue).is_some()
+            } else {
+                self.subscriptions.own.remove(&key).is_some()
+            };
+            return if existed { Reason::SUCCESS } else { Reason::NO_SUBSCRIPTION_EXISTED };
+        };
+        if is_shared {
+            self.subscriptions.shared.insert(queue, (key, terms));
+        } else {
+            let old = self.subscriptions.own.insert(key.clone(), self.subscription(&key, terms));
+            if matches!(
+                (terms.options.retain_handling, old),
+                (RetainHandling::Always, _) | (RetainHandling::IfNew, None)
+            ) {
+                self.outbound.scans.push_back((key, ShortStr::EMPTY));
+            }
+        }
+        Reason(terms.options.qos.number())
+    }
+
+    /// Returns the calls after a failure: a client that may not bind a shared queue must not consume from it.
+    pub(crate) fn undo_change(&self, change: &Change) -> Vec<Call> {
+        if change.is_shared && !self.subscriptions.shared.contains_key(&change.queue) {
+            leave(&change.queue).into()
+        } else {
+            Vec::new()
+        }
+    }
+
+    pub(crate) fn own_binding(&self, key: &ShortStr, subscription: &Subscription) -> Binding {
+        self.binding(self.session.queues.own_for(subscription.terms.options.qos), key, subscription.arguments.clone())
+    }
+
+    fn binding(&self, queue: &ShortStr, key: &ShortStr, arguments: FieldTable) -> Binding {
+        Binding {
+            source: self.config.exchange.clone(),
+            destination: Destination::Queue(queue.clone()),
+            routing_key: key.clone(),
+            arguments,
+            no_wait: false,
+        }
+    }
+
+    /// Returns the existing subscription if its terms are the same, so that its binding stays.
+    fn subscription(&self, key: &ShortStr, mut terms: Terms) -> Subscription {
+        terms.options.retain_handling = RetainHandling::default();
+        self.subscriptions
+            .own
+            .get(key)
+            .filter(|old| old.terms == terms)
+            .cloned()
+            .unwrap_or_else(|| Subscription::new(key, terms))
+    }
+
+    fn store(&self, note: &Note) -> Option<Call> {
+        self.session
+            .is_persistent()
+            .then(|| state(StateCall::Update { notes: vec![note.encode()], retained: Vec::new() }))
+    }
+
+    fn target(&self, filter: &[u8], qos: Qos) -> Result<Change, Error> {
+        let invalid = |text| Error::new(Reason::TOPIC_FILTER_INVALID, text);
+        let (queue, own_filter) = match topic::split_shared(filter) {
+            Some((group, rest)) if topic::is_name(group) => (
+                queues::shared(group, rest)
+                    .ok_or_else(|| invalid("a share name and its filter have at most 244 bytes, and no line breaks"))?,
+                rest,
+            ),
+            Some(_) => return Err(invalid("a share name may not be empty or contain wildcards")),
+            None => (self.session.queues.own_for(qos).clone(), filter),
+        };
+        if !topic::is_filter(own_filter) {
+            return Err(invalid("a topic filter may not be empty, a wildcard must be a whole level, and # the last"));
+        }
+        let key =
+            message::mqtt::routing_key(own_filter).ok_or_else(|| invalid("a topic filter has at most 255 bytes"))?;
+        Ok(Change { queue, key, is_shared: own_filter != filter, terms: None })
+    }
+}
+
+fn leave(queue: &ShortStr) -> [Call; 2] {
+    [
+        state(StateCall::Lease { consumer_tag: queue.clone(), ms: 0 }),
+        Call::Cancel(Cancel { consumer_tag: queue.clone(), no_wait: false }),
+    ]
+}

@@ -1,0 +1,33 @@
+//! `Lease` sets how long a queue outlives a consumer, and may end the other consumers.
+
+use types::{ConsumerKey, QueueId};
+
+use crate::{CancelReason, Cancelled, Machine, Outcome, Refusal, Reply};
+
+pub(super) fn apply(
+    machine: &mut Machine,
+    queue: QueueId,
+    consumer: ConsumerKey,
+    ms: u64,
+    evicts: bool,
+    out: &mut Outcome,
+) -> Reply {
+    // Older formats cannot store leases.
+    machine.adopt_stream_format(out);
+    let reply = machine.with_queue(queue, out, |state, work| {
+        if !state.is_attached(&consumer) {
+            return Reply::Refused(Refusal::NoSuchConsumer);
+        }
+        if evicts {
+            let others = state.cancelled(queue).filter(|other| other.consumer.session != consumer.session);
+            work.cancelled.extend(others.map(|other| Cancelled { reason: CancelReason::TakenOver, ..other }));
+            for session in state.sessions().into_iter().filter(|session| *session != consumer.session) {
+                state.close_session(session, work);
+            }
+            state.leases = None;
+        }
+        state.leases.get_or_insert_default().waiting.insert(consumer, ms);
+        Reply::Done
+    });
+    reply.unwrap_or(Reply::Refused(Refusal::NoSuchQueue))
+}

@@ -1,0 +1,203 @@
+//! The sessions of client ids: their owners, wills and notes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use types::{ConsumerKey, ShortStr, Timestamp};
+
+use super::{Earlier, Record, RetainedChange};
+use crate::{Reply, machine::NEVER, number};
+
+/// The weight beyond which all sessions of a queue together do not grow. Unit: bytes.
+const WEIGHT_MAX: usize = 256 * 1024 * 1024;
+/// About the memory of a session, beside its id, will and notes. Unit: bytes.
+const CLIENT_WEIGHT: usize = 256;
+/// About the memory of a note, beside its name and value. Unit: bytes.
+const NOTE_WEIGHT: usize = 96;
+
+/// The time for which a session is known after it has expired, while its queues end in other groups. Unit: milliseconds.
+const ENDED_MS: u64 = 10_000;
+
+/// All sessions of a queue.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Clients {
+    by_id: BTreeMap<ShortStr, ClientState>,
+    by_owner: BTreeMap<ConsumerKey, ShortStr>,
+    by_due: BTreeSet<(Timestamp, ShortStr)>,
+    weight: usize,
+}
+
+/// The session of one client id.
+#[derive(Clone, Debug)]
+pub(crate) struct ClientState {
+    pub(crate) presence: Presence,
+    pub(crate) expiry_ms: u64,
+    pub(crate) will: Option<Box<Will>>,
+    /// Only the client's protocol reads them.
+    pub(crate) notes: BTreeMap<ShortStr, Bytes>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Presence {
+    Connected {
+        owner: ConsumerKey,
+        /// The answer to the owner's claim, which may be repeated.
+        earlier: Earlier,
+    },
+    Away {
+        since: Timestamp,
+    },
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Will {
+    pub(crate) record: Record,
+    pub(crate) delay_ms: u64,
+    pub(crate) retained: Option<RetainedChange>,
+}
+
+impl Will {
+    pub(crate) fn records(&self) -> impl Iterator<Item = Record> + use<> {
+        [self.record].into_iter().chain(self.retained.as_ref().and_then(|change| change.record))
+    }
+}
+
+impl ClientState {
+    pub(super) fn claimed(&self) -> Reply {
+        let earlier = if let Presence::Connected { earlier, .. } = self.presence { earlier } else { Earlier::Unknown };
+        Reply::Claimed { earlier, notes: self.notes.clone().into_iter().collect() }
+    }
+
+    pub(super) fn has_expired(&self, now: Timestamp) -> bool {
+        matches!(self.presence, Presence::Away { since } if since.plus_ms(self.expiry_ms) <= now)
+    }
+
+    /// Returns how long after its owner has ended something is due. Unit: milliseconds.
+    fn wait_ms(&self) -> u64 {
+        self.will
+            .as_ref()
+            .map_or_else(|| self.expiry_ms.saturating_add(ENDED_MS), |will| will.delay_ms.min(self.expiry_ms))
+    }
+
+    fn weight(&self, id: &ShortStr) -> usize {
+        weight(id, self.will.as_deref())
+            + self.notes.iter().map(|(name, value)| note_weight(name, value)).sum::<usize>()
+    }
+}
+
+impl Clients {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&ShortStr, &ClientState)> {
+        self.by_id.iter()
+    }
+
+    pub(crate) fn owners(&self) -> impl Iterator<Item = &ConsumerKey> {
+        self.by_owner.keys()
+    }
+
+    /// Unit: bytes.
+    pub(crate) fn weight(&self) -> usize {
+        self.weight
+    }
+
+    pub(crate) fn next_due(&self) -> Timestamp {
+        self.by_due.first().map_or(NEVER, |(at, _)| *at)
+    }
+
+    pub(crate) fn of_owner(&self, owner: ConsumerKey) -> Option<&ClientState> {
+        self.by_id.get(self.by_owner.get(&owner)?)
+    }
+
+    pub(super) fn owner_of(&self, id: &ShortStr) -> Option<ConsumerKey> {
+        if let Presence::Connected { owner, .. } = self.by_id.get(id)?.presence { Some(owner) } else { None }
+    }
+
+    pub(super) fn has_room_for(&self, id: &ShortStr, will: Option<&Will>) -> bool {
+        let old = self.by_id.get(id).map_or(0, |old| weight(id, old.will.as_deref()));
+        self.weight - old + weight(id, will) <= WEIGHT_MAX
+    }
+
+    /// Adds a session. Returns false if its id or its owner had one, which only a damaged snapshot can cause.
+    pub(crate) fn insert(&mut self, id: ShortStr, client: ClientState) -> bool {
+        self.weight += client.weight(&id);
+        let is_new = match client.presence {
+            Presence::Connected { owner, .. } => self.by_owner.insert(owner, id.clone()).is_none(),
+            Presence::Away { since } => self.by_due.insert((since.plus_ms(client.wait_ms()), id.clone())),
+        };
+        self.by_id.insert(id, client).is_none() && is_new
+    }
+
+    pub(super) fn remove(&mut self, id: &[u8]) -> Option<ClientState> {
+        let (id, client) = self.by_id.remove_entry(id)?;
+        self.weight -= client.weight(&id);
+        match client.presence {
+            Presence::Connected { owner, .. } => _ = self.by_owner.remove(&owner),
+            Presence::Away { since } => _ = self.by_due.remove(&(since.plus_ms(client.wait_ms()), id)),
+        }
+        Some(client)
+    }
+
+    /// Changes the session of an owner, if it has one.
+    pub(crate) fn change(&mut self, owner: ConsumerKey, change: impl FnOnce(&mut ClientState)) {
+        if let Some(id) = self.by_owner.get(&owner).cloned()
+            && let Some(mut client) = self.remove(id.as_bytes())
+        {
+            change(&mut client);
+            self.insert(id, client);
+        }
+    }
+
+    /// Starts the delay of an owner's will and the expiry of its session.
+    pub(crate) fn disown(&mut self, owner: ConsumerKey, now: Timestamp) {
+        self.change(owner, |client| client.presence = Presence::Away { since: now });
+    }
+
+    /// Sets and removes notes of an owner. Returns false, and changes nothing, if there may be no room for them.
+    pub(crate) fn note(&mut self, owner: ConsumerKey, notes: &[(ShortStr, Bytes)]) -> bool {
+        let added: usize = notes.iter().map(|(name, value)| note_weight(name, value)).sum();
+        let client = self.by_owner.get(&owner).and_then(|id| self.by_id.get_mut(id));
+        let Some(client) = client.filter(|_| self.weight + added <= WEIGHT_MAX) else { return false };
+        self.weight += added;
+        for (name, value) in notes {
+            // Copies, since a slice would keep its whole log entry in memory.
+            let old = if value.is_empty() {
+                client.notes.remove(name)
+            } else {
+                client.notes.insert(name.compact(), Bytes::copy_from_slice(value))
+            };
+            self.weight -= old.map_or(0, |old| note_weight(name, &old));
+        }
+        if client.notes.is_empty() {
+            client.notes = BTreeMap::new();
+        }
+        true
+    }
+
+    /// Takes the will of the session that is due first, or removes that session if it has none.
+    pub(super) fn take_due(&mut self) -> Option<Will> {
+        let id = self.by_due.first()?.1.clone();
+        let mut client = self.remove(id.as_bytes())?;
+        let will = client.will.take()?;
+        self.insert(id, client);
+        Some(*will)
+    }
+
+    /// Postpones all that is due. Unit: milliseconds.
+    pub(crate) fn postpone(&mut self, ms: u64) {
+        for (id, mut client) in std::mem::take(self).by_id {
+            if let Presence::Away { since } = &mut client.presence {
+                *since = since.plus_ms(ms);
+            }
+            self.insert(id, client);
+        }
+    }
+}
+
+fn weight(id: &ShortStr, will: Option<&Will>) -> usize {
+    CLIENT_WEIGHT
+        + id.len()
+        + will.into_iter().flat_map(Will::records).map(|record| number::index(record.size)).sum::<usize>()
+}
+
+fn note_weight(name: &ShortStr, value: &Bytes) -> usize {
+    if value.is_empty() { 0 } else { NOTE_WEIGHT + name.len() + value.len() }
+}

@@ -1,0 +1,111 @@
+//! The commands for keyed state.
+
+use bytes::Bytes;
+use types::ShortStr;
+
+/// The request of a [`Command::Keyed`](crate::Command::Keyed). All but `Claim` are refused with `NoSuchConsumer` unless the
+/// consumer owns a client id, and each may be repeated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum KeyedCommand {
+    /// Makes the consumer the owner of a client id, and cancels the last one. Reply: `Claimed`, or a refusal `TooManyNames`.
+    Claim(Claim),
+    /// Changes what happens when the consumer ends. Reply: `Done`.
+    Release {
+        /// Replaces [`Claim::expiry_ms`].
+        expiry_ms: u64,
+        /// Set if the will is still to be published.
+        keeps_will: bool,
+    },
+    /// Changes the client's notes and retained messages. Reply: `Done`, `NotTaken` for messages beyond the quota, or a refusal
+    /// `TooManyNames` if there is no room for the notes.
+    Update {
+        /// Names and values. An empty value removes the note.
+        notes: Vec<(ShortStr, Bytes)>,
+        /// By ascending slots.
+        retained: Vec<NewRetained>,
+    },
+    /// Finds retained messages in the order of their keys, with bounded work. Reply: `Peeked`, perhaps without messages.
+    Scan {
+        /// The binding key of a topic exchange, with `#` only as its last word.
+        pattern: ShortStr,
+        /// The lowest key to look at.
+        from: ShortStr,
+    },
+}
+
+/// See [`KeyedCommand::Claim`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Claim {
+    /// The client id.
+    pub id: ShortStr,
+    /// Set to end the session that the id has.
+    pub is_clean: bool,
+    /// The time for which the session outlives the consumer. Unit: milliseconds.
+    pub expiry_ms: u64,
+    /// The message that becomes a dead letter after the consumer has ended.
+    pub will: Option<NewWill>,
+    /// Replaces the queue's limits.
+    pub quota: Quota,
+}
+
+/// The session that a claim has found under its client id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Earlier {
+    /// There was none, or it has ended long ago.
+    Unknown,
+    /// It has just ended, so its queues may still exist.
+    Ended,
+    /// It goes on.
+    Resumed,
+}
+
+impl Earlier {
+    /// Returns the one with that number.
+    pub fn from_number(number: u32) -> Option<Self> {
+        [Self::Unknown, Self::Ended, Self::Resumed].into_iter().find(|one| one.number() == number)
+    }
+
+    /// Returns its number in snapshots and between nodes.
+    pub fn number(self) -> u32 {
+        match self {
+            Self::Unknown => 0,
+            Self::Ended => 1,
+            Self::Resumed => 2,
+        }
+    }
+}
+
+/// The limits of a queue's retained messages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Quota {
+    /// Their number.
+    pub messages: u64,
+    /// The sum of their sizes.
+    pub bytes: u64,
+}
+
+/// A will in a chunk.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NewWill {
+    /// Its slot in the chunk's blob.
+    pub slot: u32,
+    /// Unit: bytes.
+    pub size: u32,
+    /// The time for which it waits for its client to resume the session. Unit: milliseconds.
+    pub delay_ms: u64,
+    /// Its copy in another slot, if it is retained too.
+    pub retained: Option<NewRetained>,
+}
+
+/// A message in a chunk that replaces the retained one of its key.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NewRetained {
+    /// Its routing key.
+    pub key: ShortStr,
+    /// Its slot in the chunk's blob; `None` to only remove the last one.
+    pub slot: Option<u32>,
+    /// Unit: bytes.
+    pub size: u32,
+    /// The time for which it is retained. Unit: milliseconds.
+    pub ttl_ms: Option<u64>,
+}

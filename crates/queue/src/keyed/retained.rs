@@ -1,0 +1,141 @@
+//! The last message of each routing key.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Bound,
+};
+
+use types::{ShortStr, Timestamp};
+
+use super::{Quota, Record};
+use crate::{PEEKED_MAX, Peeked, machine::NEVER, number, queue::Work};
+
+/// The most keys that one scan looks at.
+const SCANNED_MAX: usize = 4096;
+/// The size of the messages at which a scan ends. Unit: bytes.
+const PAGE_BYTES: u64 = 1024 * 1024;
+/// About the memory of one message, beside its key. Unit: bytes.
+const ENTRY_BYTES: usize = 128;
+
+/// The retained messages of a queue.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Retention {
+    pub(crate) quota: Quota,
+    by_key: BTreeMap<ShortStr, Retained>,
+    by_expiry: BTreeSet<(Timestamp, ShortStr)>,
+    bytes: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Retained {
+    pub(crate) record: Record,
+    pub(crate) expires_at: Timestamp,
+}
+
+/// Replaces or, without a record, removes the message of a key.
+#[derive(Clone, Debug)]
+pub(crate) struct RetainedChange {
+    pub(crate) key: ShortStr,
+    pub(crate) record: Option<Record>,
+    pub(crate) ttl_ms: Option<u64>,
+}
+
+impl Retention {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&ShortStr, &Retained)> {
+        self.by_key.iter()
+    }
+
+    /// Unit: bytes.
+    pub(crate) fn allocated(&self) -> usize {
+        crate::stats::memory::sum(self.by_key.keys(), |key| ENTRY_BYTES + key.len())
+    }
+
+    pub(super) fn next_due(&self) -> Timestamp {
+        self.by_expiry.first().map_or(NEVER, |(at, _)| *at)
+    }
+
+    /// Returns false, and keeps the last message, if the new one would grow the state beyond the quota.
+    pub(crate) fn apply(
+        &mut self,
+        RetainedChange { key, record, ttl_ms }: RetainedChange,
+        work: &mut Work<'_>,
+    ) -> bool {
+        if let Some(record) = record.filter(|record| !self.has_room_for(&key, record.size)) {
+            record.release(work);
+            return false;
+        }
+        self.remove(key.clone(), work);
+        let expires_at = ttl_ms.map_or(NEVER, |ms| work.now.plus_ms(ms));
+        record.is_none_or(|record| self.insert(key, Retained { record, expires_at }))
+    }
+
+    /// Adds a message. Returns false if its key had one, which only a damaged snapshot can cause.
+    pub(crate) fn insert(&mut self, key: ShortStr, retained: Retained) -> bool {
+        self.bytes += u64::from(retained.record.size);
+        self.by_expiry.extend((retained.expires_at != NEVER).then(|| (retained.expires_at, key.clone())));
+        self.by_key.insert(key, retained).is_none()
+    }
+
+    pub(super) fn expire(&mut self, budget: &mut u64, work: &mut Work<'_>) {
+        while *budget > 0
+            && let Some((_, key)) = self.by_expiry.first().filter(|(at, _)| *at <= work.now)
+        {
+            *budget -= 1;
+            self.remove(key.clone(), work);
+        }
+    }
+
+    pub(crate) fn scan(&self, pattern: &[u8], from: &[u8]) -> Peeked {
+        let literal: usize =
+            words(pattern).take_while(|word| !matches!(*word, b"*" | b"#")).map(|word| word.len() + 1).sum();
+        let (prefix, is_exact) = (&pattern[..literal.saturating_sub(1)], literal > pattern.len());
+        let candidates = self.by_key.range::<[u8], _>((Bound::Included(prefix.max(from)), Bound::Unbounded));
+        let candidates = candidates.take_while(|(key, _)| {
+            key.as_bytes().strip_prefix(prefix).is_some_and(|rest| !is_exact || rest.is_empty())
+        });
+        let (mut page, mut bytes) = (Peeked::default(), 0);
+        for (scanned, (key, Retained { record, .. })) in candidates.enumerate() {
+            if scanned == SCANNED_MAX || page.messages.len() == PEEKED_MAX || bytes >= PAGE_BYTES {
+                page.next_key = Some(key.clone());
+                break;
+            }
+            if matches(pattern, key.as_bytes()) {
+                bytes += u64::from(record.size);
+                page.messages.push(record.at);
+            }
+        }
+        page
+    }
+
+    fn has_room_for(&self, key: &ShortStr, size: u32) -> bool {
+        let old = self.by_key.get(key).map(|old| old.record.size);
+        let growth = size.saturating_sub(old.unwrap_or(0));
+        (old.is_some() || number::count(self.by_key.len()) < self.quota.messages)
+            && (growth == 0 || self.bytes + u64::from(growth) <= self.quota.bytes)
+    }
+
+    fn remove(&mut self, key: ShortStr, work: &mut Work<'_>) {
+        if let Some(old) = self.by_key.remove(&key) {
+            self.by_expiry.remove(&(old.expires_at, key));
+            self.bytes -= u64::from(old.record.size);
+            old.record.release(work);
+        }
+    }
+}
+
+fn words(key: &[u8]) -> impl Iterator<Item = &[u8]> {
+    key.split(|byte| *byte == b'.')
+}
+
+fn matches(pattern: &[u8], key: &[u8]) -> bool {
+    let mut key = words(key);
+    for wanted in words(pattern) {
+        if wanted == b"#" {
+            return true;
+        }
+        if key.next().is_none_or(|word| wanted != b"*" && wanted != word) {
+            return false;
+        }
+    }
+    key.next().is_none()
+}
