@@ -17,7 +17,7 @@ use tokio::{
 use tracing::{debug, info, warn};
 
 use crate::{
-    Config, StreamClients,
+    Config, MqttClients, StreamClients,
     driver::Driver,
     metrics,
     protocols::Protocol,
@@ -77,9 +77,21 @@ impl Listener {
     ///
     /// # Panics
     /// When they are to have TLS, and [`Listener::and_secure`] was not called before.
-    pub fn and_streams(mut self, sockets: Vec<TcpListener>, clients: StreamClients, is_secure: bool) -> Self {
+    pub fn and_streams(self, sockets: Vec<TcpListener>, clients: StreamClients, is_secure: bool) -> Self {
+        self.and(sockets, Protocol::Stream(Arc::new(clients)), is_secure)
+    }
+
+    /// Also listens on sockets whose clients speak MQTT.
+    ///
+    /// # Panics
+    /// As [`Listener::and_streams`].
+    pub fn and_mqtt(self, sockets: Vec<TcpListener>, clients: MqttClients, is_secure: bool) -> Self {
+        self.and(sockets, Protocol::Mqtt(clients), is_secure)
+    }
+
+    fn and(mut self, sockets: Vec<TcpListener>, protocol: Protocol, is_secure: bool) -> Self {
         assert!(!is_secure || self.secure.is_some(), "sockets with TLS need the node's certificates");
-        self.sockets.add(sockets, &Entrance { is_secure, protocol: Protocol::Stream(Arc::new(clients)) });
+        self.sockets.add(sockets, &Entrance { is_secure, protocol });
         self
     }
 

@@ -17,6 +17,8 @@ use crate::{
 
 /// The length of a protocol header in all versions of AMQP. Unit: bytes.
 const HEADER_BYTES: usize = 8;
+/// The start of an HTTP request that may open a WebSocket.
+const HTTP_START: &[u8] = b"GET ";
 
 /// The start of a connection, before it has a protocol.
 #[derive(Debug)]
@@ -40,23 +42,39 @@ impl Opening {
         self.input.buffer.first_chunk()
     }
 
-    /// Reads until the header is complete, the socket ends, `limit` is over or the node stops.
-    pub(crate) async fn read_header(&mut self, socket: &mut Socket, limit: Duration, shutdown: &Shutdown) {
+    /// Returns whether the client has begun an HTTP request.
+    pub(crate) fn is_http(&self) -> bool {
+        self.input.buffer.starts_with(HTTP_START)
+    }
+
+    /// Returns whether further bytes cannot change [`Opening::is_http`].
+    pub(crate) fn is_http_decided(&self) -> bool {
+        self.is_http() || !HTTP_START.starts_with(&self.input.buffer)
+    }
+
+    /// Reads until `is_enough` holds, the socket ends, `limit` is over or the node stops.
+    pub(crate) async fn read_until(
+        &mut self,
+        socket: &mut Socket,
+        is_enough: fn(&Self) -> bool,
+        limit: Duration,
+        shutdown: &Shutdown,
+    ) {
         tokio::select! {
             // The socket comes first, so that a header that has arrived counts even if the process was suspended.
             biased;
             // Cancel safety: bytes go from the socket to the buffer without a wait in between.
-            read = self.read(socket) => self.last_read = read,
+            read = self.read(socket, is_enough) => self.last_read = read,
             () = tokio::time::sleep(limit) => {}
             () = shutdown.triggered() => {}
         }
     }
 
-    async fn read(&mut self, socket: &mut Socket) -> io::Result<Read> {
+    async fn read(&mut self, socket: &mut Socket, is_enough: fn(&Self) -> bool) -> io::Result<Read> {
         loop {
             // The header may have come with the last bytes of a TLS handshake.
             let read = self.input.read(socket)?;
-            if read == Read::End || self.header().is_some() {
+            if read == Read::End || is_enough(self) {
                 return Ok(read);
             }
             self.input.trim();

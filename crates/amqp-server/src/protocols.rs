@@ -1,14 +1,29 @@
-//! Chooses the protocol of a new connection: by its port, and on the AMQP ports by its first bytes.
+//! Chooses the protocol of a new connection: by its port, and by its first bytes where a port serves several.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
-use broker_core::{Broker, ProtocolConnection};
+use broker_core::{Broker, LoginProtocol, ProtocolConnection, ProtocolLabel};
 use protocol_amqp10::Amqp10Connection;
 use protocol_amqp091::AmqpConnection;
+use protocol_mqtt::MqttConnection;
 use protocol_stream::StreamConnection;
 use telemetry::Shutdown;
 
-use crate::{Config, StreamClients, opening::Opening, socket::Socket, websocket::WebSocket};
+use crate::{
+    Config, MqttClients, StreamClients,
+    opening::Opening,
+    socket::Socket,
+    websocket::{Binding, WebSocket},
+};
+
+/// The name is RabbitMQ's.
+const WEB_AMQP_LABEL: ProtocolLabel = ProtocolLabel { name: "Web AMQP 1-0", counted_as: LoginProtocol::Amqp10 };
+
+/// The OASIS AMQP WebSocket Binding.
+pub(crate) const WEB_AMQP: Binding = Binding { protocol: "AMQP", subprotocols: &["amqp"], is_browser_remote: false };
+/// MQTT 5 §6, and the name that clients of MQTT 3.1 offer.
+pub(crate) const WEB_MQTT: Binding =
+    Binding { protocol: "MQTT", subprotocols: &["mqtt", "mqttv3.1"], is_browser_remote: true };
 
 /// The protocol that the clients of a listening socket speak, with its settings.
 #[derive(Clone, Debug)]
@@ -16,15 +31,23 @@ pub(crate) enum Protocol {
     /// AMQP 0-9-1, and AMQP 1.0 if [`Config::amqp10`] is set.
     Amqp(Arc<amqp_connection::Config>),
     Stream(Arc<StreamClients>),
+    Mqtt(MqttClients),
 }
 
 impl Protocol {
     /// Waits for the client's first bytes, if its port serves several protocols.
     pub(crate) async fn open(&self, socket: &mut Socket, config: &Config, shutdown: &Shutdown) -> Opening {
         let mut opening = Opening::new();
-        if let (Protocol::Amqp(amqp), Some(_)) = (self, &config.amqp10) {
-            opening.read_header(socket, Duration::from_millis(amqp.handshake_timeout_ms), shutdown).await;
-        }
+        let (is_enough, limit_ms): (fn(&Opening) -> bool, u64) = match self {
+            Protocol::Amqp(amqp) if config.amqp10.is_some() => {
+                (|opening| opening.header().is_some(), amqp.handshake_timeout_ms)
+            }
+            Protocol::Mqtt(mqtt) if mqtt.websocket.is_some() => {
+                (Opening::is_http_decided, mqtt.protocol.handshake_timeout_ms)
+            }
+            Protocol::Amqp(_) | Protocol::Stream(_) | Protocol::Mqtt(_) => return opening,
+        };
+        opening.read_until(socket, is_enough, Duration::from_millis(limit_ms), shutdown).await;
         opening
     }
 
@@ -41,6 +64,15 @@ impl Protocol {
         let (local, now) = (socket.tcp().local_addr().unwrap_or(peer), opening.began_at);
         let amqp091 = match self {
             Protocol::Amqp(amqp091) => amqp091,
+            Protocol::Mqtt(clients) => {
+                let mqtt = MqttConnection::new(broker, Arc::clone(&clients.protocol), peer, local, now);
+                return match clients.websocket.as_ref().filter(|_| opening.is_http()) {
+                    Some(websocket) => {
+                        Box::new(WebSocket::new(mqtt.over_websocket(), &WEB_MQTT, Arc::clone(websocket)))
+                    }
+                    None => Box::new(mqtt),
+                };
+            }
             Protocol::Stream(clients) => {
                 let config = clients.config(clients.advertised(socket, local));
                 return Box::new(StreamConnection::new(broker, config, peer, local, now));
@@ -52,8 +84,10 @@ impl Protocol {
             match (opening.header(), &clients.websocket) {
                 // The fifth byte names a security layer, which the protocol accepts or refuses itself.
                 (Some([b'A', b'M', b'Q', b'P', _, 1, 0, 0]), _) => return Box::new(amqp10()),
-                (Some([b'G', b'E', b'T', b' ', ..]), Some(websocket)) => {
-                    return Box::new(WebSocket::new(amqp10(), Arc::clone(websocket)));
+                (Some(_), Some(websocket)) if opening.is_http() => {
+                    let mut inner = amqp10();
+                    inner.client_mut().set_protocol(WEB_AMQP_LABEL);
+                    return Box::new(WebSocket::new(inner, &WEB_AMQP, Arc::clone(websocket)));
                 }
                 _ => {}
             }

@@ -1,25 +1,32 @@
-//! AMQP 1.0 over WebSocket (RFC 6455, and the OASIS AMQP WebSocket Binding).
+//! Carries a protocol over WebSocket (RFC 6455).
 //!
 //! [`WebSocket`] wraps a connection and is driven like one. It has no timers: the HTTP request counts towards the
-//! handshake timeout of the connection inside, and only AMQP frames count as signs of life.
+//! handshake timeout of the connection inside, and only its own frames count as signs of life.
 
 mod frames;
 mod handshake;
 
 use std::{io, sync::Arc};
 
-use broker_core::{Client, LoginProtocol, ProtocolConnection, ProtocolLabel};
+use broker_core::{Client, ProtocolConnection};
 use bytes::{Bytes, BytesMut};
-use protocol_amqp10::Amqp10Connection;
 use types::Timestamp;
 
 use self::{
     frames::{End, Reader},
-    handshake::Refusal,
+    handshake::{Accepted, Refusal},
 };
 
-/// The name is RabbitMQ's.
-const LABEL: ProtocolLabel = ProtocolLabel { name: "Web AMQP 1-0", counted_as: LoginProtocol::Amqp10 };
+/// How one protocol uses WebSocket.
+#[derive(Debug)]
+pub(crate) struct Binding {
+    /// The protocol's name in refusals.
+    pub(crate) protocol: &'static str,
+    /// The subprotocols, of which a client has to offer one. The first is preferred.
+    pub(crate) subprotocols: &'static [&'static str],
+    /// Set if a web page may not log in as a user who is limited to localhost.
+    pub(crate) is_browser_remote: bool,
+}
 
 /// The settings for clients that connect over WebSocket.
 #[derive(Clone, Debug, Default)]
@@ -30,10 +37,11 @@ pub struct WebSocketClients {
     pub origins: Vec<String>,
 }
 
-/// An AMQP 1.0 connection inside a WebSocket.
+/// A connection inside a WebSocket.
 #[derive(Debug)]
-pub(crate) struct WebSocket {
-    inner: Amqp10Connection,
+pub(crate) struct WebSocket<C> {
+    inner: C,
+    binding: &'static Binding,
     clients: Arc<WebSocketClients>,
     phase: Phase,
     /// The HTTP response, until it is transmitted.
@@ -54,12 +62,12 @@ enum Phase {
     Ended(End),
 }
 
-impl WebSocket {
+impl<C: ProtocolConnection> WebSocket<C> {
     /// Wraps a connection that has received nothing yet.
-    pub(crate) fn new(mut inner: Amqp10Connection, clients: Arc<WebSocketClients>) -> Self {
-        inner.client_mut().set_protocol(LABEL);
+    pub(crate) fn new(inner: C, binding: &'static Binding, clients: Arc<WebSocketClients>) -> Self {
         WebSocket {
             inner,
+            binding,
             clients,
             phase: Phase::Handshake,
             response: None,
@@ -70,9 +78,14 @@ impl WebSocket {
     }
 
     fn receive_request(&mut self, bytes: &mut BytesMut) {
-        (self.response, self.phase) = match handshake::accept(bytes, &self.clients.origins) {
+        (self.response, self.phase) = match handshake::accept(bytes, self.binding, &self.clients.origins) {
             Ok(None) => return,
-            Ok(Some(response)) => (Some(response), Phase::Open),
+            Ok(Some(Accepted { response, is_from_browser })) => {
+                if is_from_browser && self.binding.is_browser_remote {
+                    self.inner.client_mut().note_browser();
+                }
+                (Some(response), Phase::Open)
+            }
             Err(refusal) => (Some(refusal.response()), Phase::Refused(refusal)),
         };
     }
@@ -89,7 +102,7 @@ impl WebSocket {
     }
 }
 
-impl ProtocolConnection for WebSocket {
+impl<C: ProtocolConnection> ProtocolConnection for WebSocket<C> {
     fn client(&self) -> &Client {
         self.inner.client()
     }

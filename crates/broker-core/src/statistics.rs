@@ -1,12 +1,16 @@
 //! What clients have done on this node since it started, counted in the words of RabbitMQ's HTTP API.
 
+mod by_protocol;
 mod totals;
 
 use std::collections::BTreeMap;
 
 use types::{QueueId, ShortStr};
 
-pub use self::totals::{MessageSizes, ProtocolTotals, Totals};
+pub use self::{
+    by_protocol::ByProtocol,
+    totals::{MessageSizes, ProtocolTotals, Totals},
+};
 
 /// What is counted. Each is a field of `message_stats`, or of Prometheus' metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -11,13 +11,16 @@ use crate::LoginsOf;
 pub(crate) fn answer(broker: &Broker, what: LoginsOf) -> Value {
     match what {
         LoginsOf::Protocols => {
-            let others = [
-                (LoginProtocol::Stream, broker.stream_login_counts()),
-                (LoginProtocol::Amqp10, broker.amqp10_login_counts()),
-            ];
-            let used = others.into_iter().filter(|(_, counts)| *counts != LoginCounts::default());
-            let all = broker.login_counts().into_iter().chain(used);
-            all.map(|(protocol, counts)| counted(protocol, counts)).collect()
+            let counts = broker.login_counts_by_protocol();
+            let is_shown = |protocol: &LoginProtocol| {
+                matches!(protocol, LoginProtocol::Amqp | LoginProtocol::Http)
+                    || counts[*protocol] != LoginCounts::default()
+            };
+            LoginProtocol::ALL
+                .into_iter()
+                .filter(is_shown)
+                .map(|protocol| counted(protocol, counts[protocol]))
+                .collect()
         }
         LoginsOf::Sources => {
             let sources = broker.login_counts_by_source().into_iter().map(|(source, counts)| {
@@ -37,14 +40,8 @@ pub(crate) fn answer(broker: &Broker, what: LoginsOf) -> Value {
 }
 
 fn counted(protocol: LoginProtocol, LoginCounts { succeeded, failed }: LoginCounts) -> Value {
-    let protocol = match protocol {
-        LoginProtocol::Amqp => "amqp091",
-        LoginProtocol::Http => "http",
-        LoginProtocol::Stream => "stream",
-        LoginProtocol::Amqp10 => "amqp10",
-    };
     json!({
-        "protocol": protocol, "auth_attempts": succeeded + failed, "auth_attempts_failed": failed,
+        "protocol": protocol.as_str(), "auth_attempts": succeeded + failed, "auth_attempts_failed": failed,
         "auth_attempts_succeeded": succeeded,
     })
 }

@@ -58,6 +58,8 @@ pub struct Process {
     pub listeners: Vec<(&'static str, SocketAddr)>,
     /// The protocols that the AMQP listeners serve besides AMQP 0-9-1: `amqp10` and `websocket`.
     pub other_amqp_protocols: Vec<&'static str>,
+    /// Set if the listeners of other protocols than AMQP also serve WebSocket, where the protocol has it.
+    pub has_websocket: bool,
 }
 
 impl std::fmt::Debug for Node {
@@ -260,7 +262,7 @@ impl LocalProcess for Node {
     }
 
     fn process(&self) -> ProcessView {
-        let Process { started, data_dir, listeners, other_amqp_protocols } = &self.process;
+        let Process { started, data_dir, listeners, other_amqp_protocols, has_websocket } = &self.process;
         let limits = self.resources.limits();
         // A node that is drained does not listen for AMQP.
         let is_serving = self.is_serving.load(Ordering::Relaxed);
@@ -275,6 +277,7 @@ impl LocalProcess for Node {
             disk_free_limit: limits.disk_free,
             listeners: listeners.iter().filter(|(protocol, _)| is_open(protocol)).copied().collect(),
             other_amqp_protocols: other_amqp_protocols.clone(),
+            has_websocket: *has_websocket,
         }
     }
 

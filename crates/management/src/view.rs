@@ -1,6 +1,7 @@
 //! The node's state as the HTTP server sees it, and the traits by which it is read. [`Node`](crate::Node) implements them.
 
 mod combined;
+mod listeners;
 mod traits;
 
 use std::{
@@ -163,6 +164,8 @@ pub struct ProcessView {
     pub listeners: Vec<(&'static str, SocketAddr)>,
     /// The protocols that the AMQP listeners serve besides AMQP 0-9-1: `amqp10` and `websocket`.
     pub other_amqp_protocols: Vec<&'static str>,
+    /// Set if the listeners of other protocols than AMQP also serve WebSocket, where the protocol has it.
+    pub has_websocket: bool,
 }
 
 /// Where a queue lives.

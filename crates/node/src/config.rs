@@ -7,8 +7,10 @@ mod defaults;
 mod file;
 mod links;
 mod load;
+mod mqtt;
 mod names;
 mod nesting;
+mod ports;
 mod quantity;
 mod rabbitmq;
 mod rabbitmq_variables;
@@ -41,10 +43,12 @@ pub(crate) use self::{
     amqp10::{Amqp10Section, WebSocketSection},
     convert::Command,
     links::LinksSection,
+    mqtt::MqttSection,
+    ports::Port,
     rabbitmq_variables::PREFIX as RABBITMQ_PREFIX,
     security::SendersSection,
     spelling::is_slip,
-    stream::{StreamPort, StreamSection},
+    stream::StreamSection,
     variables::is_of_interest,
 };
 use crate::addresses;
@@ -67,6 +71,7 @@ pub(crate) struct Config {
     pub auth: AuthSection,
     pub senders: SendersSection,
     pub amqp10: Amqp10Section,
+    pub mqtt: MqttSection,
     pub websocket: WebSocketSection,
     pub links: LinksSection,
     pub stream: StreamSection,
@@ -111,6 +116,9 @@ pub(crate) struct ListenSection {
     /// These two may be empty: see [`Config::stream_ports`].
     pub stream: String,
     pub stream_tls: String,
+    /// These two are off if empty.
+    pub mqtt: String,
+    pub mqtts: String,
     pub http: String,
     /// Empty: where `http` is, at the usual port, if there is a certificate.
     pub https: String,
@@ -435,7 +443,9 @@ impl Config {
 
     fn check(&self) -> anyhow::Result<()> {
         self.check_tls()?;
+        self.check_ports()?;
         self.check_stream()?;
+        self.check_mqtt()?;
         self.check_websocket()?;
         self.links.hosts()?;
         self.proxy_protocol.networks()?;

@@ -43,13 +43,15 @@ fn shown(config: &Config) -> anyhow::Result<String> {
 
 /// Where the node listens with TLS, whatever is spoken there.
 fn secure_listeners(config: &Config, certificates: &Certificates) -> anyhow::Result<Vec<SecureListener>> {
-    let (mut all, [_, stream]) = (Vec::new(), config.stream_ports());
-    for (protocol, setting, addresses, identity) in [
+    let (mut all, others) = (Vec::new(), config.other_ports());
+    let mut settings = vec![
         ("amqp/ssl", "listen.amqps", &config.listen.amqps, &certificates.clients),
         ("https", "listen.https", &config.listen.https, &certificates.clients),
-        (stream.protocol, stream.name, &stream.addresses, &certificates.clients),
-        ("clustering", "listen.peer", &config.listen.peer, &certificates.peers),
-    ] {
+    ];
+    let secure = others.iter().filter(|port| port.is_secure());
+    settings.extend(secure.map(|port| (port.protocol, port.name, &port.addresses, &certificates.clients)));
+    settings.push(("clustering", "listen.peer", &config.listen.peer, &certificates.peers));
+    for (protocol, setting, addresses, identity) in settings {
         let Some(identity) = identity else { continue };
         let listener = |address| SecureListener { protocol, address, identity: Arc::clone(identity) };
         all.extend(addresses::all(setting, addresses)?.into_iter().map(listener));

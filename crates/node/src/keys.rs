@@ -50,6 +50,11 @@ pub(crate) const KEYS: &[Key] = &[
         "Addresses for stream protocol clients with TLS; empty: port 5551 on the hosts where listen.amqps uses port 5671; off: disabled",
     ),
     key(
+        "listen.mqtt",
+        "Addresses for MQTT clients, as comma-separated host:port, usually with port 1883; empty: disabled",
+    ),
+    key("listen.mqtts", "Addresses for MQTT clients with TLS, usually with port 8883; empty: disabled"),
+    key(
         "listen.http",
         "Addresses for the management UI, HTTP API, health checks and metrics, as comma-separated host:port",
     ),
@@ -148,7 +153,10 @@ pub(crate) const KEYS: &[Key] = &[
         "The node blocks publishers when it uses more than this fraction of its available memory, 0 to 1",
     ),
     key("memory.high_watermark_mb", "Memory high watermark in MiB, which overrides memory.high_watermark; 0: not set"),
-    key("limits.message_bytes_max", "Maximum size of a message body, in bytes; over AMQP 1.0, of the whole message"),
+    key(
+        "limits.message_bytes_max",
+        "Maximum size of a message body, in bytes; over AMQP 1.0, of the whole message; over MQTT, of the packet",
+    ),
     key("limits.frame_max", "Maximum frame size, in bytes; 0: no limit"),
     key("limits.channel_max", "Maximum number of channels, or AMQP 1.0 sessions, per connection"),
     key(
@@ -170,10 +178,13 @@ pub(crate) const KEYS: &[Key] = &[
         "auth.mechanisms",
         "SASL mechanisms offered to clients, comma-separated; EXTERNAL, SCRAM-SHA-256, ANONYMOUS and RABBIT-CR-DEMO are also available",
     ),
-    key("auth.anonymous_user", "User that clients are logged in as with the ANONYMOUS mechanism"),
+    key(
+        "auth.anonymous_user",
+        "User that clients are logged in as with the ANONYMOUS mechanism, and MQTT clients without a user name",
+    ),
     key(
         "auth.certificate_login_from",
-        "Certificate field that gives the user name for the EXTERNAL mechanism: distinguished_name, common_name, dns, email or uri",
+        "Certificate field that gives the user name for the EXTERNAL mechanism and mqtt.certificate_login: distinguished_name, common_name, dns, email or uri",
     ),
     key(
         "auth.password_hashing",
@@ -197,9 +208,32 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key("amqp10.enabled", "Whether listen.amqp and listen.amqps also serve AMQP 1.0"),
     key(
-        "websocket.enabled",
-        "Whether listen.amqp and listen.amqps also serve AMQP 1.0 over WebSocket; needs amqp10.enabled",
+        "mqtt.vhost",
+        "Virtual host of MQTT clients, unless the user name or a global parameter names one; empty: defaults.vhost",
     ),
+    key("mqtt.exchange", "Topic exchange through which all MQTT messages go"),
+    key(
+        "mqtt.allow_anonymous",
+        "Whether MQTT clients without a user name log in as auth.anonymous_user, if that is set",
+    ),
+    key("mqtt.certificate_login", "Whether MQTT clients without a user name log in by their TLS certificate"),
+    key(
+        "mqtt.ignore_colon_in_user_name",
+        "Whether a colon is part of the user name; false: vhost:user also selects the virtual host",
+    ),
+    key(
+        "mqtt.disconnect_on_unauthorized",
+        "Whether a client that lacks a permission is disconnected; false: it gets an error code where MQTT has one",
+    ),
+    key(
+        "mqtt.session_expiry_s_max",
+        "Maximum time for which a session outlives its connection, in seconds; 4294967295: no limit",
+    ),
+    key("mqtt.prefetch", "Maximum number of unacknowledged deliveries per MQTT client"),
+    key("mqtt.topic_aliases_max", "Maximum number of topic aliases per connection, in each direction; 0: no aliases"),
+    key("mqtt.retained_max", "Maximum number of retained messages per virtual host"),
+    key("mqtt.retained_bytes_max", "Maximum total size of the retained messages of a virtual host, in bytes"),
+    key("websocket.enabled", "Whether the ports that serve AMQP 1.0 or MQTT also serve it over WebSocket"),
     key(
         "websocket.origins",
         "Origins of the web pages that may open a WebSocket, such as https://app.example, comma-separated",

@@ -31,7 +31,7 @@ const LEVELS: [(&str, &str); 8] = [
     ("none", "off"),
 ];
 /// What logs: our parts, and the libraries that may have something to say.
-const TARGETS: [&str; 51] = [
+const TARGETS: [&str; 53] = [
     "amqp10_client",
     "amqp10_codec",
     "amqp10_connection",
@@ -57,6 +57,7 @@ const TARGETS: [&str; 51] = [
     "message",
     "metadata",
     "mio",
+    "mqtt_codec",
     "openraft",
     "origin",
     "packaging",
@@ -66,6 +67,7 @@ const TARGETS: [&str; 51] = [
     "proto",
     "protocol_amqp091",
     "protocol_amqp10",
+    "protocol_mqtt",
     "protocol_stream",
     "queue",
     "quorate",

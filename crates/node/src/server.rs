@@ -166,6 +166,9 @@ fn wait_for_predecessor(config: &Config, front: &Server) -> anyhow::Result<Socke
     let mut held = vec![Held::Store(config.node.data_dir.clone()), address("listen.peer")(peer)];
     held.extend(amqp.into_iter().map(address("listen.amqp")));
     held.extend(amqps.into_iter().map(address("listen.amqps")));
+    for port in config.other_ports().iter().filter(|port| port.is_named) {
+        held.extend(addresses::needed(port.name, &port.addresses)?.into_iter().map(address(port.name)));
+    }
     predecessor::wait(&held, |what| front.waits_for(what))?;
     Ok(peer)
 }
@@ -238,7 +241,7 @@ fn process(
     let https = addresses::all("listen.https", &config.listen.https)?;
     listeners.extend(https.into_iter().map(|address| ("https", address)));
     listeners.extend(prometheus.iter().map(|address| ("http/prometheus", *address)));
-    for port in config.stream_ports() {
+    for port in config.other_ports() {
         listeners
             .extend(addresses::all(port.name, &port.addresses)?.into_iter().map(|address| (port.protocol, address)));
     }
@@ -249,6 +252,7 @@ fn process(
         data_dir: data_dir.display().to_string(),
         listeners,
         other_amqp_protocols: config.other_amqp_protocols(),
+        has_websocket: config.websocket.enabled,
     })
 }
 

@@ -21,7 +21,7 @@ use types::{FieldTable, FieldValue, ShortStr};
 use crate::{
     addresses,
     certificates::Certificates,
-    config::{Config, StreamPort},
+    config::{Config, Port},
     supervisor,
 };
 
@@ -130,23 +130,30 @@ impl Clients<'_> {
         let plain = amqp_connection::Config { mechanisms: Mechanism::without_external(&offered), ..secure.clone() };
         let sockets = addresses::listen("listen.amqp", &config.listen.amqp)?;
         let address = sockets.first().map_or_else(|| Ok(SocketAddr::from(([0; 4], 0))), TcpListener::local_addr)?;
-        let (streams, secure_streams) = (config.stream_clients(&plain, false), config.stream_clients(&secure, true));
-        let [port, secure_port] = config.stream_ports();
         let amqp10 = config.amqp10_clients(&plain, &secure);
-        let mut settings = amqp_server::Config::new(address, Arc::new(plain));
+        let mut settings = amqp_server::Config::new(address, Arc::new(plain.clone()));
         settings.amqp10 = amqp10;
         settings.connections_max = config.listen.connections_max;
         settings.proxy_protocol_from = config.proxy_protocol.networks()?;
-        let listener = amqp_server::Listener::over(sockets, settings, Arc::clone(broker));
-        let listener = listener.and_streams(listen_for_streams(&port)?, streams, false);
-        let Some(identity) = certificates.clients.clone() else { return Ok(listener) };
-        let clients = SecureClients { identity, connection: Arc::new(secure), login_from: config.login_from()? };
-        let listener = listener.and_secure(addresses::listen("listen.amqps", &config.listen.amqps)?, clients);
-        Ok(listener.and_streams(listen_for_streams(&secure_port)?, secure_streams, true))
+        let mut listener = amqp_server::Listener::over(sockets, settings, Arc::clone(broker));
+        if let Some(identity) = certificates.clients.clone() {
+            let clients =
+                SecureClients { identity, connection: Arc::new(secure.clone()), login_from: config.login_from()? };
+            listener = listener.and_secure(addresses::listen("listen.amqps", &config.listen.amqps)?, clients);
+        }
+        for port in config.stream_ports().into_iter().filter(Port::is_on) {
+            let clients = config.stream_clients(if port.is_secure() { &secure } else { &plain }, port.is_secure());
+            listener = listener.and_streams(listen_at(&port)?, clients, port.is_secure());
+        }
+        for port in config.mqtt_ports().into_iter().filter(Port::is_on) {
+            listener = listener.and_mqtt(listen_at(&port)?, config.mqtt_clients(&plain), port.is_secure());
+        }
+        Ok(listener)
     }
 }
 
-fn listen_for_streams(port: &StreamPort) -> anyhow::Result<Vec<TcpListener>> {
+/// Only the stream protocol has addresses that the operator has not named.
+fn listen_at(port: &Port) -> anyhow::Result<Vec<TcpListener>> {
     match addresses::listen(port.name, &port.addresses) {
         Err(error) if !port.is_named => {
             tracing::warn!(why = format!("{error:#}"), "clients of the stream protocol cannot connect to this node");

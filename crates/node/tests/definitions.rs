@@ -4,7 +4,8 @@
 
 use std::{
     fs,
-    net::TcpListener,
+    io::{Read, Write},
+    net::{TcpListener, TcpStream},
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
     thread,
@@ -22,7 +23,7 @@ const LOOK: Duration = Duration::from_millis(50);
 /// Where one node listens and lives.
 struct Place {
     name: String,
-    ports: [u16; 3],
+    ports: [u16; 4],
     data: PathBuf,
 }
 
@@ -38,14 +39,14 @@ impl Nodes {
     fn new(count: usize) -> Self {
         let folder = tempfile::tempdir().unwrap();
         // All are held until all are known, so that no two are the same.
-        let held: Vec<TcpListener> = (0..count * 3).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
+        let held: Vec<TcpListener> = (0..count * 4).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
         let ports: Vec<u16> = held.iter().map(|port| port.local_addr().unwrap().port()).collect();
         let place = |(at, ports): (usize, &[u16])| Place {
             name: format!("node{at}"),
             ports: ports.try_into().unwrap(),
             data: folder.path().join(format!("data{at}")),
         };
-        let places = ports.chunks(3).enumerate().map(place).collect();
+        let places = ports.chunks(4).enumerate().map(place).collect();
         Nodes { folder, places, running: Vec::new(), strict: false }
     }
 
@@ -60,13 +61,22 @@ impl Nodes {
     fn command(&self, at: usize) -> Command {
         let here = |port: u16| format!("127.0.0.1:{port}");
         let place = &self.places[at];
-        let [amqp, http, peer] = place.ports;
+        let [amqp, http, peer, mqtt] = place.ports;
         let nodes: Vec<String> =
             self.places.iter().map(|place| format!("{}={}", place.name, here(place.ports[2]))).collect();
         let mut command = Command::new(BINARY);
         command.arg("server").arg("--definitions-file").arg(self.file()).arg("--data-dir").arg(&place.data);
         command.args(["--name", &place.name, "--cluster-nodes", &nodes.join(",")]);
-        command.args(["--amqp", &here(amqp), "--http", &here(http), "--peer", &here(peer)]);
+        command.args([
+            "--amqp",
+            &here(amqp),
+            "--http",
+            &here(http),
+            "--peer",
+            &here(peer),
+            "--listen-mqtt",
+            &here(mqtt),
+        ]);
         command.env("QUORATE_STORAGE_MEMORY_MB", "64").env("QUORATE_DEFINITIONS_STRICT", self.strict.to_string());
         command
     }
@@ -102,7 +112,7 @@ impl Nodes {
     }
 
     fn ctl(&self, at: usize, words: &[&str]) -> String {
-        let Place { ports: [_, http, _], data, .. } = &self.places[at];
+        let Place { ports: [_, http, ..], data, .. } = &self.places[at];
         let node = format!("http://127.0.0.1:{http}");
         let mut command = Command::new(BINARY);
         command.args(["ctl", "--node", &node, "--format", "tabs", "--data-dir"]).arg(data).args(words);
@@ -238,4 +248,19 @@ fn a_file_that_is_no_json_ends_every_start() {
     nodes.write("{\"queues\": [");
     let said = failed_start(&nodes);
     assert!(said.contains(&path(&nodes.file())) && said.contains("it is not JSON"), "{said}");
+}
+
+#[test]
+fn the_state_queue_of_mqtt_is_not_exported() {
+    let mut nodes = Nodes::new(1);
+    nodes.write(&queues(&["jobs"], 1));
+    nodes.start();
+    let (mut client, mut connack) = (TcpStream::connect(("127.0.0.1", nodes.places[0].ports[3])).unwrap(), [0; 4]);
+    client.set_read_timeout(Some(DEADLINE)).unwrap();
+    client.write_all(b"\x10\x1B\0\x04MQTT\x04\xC2\0\0\0\x01c\0\x05guest\0\x05guest").unwrap();
+    client.read_exact(&mut connack).unwrap();
+    assert_eq!(connack, [0x20, 2, 0, 0]);
+    assert!(nodes.has_queue(0, "amq.state"));
+    let exported = nodes.ctl(0, &["definitions", "export"]);
+    assert!(exported.contains("jobs") && !exported.contains("amq.state"), "{exported}");
 }

@@ -33,7 +33,7 @@ pub(super) enum Violation {
     Reserved,
     #[error("a WebSocket frame is not masked")]
     Unmasked,
-    #[error("a WebSocket message is text, but AMQP needs binary messages")]
+    #[error("a WebSocket message is text, but the subprotocol needs binary messages")]
     Text,
     #[error("the fragments of a WebSocket message are out of order")]
     Fragment,

@@ -13,21 +13,30 @@ use tungstenite::{
 };
 use types::ShortStr;
 
+use super::Binding;
+
 /// The longest request, which leaves room for a browser's cookies. Unit: bytes.
 const REQUEST_BYTES_MAX: usize = 16 * 1024;
-const SUBPROTOCOL: &str = "amqp";
+
+/// A request that opens a WebSocket.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Accepted {
+    pub(super) response: Bytes,
+    /// Set if its origin is accepted only because it is listed.
+    pub(super) is_from_browser: bool,
+}
 
 /// Why a request is refused. The text goes to the client and to the log.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Refusal {
     #[error("the HTTP request is longer than {REQUEST_BYTES_MAX} bytes")]
     TooLong,
-    #[error("this port serves AMQP, and takes an HTTP request only as the handshake of a WebSocket")]
-    NotWebSocket,
+    #[error("this port serves {0}, and takes an HTTP request only as the handshake of a WebSocket")]
+    NotWebSocket(&'static str),
     #[error("only version 13 of WebSocket is supported")]
     Version,
-    #[error("the WebSocket handshake does not offer the subprotocol '{SUBPROTOCOL}'")]
-    Subprotocol,
+    #[error("the WebSocket handshake does not offer the subprotocol '{}'", .0.join("' or '"))]
+    Subprotocol(&'static [&'static str]),
     #[error("the origin '{0}' is not listed in websocket.origins")]
     Origin(String),
 }
@@ -37,7 +46,7 @@ impl Refusal {
     pub(super) fn response(&self) -> Bytes {
         let status = match self {
             Refusal::TooLong => StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
-            Refusal::NotWebSocket | Refusal::Subprotocol => StatusCode::BAD_REQUEST,
+            Refusal::NotWebSocket(_) | Refusal::Subprotocol(_) => StatusCode::BAD_REQUEST,
             Refusal::Version => StatusCode::UPGRADE_REQUIRED,
             Refusal::Origin(_) => StatusCode::FORBIDDEN,
         };
@@ -49,38 +58,39 @@ impl Refusal {
              Content-Length: {length}\r\n\r\n{body}"
         ))
     }
-}
 
-impl From<Error> for Refusal {
-    fn from(error: Error) -> Self {
+    fn of(error: &Error, binding: &Binding) -> Self {
         match error {
             Error::Protocol(ProtocolError::MissingSecWebSocketVersionHeader) => Refusal::Version,
-            _ => Refusal::NotWebSocket,
+            _ => Refusal::NotWebSocket(binding.protocol),
         }
     }
 }
 
 /// Takes a request from the front of `bytes`, and returns the response. Returns `None` while the request is incomplete.
-pub(super) fn accept(bytes: &mut BytesMut, origins: &[String]) -> Result<Option<Bytes>, Refusal> {
-    let Some((length, request)) = Request::try_parse(&bytes[..bytes.len().min(REQUEST_BYTES_MAX)])? else {
+pub(super) fn accept(bytes: &mut BytesMut, binding: &Binding, origins: &[String]) -> Result<Option<Accepted>, Refusal> {
+    let refusal = |error: Error| Refusal::of(&error, binding);
+    let Some((length, request)) = Request::try_parse(&bytes[..bytes.len().min(REQUEST_BYTES_MAX)]).map_err(refusal)?
+    else {
         return if bytes.len() < REQUEST_BYTES_MAX { Ok(None) } else { Err(Refusal::TooLong) };
     };
     bytes.advance(length);
-    let mut response = create_response(&request)?;
+    let mut response = create_response(&request).map_err(refusal)?;
     let values = |name| request.headers().get_all(name).into_iter().map(HeaderValue::as_bytes);
     let is_listed = |origin: &[u8]| origins.iter().any(|listed| listed.as_bytes().eq_ignore_ascii_case(origin));
     let host = values(header::HOST).next().unwrap_or_default();
-    if let Some(origin) = values(header::ORIGIN).find(|origin| !is_listed(origin) && !is_own_address(origin, host)) {
+    let foreign = || values(header::ORIGIN).filter(|origin| !is_own_address(origin, host));
+    if let Some(origin) = foreign().find(|origin| !is_listed(origin)) {
         return Err(Refusal::Origin(ShortStr::truncated(&String::from_utf8_lossy(origin)).to_string_lossy()));
     }
-    let mut offered = values(header::SEC_WEBSOCKET_PROTOCOL).flat_map(|list| list.split(|byte| *byte == b','));
-    if !offered.any(|name| name.trim_ascii() == SUBPROTOCOL.as_bytes()) {
-        return Err(Refusal::Subprotocol);
-    }
-    response.headers_mut().insert(header::SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(SUBPROTOCOL));
+    let offered = || values(header::SEC_WEBSOCKET_PROTOCOL).flat_map(|list| list.split(|byte| *byte == b','));
+    let chosen = binding.subprotocols.iter().find(|known| offered().any(|name| name.trim_ascii() == known.as_bytes()));
+    let chosen = chosen.ok_or(Refusal::Subprotocol(binding.subprotocols))?;
+    response.headers_mut().insert(header::SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(chosen));
     let mut text = Vec::new();
-    write_response(&mut text, &response)?;
-    Ok(Some(text.into()))
+    write_response(&mut text, &response).map_err(refusal)?;
+    let is_from_browser = foreign().next().is_some();
+    Ok(Some(Accepted { response: text.into(), is_from_browser }))
 }
 
 /// Returns whether an origin is the address that the client has connected to, which libraries such as Netty send. No web
@@ -97,6 +107,7 @@ fn is_own_address(origin: &[u8], host: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::protocols::{WEB_AMQP, WEB_MQTT};
 
     /// The example of RFC 6455 §1.3, with further header lines.
     fn request(lines: &str) -> String {
@@ -106,8 +117,8 @@ mod tests {
         )
     }
 
-    fn answer(request: &str) -> Result<Option<Bytes>, Refusal> {
-        accept(&mut BytesMut::from(request), &["https://app.example".to_owned()])
+    fn answer(request: &str) -> Result<Option<Accepted>, Refusal> {
+        accept(&mut BytesMut::from(request), &WEB_AMQP, &["https://app.example".to_owned()])
     }
 
     #[test]
@@ -117,7 +128,8 @@ mod tests {
             assert_eq!(answer(request.get(..length).unwrap()), Ok(None), "{length}");
         }
         let mut bytes = BytesMut::from(&*format!("{request}rest"));
-        let response = String::from_utf8(accept(&mut bytes, &[]).unwrap().unwrap().to_vec()).unwrap();
+        let response =
+            String::from_utf8(accept(&mut bytes, &WEB_AMQP, &[]).unwrap().unwrap().response.to_vec()).unwrap();
         assert!(response.starts_with("HTTP/1.1 101 "), "{response}");
         assert!(response.contains("sec-websocket-accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n"), "{response}");
         assert!(response.contains("sec-websocket-protocol: amqp\r\n"), "{response}");
@@ -158,14 +170,23 @@ mod tests {
     }
 
     #[test]
+    fn the_preferred_one_of_the_offered_subprotocols_is_chosen() {
+        for (offered, chosen) in [("mqttv3.1, mqtt", "mqtt"), ("amqp,mqttv3.1", "mqttv3.1")] {
+            let mut bytes = BytesMut::from(&*request(&format!("Sec-WebSocket-Protocol: {offered}\r\n")));
+            let response = accept(&mut bytes, &WEB_MQTT, &[]).unwrap().unwrap().response;
+            assert!(String::from_utf8_lossy(&response).contains(&format!("protocol: {chosen}\r\n")), "{response:?}");
+        }
+    }
+
+    #[test]
     fn other_requests_are_refused_with_their_reason() {
         for (request, refusal) in [
-            ("GET / HTTP/1.1\r\nHost: broker\r\n\r\n".to_owned(), Refusal::NotWebSocket),
-            ("GET / HTTP/1.0\r\n\r\n".to_owned(), Refusal::NotWebSocket),
-            ("GET \0\0\0\0".to_owned(), Refusal::NotWebSocket),
+            ("GET / HTTP/1.1\r\nHost: broker\r\n\r\n".to_owned(), Refusal::NotWebSocket("AMQP")),
+            ("GET / HTTP/1.0\r\n\r\n".to_owned(), Refusal::NotWebSocket("AMQP")),
+            ("GET \0\0\0\0".to_owned(), Refusal::NotWebSocket("AMQP")),
             (request("").replace("Version: 13", "Version: 8"), Refusal::Version),
-            (request(""), Refusal::Subprotocol),
-            (request("Sec-WebSocket-Protocol: mqtt, amqp2\r\n"), Refusal::Subprotocol),
+            (request(""), Refusal::Subprotocol(&["amqp"])),
+            (request("Sec-WebSocket-Protocol: mqtt, amqp2\r\n"), Refusal::Subprotocol(&["amqp"])),
             (request(&format!("Cookie: {}\r\n", "a".repeat(REQUEST_BYTES_MAX))), Refusal::TooLong),
         ] {
             assert_eq!(answer(&request), Err(refusal));

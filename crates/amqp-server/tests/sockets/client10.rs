@@ -40,9 +40,17 @@ pub(crate) fn socket(address: SocketAddr, first: &[u8]) -> TcpStream {
     socket
 }
 
-/// Opens a WebSocket, or returns the status with which it is refused.
+/// Opens a WebSocket for AMQP, or returns the status with which it is refused.
 pub(crate) fn websocket(socket: TcpStream, origin: Option<&str>) -> Result<Box<WebSocket<TcpStream>>, u16> {
-    let mut request = ClientRequestBuilder::new("ws://broker/any/path".parse().unwrap()).with_sub_protocol("amqp");
+    websocket_for("amqp", socket, origin)
+}
+
+pub(crate) fn websocket_for(
+    subprotocol: &str,
+    socket: TcpStream,
+    origin: Option<&str>,
+) -> Result<Box<WebSocket<TcpStream>>, u16> {
+    let mut request = ClientRequestBuilder::new("ws://broker/any/path".parse().unwrap()).with_sub_protocol(subprotocol);
     if let Some(origin) = origin {
         request = request.with_header("Origin", origin);
     }

@@ -7,6 +7,7 @@ mod client10;
 #[expect(dead_code, reason = "written for the broker's tests, of which these need a part")]
 #[path = "../../../broker/tests/broker/fake.rs"]
 mod fake;
+mod mqtt;
 mod protocols;
 mod proxies;
 mod secure;

@@ -20,7 +20,7 @@ const AMQP_0_9_1: &[u8] = b"AMQP\0\0\x09\x01";
 const TRANSPORTS: [fn(TcpStream) -> Client10; 2] = [Client10::over_tcp, Client10::over_websocket];
 
 /// Returns all that the server sends until it closes the socket.
-fn rest(mut socket: TcpStream) -> Vec<u8> {
+pub(crate) fn rest(mut socket: TcpStream) -> Vec<u8> {
     let mut answer = Vec::new();
     socket.read_to_end(&mut answer).unwrap();
     answer

@@ -16,6 +16,7 @@ use crate::{
         attempts::{LoginCounts, LoginProtocol, LoginSource},
         external::Admitted,
     },
+    statistics::ByProtocol,
 };
 
 /// Why somebody may not log in: for the log, not for whoever tries.
@@ -90,19 +91,24 @@ impl Broker {
         self.services.admit_checked(name, stored.as_ref(), peer, verdict).map_err(LoginRefused)
     }
 
+    /// Returns how many logins there were over each protocol since the node has started.
+    pub fn login_counts_by_protocol(&self) -> ByProtocol<LoginCounts> {
+        self.services.attempts().by_protocol()
+    }
+
     /// Returns how many logins there were over AMQP and over HTTP since the node has started.
     pub fn login_counts(&self) -> [(LoginProtocol, LoginCounts); 2] {
-        self.services.attempts().by_protocol()
+        [LoginProtocol::Amqp, LoginProtocol::Http].map(|protocol| (protocol, self.login_counts_by_protocol()[protocol]))
     }
 
     /// Returns how many logins there were over the stream protocol since the node has started.
     pub fn stream_login_counts(&self) -> LoginCounts {
-        self.services.attempts().of_streams()
+        self.login_counts_by_protocol()[LoginProtocol::Stream]
     }
 
     /// Returns how many logins there were over AMQP 1.0 since the node has started.
     pub fn amqp10_login_counts(&self) -> LoginCounts {
-        self.services.attempts().of_amqp10()
+        self.login_counts_by_protocol()[LoginProtocol::Amqp10]
     }
 
     /// Returns how many logins there were from each source, as far as it is remembered.

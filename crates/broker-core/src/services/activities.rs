@@ -15,7 +15,7 @@ use super::attempts::LoginProtocol;
 use crate::{
     metrics::{Doing, With},
     reply_to,
-    statistics::{Activity, Churn, MessageSizes, ProtocolTotals, Report, Totals},
+    statistics::{Activity, ByProtocol, Churn, MessageSizes, Report, Totals},
 };
 
 /// Connections that add their counts at the same time seldom wait for each other.
@@ -32,22 +32,15 @@ pub(crate) struct Activities {
     queues_declared: AtomicU64,
     queues_created: AtomicU64,
     queues_deleted: AtomicU64,
-    /// Consumers of AMQP 0-9-1.
-    consumers: AtomicU64,
-    /// Open channels on which a client has published.
-    publishers: AtomicU64,
-    stream_consumers: AtomicU64,
-    stream_publishers: AtomicU64,
-    amqp10_consumers: AtomicU64,
-    amqp10_publishers: AtomicU64,
+    consumers: ByProtocol<AtomicU64>,
+    /// Open channels on which a client has published, and publishers of the stream protocol.
+    publishers: ByProtocol<AtomicU64>,
 }
 
 /// What some of the connections have done.
 #[derive(Debug, Default)]
 struct Shard {
-    amqp: OfProtocol,
-    stream: OfProtocol,
-    amqp10: OfProtocol,
+    protocols: ByProtocol<OfProtocol>,
     vhosts: HashMap<ShortStr, InVhost>,
     queues: HashMap<QueueId, WithQueue>,
 }
@@ -133,12 +126,8 @@ impl Activities {
         let Source { serial, vhost, protocol } = source;
         let shard = &self.shards[usize::try_from(serial).unwrap_or(usize::MAX) % SHARDS];
         let mut shard = meet(shard, doings, kind);
-        let Shard { amqp, stream, amqp10, vhosts, queues } = &mut *shard;
-        let protocol = match protocol {
-            LoginProtocol::Amqp | LoginProtocol::Http => amqp,
-            LoginProtocol::Stream => stream,
-            LoginProtocol::Amqp10 => amqp10,
-        };
+        let Shard { protocols, vhosts, queues } = &mut *shard;
+        let protocol = &mut protocols[protocol];
         protocol.sizes.merge(sizes);
         let in_vhost = match vhosts.get_mut(vhost) {
             Some(there) => there,
@@ -183,78 +172,72 @@ impl Activities {
 
     /// Counts a consumer that was added.
     pub(crate) fn consumer_added(&self, protocol: LoginProtocol) {
-        self.consumers_of(protocol).fetch_add(1, Ordering::Relaxed);
+        self.consumers[protocol].fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts a consumer no more.
     pub(crate) fn consumer_removed(&self, protocol: LoginProtocol) {
-        self.consumers_of(protocol).fetch_sub(1, Ordering::Relaxed);
+        self.consumers[protocol].fetch_sub(1, Ordering::Relaxed);
     }
 
     /// Counts a channel on which a client publishes for the first time.
     pub(crate) fn publisher_added(&self, protocol: LoginProtocol) {
-        self.publishers_of(protocol).fetch_add(1, Ordering::Relaxed);
+        self.publishers[protocol].fetch_add(1, Ordering::Relaxed);
     }
 
     /// Counts such a channel no more.
     pub(crate) fn publisher_removed(&self, protocol: LoginProtocol) {
-        self.publishers_of(protocol).fetch_sub(1, Ordering::Relaxed);
+        self.publishers[protocol].fetch_sub(1, Ordering::Relaxed);
     }
 
     /// Counts a new subscription of the stream protocol.
     pub(crate) fn stream_consumer_added(&self) {
-        self.stream_consumers.fetch_add(1, Ordering::Relaxed);
+        self.consumer_added(LoginProtocol::Stream);
     }
 
     /// Counts the end of such a subscription.
     pub(crate) fn stream_consumer_removed(&self) {
-        self.stream_consumers.fetch_sub(1, Ordering::Relaxed);
+        self.consumer_removed(LoginProtocol::Stream);
     }
 
     /// Counts a new publisher of the stream protocol.
     pub(crate) fn stream_publisher_added(&self) {
-        self.stream_publishers.fetch_add(1, Ordering::Relaxed);
+        self.publisher_added(LoginProtocol::Stream);
     }
 
     /// Counts the end of such a publisher.
     pub(crate) fn stream_publisher_removed(&self) {
-        self.stream_publishers.fetch_sub(1, Ordering::Relaxed);
+        self.publisher_removed(LoginProtocol::Stream);
     }
 
     /// Returns how many consumers there are.
     pub(crate) fn consumers(&self) -> u64 {
-        [&self.consumers, &self.stream_consumers, &self.amqp10_consumers]
-            .map(|it| it.load(Ordering::Relaxed))
-            .iter()
-            .sum()
+        self.consumers.values().map(|count| count.load(Ordering::Relaxed)).sum()
     }
 
     /// Returns what was counted of the node as a whole.
     pub(crate) fn totals(&self) -> Totals {
-        let clients = |publishers: &AtomicU64, consumers: &AtomicU64| ProtocolTotals {
-            publishers: publishers.load(Ordering::Relaxed),
-            consumers: consumers.load(Ordering::Relaxed),
-            ..ProtocolTotals::default()
-        };
-        let amqp = clients(&self.publishers, &self.consumers);
-        let stream = clients(&self.stream_publishers, &self.stream_consumers);
-        let amqp10 = clients(&self.amqp10_publishers, &self.amqp10_consumers);
-        let publishers = amqp.publishers + stream.publishers + amqp10.publishers;
-        let mut totals = Totals { churn: self.churn(), publishers, amqp, stream, amqp10, ..Totals::default() };
-        for shard in &self.shards {
-            let shard = shard.lock();
-            let sums = [&mut totals.amqp, &mut totals.stream, &mut totals.amqp10];
-            for (sum, part) in sums.into_iter().zip([&shard.amqp, &shard.stream, &shard.amqp10]) {
+        let mut totals = Totals { churn: self.churn(), ..Totals::default() };
+        for protocol in LoginProtocol::ALL {
+            let sum = &mut totals.protocols[protocol];
+            sum.publishers = self.publishers[protocol].load(Ordering::Relaxed);
+            sum.consumers = self.consumers[protocol].load(Ordering::Relaxed);
+            for shard in &self.shards {
+                let part = &shard.lock().protocols[protocol];
                 sum.activity.merge(&part.total);
                 sum.sizes.merge(&part.sizes);
-                totals.all.merge(&part.total);
-                totals.sizes.merge(&part.sizes);
+                sum.quorum.merge(&part.quorum);
+                sum.streams.merge(&part.streams);
             }
-            totals.quorum.merge(&shard.amqp.quorum);
-            totals.streams_over_amqp.merge(&shard.amqp.streams);
-            totals.quorum_over_amqp10.merge(&shard.amqp10.quorum);
-            totals.streams_over_amqp10.merge(&shard.amqp10.streams);
+            totals.publishers += sum.publishers;
+            totals.all.merge(&sum.activity);
+            totals.sizes.merge(&sum.sizes);
         }
+        [totals.amqp, totals.stream, totals.amqp10] =
+            [LoginProtocol::Amqp, LoginProtocol::Stream, LoginProtocol::Amqp10]
+                .map(|protocol| totals.protocols[protocol]);
+        (totals.quorum, totals.streams_over_amqp) = (totals.amqp.quorum, totals.amqp.streams);
+        (totals.quorum_over_amqp10, totals.streams_over_amqp10) = (totals.amqp10.quorum, totals.amqp10.streams);
         totals
     }
 
@@ -263,10 +246,8 @@ impl Activities {
         let mut report = Report { churn: self.churn(), ..Report::default() };
         for shard in &self.shards {
             let mut shard = shard.lock();
-            let Shard { amqp, stream, amqp10, vhosts, queues } = &mut *shard;
-            report.total.merge(&amqp.total);
-            report.total.merge(&stream.total);
-            report.total.merge(&amqp10.total);
+            let Shard { protocols, vhosts, queues } = &mut *shard;
+            protocols.values().for_each(|part| report.total.merge(&part.total));
             vhosts.retain(|vhost, _| machine.vhost(vhost.as_bytes()).is_some());
             queues.retain(|queue, _| machine.queue_by_id(*queue).is_some());
             for (vhost, in_vhost) in vhosts {
@@ -283,14 +264,6 @@ impl Activities {
             }
         }
         report
-    }
-
-    fn consumers_of(&self, protocol: LoginProtocol) -> &AtomicU64 {
-        if protocol == LoginProtocol::Amqp10 { &self.amqp10_consumers } else { &self.consumers }
-    }
-
-    fn publishers_of(&self, protocol: LoginProtocol) -> &AtomicU64 {
-        if protocol == LoginProtocol::Amqp10 { &self.amqp10_publishers } else { &self.publishers }
     }
 
     fn churn(&self) -> Churn {
@@ -348,6 +321,7 @@ mod tests {
             (3, QueueKind::Stream, LoginProtocol::Stream, 8),
             (2, QueueKind::Quorum, LoginProtocol::Amqp10, 16),
             (3, QueueKind::Stream, LoginProtocol::Amqp10, 32),
+            (2, QueueKind::Quorum, LoginProtocol::Mqtt, 64),
         ] {
             let mut counts = Activity::default();
             counts.add(Count::Deliver, messages);
@@ -359,12 +333,15 @@ mod tests {
         activities.stream_consumer_added();
         let Totals { all, amqp, stream, quorum, streams_over_amqp, .. } = activities.totals();
         let delivered = [all, amqp.activity, stream.activity, quorum, streams_over_amqp].map(|done| done.deliver_get());
-        assert_eq!(delivered, [63, 7, 8, 2, 4]);
+        assert_eq!(delivered, [127, 7, 8, 2, 4]);
         let Totals { amqp10, quorum_over_amqp10, streams_over_amqp10, .. } = activities.totals();
         assert_eq!(
             [amqp10.activity, quorum_over_amqp10, streams_over_amqp10].map(|done| done.deliver_get()),
             [48, 16, 32]
         );
         assert_eq!((amqp.consumers, stream.consumers, activities.consumers()), (1, 1, 2));
+        activities.publisher_added(LoginProtocol::Mqtt);
+        let mqtt = activities.totals().protocols[LoginProtocol::Mqtt];
+        assert_eq!((mqtt.quorum.deliver_get(), mqtt.publishers, mqtt.consumers), (64, 1, 0));
     }
 }

@@ -5,6 +5,8 @@ use std::{collections::HashMap, net::IpAddr};
 use parking_lot::Mutex;
 use types::ShortStr;
 
+use crate::statistics::ByProtocol;
+
 /// Most sources that are counted apart, each of up to 300 bytes. Of more, the ones that came last are kept.
 const SOURCES_MAX: usize = 1000;
 
@@ -19,6 +21,24 @@ pub enum LoginProtocol {
     Stream,
     /// AMQP 1.0.
     Amqp10,
+    /// All versions of MQTT.
+    Mqtt,
+}
+
+impl LoginProtocol {
+    /// All protocols.
+    pub const ALL: [Self; 5] = [Self::Amqp, Self::Http, Self::Stream, Self::Amqp10, Self::Mqtt];
+
+    /// Returns the protocol's name in metrics and in the HTTP API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Amqp => "amqp091",
+            Self::Http => "http",
+            Self::Stream => "stream",
+            Self::Amqp10 => "amqp10",
+            Self::Mqtt => "mqtt",
+        }
+    }
 }
 
 /// Who tries to log in, and from where.
@@ -47,10 +67,7 @@ pub(crate) struct Attempts(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    amqp: LoginCounts,
-    http: LoginCounts,
-    stream: LoginCounts,
-    amqp10: LoginCounts,
+    protocols: ByProtocol<LoginCounts>,
     /// Each with the number of the login that was its last.
     sources: HashMap<LoginSource, (LoginCounts, u64)>,
     last: u64,
@@ -72,12 +89,7 @@ impl Attempts {
         let source = LoginSource { protocol, address: address.to_canonical(), user: user.compact() };
         let mut state = self.0.lock();
         state.last += 1;
-        match protocol {
-            LoginProtocol::Amqp => state.amqp.add(is_success),
-            LoginProtocol::Http => state.http.add(is_success),
-            LoginProtocol::Stream => state.stream.add(is_success),
-            LoginProtocol::Amqp10 => state.amqp10.add(is_success),
-        }
+        state.protocols[protocol].add(is_success);
         if state.sources.len() >= SOURCES_MAX && !state.sources.contains_key(&source) {
             let oldest = state.sources.iter().min_by_key(|(_, (_, last))| *last).map(|(source, _)| source.clone());
             oldest.and_then(|oldest| state.sources.remove(&oldest));
@@ -88,20 +100,9 @@ impl Attempts {
         counted.1 = last;
     }
 
-    /// Returns how many logins there were over AMQP and over HTTP.
-    pub(crate) fn by_protocol(&self) -> [(LoginProtocol, LoginCounts); 2] {
-        let state = self.0.lock();
-        [(LoginProtocol::Amqp, state.amqp), (LoginProtocol::Http, state.http)]
-    }
-
-    /// Returns how many logins there were over the stream protocol.
-    pub(crate) fn of_streams(&self) -> LoginCounts {
-        self.0.lock().stream
-    }
-
-    /// Returns the counts of AMQP 1.0.
-    pub(crate) fn of_amqp10(&self) -> LoginCounts {
-        self.0.lock().amqp10
+    /// Returns how many logins there were over each protocol.
+    pub(crate) fn by_protocol(&self) -> ByProtocol<LoginCounts> {
+        self.0.lock().protocols
     }
 
     /// Returns how many logins there were from each source.
@@ -133,12 +134,13 @@ mod tests {
         attempts.note(LoginProtocol::Http, HOME, &user("bob"), true);
         attempts.note(LoginProtocol::Stream, HOME, &user("bob"), false);
         let counts = |succeeded, failed| LoginCounts { succeeded, failed };
-        assert_eq!(attempts.of_streams(), counts(0, 1));
-        assert_eq!(attempts.by_protocol(), [(LoginProtocol::Amqp, counts(1, 0)), (LoginProtocol::Http, counts(1, 1))]);
+        let counted = [LoginProtocol::Amqp, LoginProtocol::Http, LoginProtocol::Stream, LoginProtocol::Mqtt]
+            .map(|protocol| attempts.by_protocol()[protocol]);
+        assert_eq!(counted, [counts(1, 0), counts(1, 1), counts(0, 1), counts(0, 0)]);
         let source = LoginSource { protocol: LoginProtocol::Http, address: HOME, user: user("ann") };
         assert!(attempts.by_source().contains(&(source, counts(0, 1))));
         attempts.forget();
-        assert_eq!((attempts.by_protocol()[1].1, attempts.by_source().len()), (counts(0, 0), 0));
+        assert_eq!((attempts.by_protocol()[LoginProtocol::Http], attempts.by_source().len()), (counts(0, 0), 0));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Figures of the whole node, which cost the same however many queues there are.
 
-use super::{Activity, Churn};
+use super::{Activity, ByProtocol, Churn};
 
 /// What clients have done on this node, all together. No counter is ever less than before.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -8,6 +8,8 @@ use super::{Activity, Churn};
 pub struct Totals {
     /// Everything.
     pub all: Activity,
+    /// The share of each protocol.
+    pub protocols: ByProtocol<ProtocolTotals>,
     /// The deliveries and acks over AMQP 0-9-1 of queues that are declared as `quorum`.
     pub quorum: Activity,
     /// The deliveries and acks of streams that are read over AMQP 0-9-1.
@@ -36,6 +38,10 @@ pub struct Totals {
 pub struct ProtocolTotals {
     /// Everything that they have done.
     pub activity: Activity,
+    /// The part of that which concerns queues that are declared as `quorum`.
+    pub quorum: Activity,
+    /// The part of that which concerns streams.
+    pub streams: Activity,
     /// The sizes of the messages that they published.
     pub sizes: MessageSizes,
     /// Their open publishers.

@@ -42,7 +42,10 @@ pub(super) const FIELDS: &[Field<Of>] = &[
     ("user", |c, _| Some(c.user().to_string().into())),
     ("node", |_, site| Some(site.node.into())),
     ("user_who_performed_action", |c, _| Some(c.user().to_string().into())),
-    ("user_provided_name", |c, _| Some(text_property(c, "connection_name").unwrap_or_default())),
+    ("user_provided_name", |c, _| {
+        Some(text_property(c, "connection_name").or_else(|| client_id(c)).unwrap_or_default())
+    }),
+    ("client_id", |c, _| client_id(c)),
     ("container_id", |c, _| c.protocol().ends_with(AMQP_1_0).then(|| text_property(c, "container_id"))?),
     ("type", |_, _| Some("network".into())),
     ("protocol", |c, _| Some(c.protocol().into())),
@@ -77,6 +80,11 @@ pub(super) const FIELDS: &[Field<Of>] = &[
     ("reductions_details", |_, _| Some(json!({"rate": 0.0}))),
     ("garbage_collection", |_, _| Some(garbage_collection())),
 ];
+
+/// Returns the client id of an MQTT connection.
+fn client_id(client: &Client) -> Option<Value> {
+    client.protocol().contains("MQTT").then(|| text_property(client, "client_id"))?
+}
 
 /// Returns a client property, if it is text.
 fn text_property(client: &Client, name: &str) -> Option<Value> {

@@ -94,7 +94,8 @@ pub(crate) fn export(
     let names = || vhosts.iter().map(|vhost| &vhost.name);
     document.put_list("policies", names().flat_map(|vhost| machine.policies(vhost.as_bytes(), false)).map(policy));
     let queues = names().flat_map(|vhost| machine.queues_in_vhost(vhost.as_bytes()));
-    document.put_list("queues", queues.filter(|queue| queue.owner.is_none()).map(queue_definition));
+    document
+        .put_list("queues", queues.filter(|queue| queue.owner.is_none() && !queue.is_state()).map(queue_definition));
     let exchanges = names().flat_map(|vhost| machine.exchanges(vhost.as_bytes()));
     let exchanges = exchanges.filter(|exchange| !exchange.name.as_bytes().starts_with(b"amq."));
     document.put_list("exchanges", exchanges.map(exchange_definition));

@@ -337,3 +337,24 @@ fn an_export_that_rabbitmq_would_refuse_has_a_warning() {
     assert!(warnings[1].ends_with("such as 'p' in vhost '/'"), "{warnings:?}");
     assert_eq!(refused_by_rabbitmq(&machine, Some("other")), [""; 0]);
 }
+
+#[test]
+fn mqtt_subscriptions_and_parameters_come_in_and_out_again() {
+    let queue = "mqtt-subscription-lampqos1";
+    let options = json!({"id": 7, "no-local": true, "qos": 1, "retain-as-published": false, "retain-handling": 0});
+    let original = json!({
+        "vhosts": [{"name": "/"}],
+        "global_parameters": [
+            {"name": "mqtt_port_to_vhost_mapping", "value": {"1883": "/"}},
+            {"name": "mqtt_default_vhosts", "value": {"O=client,CN=lamp": "/"}},
+        ],
+        "queues": [{"vhost": "/", "name": queue, "durable": true, "arguments": {"x-expires": 86_400_000}}],
+        "bindings": [{
+            "vhost": "/", "source": "amq.topic", "destination": queue, "destination_type": "queue", "routing_key": "a.*",
+            "arguments": {"x-binding-key": "a.*", "x-mqtt-subscription-opts": options},
+        }],
+    });
+    let now = exported(&imported(&original));
+    like(&original, &now, "global_parameters", &["name"]);
+    like(&original, &now, "bindings", &["destination"]);
+}

@@ -13,6 +13,14 @@ use crate::{LocalProcess, ProcessView, Topology, json::merge};
 /// How many tasks there may be. There is no limit but memory; RabbitMQ's default stands here, since tools divide by it.
 const TASKS_MAX: u64 = 1_048_576;
 
+/// RabbitMQ's plugins that count as enabled if the node serves one of their protocols.
+const LISTENING_PLUGINS: &[(&str, &[&str])] = &[
+    ("rabbitmq_mqtt", &["mqtt", "mqtt/ssl"]),
+    ("rabbitmq_stream", &["stream", "stream/ssl"]),
+    ("rabbitmq_stream_management", &["stream", "stream/ssl"]),
+    ("rabbitmq_web_mqtt", &["http/web-mqtt", "https/web-mqtt"]),
+];
+
 impl Node {
     /// Returns the fields that can be read at any time. [`Statistics`](crate::Statistics) adds those that are sampled.
     pub(super) fn figures(&self) -> Value {
@@ -44,7 +52,7 @@ impl Node {
 pub(crate) fn own_listeners(node: &str, process: &ProcessView) -> Vec<Value> {
     let view = |(protocol, address): &(&str, SocketAddr)| {
         let is_secure = protocol.ends_with("/ssl") || *protocol == "https";
-        let others = if protocol.starts_with("amqp") { &process.other_amqp_protocols[..] } else { &[] };
+        let others = process.other_protocols(protocol);
         json!({
             "node": node, "protocol": protocol, "ip_address": address.ip().to_string(), "port": address.port(),
             "socket_opts": {}, "tls": is_secure, "other_protocols": others,
@@ -61,7 +69,6 @@ pub(crate) fn exchange_types() -> Vec<Value> {
 
 /// Returns the names of RabbitMQ's plugins whose functions the node offers.
 fn plugins(process: &ProcessView) -> Vec<&'static str> {
-    let has_streams = process.listeners.iter().any(|(protocol, _)| protocol.starts_with("stream"));
     let always = [
         "rabbitmq_federation",
         "rabbitmq_federation_management",
@@ -71,10 +78,8 @@ fn plugins(process: &ProcessView) -> Vec<&'static str> {
         "rabbitmq_shovel",
         "rabbitmq_shovel_management",
     ];
-    always
-        .into_iter()
-        .chain(["rabbitmq_stream", "rabbitmq_stream_management"].into_iter().filter(|_| has_streams))
-        .collect()
+    let served = LISTENING_PLUGINS.iter().filter(|(_, protocols)| protocols.iter().any(|name| process.serves(name)));
+    always.into_iter().chain(served.map(|(plugin, _)| *plugin)).collect()
 }
 
 /// The counts of the operating system. Those that it does not report are zero.
@@ -95,4 +100,23 @@ fn without_equivalent() -> Value {
         "net_ticktime": 60, "cluster_links": [],
         "io_read_avg_time": 0, "io_write_avg_time": 0, "io_seek_count": 0, "io_reopen_count": 0,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_mqtt_plugins_follow_the_listeners() {
+        for (protocol, has_websocket, expected) in [
+            ("amqp", true, &[][..]),
+            ("mqtt", false, &["rabbitmq_mqtt"]),
+            ("mqtt/ssl", true, &["rabbitmq_mqtt", "rabbitmq_web_mqtt"]),
+        ] {
+            let listeners = vec![(protocol, SocketAddr::from(([127, 0, 0, 1], 1)))];
+            let mut enabled = plugins(&ProcessView { listeners, has_websocket, ..ProcessView::default() });
+            enabled.retain(|name| name.contains("mqtt"));
+            assert_eq!(enabled, expected);
+        }
+    }
 }

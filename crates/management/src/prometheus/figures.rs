@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use broker_core::{Broker, LoginCounts, statistics::Totals};
+use broker_core::{
+    Broker, LoginCounts,
+    statistics::{ByProtocol, Totals},
+};
 use metadata::Machine;
 use replication::LogFigures;
 use serde_json::Value;
@@ -31,9 +34,7 @@ pub(crate) struct Node {
     /// The largest lag of its consumers of streams; `None` until it was measured for the first time.
     pub(crate) largest_lag: Option<u64>,
     pub(crate) totals: Totals,
-    pub(crate) amqp_logins: LoginCounts,
-    pub(crate) stream_logins: LoginCounts,
-    pub(crate) amqp10_logins: LoginCounts,
+    pub(crate) logins: ByProtocol<LoginCounts>,
     pub(crate) process: Process,
     pub(crate) recorded: Recorded,
     pub(crate) uptime: Duration,
@@ -57,7 +58,6 @@ impl Node {
         let process = view.process();
         let (own, alarms) = (view.cluster().node, view.standing_alarms());
         let is_low_on = |what: &str| alarms.iter().any(|alarm| alarm.node == own && alarm.resource == what);
-        let [(_, amqp_logins), _] = broker.login_counts();
         Node {
             clients: broker.client_counts(),
             queues: queues(broker, &led),
@@ -65,9 +65,7 @@ impl Node {
             queue_memory: statistics.queue_memory(),
             largest_lag: statistics.largest_lag(),
             totals: broker.totals(),
-            amqp_logins,
-            stream_logins: broker.stream_login_counts(),
-            amqp10_logins: broker.amqp10_login_counts(),
+            logins: broker.login_counts_by_protocol(),
             process: Process::read(),
             recorded: Recorded::read(recorded),
             uptime: Duration::from_millis(process.uptime_ms),

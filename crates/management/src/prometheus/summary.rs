@@ -1,6 +1,9 @@
 //! Metrics of the node as a whole: as many lines, whatever the number of queues and clients.
 
-use broker_core::statistics::{Activity, Count, MessageSizes, Totals};
+use broker_core::{
+    LoginProtocol,
+    statistics::{Activity, ByProtocol, Count, MessageSizes, ProtocolTotals},
+};
 use replication::LogFigures;
 
 use super::{
@@ -11,13 +14,6 @@ use super::{
     wanted::MetricSelection,
 };
 use crate::routes::App;
-
-/// The label of AMQP 0-9-1 clients.
-const AMQP: (&str, &str) = ("protocol", "amqp091");
-/// The label of AMQP 1.0 clients.
-const AMQP10: (&str, &str) = ("protocol", "amqp10");
-/// The label of stream protocol clients.
-const STREAM: (&str, &str) = ("protocol", "stream");
 
 /// Writes which node and cluster the page is of, and what runs there.
 pub(crate) fn write_identity(app: &App, text: &mut Text, endpoint: &str) {
@@ -37,24 +33,14 @@ pub(crate) fn write_own(text: &mut Text, node: &Node) {
 /// Writes what RabbitMQ always has: numbers of things, and what happens to messages.
 pub(crate) fn write_global(text: &mut Text, node: &Node) {
     node::ALWAYS.write(text, "rabbitmq_", &Row::only(node.clone()));
-    let Totals { amqp, stream, quorum, streams_over_amqp, amqp10, quorum_over_amqp10, streams_over_amqp10, .. } =
-        node.totals;
-    messages::BY_PROTOCOL.write(text, "rabbitmq_", &by_protocol(amqp, stream, amqp10));
-    let by_type = |protocol, queue_type, of| Row { labels: labels(&[protocol, ("queue_type", queue_type)]), of };
-    let rows = [
-        by_type(AMQP, "rabbit_classic_queue", amqp.activity.since(&quorum).since(&streams_over_amqp)),
-        by_type(AMQP, "rabbit_quorum_queue", quorum),
-        by_type(AMQP, "rabbit_stream_queue", streams_over_amqp),
-        by_type(STREAM, "rabbit_stream_queue", stream.activity),
-        by_type(AMQP10, "rabbit_classic_queue", amqp10.activity.since(&quorum_over_amqp10).since(&streams_over_amqp10)),
-        by_type(AMQP10, "rabbit_quorum_queue", quorum_over_amqp10),
-        by_type(AMQP10, "rabbit_stream_queue", streams_over_amqp10),
-    ];
+    let totals = &node.totals.protocols;
+    messages::BY_PROTOCOL.write(text, "rabbitmq_", &by_protocol(totals));
+    let rows: Vec<Row<Activity>> = protocols().flat_map(|protocol| by_type(protocol, &totals[protocol])).collect();
     messages::BY_TYPE.write(text, "rabbitmq_", &rows);
     text.begin("rabbitmq_", &MESSAGE_SIZES);
-    write_sizes(text, AMQP, &amqp.sizes);
-    write_sizes(text, STREAM, &stream.sizes);
-    write_sizes(text, AMQP10, &amqp10.sizes);
+    for protocol in protocols() {
+        write_sizes(text, label(protocol), &totals[protocol].sizes);
+    }
 }
 
 /// Writes the wanted families that tell of the node, and those of its replicas.
@@ -66,7 +52,7 @@ pub(crate) fn write_node(text: &mut Text, prefix: &str, wanted: &MetricSelection
         }
     }
     if wanted.has(node::LOGINS.name) {
-        node::LOGINS.write(text, prefix, &by_protocol(node.amqp_logins, node.stream_logins, node.amqp10_logins));
+        node::LOGINS.write(text, prefix, &by_protocol(&node.logins));
     }
     if wanted.has(logs::LOGS.name) {
         let groups = &node.logs;
@@ -119,8 +105,30 @@ fn write_activity(
     }
 }
 
-fn by_protocol<T>(amqp: T, stream: T, amqp10: T) -> [Row<T>; 3] {
-    [(AMQP, amqp), (STREAM, stream), (AMQP10, amqp10)].map(|(protocol, of)| Row { labels: labels(&[protocol]), of })
+/// Returns the protocols that carry messages.
+fn protocols() -> impl Iterator<Item = LoginProtocol> {
+    LoginProtocol::ALL.into_iter().filter(|protocol| *protocol != LoginProtocol::Http)
+}
+
+fn label(protocol: LoginProtocol) -> (&'static str, &'static str) {
+    ("protocol", protocol.as_str())
+}
+
+fn by_protocol<T: Copy>(values: &ByProtocol<T>) -> Vec<Row<T>> {
+    protocols().map(|protocol| Row { labels: labels(&[label(protocol)]), of: values[protocol] }).collect()
+}
+
+fn by_type(protocol: LoginProtocol, totals: &ProtocolTotals) -> Vec<Row<Activity>> {
+    let row =
+        |queue_type: &str, of: Activity| Row { labels: labels(&[label(protocol), ("queue_type", queue_type)]), of };
+    if protocol == LoginProtocol::Stream {
+        return vec![row("rabbit_stream_queue", totals.activity)];
+    }
+    vec![
+        row("rabbit_classic_queue", totals.activity.since(&totals.quorum).since(&totals.streams)),
+        row("rabbit_quorum_queue", totals.quorum),
+        row("rabbit_stream_queue", totals.streams),
+    ]
 }
 
 fn write_sizes(text: &mut Text, protocol: (&str, &str), sizes: &MessageSizes) {
@@ -138,6 +146,7 @@ fn write_sizes(text: &mut Text, protocol: (&str, &str), sizes: &MessageSizes) {
 mod tests {
     use std::{env, fs, time::Duration};
 
+    use broker_core::LoginProtocol::{Amqp, Amqp10, Mqtt, Stream};
     use telemetry::procfs::Process;
     use types::GroupId;
 
@@ -149,20 +158,22 @@ mod tests {
 
     fn node() -> Node {
         let mut node = Node { clients: [3, 4, 5], queues: 6, uptime: Duration::from_millis(1500), ..Node::default() };
+        let protocols = &mut node.totals.protocols;
         for (at, count) in Count::ALL.into_iter().enumerate() {
             node.totals.all.add(count, 100 + u64::try_from(at).unwrap());
-            node.totals.amqp.activity.add(count, 100 + u64::try_from(at).unwrap());
-            node.totals.quorum.add(count, 40);
-            node.totals.streams_over_amqp.add(count, 4);
-            node.totals.stream.activity.add(count, 9);
-            node.totals.amqp10.activity.add(count, 30);
-            node.totals.quorum_over_amqp10.add(count, 20);
-            node.totals.streams_over_amqp10.add(count, 3);
+            protocols[Amqp].activity.add(count, 100 + u64::try_from(at).unwrap());
+            protocols[Amqp].quorum.add(count, 40);
+            protocols[Amqp].streams.add(count, 4);
+            protocols[Stream].activity.add(count, 9);
+            protocols[Amqp10].activity.add(count, 30);
+            protocols[Amqp10].quorum.add(count, 20);
+            protocols[Amqp10].streams.add(count, 3);
         }
-        [10, 2000].into_iter().for_each(|size| node.totals.amqp.sizes.add(size));
-        (node.totals.amqp.publishers, node.totals.amqp.consumers) = (2, 5);
-        (node.totals.stream.publishers, node.totals.stream.consumers) = (9, 9);
-        (node.amqp_logins.succeeded, node.stream_logins.failed) = (5, 1);
+        [10, 2000].into_iter().for_each(|size| protocols[Amqp].sizes.add(size));
+        (protocols[Amqp].publishers, protocols[Amqp].consumers) = (2, 5);
+        (protocols[Stream].publishers, protocols[Stream].consumers) = (9, 9);
+        protocols[Mqtt].consumers = 7;
+        (node.logins[Amqp].succeeded, node.logins[Stream].failed) = (5, 1);
         node.queue_memory = Some(QueueMemory { transient: 10, replicated: 20, streams: 30 });
         node.totals.churn.connections_created = 7;
         node.totals.churn.queues_deleted = 8;

@@ -5,11 +5,13 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener};
 use anyhow::bail;
 
 /// The ports that are meant when none is named, by setting.
-const PORTS: [(&str, u16); 11] = [
+const PORTS: &[(&str, u16)] = &[
     ("listen.amqp", 5672),
     ("listen.amqps", 5671),
     ("listen.stream", 5552),
     ("listen.stream_tls", 5551),
+    ("listen.mqtt", 1883),
+    ("listen.mqtts", 8883),
     ("listen.http", 15672),
     ("listen.https", 15671),
     ("listen.prometheus", 15692),
@@ -19,18 +21,7 @@ const PORTS: [(&str, u16); 11] = [
     ("cluster.address", 25672),
 ];
 
-/// Settings that name where clients connect; a node can listen on several addresses for them.
-const SEVERAL: [&str; 7] = [
-    "listen.amqp",
-    "listen.amqps",
-    "listen.stream",
-    "listen.stream_tls",
-    "listen.http",
-    "listen.https",
-    "listen.prometheus",
-];
-
-/// The value of those settings with which a node listens nowhere.
+/// The value with which a listener for clients is disabled.
 pub(crate) const NOWHERE: &str = "off";
 
 /// The port that an address of this setting has when none is named; `None` for settings that are no addresses.
@@ -43,16 +34,17 @@ pub(super) fn usual_port(name: &str) -> Option<u16> {
 /// # Errors
 /// When one is no address.
 pub(super) fn listed(name: &str, text: &str, port: u16) -> anyhow::Result<String> {
-    if SEVERAL.contains(&name) && ["off", "none"].contains(&text) {
+    let listens = name.starts_with("listen.");
+    let is_for_clients = listens && name != "listen.peer";
+    if is_for_clients && ["off", "none"].contains(&text) {
         return Ok(NOWHERE.to_owned());
     }
-    let listens = name.starts_with("listen.");
     let one = |address: &str| match address.strip_prefix('*') {
         Some(rest) if listens => whole(&format!("{}{rest}", everywhere()), port),
         _ => whole(address, port),
     };
     let all: Vec<_> = split(text).map(one).collect::<Result<_, _>>()?;
-    if all.len() > 1 && !SEVERAL.contains(&name) {
+    if all.len() > 1 && !is_for_clients {
         bail!("'{text}' must be a single address");
     }
     Ok(all.join(","))

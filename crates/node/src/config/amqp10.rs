@@ -1,4 +1,4 @@
-//! The settings of AMQP 1.0 and of its WebSocket transport. Limits and mechanisms follow those of AMQP 0-9-1.
+//! The settings of AMQP 1.0 and of WebSocket. Limits and mechanisms follow those of AMQP 0-9-1.
 
 use std::sync::Arc;
 
@@ -47,12 +47,17 @@ impl Config {
         plain: &amqp_connection::Config,
         secure: &amqp_connection::Config,
     ) -> Option<Amqp10Clients> {
-        let WebSocketSection { enabled, origins } = self.websocket.clone();
         self.amqp10.enabled.then(|| Amqp10Clients {
             plain: Arc::new(self.amqp10_protocol(plain)),
             secure: Arc::new(self.amqp10_protocol(secure)),
-            websocket: enabled.then(|| Arc::new(WebSocketClients { origins })),
+            websocket: self.websocket_clients(),
         })
+    }
+
+    /// Returns the settings for WebSocket clients of all protocols; `None` if they are not served.
+    pub(super) fn websocket_clients(&self) -> Option<Arc<WebSocketClients>> {
+        let WebSocketSection { enabled, origins } = self.websocket.clone();
+        enabled.then(|| Arc::new(WebSocketClients { origins }))
     }
 
     /// Returns the protocols that the AMQP ports serve besides AMQP 0-9-1, by their names in the HTTP API.

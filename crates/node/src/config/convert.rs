@@ -9,6 +9,7 @@ mod general;
 mod ldap;
 mod leftovers;
 mod listeners;
+mod mqtt;
 mod oauth2;
 mod source;
 #[cfg(test)]
@@ -171,6 +172,7 @@ fn convert(mut conversion: Conversion, name: Option<&str>, backends_file: &Path)
     tls::convert(&mut conversion, &listeners);
     cluster::convert(&mut conversion, name);
     general::convert(&mut conversion);
+    mqtt::convert(&mut conversion);
     vhosts::convert(&mut conversion);
     let backends = backends::convert(&mut conversion)?;
     if backends.is_some() {

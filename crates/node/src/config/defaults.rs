@@ -23,6 +23,8 @@ impl Default for ListenSection {
             amqps: String::new(),
             stream: String::new(),
             stream_tls: String::new(),
+            mqtt: String::new(),
+            mqtts: String::new(),
             https: String::new(),
             http: "localhost:15672".to_owned(),
             prometheus: "localhost:15692".to_owned(),

@@ -18,9 +18,10 @@ enum Unit {
 impl Unit {
     fn of(name: &str) -> Self {
         match name {
-            "limits.frame_max" | "limits.message_bytes_max" | "stream.frame_bytes_max" => Unit::Bytes,
+            "limits.frame_max" => Unit::Bytes,
+            _ if name.ends_with("_bytes_max") => Unit::Bytes,
             _ if name.ends_with("_ms") => Unit::Milliseconds,
-            _ if name.ends_with("_s") => Unit::Seconds,
+            _ if name.ends_with("_s") || name.ends_with("_s_max") => Unit::Seconds,
             _ if name.ends_with("_mb") => Unit::Mebibytes,
             _ => Unit::Count,
         }

@@ -7,7 +7,7 @@ use anyhow::ensure;
 use serde::{Deserialize, Serialize};
 use types::FieldValue;
 
-use super::{Config, NOWHERE, address};
+use super::{Config, NOWHERE, Port, address};
 
 /// A chunk of the log has to hold a frame. Unit: bytes.
 const FRAME_BYTES: RangeInclusive<u32> = 4096..=16 * 1024 * 1024;
@@ -33,20 +33,10 @@ impl Default for StreamSection {
     }
 }
 
-/// A setting that says where stream clients connect.
-pub(crate) struct StreamPort {
-    pub name: &'static str,
-    /// RabbitMQ's name for such a listener.
-    pub protocol: &'static str,
-    pub addresses: String,
-    /// Set if the operator has named the addresses. If not, a node that cannot have them does without.
-    pub is_named: bool,
-}
-
 impl Config {
     /// Returns where stream clients connect, without TLS and with it. Unless that is set, it is beside each address of
     /// AMQP that has the usual port: other nodes of the same machine have other ports.
-    pub(crate) fn stream_ports(&self) -> [StreamPort; 2] {
+    pub(crate) fn stream_ports(&self) -> [Port; 2] {
         let listen = &self.listen;
         let plain = ("listen.stream", "stream", &listen.stream, "listen.amqp", &listen.amqp);
         let secure = ("listen.stream_tls", "stream/ssl", &listen.stream_tls, "listen.amqps", &listen.amqps);
@@ -55,7 +45,7 @@ impl Config {
             let beside: Vec<_> =
                 amqp.split(',').filter_map(|at| Some(at.strip_suffix(&usual)?.to_owned() + &own)).collect();
             let addresses = [named.clone(), beside.join(",")].into_iter().find(|addresses| !addresses.is_empty());
-            StreamPort {
+            Port {
                 name,
                 protocol,
                 addresses: addresses.unwrap_or_else(|| NOWHERE.to_owned()),
@@ -82,14 +72,10 @@ impl Config {
     }
 
     pub(super) fn check_stream(&self) -> anyhow::Result<()> {
-        let (frame_max, [_, secure]) = (self.stream.frame_bytes_max, self.stream_ports());
+        let frame_max = self.stream.frame_bytes_max;
         ensure!(
             FRAME_BYTES.contains(&frame_max),
             "stream.frame_bytes_max = {frame_max}: it must be between 4 KiB and 16 MiB"
-        );
-        ensure!(
-            secure.addresses == NOWHERE || self.client_tls()?.is_some(),
-            "listen.stream_tls needs tls.certificate: create one with quorate certs"
         );
         Ok(())
     }

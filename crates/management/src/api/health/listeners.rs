@@ -28,10 +28,8 @@ pub(super) async fn port(State(app): State<App>, Path(port): Path<String>) -> Re
 pub(super) async fn protocols(State(app): State<App>, Path(asked): Path<String>) -> Response {
     let process = app.view.process();
     let active: BTreeSet<&str> = process.listeners.iter().map(|(protocol, _)| *protocol).collect();
-    let has_amqp = active.iter().any(|protocol| protocol.starts_with("amqp"));
-    let is_served = |name: &str| active.contains(name) || (has_amqp && process.other_amqp_protocols.contains(&name));
     let asked: BTreeSet<String> = asked.split(',').map(|name| normal(name.trim())).collect();
-    let missing: Vec<&String> = asked.iter().filter(|name| !is_served(name)).collect();
+    let missing: Vec<&String> = asked.iter().filter(|name| !process.serves(name)).collect();
     if missing.is_empty() {
         return passed(json!({"protocols": asked}));
     }
@@ -47,6 +45,10 @@ fn normal(name: &str) -> String {
         "amqp1" | "amqp1.0" | "amqp1-0" | "amqp1_0" => "amqp10",
         "web-amqp" | "web_amqp" | "http/web-amqp" => "websocket",
         "amqps" | "amqp+tls" | "amqp+ssl" => "amqp/ssl",
+        "mqtt3.1" | "mqtt3.1.1" | "mqtt31" | "mqtt311" | "mqtt3_1" | "mqtt3_1_1" | "mqtt5" | "mqtt50" => "mqtt",
+        "mqtts" | "mqtt+tls" | "mqtt+ssl" => "mqtt/ssl",
+        "webmqtt" | "web-mqtt" | "web_mqtt" => "http/web-mqtt",
+        "web-mqtt/tls" | "web-mqtt/ssl" | "web-mqtt+tls" | "web-mqtt+ssl" => "https/web-mqtt",
         "http1" | "http1.1" | "http_api" | "management" | "management_ui" | "ui" => "http",
         "cli" | "distribution" => "clustering",
         _ => return name,

@@ -27,6 +27,8 @@ const TEXTS: &[(&str, &str)] = &[
     ("PRODUCT_NAME", "product.name"),
     ("product.version", "product.version"),
     ("PRODUCT_VERSION", "product.version"),
+    ("mqtt.vhost", "mqtt.vhost"),
+    ("mqtt.exchange", "mqtt.exchange"),
     ("stream.advertised_tls_host", "stream.advertised_host"),
     ("stream.advertised_host", "stream.advertised_host"),
 ];
@@ -42,6 +44,8 @@ const NUMBERS: &[(&str, &str)] = &[
     ("channel_max_per_node", "limits.channels_per_node_max"),
     ("consumer_max_per_channel", "limits.consumers_per_channel_max"),
     ("consumer_timeout", "limits.consumer_timeout_ms"),
+    ("mqtt.prefetch", "mqtt.prefetch"),
+    ("mqtt.topic_alias_maximum", "mqtt.topic_aliases_max"),
     ("stream.frame_max", "stream.frame_bytes_max"),
     ("stream.advertised_port", "stream.advertised_port"),
     ("stream.advertised_tls_port", "stream.advertised_tls_port"),

@@ -5,12 +5,27 @@ use std::net::{IpAddr, SocketAddr};
 use super::{conversion::Conversion, source::Source};
 use crate::config::{NOWHERE, address};
 
+/// A protocol that RabbitMQ serves with two plugins, of which the second is for WebSocket.
+struct Plugins {
+    /// The first part of the first plugin's keys. Those of the second have `web_` before it.
+    prefix: &'static str,
+    /// Our settings without TLS and with it.
+    settings: [&'static str; 2],
+    /// The usual ports of the second plugin, in the same order.
+    web_ports: [u16; 2],
+}
+
+const PLUGINS: &[Plugins] =
+    &[Plugins { prefix: "mqtt", settings: ["listen.mqtt", "listen.mqtts"], web_ports: [15675, 15676] }];
+
 /// The addresses of the listeners with TLS, which are set together with the certificate.
 #[derive(Debug)]
 pub(super) struct SecureListeners {
     pub amqps: Option<String>,
     pub stream: Option<String>,
     pub https: Option<String>,
+    /// The listeners of [`PLUGINS`] that are on, by our settings.
+    pub plugins: Vec<(&'static str, String)>,
     /// The prefix of the management listener's TLS options.
     pub https_options: &'static str,
 }
@@ -38,7 +53,48 @@ pub(super) fn convert(conversion: &mut Conversion) -> SecureListeners {
     let http = http.unwrap_or_else(|| if https.is_some() { "localhost:15672" } else { "*:15672" }.to_owned());
     conversion.set("listen.http", with_localhost(&http));
     prometheus(conversion);
-    SecureListeners { amqps, stream: stream_tls, https, https_options }
+    let plugins = PLUGINS.iter().filter_map(|plugins| of_plugins(conversion, plugins)).collect();
+    SecureListeners { amqps, stream: stream_tls, https, plugins, https_options }
+}
+
+/// Sets a protocol's listener without TLS, and returns the one with it. A plugin counts as enabled if it has a setting.
+fn of_plugins(conversion: &mut Conversion, plugins: &Plugins) -> Option<(&'static str, String)> {
+    let Plugins { prefix, settings: [plain_name, secure_name], web_ports } = *plugins;
+    let (source, web) = (&mut conversion.source, format!("web_{prefix}"));
+    let has_web = !source.children(&web).is_empty();
+    if !has_web && source.children(prefix).is_empty() {
+        return None;
+    }
+    let [port, secure_port] = plugins.settings.map(|name| address::usual_port(name).unwrap_or_default());
+    let plain = addresses(source, &format!("{prefix}.listeners.tcp"), port).unwrap_or_else(|| format!("*:{port}"));
+    let secure = addresses(source, &format!("{prefix}.listeners.ssl"), secure_port);
+    let web_plain = web_listener(source, &format!("{web}.tcp"), web_ports[0]);
+    let web_plain = web_plain.or_else(|| has_web.then(|| format!("*:{}", web_ports[0])));
+    let web_secure = web_listener(source, &format!("{web}.ssl"), web_ports[1]);
+    let [plain, secure] = [[Some(plain), web_plain], [secure, web_secure]].map(|both| {
+        both.into_iter().flatten().filter(|addresses| addresses != NOWHERE).collect::<Vec<String>>().join(",")
+    });
+    conversion.check(format!("{plain_name} and {secure_name} assume that the plugins with settings were enabled; each address serves both TCP and WebSocket"));
+    if has_web {
+        conversion.check("list the origins of the web pages that open a WebSocket in websocket.origins");
+    }
+    if !plain.is_empty() {
+        conversion.set(plain_name, plain);
+    }
+    (!secure.is_empty()).then_some((secure_name, secure))
+}
+
+/// Returns the address of `PREFIX.listener`, or of `PREFIX.ip` and `PREFIX.port`; `None` if there are no such settings.
+fn web_listener(source: &mut Source, prefix: &str, usual_port: u16) -> Option<String> {
+    let key = format!("{prefix}.listener");
+    if !source.has(&key) {
+        return endpoint(source, &format!("{prefix}.ip"), &format!("{prefix}.port"), usual_port);
+    }
+    if source.take_if(&key, "none") {
+        return Some(NOWHERE.to_owned());
+    }
+    let address: Option<SocketAddr> = source.parse(&key, "none, or an IP address with a port");
+    Some(address.map_or_else(|| NOWHERE.to_owned(), |address| address.to_string()))
 }
 
 /// Returns the addresses of `PREFIX = none` or `PREFIX.NAME = [HOST:]PORT`; `None` if there are no such settings.

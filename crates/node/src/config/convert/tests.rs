@@ -314,3 +314,35 @@ fn the_initial_cluster_size_is_rounded_up_to_a_replica_count() {
     assert_eq!(load(&converted).defaults.replicas, 5);
     assert_reports(&converted, &["defaults.replicas = 5"]);
 }
+
+#[test]
+fn the_listeners_of_both_mqtt_plugins_become_one_list() {
+    for (text, expected) in [
+        ("heartbeat = 5", [None, None]),
+        ("mqtt.prefetch = 5", [Some("*:1883"), None]),
+        ("web_mqtt.ws_path = /mqtt", [Some("*:1883,*:15675"), None]),
+        ("mqtt.listeners.tcp = none\nweb_mqtt.tcp.listener = 127.0.0.1:80", [Some("127.0.0.1:80"), None]),
+        ("mqtt.listeners.tcp = none\nmqtt.listeners.ssl.1 = 8883", [None, Some("*:8883")]),
+        ("web_mqtt.tcp.listener = none\nweb_mqtt.ssl.port = 443", [Some("*:1883"), Some("*:443")]),
+    ] {
+        let settings = table(&converted(text).configuration);
+        assert_eq!(
+            ["mqtt", "mqtts"].map(|name| settings["listen"].get(name).and_then(Value::as_str)),
+            expected,
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn mqtt_settings_keep_their_meaning_or_are_reported() {
+    let result = converted(
+        "default_vhost = shop\nmqtt.allow_anonymous = $(OPEN)\nmqtt.subscription_ttl = 1500\nmqtt.ssl_cert_login = true",
+    );
+    let mqtt = load(&result).mqtt;
+    assert_eq!((&*mqtt.vhost, mqtt.allow_anonymous, mqtt.session_expiry_s_max), ("/", false, 2));
+    assert_reports(&result, &["mqtt.certificate_login needs"]);
+    let result = converted("mqtt.max_session_expiry_interval_seconds = infinity\nmqtt.proxy_protocol = true");
+    assert_eq!(load(&result).mqtt.session_expiry_s_max, u32::MAX);
+    assert_reports(&result, &["mqtt.proxy_protocol differs", "auth.anonymous_user"]);
+}

@@ -11,7 +11,8 @@ const FILES: [(&str, &str); 3] = [("certfile", "tls.certificate"), ("keyfile", "
 /// Sets the certificate, the listeners that use it, and the checks of clients.
 pub(super) fn convert(conversion: &mut Conversion, listeners: &SecureListeners) {
     conversion.source.take_if(CLIENTS, "none");
-    let (has_clients, has_https) = (listeners.amqps.is_some() || listeners.stream.is_some(), listeners.https.is_some());
+    let has_clients = listeners.amqps.is_some() || listeners.stream.is_some() || !listeners.plugins.is_empty();
+    let has_https = listeners.https.is_some();
     if !has_clients && !has_https && !conversion.source.has("ssl_options.certfile") {
         return;
     }
@@ -33,6 +34,9 @@ pub(super) fn convert(conversion: &mut Conversion, listeners: &SecureListeners) 
         ("listen.https", &listeners.https),
     ] {
         conversion.set(name, addresses.as_deref().unwrap_or(NOWHERE));
+    }
+    for (name, addresses) in &listeners.plugins {
+        conversion.set(name, addresses.as_str());
     }
     let (asked, version) =
         (client_certificates(&mut conversion.source, used), version_min(&mut conversion.source, used));

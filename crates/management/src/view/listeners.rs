@@ -1,0 +1,25 @@
+//! The protocols that a node's listeners serve, by RabbitMQ's names.
+
+use super::ProcessView;
+
+/// The listeners that can also serve WebSocket, each with the name of that.
+const OVER_WEBSOCKET: &[(&str, &str)] = &[("mqtt", "http/web-mqtt"), ("mqtt/ssl", "https/web-mqtt")];
+
+impl ProcessView {
+    /// Returns the protocols that a listener serves besides its own.
+    pub(crate) fn other_protocols(&self, own: &str) -> Vec<&'static str> {
+        if own.starts_with("amqp") {
+            return self.other_amqp_protocols.clone();
+        }
+        OVER_WEBSOCKET
+            .iter()
+            .filter(|(listener, _)| self.has_websocket && *listener == own)
+            .map(|(_, web)| *web)
+            .collect()
+    }
+
+    /// Returns whether any listener serves a protocol.
+    pub(crate) fn serves(&self, protocol: &str) -> bool {
+        self.listeners.iter().any(|(own, _)| *own == protocol || self.other_protocols(own).contains(&protocol))
+    }
+}
