@@ -3,6 +3,7 @@
 mod access;
 mod health;
 mod links;
+mod mqtt;
 mod node;
 mod plugins;
 mod refused;
@@ -291,6 +292,7 @@ pub(crate) fn commands() -> impl Iterator<Item = &'static Command> {
         plugins::COMMANDS,
         replicas::COMMANDS,
         streams::COMMANDS,
+        mqtt::COMMANDS,
         links::COMMANDS,
         refused::COMMANDS,
     ];

@@ -20,6 +20,9 @@ use crate::{
 
 const MIB: u64 = 1024 * 1024;
 
+/// The protocols that are off by default: a part of their listeners' names, the settings, and what stays behind.
+const OPTIONAL: &[(&str, &str, &str)] = &[("mqtt", "listen.mqtt or listen.mqtts", "retained messages and wills")];
+
 /// The objects that each remark concerns.
 #[derive(Default)]
 struct Findings(BTreeMap<String, Vec<String>>);
@@ -40,10 +43,11 @@ impl Migration<'_> {
         let clients = self.clients(&self.old.get(CONNECTIONS)?);
         for client in &clients {
             let protocol = text(&client["protocol"]);
-            if ["MQTT", "STOMP"].iter().any(|name| protocol.contains(name)) {
+            if protocol.contains("STOMP") {
                 findings.add(format!("Cannot connect: {protocol} is not supported"), text(&client["connection"]));
             }
         }
+        check_listeners(&self.old.overview, &self.new.get("overview")?, &mut findings);
         let [messages, bytes] =
             ["messages", "message_bytes"].map(|field| moved.iter().filter_map(|queue| queue[field].as_u64()).sum());
         self.check_room(moved.len(), bytes, &mut findings)?;
@@ -195,9 +199,42 @@ impl Migration<'_> {
     }
 }
 
+/// Compares the listeners in the overviews of both clusters.
+fn check_listeners(old: &Value, new: &Value, findings: &mut Findings) {
+    for (protocol, settings, left) in OPTIONAL {
+        let listens = |overview: &Value| {
+            items(&overview["listeners"]).iter().any(|one| text(&one["protocol"]).contains(protocol))
+        };
+        if listens(old) {
+            findings.add(format!("Not moved: {left}"), protocol.to_uppercase());
+            if !listens(new) {
+                findings.add(format!("Cannot connect until {settings} is set"), protocol.to_uppercase());
+            }
+        }
+    }
+}
+
 fn described(kind: &str, item: &Value) -> String {
     let name = text(item.get("name").unwrap_or_else(|| &item["user"]));
     item["vhost"]
         .as_str()
         .map_or_else(|| format!("{kind} '{name}'"), |vhost| format!("{kind} '{name}' in vhost '{vhost}'"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn mqtt_needs_a_listener_and_leaves_its_retained_messages() {
+        let remarks = |protocols: [&str; 2]| {
+            let [old, new] = protocols.map(|protocol| json!({"listeners": [{"protocol": protocol}]}));
+            let mut findings = Findings::default();
+            check_listeners(&old, &new, &mut findings);
+            Vec::from_iter(findings.0.into_keys())
+        };
+        assert!(remarks(["amqp", "amqp"]).is_empty());
+        assert_eq!(remarks(["mqtt", "mqtt/ssl"]), ["Not moved: retained messages and wills"]);
+        assert!(remarks(["http/web-mqtt", "amqp"])[0].starts_with("Cannot connect until listen.mqtt"));
+    }
 }

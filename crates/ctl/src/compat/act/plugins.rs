@@ -27,6 +27,7 @@ struct Listener {
     setting: &'static str,
     /// The values of the setting that enable and disable it, in words.
     values: [&'static str; 2],
+    is_on_by_default: bool,
 }
 
 const fn always(name: &'static str) -> Plugin {
@@ -34,11 +35,23 @@ const fn always(name: &'static str) -> Plugin {
 }
 
 const fn listening(name: &'static str, protocols: &'static [&'static str], setting: &'static str) -> Plugin {
-    Plugin { name, listener: Some(Listener { protocols, setting, values: ["an address", "\"off\""] }) }
+    Plugin {
+        name,
+        listener: Some(Listener { protocols, setting, values: ["an address", "\"off\""], is_on_by_default: true }),
+    }
 }
 
 const fn switched(name: &'static str, protocols: &'static [&'static str], setting: &'static str) -> Plugin {
-    Plugin { name, listener: Some(Listener { protocols, setting, values: ["true", "false"] }) }
+    Plugin { name, listener: Some(Listener { protocols, setting, values: ["true", "false"], is_on_by_default: true }) }
+}
+
+const fn optional(
+    name: &'static str,
+    protocols: &'static [&'static str],
+    setting: &'static str,
+    on: &'static str,
+) -> Plugin {
+    Plugin { name, listener: Some(Listener { protocols, setting, values: [on, "\"off\""], is_on_by_default: false }) }
 }
 
 const BUILT_IN: &[Plugin] = &[
@@ -57,6 +70,7 @@ const BUILT_IN: &[Plugin] = &[
     always("rabbitmq_federation_prometheus"),
     always("rabbitmq_management"),
     always("rabbitmq_management_agent"),
+    optional("rabbitmq_mqtt", &["mqtt", "mqtt/ssl"], "listen.mqtt", "an address"),
     listening("rabbitmq_prometheus", &["http/prometheus"], "listen.prometheus"),
     always("rabbitmq_queue_federation"),
     always("rabbitmq_random_exchange"),
@@ -68,10 +82,16 @@ const BUILT_IN: &[Plugin] = &[
     listening("rabbitmq_stream_management", &["stream", "stream/ssl"], "listen.stream"),
     switched("rabbitmq_web_amqp", &["websocket"], "websocket.enabled"),
     always("rabbitmq_web_dispatch"),
+    optional(
+        "rabbitmq_web_mqtt",
+        &["http/web-mqtt", "https/web-mqtt"],
+        "listen.mqtt",
+        "an address, leave websocket.enabled on",
+    ),
 ];
 
-/// The listeners of the node. `None` if the node was not asked or does not run, as while an image is built; all
-/// built-in plugins then count as enabled.
+/// The listeners of the node. `None` if the node was not asked or does not run, as while an image is built; the
+/// default settings are assumed then.
 #[derive(Debug)]
 struct State(Option<Vec<Value>>);
 
@@ -92,7 +112,8 @@ impl State {
     fn lacks(&self, plugin: &Plugin) -> Option<Listener> {
         let needed = plugin.listener?;
         let is_its = |listener: &Value| needed.protocols.iter().any(|protocol| serves(listener, protocol));
-        (!self.0.as_ref()?.iter().any(is_its)).then_some(needed)
+        let is_on = self.0.as_ref().map_or(needed.is_on_by_default, |listeners| listeners.iter().any(is_its));
+        (!is_on).then_some(needed)
     }
 
     fn enabled(&self) -> Vec<&'static str> {
@@ -210,10 +231,11 @@ pub(crate) fn is_enabled(context: &Context<'_>) -> Result<Output> {
     }
 }
 
-/// The plugins that the arguments or `--all` name.
+/// The plugins that the arguments name. `--all` names those that are on by default.
 fn named(context: &Context<'_>) -> Result<Vec<String>> {
+    let usual = BUILT_IN.iter().filter(|plugin| plugin.listener.is_none_or(|listener| listener.is_on_by_default));
     match (context.call.flag("all"), context.call.arguments.as_slice()) {
-        (true, []) => Ok(BUILT_IN.iter().map(|plugin| plugin.name.to_owned()).collect()),
+        (true, []) => Ok(usual.map(|plugin| plugin.name.to_owned()).collect()),
         (false, names @ [_, ..]) => Ok(names.to_vec()),
         (true, [_, ..]) | (false, []) => Err(Failure::new(USAGE, "give either the names of plugins or --all")),
     }

@@ -222,6 +222,8 @@ fn described(listeners: &[Value]) -> Vec<Value> {
             "amqp/ssl" if serves(one, "amqp10") => "AMQP 0-9-1 and AMQP 1.0 over TLS",
             "amqp" => "AMQP 0-9-1",
             "amqp/ssl" => "AMQP 0-9-1 over TLS",
+            "mqtt" => "MQTT",
+            "mqtt/ssl" => "MQTT over TLS",
             "http" => "HTTP API",
             "https" => "HTTP API over TLS (HTTPS)",
             "http/prometheus" => "Prometheus exporter API over HTTP",

@@ -88,7 +88,8 @@ fn a_plugin_is_enabled_only_if_the_node_has_its_feature() {
     assert!(run(&["enable", "--offline", "rabbitmq_management"], &[]).0.is_ok());
     assert!(run(&["disable", "rabbitmq_mqtt", "rabbitmq_stream"], &[OVERVIEW]).0.is_ok());
     for (words, why) in [
-        (["enable", "rabbitmq_mqtt"], "{:plugins_not_found, [:rabbitmq_mqtt]}"),
+        (["enable", "rabbitmq_top"], "{:plugins_not_found, [:rabbitmq_top]}"),
+        (["enable", "rabbitmq_mqtt"], "set listen.mqtt to an address"),
         (["enable", "rabbitmq_stream"], "set listen.stream to an address"),
         (["enable", "rabbitmq_amqp1_0"], "set amqp10.enabled to true"),
         (["disable", "rabbitmq_management"], "cannot be disabled"),
@@ -96,6 +97,23 @@ fn a_plugin_is_enabled_only_if_the_node_has_its_feature() {
     ] {
         let (_, text) = run(&words, &[OVERVIEW]).0.unwrap_err();
         assert!(text.contains(why), "{words:?}: {text}");
+    }
+}
+
+#[test]
+fn mqtt_is_enabled_only_if_the_node_is_known_to_listen_for_it() {
+    let overview = r#"{"node":"a","listeners":[{"node":"a","protocol":"mqtt/ssl"}]}"#;
+    assert_eq!(run(&["list", "-E", "-m", "mqtt"], &[(200, overview)]).0.unwrap(), "rabbitmq_mqtt\n");
+    assert!(run(&["enable", "--offline", "rabbitmq_mqtt"], &[]).0.unwrap_err().1.contains("listen.mqtt"));
+    assert!(run(&["disable", "--offline", "rabbitmq_mqtt"], &[]).0.is_ok());
+    assert!(run(&["enable", "--offline", "--all"], &[]).0.is_ok());
+}
+
+#[test]
+fn mqtt_connections_are_listed_by_transport() {
+    let all = r#"[{"protocol":"MQTT 5-0","client_id":"a"},{"protocol":"Web MQTT 3-1","client_id":"b"},{"protocol":"stream"}]"#;
+    for (command, expected) in [("list_mqtt_connections", "a\n"), ("list_web_mqtt_connections", "b\n")] {
+        assert_eq!(run(&[command, "--silent", "client_id"], &[(200, all)]).0.unwrap(), expected);
     }
 }
 
