@@ -136,6 +136,8 @@ service:
   type: ClusterIP
   # Also exposes the stream protocol: port 5552, or 5551 with TLS. For clients outside Kubernetes, also set config.stream.advertised_host.
   streams: false
+  # Enables and exposes MQTT, also over WebSocket: port 1883, or 8883 with TLS. Its settings go into config.mqtt.
+  mqtt: false
   # Annotations for the Service, such as cloud load balancer settings.
   annotations: {}
   # Additional fields of the Service spec, such as loadBalancerClass or externalTrafficPolicy.

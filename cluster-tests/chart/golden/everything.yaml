@@ -30,6 +30,8 @@ spec:
     ports:
     - port: 5672
     - port: 5671
+    - port: 1883
+    - port: 8883
     - port: 5552
     - port: 5551
   - from:
@@ -454,6 +456,12 @@ spec:
   - name: https
     port: 15671
     targetPort: https
+  - name: mqtt
+    port: 1883
+    targetPort: mqtt
+  - name: mqtts
+    port: 8883
+    targetPort: mqtts
   - name: stream
     port: 5552
     targetPort: stream
@@ -615,6 +623,10 @@ spec:
           value: "*:5671"
         - name: QUORATE_LISTEN_HTTPS
           value: "*:15671"
+        - name: QUORATE_LISTEN_MQTT
+          value: "*:1883"
+        - name: QUORATE_LISTEN_MQTTS
+          value: "*:8883"
         - name: RUST_BACKTRACE
           value: "1"
         image: quorate:0.1.0
@@ -648,6 +660,10 @@ spec:
           name: amqps
         - containerPort: 15671
           name: https
+        - containerPort: 1883
+          name: mqtt
+        - containerPort: 8883
+          name: mqtts
         - containerPort: 5552
           name: stream
         - containerPort: 5551

@@ -12,8 +12,21 @@
 {{ ternary "http" "https" .Values.tls.plaintext }}://{{ include "quorate.host" . }}:{{ ternary 15672 15671 .Values.tls.plaintext }}
 {{- end }}
 
-{{/* The ports of the stream protocol that clients may reach, by their names. */}}
-{{- define "quorate.streamPorts" -}}
+{{/* The ports at which a node listens only if its protocol is enabled, by their keys in [listen]. */}}
+{{- define "quorate.optionalListeners" -}}
+{{- range $name, $ports := dict "mqtt" (list 1883 8883) }}
+{{- if and (get $.Values.service $name) $.Values.tls.plaintext }}
+{{ $name }}: {{ first $ports }}
+{{- end }}
+{{- if and (get $.Values.service $name) $.Values.tls.enabled }}
+{{ $name }}s: {{ last $ports }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The ports of protocols other than AMQP that clients may reach, by their names. */}}
+{{- define "quorate.protocolPorts" -}}
+{{- include "quorate.optionalListeners" . }}
 {{- if and .Values.service.streams .Values.tls.plaintext }}
 stream: 5552
 {{- end }}

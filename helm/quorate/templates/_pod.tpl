@@ -51,7 +51,7 @@ containers:
       - { name: amqps, containerPort: 5671 }
       - { name: https, containerPort: 15671 }
       {{- end }}
-      {{- range $name, $port := include "quorate.streamPorts" . | fromYaml }}
+      {{- range $name, $port := include "quorate.protocolPorts" . | fromYaml }}
       - { name: {{ $name }}, containerPort: {{ $port }} }
       {{- end }}
     {{- range $probe, $path := dict "startupProbe" "startup" "readinessProbe" "ready" "livenessProbe" "live" }}
@@ -192,6 +192,9 @@ imagePullSecrets:
 {{- if not .Values.tls.plaintext }}
 - { name: QUORATE_LISTEN_AMQP, value: "off" }
 {{- end }}
+{{- end }}
+{{- range $name, $port := include "quorate.optionalListeners" . | fromYaml }}
+- { name: QUORATE_LISTEN_{{ upper $name }}, value: "*:{{ $port }}" }
 {{- end }}
 {{- with .Values.extraEnv }}
 {{ toYaml . }}

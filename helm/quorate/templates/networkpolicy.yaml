@@ -15,7 +15,7 @@ spec:
     {{- if .Values.tls.enabled }}
     {{- $ports = dict "clients" (append $ports.clients 5671) "management" (append $ports.management 15671) }}
     {{- end }}
-    {{- range $port := include "quorate.streamPorts" . | fromYaml }}
+    {{- range $port := include "quorate.protocolPorts" . | fromYaml }}
     {{- $ports = set $ports "clients" (append $ports.clients $port) }}
     {{- end }}
     {{- range $peers, $ports := $ports }}

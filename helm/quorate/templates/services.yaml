@@ -17,7 +17,7 @@ spec:
     - { name: amqps, port: 5671, targetPort: amqps }
     - { name: https, port: 15671, targetPort: https }
     {{- end }}
-    {{- range $name, $port := include "quorate.streamPorts" . | fromYaml }}
+    {{- range $name, $port := include "quorate.protocolPorts" . | fromYaml }}
     - { name: {{ $name }}, port: {{ $port }}, targetPort: {{ $name }} }
     {{- end }}
 {{- end }}
