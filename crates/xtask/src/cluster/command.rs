@@ -16,6 +16,9 @@ pub enum ClusterCommand {
         /// With TLS for clients, beside the usual ports, and between nodes; makes the certificates
         #[arg(long)]
         tls: bool,
+        /// With MQTT on ports 1883 to 1885, and with --tls also on 8883 to 8885
+        #[arg(long)]
+        mqtt: bool,
     },
     /// Shows the nodes
     Status,
@@ -47,9 +50,9 @@ pub enum ClusterCommand {
 /// When the command fails, or `status` finds no cluster.
 pub fn run(command: ClusterCommand) -> Result<()> {
     let root = paths::root()?;
-    let cluster = Cluster::new(ClusterSpec::standard(&root));
+    let cluster = Cluster::new(spec(&root, &command)?);
     match command {
-        ClusterCommand::Up { tls } => {
+        ClusterCommand::Up { tls, .. } => {
             let binary = cargo::build_broker(&root)?;
             if tls {
                 cluster.up_secure(&binary)?
@@ -60,6 +63,7 @@ pub fn run(command: ClusterCommand) -> Result<()> {
             if cluster.is_secure()? {
                 print_secure_urls(&cluster, &binary);
             }
+            print_mqtt_urls(&cluster)?;
             println!("\nManagement UI: http://{}", cluster.spec().node(1).http);
         }
         ClusterCommand::Status => print_status(&cluster)?,
@@ -80,6 +84,31 @@ pub fn run(command: ClusterCommand) -> Result<()> {
             cluster.clean()?;
             println!("no node runs, and their data is gone");
         }
+    }
+    Ok(())
+}
+
+/// Returns the standard cluster, which keeps the ports that it was started with until it is taken down.
+fn spec(root: &Path, command: &ClusterCommand) -> Result<ClusterSpec> {
+    let spec = ClusterSpec::standard(root);
+    let wants_mqtt = matches!(command, ClusterCommand::Up { mqtt: true, .. });
+    let has_mqtt_ports =
+        ClusterFile::read(&spec)?.map_or(wants_mqtt, |file| file.nodes.iter().any(|node| node.mqtt.is_some()));
+    ensure!(
+        has_mqtt_ports || !wants_mqtt,
+        "the cluster was started without MQTT: stop it first, with cargo xtask cluster down"
+    );
+    Ok(ClusterSpec { has_mqtt_ports, ..spec })
+}
+
+fn print_mqtt_urls(cluster: &Cluster) -> Result<()> {
+    let Some(file) = ClusterFile::read(cluster.spec())?.filter(|_| cluster.spec().has_mqtt_ports) else {
+        return Ok(());
+    };
+    println!("\nMQTT, also over WebSocket:");
+    for node in file.nodes {
+        let secure = node.mqtts.map(|address| format!("   mqtts://{address}"));
+        println!("  {}   mqtt://{}{}", node.name, node.mqtt.unwrap_or_default(), secure.unwrap_or_default());
     }
     Ok(())
 }

@@ -35,12 +35,18 @@ pub struct NodeEntry {
     /// The address of the HTTP API with TLS, in a cluster that has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub https: Option<String>,
+    /// The address for MQTT clients, in a cluster that serves them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mqtt: Option<String>,
+    /// The same with TLS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mqtts: Option<String>,
 }
 
 impl ClusterFile {
     /// Makes the content for a cluster of which no node runs.
     pub fn new(spec: &ClusterSpec) -> Self {
-        let entry = |node: super::NodeSpec| NodeEntry {
+        let entry = |(node, number): (super::NodeSpec, usize)| NodeEntry {
             data_dir: node.data_dir().to_string_lossy().into_owned(),
             name: node.name,
             pid: None,
@@ -49,8 +55,10 @@ impl ClusterFile {
             peer: node.peer,
             amqps: None,
             https: None,
+            mqtt: spec.mqtt_address(number, false),
+            mqtts: None,
         };
-        ClusterFile { nodes: spec.nodes().into_iter().map(entry).collect() }
+        ClusterFile { nodes: spec.nodes().into_iter().zip(1..).map(entry).collect() }
     }
 
     /// Makes the content for a cluster with TLS of which no node runs.
@@ -59,6 +67,7 @@ impl ClusterFile {
         for (node, number) in file.nodes.iter_mut().zip(1..) {
             let [amqps, https] = spec.secure_addresses(number);
             (node.amqps, node.https) = (Some(amqps), Some(https));
+            node.mqtts = spec.mqtt_address(number, true);
         }
         file
     }

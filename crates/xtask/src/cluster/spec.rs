@@ -17,6 +17,8 @@ const AMQPS_PORT: u16 = 5661;
 const HTTPS_PORT: u16 = 15661;
 /// Node N serves the stream protocol at this port plus N plus the cluster's offset.
 const STREAM_PORT: usize = 5551;
+/// The same for MQTT, without TLS and with it.
+const MQTT_PORTS: [usize; 2] = [1882, 8882];
 /// The offset of the cluster of `cargo xtask bench`.
 pub(crate) const BENCH_PORT_OFFSET: u16 = 3000;
 
@@ -33,6 +35,8 @@ pub struct ClusterSpec {
     pub settings: String,
     /// Gives a cluster of tests ports for the stream protocol. Nodes of the first release do not start with them.
     pub has_stream_ports: bool,
+    /// Gives the nodes ports for MQTT. Nodes of releases without MQTT do not start with them.
+    pub has_mqtt_ports: bool,
 }
 
 /// One node's folder, name and addresses (`host:port`).
@@ -59,13 +63,14 @@ impl ClusterSpec {
             port_offset: 0,
             settings: String::new(),
             has_stream_ports: false,
+            has_mqtt_ports: false,
         }
     }
 
     /// A cluster for the task of that name, which can run beside the standard one.
     pub fn beside(root: &Path, name: &str, port_offset: u16) -> Self {
         let folder = root.join("target").join(name);
-        ClusterSpec { folder, name: name.to_owned(), port_offset, settings: String::new(), has_stream_ports: false }
+        ClusterSpec { folder, name: name.to_owned(), port_offset, ..Self::standard(root) }
     }
 
     /// The folder, name and addresses of one node, numbered from 1.
@@ -100,6 +105,12 @@ impl ClusterSpec {
     pub fn stream_port(&self, number: usize) -> Option<usize> {
         let is_served = self.has_stream_ports || matches!(self.port_offset, 0 | BENCH_PORT_OFFSET);
         is_served.then(|| STREAM_PORT + number + usize::from(self.port_offset))
+    }
+
+    /// A node's address for MQTT, if the cluster has such ports. Only a cluster with TLS listens on the secure one.
+    pub fn mqtt_address(&self, number: usize, is_secure: bool) -> Option<String> {
+        let port = MQTT_PORTS[usize::from(is_secure)] + number + usize::from(self.port_offset);
+        self.has_mqtt_ports.then(|| format!("127.0.0.1:{port}"))
     }
 
     /// The path of `cluster.json`, which holds the cluster's state.
@@ -139,7 +150,8 @@ impl ClusterSpec {
              \"required\"\n\n[auth]\nmechanisms = [\"PLAIN\", \"AMQPLAIN\", \"EXTERNAL\"]\ncertificate_login_from = \"common_name\"\n",
             file("ca.pem".to_owned()),
         );
-        self.config_with(number, &format!("amqps = {amqps:?}\nhttps = {https:?}\n"), &sections)
+        let mqtts = listener("mqtts", self.mqtt_address(number, true));
+        self.config_with(number, &format!("amqps = {amqps:?}\nhttps = {https:?}\n{mqtts}"), &sections)
     }
 
     fn config_with(&self, number: usize, listen: &str, sections: &str) -> String {
@@ -149,8 +161,8 @@ impl ClusterSpec {
             .iter()
             .map(|n| format!("  {{ name = {:?}, peer = {:?} }},\n", n.name, n.peer))
             .collect::<String>();
-        let stream = self.stream_port(number).map(|port| format!("stream = \"127.0.0.1:{port}\"\n"));
-        let listen = stream.unwrap_or_default() + listen;
+        let stream = listener("stream", self.stream_port(number).map(|port| format!("127.0.0.1:{port}")));
+        let listen = stream + &listener("mqtt", self.mqtt_address(number, false)) + listen;
         format!(
             "[node]\nname = {:?}\ndata_dir = {:?}\n\n[listen]\namqp = {:?}\nhttp = {:?}\npeer = {:?}\n{listen}\n[cluster]\nname = {:?}\nnodes = [\n{peers}]\n{sections}{}",
             node.name,
@@ -162,6 +174,11 @@ impl ClusterSpec {
             self.settings,
         )
     }
+}
+
+/// Returns the line of `[listen]` for an address, if there is one.
+fn listener(key: &str, address: Option<String>) -> String {
+    address.map(|address| format!("{key} = {address:?}\n")).unwrap_or_default()
 }
 
 impl NodeSpec {
@@ -207,6 +224,13 @@ mod tests {
         {
             assert!(config.lines().any(|found| found == line), "{line}\n{config}");
         }
+    }
+
+    #[test]
+    fn mqtt_has_a_port_with_tls_only_in_a_cluster_with_tls() {
+        let spec = ClusterSpec { has_mqtt_ports: true, ..ClusterSpec::standard(Path::new("/x")) };
+        assert!(spec.config(1).contains("mqtt = \"127.0.0.1:1883\"\n\n"));
+        assert!(spec.secure_config(3).contains("mqtts = \"127.0.0.1:8885\"\n"));
     }
 
     #[test]
