@@ -72,6 +72,7 @@ impl Config {
             retained_bytes_max: mqtt.retained_bytes_max,
             packet_bytes_max: amqp.message_bytes_max,
             handshake_timeout_ms: amqp.handshake_timeout_ms,
+            departures: protocol_mqtt::Departures::default(),
         };
         MqttClients { protocol: Arc::new(protocol), websocket: self.websocket_clients() }
     }
