@@ -19,6 +19,7 @@ mod format;
 mod forward;
 mod legacy;
 pub mod mqtt;
+pub mod multipart;
 mod options;
 mod stored;
 mod stream_records;

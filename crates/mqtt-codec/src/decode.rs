@@ -194,7 +194,9 @@ impl Body {
     fn options(&mut self) -> Result<Options, Error> {
         let byte = self.reader.u8()?;
         let options = Options::from_byte(byte).filter(|_| self.version == Version::V5 || byte <= 2);
-        options.ok_or_else(|| Error::malformed("the options of a subscription are invalid"))
+        let reason =
+            if self.version == Version::V5 && byte < 0x40 { Reason::PROTOCOL_ERROR } else { Reason::MALFORMED_PACKET };
+        options.ok_or_else(|| Error::new(reason, "the options of a subscription are invalid"))
     }
 
     fn reasons(&mut self) -> Vec<Reason> {

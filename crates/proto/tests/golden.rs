@@ -311,7 +311,7 @@ fn commands_for_links_are_written_and_read_as_ever() {
 #[test]
 fn client_ids_retained_messages_and_leases_are_written_and_read_as_ever() {
     use queue::{Claim, KeyedCommand, NewRetained, NewWill, Quota};
-    let (queue, number, text) = (QueueId(5), 2, types::ShortStr::from_static);
+    let (queue, number, text) = (QueueId(5), 2, ShortStr::from_static);
     let retained = |slot| NewRetained { key: text("a.b"), slot, size: 7, ttl_ms: Some(900) };
     let will = Some(NewWill { slot: 0, size: 6, delay_ms: 30, retained: Some(retained(Some(1))) });
     let claim = |id, will| {

@@ -31,6 +31,8 @@ pub struct Config {
     pub packet_bytes_max: u64,
     /// The time in which a client has to send its CONNECT. Unit: milliseconds.
     pub handshake_timeout_ms: u64,
+    /// The connections that are ending. Clones of the settings share them.
+    pub departures: crate::Departures,
 }
 
 impl Default for Config {
@@ -49,6 +51,7 @@ impl Default for Config {
             retained_bytes_max: 1024 * 1024 * 1024,
             packet_bytes_max: MESSAGE_BYTES_MAX_DEFAULT,
             handshake_timeout_ms: 10_000,
+            departures: crate::Departures::default(),
         }
     }
 }

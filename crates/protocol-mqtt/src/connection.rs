@@ -14,6 +14,7 @@ use crate::{
     Config,
     connect::{self, Opening, Session},
     deliver::Outbound,
+    departures::Departure,
     flights::Flights,
     job::Job,
     progress::Pending,
@@ -52,6 +53,9 @@ pub struct MqttConnection {
     pub(crate) inbound: Inbound,
     pub(crate) outbound: Outbound,
     pub(crate) flights: Flights,
+    pub(crate) departure: Departure,
+    /// Set while CONNECT waits for other connections to end.
+    pub(crate) retry_at: Option<Timestamp>,
 }
 
 #[derive(Debug)]
@@ -71,10 +75,13 @@ impl MqttConnection {
     /// # Panics
     /// When the broker is not attached yet.
     pub fn new(broker: &Arc<Broker>, config: Arc<Config>, peer: SocketAddr, local: SocketAddr, now: Timestamp) -> Self {
+        let client = Client::new(broker, connect::label(Version::V311, false), peer, local);
         MqttConnection {
+            departure: Departure::new(config.departures.clone(), peer.ip(), client.serial(), now),
+            retry_at: None,
             timers: Timers::new(now, config.handshake_timeout_ms),
             config,
-            core: Connection::new(Client::new(broker, connect::label(Version::V311, false), peer, local)),
+            core: Connection::new(client),
             wire: Wire::default(),
             phase: Phase::New,
             is_websocket: false,
@@ -129,6 +136,7 @@ impl MqttConnection {
     /// Returns whether the next packet has to wait.
     pub(crate) fn is_stalled(&self) -> bool {
         self.pending.is_some()
+            || self.retry_at.is_some()
             || matches!(self.phase, Phase::Opening(_))
             || self.client().is_over_limit()
             || self.inbound.is_full()
@@ -176,7 +184,7 @@ impl ProtocolConnection for MqttConnection {
     }
 
     fn next_timeout(&self) -> Option<Timestamp> {
-        self.timers.next(self.now)
+        self.retry_at.filter(|_| !self.is_closed()).or_else(|| self.timers.next(self.now))
     }
 
     fn is_behind(&self) -> bool {

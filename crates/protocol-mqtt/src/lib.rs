@@ -9,6 +9,7 @@ mod config;
 mod connect;
 mod connection;
 mod deliver;
+mod departures;
 mod errors;
 mod flights;
 mod job;
@@ -24,3 +25,4 @@ mod wire;
 
 pub use config::Config;
 pub use connection::MqttConnection;
+pub use departures::Departures;

@@ -33,12 +33,16 @@ impl MqttConnection {
     /// Does all that can be done without waiting, for one time slice.
     pub(crate) fn advance(&mut self) {
         let mut slice = TimeSlice::default();
+        self.retry_at = matches!(self.phase, Phase::New).then(|| self.departure.wait(self.now)).flatten();
         while !self.is_closed() {
             match self.step(&mut slice) {
                 Ok(true) => {}
                 Ok(false) => break,
                 Err(error) => self.close(error),
             }
+        }
+        if self.has_ended && !self.is_closed() {
+            self.departure.begin();
         }
     }
 

@@ -42,6 +42,12 @@ impl Who {
         Who { user: Some(text(&String::from_utf8_lossy(user))), remote: Some(remote), protocol: "amqp" }
     }
 
+    /// Returns the same client, of another protocol.
+    #[must_use]
+    pub fn speaking(self, protocol: &'static str) -> Self {
+        Who { protocol, ..self }
+    }
+
     /// Returns a client of the HTTP API. Before its login, `user` is whom it claims to be.
     pub fn http(user: &[u8], remote: SocketAddr) -> Self {
         Who { protocol: "http", ..Self::amqp(user, remote) }

@@ -7,6 +7,7 @@ use tracing::{debug, info, warn};
 use types::{FieldTable, FieldValue, ShortStr};
 
 use super::Client;
+use crate::services::attempts::LoginProtocol;
 
 impl Client {
     /// Notes what the client calls its connection, if anything.
@@ -32,7 +33,16 @@ impl Client {
 
     /// Returns whom the audit log names: the user who has logged in, and from where.
     pub(crate) fn who(&self) -> Who {
-        Who::amqp(self.user_name().as_bytes(), self.peer)
+        self.who_as(&self.user_name())
+    }
+
+    /// Returns the same for a client that claims to be that user.
+    pub(super) fn who_as(&self, user: &ShortStr) -> Who {
+        let who = Who::amqp(user.as_bytes(), self.peer);
+        match self.protocol.counted_as {
+            LoginProtocol::Amqp | LoginProtocol::Amqp10 | LoginProtocol::Stream | LoginProtocol::Http => who,
+            other => who.speaking(other.as_str()),
+        }
     }
 
     fn logged_name(&self) -> Option<String> {

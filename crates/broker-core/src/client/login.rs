@@ -8,7 +8,7 @@ use auth::{Credentials, Mechanism};
 use bytes::{BufMut, Bytes, BytesMut};
 use identity::Identity;
 use metadata::PasswordHash;
-use telemetry::audit::{self, Who};
+use telemetry::audit;
 use types::{FieldTable, ShortStr};
 
 use super::{Client, ClientEvent, scram::Scram};
@@ -216,7 +216,7 @@ impl Client {
                 self.tell_login(&user.name, &self.mechanism, None);
                 self.services.attempts().note(self.protocol.counted_as, self.peer.ip(), &user.name, true);
                 metrics::logged_in();
-                audit::logged_in(&Who::amqp(user.name.as_bytes(), self.peer), &self.mechanism.to_string_lossy());
+                audit::logged_in(&self.who_as(&user.name), &self.mechanism.to_string_lossy());
                 self.user = Some(user);
                 self.client_properties = encoded(&client_properties);
                 self.emit(ClientEvent::LoggedIn);
@@ -243,7 +243,7 @@ impl Client {
         self.login = None;
         self.tell_login(claimed, &self.mechanism, Some(why));
         self.services.attempts().note(self.protocol.counted_as, self.peer.ip(), claimed, false);
-        audit::login_refused(&Who::amqp(claimed.as_bytes(), self.peer), &self.mechanism.to_string_lossy(), why);
+        audit::login_refused(&self.who_as(claimed), &self.mechanism.to_string_lossy(), why);
         metrics::login_refused();
         self.log_refused(claimed, why);
     }

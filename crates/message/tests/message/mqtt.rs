@@ -49,14 +49,15 @@ fn properties_come_back_from_both_versions_of_amqp() {
         bytes(Property::CorrelationData, b"\0\xff"),
         user("k", "1"),
     ];
-    for format in [Format::Amqp091, Format::Amqp10] {
+    let annotations = vec![user("x-exchange", "q"), user("x-routing-key", "q")];
+    for (format, added) in [(Format::Amqp091, vec![]), (Format::Amqp10, annotations)] {
         let there =
             stored(kept.iter().cloned().chain([user("k", "2"), user("CC", "q")])).into_format(format, &NAME).unwrap();
         let back = Stored::new(format, there.message).into_format(Format::Mqtt, &NAME).unwrap().message;
         let head = Head::decode(&back.properties).unwrap();
         assert_eq!(
             (head.qos, Vec::from_iter(head.properties.iter()), &back.body[..]),
-            (Qos::AtLeastOnce, kept.to_vec(), &b"body"[..])
+            (Qos::AtLeastOnce, [kept.to_vec(), added].concat(), &b"body"[..])
         );
     }
 }

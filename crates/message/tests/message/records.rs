@@ -76,7 +76,7 @@ fn a_routed_message_keeps_its_exchange_its_routing_key_and_its_bytes() {
 
 #[test]
 fn an_unknown_format_is_an_error() {
-    let record = b"\0\0\0\0\0\x20\x04m";
+    let record = b"\0\0\0\0\0\x20\x05m";
     assert_eq!(Format::of(record), Err(RecordError));
     assert_eq!(Stored::decode(Bytes::from_static(record)), Err(RecordError));
 }

@@ -27,6 +27,9 @@ pub(crate) fn check(machine: &Machine, c: &Bind) -> Result<Binding, Refusal> {
         .exchange(c.vhost.as_bytes(), c.source.as_bytes())
         .ok_or_else(|| Refusal::NotFound(Resource::exchange(&c.vhost, &c.source)))?;
     let destination = destination(machine, &c.vhost, &c.destination, c.connection)?;
+    if c.destination == Target::Queue(crate::STATE_QUEUE) {
+        return Err(Refusal::ReservedName(Resource::queue(&c.vhost, &crate::STATE_QUEUE)));
+    }
     let kind = source.kind.routes_as(&source.arguments);
     exchange_arguments::check_binding(kind, &c.destination, &c.routing_key, &c.arguments)?;
     Ok(Binding {

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 48] = [
+const LAYERS: [(&str, u8); 52] = [
     ("types", 0),
     ("patterns", 0),
     ("page", 0),
@@ -17,6 +17,8 @@ const LAYERS: [(&str, u8); 48] = [
     ("certs", 1),
     ("amqp-codec", 1),
     ("mqtt-codec", 1),
+    ("stomp-codec", 1),
+    ("zmtp-codec", 1),
     ("routing", 1),
     ("metadata", 1),
     ("stream", 1),
@@ -39,6 +41,8 @@ const LAYERS: [(&str, u8); 48] = [
     ("protocol-amqp10", 6),
     ("protocol-stream", 6),
     ("protocol-mqtt", 6),
+    ("protocol-stomp", 6),
+    ("protocol-zeromq", 6),
     ("links", 6),
     ("perf", 6),
     ("ctl", 6),
@@ -70,11 +74,13 @@ const USERS: [(&str, &[&str]); 4] = [
 ];
 
 /// The crates of each wire protocol. Those of one may not depend on those of another.
-const PROTOCOLS: [&[&str]; 4] = [
+const PROTOCOLS: [&[&str]; 6] = [
     &["amqp-codec", "amqp-connection", "protocol-amqp091"],
     &["stream-codec", "protocol-stream"],
     &["amqp10-codec", "amqp10-connection", "amqp10-client", "protocol-amqp10"],
     &["mqtt-codec", "protocol-mqtt"],
+    &["stomp-codec", "protocol-stomp"],
+    &["zmtp-codec", "protocol-zeromq"],
 ];
 /// The crate that may depend on no protocol's crates. It reads messages through `message`.
 const CORE: &str = "broker-core";

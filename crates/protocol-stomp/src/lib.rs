@@ -1,0 +1,1 @@
+//! Serves STOMP on the broker's core.

@@ -1,0 +1,1 @@
+//! Serves ZeroMQ sockets on the broker's core.

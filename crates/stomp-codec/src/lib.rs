@@ -1,0 +1,1 @@
+//! The frames of STOMP 1.0 to 1.2.

@@ -1,0 +1,1 @@
+//! The frames and handshakes of ZeroMQ's protocol ZMTP 3.
