@@ -1,6 +1,7 @@
 //! Converts messages between AMQP 0-9-1 and the other formats with RabbitMQ's mapping (`docs/reference/message-conversion.md`).
 
 mod mqtt;
+pub mod stomp;
 mod text;
 mod to_amqp091;
 mod to_amqp10;

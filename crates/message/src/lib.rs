@@ -35,7 +35,7 @@ pub use amqp_codec::{
     properties::{PERSISTENT, validate as validate_amqp091},
 };
 pub use annotations::{Annotations, InvalidAnnotations};
-pub use convert::{put_table, table_of};
+pub use convert::{put_table, stomp, table_of};
 pub use death::{DeadLetter, Death};
 pub use delivery::{Acquisition, show_senders_in_amqp10};
 pub use edit::{Edits, set_stream_offset};

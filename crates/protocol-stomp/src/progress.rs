@@ -1,0 +1,204 @@
+//! Decides what a connection does next.
+
+use broker_core::{
+    ProtocolConnection, Response, TimeSlice,
+    request::{Call, Request},
+};
+use bytes::BytesMut;
+use stomp_codec::{Command, Frame, Version};
+
+use crate::{
+    StompConnection,
+    connection::{CHANNEL, Phase},
+    error::{End, Error},
+    receipts::Barrier,
+    transactions::Transactions,
+    wire::Event,
+};
+
+/// The number of steps between two readings of the clock.
+const STEPS_PER_READING: usize = 16;
+
+impl StompConnection {
+    /// Does all that can be done without waiting, for one time slice.
+    pub(crate) fn advance(&mut self) {
+        let (mut slice, mut steps) = (TimeSlice::default(), 0_usize);
+        while !self.is_closed() {
+            self.wire.pauses_deliveries =
+                self.has_ended || !matches!(self.phase, Phase::Open) || self.receipts.barrier == Barrier::Draining;
+            steps += 1;
+            self.is_behind |= steps.is_multiple_of(STEPS_PER_READING) && slice.is_over();
+            if !self.step() {
+                break;
+            }
+        }
+    }
+
+    /// Adds a call to the requests of the current frame.
+    pub(crate) fn call(&mut self, call: Call) {
+        self.requests.push_back(Request::Call(call));
+    }
+
+    /// Ends the connection with an error for the current frame, unless an earlier frame has ended it.
+    pub(crate) fn fail_frame(&mut self, error: Error) {
+        if !matches!(self.phase, Phase::Ending(_)) {
+            let receipt = self.receipts.fail_frame();
+            self.end(End::Failed(Error { receipt, ..error }));
+        }
+    }
+
+    /// Reads no further frames, and closes the connection after the receipts that it owes.
+    pub(crate) fn end(&mut self, end: End) {
+        (self.phase, self.input, self.deferred) = (Phase::Ending(Box::new(end)), BytesMut::new(), None);
+        self.transactions = Transactions::default();
+        self.requests.clear();
+        if self.receipts.barrier == Barrier::Draining {
+            // Its call may have been among those requests.
+            self.receipts.barrier = Barrier::Due;
+        }
+    }
+
+    pub(crate) fn close(&mut self, end: End) {
+        if self.is_closed() {
+            return;
+        }
+        if let End::ByOperator(error) | End::Failed(error) = &end {
+            self.wire.writer.error(error);
+        }
+        (self.phase, self.is_behind) = (Phase::Closed(Box::new(end)), false);
+        self.timers.stop();
+        self.core.close_session(CHANNEL);
+        self.core.close(&mut self.wire);
+    }
+
+    /// Begins or ends the barrier, after a flush of the core. Returns whether it has done either.
+    pub(crate) fn advance_barrier(&mut self) -> bool {
+        match self.receipts.barrier {
+            Barrier::Due => {
+                // This changes nothing, and its answer shows that no acknowledgement waits in the session's backlog.
+                self.call(Call::Rollback);
+                self.receipts.barrier = Barrier::Draining;
+            }
+            Barrier::Draining if !self.has_requests() && self.client().in_flight_bytes() == 0 => {
+                self.receipts.pass_barrier()
+            }
+            Barrier::Draining | Barrier::Off => return false,
+        }
+        true
+    }
+
+    /// Returns whether the next frame has to wait.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.has_requests()
+            || matches!(self.phase, Phase::Opening(..))
+            || self.client().is_over_limit()
+            || self.receipts.stalls_input()
+    }
+
+    fn has_requests(&self) -> bool {
+        self.is_calling || !self.requests.is_empty()
+    }
+
+    /// Returns whether there was something to do.
+    fn step(&mut self) -> bool {
+        if self.wire.events.is_empty() && !self.has_requests() && self.deferred.is_none() {
+            self.receipts.end_frame();
+        }
+        while let Some(id) = self.receipts.take_due() {
+            self.wire.writer.frame(Command::Receipt, None, |head| head.header("receipt-id", id));
+        }
+        if let Some(event) = self.wire.events.pop_front() {
+            self.on_event(event);
+        } else if self.is_calling || self.is_behind {
+            return false;
+        } else if let Some(request) = self.requests.pop_front() {
+            self.is_calling = matches!(request, Request::Call(_));
+            self.core.request(&mut self.wire, CHANNEL, request);
+        } else if let Phase::Ending(end) = &self.phase {
+            if self.receipts.is_empty() {
+                self.close(End::clone(end));
+            }
+            return false;
+        } else {
+            return !self.is_stalled()
+                && self.read_frame().unwrap_or_else(|error| {
+                    self.client().note_error();
+                    self.fail_frame(error);
+                    true
+                });
+        }
+        true
+    }
+
+    fn on_event(&mut self, event: Event) {
+        match event {
+            Event::Client(event) => self.on_client_event(event).unwrap_or_else(|error| self.fail_frame(error)),
+            Event::Response(response) => self.on_response(response),
+            Event::Confirmed(numbers) => self.receipts.confirm(numbers),
+            Event::MissingQueue(number, queue) => self.on_missing_queue(number, &queue),
+            Event::Refused(number, error) => self.on_refused(number, error),
+            Event::Failed(error) => {
+                let receipt = self.receipts.fail_frame();
+                self.close(End::Failed(Error { receipt, ..error }));
+            }
+            Event::Fatal(error) => self.close(End::Failed(error)),
+        }
+    }
+
+    fn on_response(&mut self, response: Response) {
+        self.is_calling = false;
+        match response {
+            Response::Failed(failure) => self.fail_frame(Error::from(&failure)),
+            Response::QueueDeclared { queue, .. } => self.last_declared = queue,
+            Response::Cancelled(tag) => {
+                if let Some(queue) = self.wire.subscriptions.remove(&tag).and_then(|subscription| subscription.queue) {
+                    self.declared.invalidate(&queue);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns whether there was a frame, or the end of the input.
+    fn read_frame(&mut self) -> Result<bool, Error> {
+        if let Some(frame) = self.deferred.take() {
+            return self.on_send(frame).map(|()| true);
+        }
+        match self.decoder.decode(&mut self.input, self.wire.writer.version, self.frame_bytes_max)? {
+            Some(frame) => self.on_frame(frame)?,
+            None if self.has_ended => self.end(End::ByClient("the client closed its socket without DISCONNECT")),
+            None => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    fn on_frame(&mut self, mut frame: Frame) -> Result<(), Error> {
+        let is_new = matches!(self.phase, Phase::New);
+        if is_new && matches!(frame.command, Command::Connect | Command::Stomp) {
+            return self.on_connect(frame);
+        }
+        if self.wire.writer.version == Version::V10 {
+            frame.trim_values();
+        }
+        self.receipts.begin_frame(frame.header("receipt"));
+        let illegal = |text: &str| Err(Error::new("Illegal command", text));
+        match frame.command {
+            _ if is_new => illegal("the first frame must be CONNECT or STOMP"),
+            Command::Send => self.on_send(frame),
+            Command::Ack | Command::Nack => self.on_ack(&frame),
+            Command::Subscribe => self.on_subscribe(&frame),
+            Command::Unsubscribe => self.on_unsubscribe(&frame),
+            Command::Begin => self.transactions.begin(&frame),
+            Command::Commit => self.on_commit(&frame),
+            Command::Abort => self.transactions.end(&frame).map(drop),
+            Command::Disconnect => {
+                self.end(End::ByClient("the client sent DISCONNECT"));
+                Ok(())
+            }
+            Command::Connect | Command::Stomp => illegal("a connection may have only one CONNECT"),
+            Command::Connected | Command::Message | Command::Receipt | Command::Error => {
+                illegal("only a server may send this frame")
+            }
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! BEGIN, COMMIT and ABORT. A session of the core has one transaction, so a client's are kept here until their COMMIT.
+
+use std::collections::BTreeMap;
+
+use broker_core::request::{Call, Disposition, Publish, Request};
+use stomp_codec::Frame;
+use types::ShortStr;
+
+use crate::{StompConnection, error::Error, headers};
+
+/// The most open transactions of a connection.
+const OPEN_MAX: usize = 1024;
+/// The size at which they take no further frame. Unit: bytes.
+const BYTES_MAX: usize = 64 * 1024 * 1024;
+/// The weight of a frame, beside its content. Unit: bytes.
+const FRAME_BYTES: usize = 256;
+
+#[derive(Debug, Default)]
+pub(crate) struct Transactions {
+    open: BTreeMap<ShortStr, Vec<Action>>,
+    bytes: usize,
+}
+
+#[derive(Debug)]
+pub(crate) enum Action {
+    Publish(Box<Publish>),
+    /// With the number of a delivery.
+    Settle(u64, Disposition),
+}
+
+impl Action {
+    fn bytes(&self) -> usize {
+        let Action::Publish(publish) = self else { return FRAME_BYTES };
+        FRAME_BYTES + publish.exchange.len() + publish.routing_key.len() + publish.properties.len() + publish.body.len()
+    }
+}
+
+impl Transactions {
+    pub(crate) fn begin(&mut self, frame: &Frame) -> Result<(), Error> {
+        let name = name(frame)?;
+        if self.open.contains_key(&name) {
+            return Err(error(&name, "has begun already"));
+        }
+        if self.open.len() == OPEN_MAX {
+            return Err(error(&name, &format!("exceeds the limit of {OPEN_MAX} open transactions")));
+        }
+        self.open.insert(name, Vec::new());
+        Ok(())
+    }
+
+    pub(crate) fn add(&mut self, frame: &Frame, action: Action) -> Result<(), Error> {
+        let name = name(frame)?;
+        let actions = self.open.get_mut(&name).ok_or_else(|| error(&name, "is not open"))?;
+        if self.bytes >= BYTES_MAX {
+            return Err(error(&name, &format!("exceeds the limit of {BYTES_MAX} bytes for all open transactions")));
+        }
+        self.bytes += action.bytes();
+        actions.push(action);
+        Ok(())
+    }
+
+    pub(crate) fn end(&mut self, frame: &Frame) -> Result<Vec<Action>, Error> {
+        let name = name(frame)?;
+        let actions = self.open.remove(&name).ok_or_else(|| error(&name, "is not open"))?;
+        self.bytes -= actions.iter().map(Action::bytes).sum::<usize>();
+        Ok(actions)
+    }
+
+    pub(crate) fn are_any(&self) -> bool {
+        !self.open.is_empty()
+    }
+}
+
+impl StompConnection {
+    pub(crate) fn on_commit(&mut self, frame: &Frame) -> Result<(), Error> {
+        let has_receipt = frame.header("receipt").is_some();
+        for action in self.transactions.end(frame)? {
+            self.requests.extend(match action {
+                Action::Publish(publish) => {
+                    Some(Request::Publish(Publish { mandatory: publish.mandatory && has_receipt, ..*publish }))
+                }
+                Action::Settle(number, disposition) => self.wire.deliveries.settle(number, disposition, true),
+            });
+        }
+        self.call(Call::Commit);
+        Ok(())
+    }
+}
+
+fn name(frame: &Frame) -> Result<ShortStr, Error> {
+    headers::short(frame, "transaction")?.ok_or_else(|| headers::missing(frame, "transaction"))
+}
+
+fn error(name: &ShortStr, problem: &str) -> Error {
+    Error::new("Bad transaction", format!("the transaction '{name}' {problem}"))
+}
