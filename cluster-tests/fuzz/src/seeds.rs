@@ -11,8 +11,10 @@ mod amqp;
 mod amqp10;
 mod http;
 mod metadata;
+mod mqtt;
 mod queues;
 mod raft;
+mod stomp;
 
 /// A file of a corpus.
 #[derive(Clone, Debug)]
@@ -40,8 +42,10 @@ pub fn all(golden: &Path) -> Result<Vec<Seed>> {
     seeds.extend(amqp10::seeds());
     seeds.extend(http::seeds());
     seeds.extend(metadata::seeds());
+    seeds.extend(mqtt::seeds());
     seeds.extend(queues::seeds());
     seeds.extend(raft::seeds(golden)?);
+    seeds.extend(stomp::seeds());
     Ok(seeds)
 }
 

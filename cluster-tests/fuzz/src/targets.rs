@@ -13,12 +13,15 @@ mod messages;
 mod metadata_commands;
 mod metadata_snapshots;
 mod methods;
+mod mqtt_packets;
 mod peer_messages;
 mod raft_records;
 mod requests;
+mod stomp_frames;
 mod stream_frames;
 mod tables;
 mod topics;
+mod zmtp_frames;
 
 pub(crate) use amqp10::encoded as amqp10_encoded;
 pub use amqp10::{amqp10_connection, amqp10_frames};
@@ -35,19 +38,22 @@ pub use messages::messages;
 pub use metadata_commands::metadata_commands;
 pub use metadata_snapshots::metadata_snapshots;
 pub use methods::methods;
+pub use mqtt_packets::mqtt_packets;
 pub use peer_messages::peer_messages;
 pub use raft_records::raft_records;
 pub(crate) use requests::{TOKEN, request};
 pub use requests::{http_requests, metrics_requests};
+pub use stomp_frames::stomp_frames;
 pub use stream_frames::stream_frames;
 pub use tables::tables;
 pub use topics::topics;
+pub use zmtp_frames::zmtp_frames;
 
 /// A function that feeds bytes to a decoder. It returns, or panics because something is wrong.
 pub type Target = fn(&[u8]);
 
 /// All targets, by their names. Their binaries and their folders in `corpus` have the same names.
-pub const ALL: [(&str, Target); 21] = [
+pub const ALL: [(&str, Target); 24] = [
     ("frames", frames),
     ("methods", methods),
     ("tables", tables),
@@ -67,6 +73,9 @@ pub const ALL: [(&str, Target); 21] = [
     ("amqp10_frames", amqp10_frames),
     ("amqp10_connection", amqp10_connection),
     ("filters", filters),
+    ("mqtt_packets", mqtt_packets),
+    ("stomp_frames", stomp_frames),
+    ("zmtp_frames", zmtp_frames),
     ("http_requests", http_requests),
     ("metrics_requests", metrics_requests),
 ];

@@ -107,8 +107,8 @@ macro_rules! targets {
 
 targets! {
     frames methods tables headers connection topics definitions metadata_commands metadata_snapshots chunks checkpoints
-    peer_messages raft_records logins stream_frames messages amqp10_frames amqp10_connection filters
-    http_requests metrics_requests
+    peer_messages raft_records logins stream_frames messages amqp10_frames amqp10_connection filters mqtt_packets
+    stomp_frames zmtp_frames http_requests metrics_requests
 }
 
 #[test]
