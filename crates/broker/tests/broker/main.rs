@@ -30,6 +30,7 @@ mod logins;
 mod message_options;
 mod messages;
 mod missing_resources;
+mod mqtt;
 mod order;
 mod parts;
 mod pipelined_declares;
@@ -42,10 +43,12 @@ mod rights;
 mod scaling;
 mod secrets;
 mod settle;
+mod stomp;
 mod stream_protocol;
 mod topics;
 mod transactions;
 mod turns;
+mod zeromq;
 
 #[test]
 fn programs_may_call_the_handler_of_a_connection_a_session() {

@@ -4,7 +4,10 @@
 //! that the client is told of.
 
 mod amqp10;
+mod mqtt;
+mod stomp;
 mod table;
+mod zeromq;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

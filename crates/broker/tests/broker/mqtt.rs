@@ -1,0 +1,86 @@
+//! MQTT's acknowledgements, while commits are held back or lost.
+
+mod exactly_once;
+pub(crate) mod peer;
+
+use std::sync::Arc;
+
+use broker::{Broker, ProtocolConnection};
+use mqtt_codec::{Ack, AckKind, Packet, Publish, Qos, Reason, Version};
+use protocol_mqtt::Config;
+
+use self::peer::{Peer, message, persistent, subscribe};
+use crate::fake::Fake;
+
+const VERSIONS: [Version; 2] = [Version::V311, Version::V5];
+
+/// Starts a broker with a persistent client that has subscribed to `a/b`.
+async fn subscribed(version: Version) -> (Arc<Fake>, Arc<Broker>, Peer) {
+    let (fake, broker) = Fake::start();
+    fake.change(metadata::Command::adopt_stream_format());
+    let (mut peer, _) = Peer::connect(&broker, Config::default(), persistent(version)).await;
+    let answers = peer.ask(&subscribe("a/b", Qos::ExactlyOnce)).await;
+    assert!(matches!(&answers[..], [Packet::SubAck { reasons, .. }] if *reasons == [Reason(2)]), "{answers:?}");
+    (fake, broker, peer)
+}
+
+fn ack(kind: AckKind, id: u16) -> Packet {
+    Packet::Ack(Ack::new(kind, id, Reason::SUCCESS))
+}
+
+/// Commits the chunks that are held, and holds the next ones.
+fn commit(fake: &Fake) {
+    fake.release();
+    fake.hold();
+}
+
+#[tokio::test]
+async fn a_publish_is_acknowledged_only_after_its_last_commit() {
+    // A retained message, and the packet id at QoS 2, are committed before the message is routed.
+    for (qos, retain, commits, answer) in [
+        (Qos::AtLeastOnce, false, 1, AckKind::PubAck),
+        (Qos::AtLeastOnce, true, 2, AckKind::PubAck),
+        (Qos::ExactlyOnce, false, 2, AckKind::PubRec),
+        (Qos::ExactlyOnce, true, 2, AckKind::PubRec),
+    ] {
+        for version in VERSIONS {
+            let (fake, _broker, mut peer) = subscribed(version).await;
+            fake.hold();
+            peer.send(&Packet::Publish(Publish { retain, ..message(qos, "m") }));
+            for _ in 0..commits {
+                assert_eq!(peer.take().await, [], "{qos:?}, retained: {retain}");
+                commit(&fake);
+            }
+            assert!(peer.take().await.contains(&ack(answer, 1)), "{qos:?}, retained: {retain}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_answer_to_an_unroutable_publish_waits_for_earlier_ones() {
+    let (fake, _broker, mut peer) = subscribed(Version::V311).await;
+    fake.hold();
+    peer.send(&Packet::Publish(message(Qos::AtLeastOnce, "m")));
+    let unroutable = Publish { id: 2, topic: "other".into(), ..message(Qos::AtLeastOnce, "m") };
+    assert_eq!(peer.ask(&Packet::Publish(unroutable)).await, []);
+    fake.release();
+    let mut answers = peer.take().await;
+    answers.retain(|packet| matches!(packet, Packet::Ack(_)));
+    assert_eq!(answers, [ack(AckKind::PubAck, 1), ack(AckKind::PubAck, 2)]);
+}
+
+#[tokio::test]
+async fn a_publish_without_a_majority_gets_an_error_code_or_ends_the_connection() {
+    for version in VERSIONS {
+        let (fake, _broker, mut peer) = subscribed(version).await;
+        fake.hold();
+        assert_eq!(peer.ask(&Packet::Publish(message(Qos::AtLeastOnce, "m"))).await, []);
+        fake.fail_held();
+        match (version, &peer.take().await[..]) {
+            // DISCONNECT follows because the client also consumes from that group.
+            (Version::V5, [Packet::Ack(answer), Packet::Disconnect { .. }]) => assert!(answer.reason.is_failure()),
+            (Version::V311, []) => assert!(peer.server.is_closed()),
+            other => panic!("{other:?}"),
+        }
+    }
+}
