@@ -18,6 +18,7 @@ pub mod minority;
 pub mod ordinary;
 pub mod power_loss;
 mod program;
+pub mod protocols;
 pub mod report;
 pub mod rust_client;
 pub mod sasl;

@@ -1,12 +1,12 @@
 //! Runs the tests in `cluster-tests/links`, which start clusters of their own.
 
-use std::{fs, path::Path, process::Command, time::Duration};
+use std::{path::Path, time::Duration};
 
 use anyhow::Result;
 use xtask::{paths, python, rabbitmq::RabbitMq};
 
 use crate::{
-    program::{Program, run_all},
+    program::{Program, pytest, run_all},
     report::Report,
 };
 
@@ -19,11 +19,8 @@ const TIMEOUT: Duration = Duration::from_secs(2400);
 pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) -> Result<()> {
     let interpreter =
         python::environment(&paths::cache()?.join("conformance/links"), &["pika==1.3.2", "pytest==9.2.0"])?;
-    let (suites, mut command) = (root.join("cluster-tests/conformance/suites"), Command::new(interpreter));
-    command.args("-B -m pytest -p pytest_lines -p no:terminal -p no:cacheprovider --capture=sys".split(' '));
-    command.arg("--basetemp").arg(root.join("target/links")).current_dir(root.join("cluster-tests/links"));
-    command.env("QUORATE_BINARY", fs::canonicalize(broker)?).env("PORT_OFFSET", port_offset.to_string());
-    command.env("PYTHONPATH", &suites).env("SUITE", "links").env("SKIPPED", suites.join("skipped.txt"));
+    let mut command = pytest(&interpreter, root, "links", broker, port_offset)?;
+    command.current_dir(root.join("cluster-tests/links"));
     command.args(report.is_quick().then_some("--ignore=test_faults.py"));
     let rabbitmq =
         (!report.is_quick()).then(|| RabbitMq::start(root.join("target/links-rabbitmq"), true)).transpose()?;

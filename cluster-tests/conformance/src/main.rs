@@ -11,7 +11,7 @@ use anyhow::{Result, ensure};
 use clap::{Parser, ValueEnum};
 use conformance::{
     adversarial, amqp10, bad_input, behaviours, conversions, edges, life, links, minority, ordinary, power_loss,
-    report::Report, rust_client, sasl, secure, senders, stock, suites, tools,
+    protocols, report::Report, rust_client, sasl, secure, senders, stock, suites, tools,
 };
 use xtask::{
     cluster::{Cluster, ClusterSpec, NODES},
@@ -52,8 +52,8 @@ struct Args {
     /// All but these parts
     #[arg(long, value_delimiter = ',')]
     except: Vec<Part>,
-    /// Leave out what takes minutes to compile (lapin's own suite, rabbitmqadmin 2), and run the serial tests of
-    /// oslo.messaging with one of their three settings
+    /// Leave out what takes minutes to compile (lapin's own suite, rabbitmqadmin 2) and the tests marked as slow, and run
+    /// the serial tests of oslo.messaging with one of their three settings
     #[arg(long)]
     quick: bool,
 }
@@ -91,6 +91,12 @@ enum Part {
     Senders,
     /// Shovels, federation and migration between two clusters, with faults; without --quick also with RabbitMQ (needs --broker)
     Links,
+    /// MQTT with paho, MQTT.js, Mosquitto's clients and raw packets (needs --broker)
+    Mqtt,
+    /// STOMP with client libraries and raw frames (needs --broker)
+    Stomp,
+    /// ZeroMQ with pyzmq and raw frames (needs --broker)
+    Zeromq,
     /// Two of three nodes are gone (needs --broker)
     Minority,
     /// kill -9 of all nodes at once (needs --broker)
@@ -173,7 +179,10 @@ impl Part {
     }
 
     fn starts_own_nodes(self) -> bool {
-        matches!(self, Part::Secure | Part::Senders | Part::Links | Part::Life)
+        matches!(
+            self,
+            Part::Secure | Part::Senders | Part::Links | Part::Mqtt | Part::Stomp | Part::Zeromq | Part::Life
+        )
     }
 }
 
@@ -217,6 +226,9 @@ impl Target<'_> {
             (Part::Secure, Some(broker)) => secure::run(root, broker, args.port_offset + SECURE_PORTS, report)?,
             (Part::Senders, Some(broker)) => senders::run(root, broker, args.port_offset + LIFE_PORTS, report)?,
             (Part::Links, Some(broker)) => links::run(root, broker, args.port_offset, report)?,
+            (Part::Mqtt, Some(broker)) => protocols::MQTT.run(root, broker, args.port_offset, report)?,
+            (Part::Stomp, Some(broker)) => protocols::STOMP.run(root, broker, args.port_offset, report)?,
+            (Part::Zeromq, Some(broker)) => protocols::ZEROMQ.run(root, broker, args.port_offset, report)?,
             (Part::Minority, Some(_)) => minority::run(cluster, report),
             (Part::PowerLoss, Some(_)) => power_loss::run(cluster, report),
             (Part::Life, Some(broker)) => {

@@ -1,7 +1,9 @@
 //! Runs programs that print a line per behaviour, one alone or several side by side.
 
 use std::{
+    fs,
     io::{BufRead, BufReader},
+    path::Path,
     process::{Child, Command, Stdio},
     sync::mpsc::{RecvTimeoutError, sync_channel},
     thread::{self, ScopedJoinHandle},
@@ -22,6 +24,17 @@ pub(crate) struct Program {
     pub(crate) command: Command,
     /// How long the program may run before it is ended.
     pub(crate) limit: Duration,
+}
+
+/// Returns the command for a pytest suite that starts its own nodes, with their files in `target/SUITE`.
+pub(crate) fn pytest(interpreter: &Path, root: &Path, suite: &str, broker: &Path, port_offset: u16) -> Result<Command> {
+    let (suites, mut command) = (root.join("cluster-tests/conformance/suites"), Command::new(interpreter));
+    fs::create_dir_all(root.join("target"))?;
+    command.args("-B -m pytest -p pytest_lines -p no:terminal -p no:cacheprovider --capture=sys".split(' '));
+    command.arg("--basetemp").arg(root.join("target").join(suite));
+    command.env("QUORATE_BINARY", fs::canonicalize(broker)?).env("PORT_OFFSET", port_offset.to_string());
+    command.env("PYTHONPATH", &suites).env("SUITE", suite).env("SKIPPED", suites.join("skipped.txt"));
+    Ok(command)
 }
 
 /// Runs a program and hands on its lines as they come. A behaviour that failed is no error here: it is in the lines.

@@ -20,11 +20,12 @@ use crate::{
 const LIMIT: Duration = Duration::from_secs(1200);
 
 /// The Python programs that are linted and type-checked.
-const PYTHON_FOLDERS: [&str; 8] = [
+const PYTHON_FOLDERS: [&str; 9] = [
     "clients/python",
     "cluster-tests/compatibility",
     "cluster-tests/conformance/amqp10/python",
     "cluster-tests/conformance/monitoring",
+    "cluster-tests/conformance/protocols",
     "cluster-tests/conformance/python/conversions",
     "cluster-tests/links",
     "cluster-tests/manual",

@@ -132,13 +132,19 @@ fn prepare_python(folders: &Folders, work: Work) -> Result<Command> {
 }
 
 fn prepare_node(folders: &Folders, work: Work) -> Result<Command> {
-    let build = copied(folders, "node")?;
-    let mut install = Command::new("npm");
-    install.args(["install", "--no-package-lock", "--no-audit", "--no-fund"]).current_dir(&build);
-    shell::quiet(&mut install)?;
+    let build = folders.cache.join("conformance/node");
+    install_node_program(&folders.clients.join("node"), &build)?;
     let mut command = Command::new("node");
     command.arg(build.join(format!("{}.js", work.file())));
     Ok(command)
+}
+
+/// Copies a program for Node.js to `build`, and installs its packages there.
+pub(crate) fn install_node_program(sources: &Path, build: &Path) -> Result<()> {
+    copy(sources, build).with_context(|| format!("cannot write {}", build.display()))?;
+    shell::quiet(
+        Command::new("npm").args(["install", "--no-package-lock", "--no-audit", "--no-fund"]).current_dir(build),
+    )
 }
 
 fn prepare_go(folders: &Folders, work: Work) -> Result<Command> {

@@ -6,7 +6,7 @@ use anyhow::Result;
 use xtask::{install, python, shell};
 
 use super::{Place, Prepared, printing};
-use crate::{stock::copy, tools::java::libraries};
+use crate::{stock::install_node_program, tools::java::libraries};
 
 /// Options for a JVM that runs for seconds.
 const SHORT_JVM: [&str; 2] = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
@@ -45,9 +45,7 @@ pub(super) fn python(place: &Place<'_>, name: &str) -> Result<Prepared> {
 
 pub(super) fn node(place: &Place<'_>) -> Result<Prepared> {
     let build = place.cache.join("node");
-    copy(&place.conformance.join("amqp10/node"), &build)?;
-    let mut install = Command::new("npm");
-    shell::quiet(install.args(["install", "--no-package-lock", "--no-audit", "--no-fund"]).current_dir(&build))?;
+    install_node_program(&place.conformance.join("amqp10/node"), &build)?;
     let mut command = Command::new("node");
     command.arg(build.join("main.js"));
     Ok(with_nodes(command, place))

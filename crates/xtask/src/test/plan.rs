@@ -97,6 +97,9 @@ fn cluster_tests(is_full: bool) -> Stage {
         "suites",
         "secure",
         "amqp10",
+        "mqtt",
+        "stomp",
+        "zeromq",
     ];
     let demanding = ["ordinary", "adversarial", "life"];
     let others = [
