@@ -8,6 +8,7 @@ mod deliveries;
 mod mqtt;
 mod properties;
 mod records;
+mod stomp;
 mod views;
 
 use bytes::{Bytes, BytesMut};

@@ -1,0 +1,61 @@
+//! BEGIN, COMMIT and ABORT.
+
+use super::{Peer, start};
+
+const SEND: &str = "SEND destination:/queue/q";
+
+#[tokio::test]
+async fn transactions_are_independent_and_take_effect_at_their_commit() {
+    let (fake, _broker, _, mut peer) = start().await;
+    peer.ask("SUBSCRIBE id:s destination:/queue/q; BEGIN transaction:a; BEGIN transaction:b").await;
+    assert_eq!(peer.ask(&format!("{SEND} transaction:a |a; {SEND} transaction:b |b; {SEND} |c")).await, "c");
+    fake.hold();
+    assert_eq!(peer.ask("ABORT transaction:a; COMMIT transaction:b receipt:1").await, "");
+    fake.release();
+    assert_eq!(peer.heard().await, "b; RECEIPT 1");
+    assert_eq!(peer.ask("COMMIT transaction:a").await, "ERROR Bad transaction");
+}
+
+#[tokio::test]
+async fn only_a_successful_commit_acknowledges() {
+    for (end, answer, left) in [
+        ("COMMIT", "RECEIPT 1", 0),
+        ("ABORT", "RECEIPT 1", 1),
+        ("DISCONNECT", "RECEIPT 1", 1),
+        (
+            "SEND destination:/queue/q transaction:t; SEND destination:/amq/queue/none transaction:t; COMMIT",
+            "ERROR not_found 1",
+            1,
+        ),
+    ] {
+        let (_fake, _broker, mut client, mut peer) = start().await;
+        peer.ask(&format!("{SEND} |a; SUBSCRIBE id:s destination:/queue/q ack:client; BEGIN transaction:t")).await;
+        let frames = format!("ACK id:{} transaction:t; {end} transaction:t receipt:1; DISCONNECT", peer.ids["a"]);
+        assert_eq!(peer.ask(&frames).await, answer);
+        assert_eq!(client.declare("q").await.message_count, left, "{end}");
+    }
+}
+
+#[tokio::test]
+async fn a_commit_that_a_queue_rejects_fails() {
+    let (fake, _broker, _, mut peer) = start().await;
+    fake.reject_next(&[(0, 1)]);
+    let frames = format!("BEGIN transaction:t; {SEND} transaction:t; COMMIT transaction:t receipt:1");
+    assert_eq!(peer.ask(&frames).await, "ERROR precondition_failed 1");
+}
+
+#[tokio::test]
+async fn open_transactions_are_bounded() {
+    let (_fake, broker, _, mut peer) = start().await;
+    let begins: Vec<_> = (0..1024).map(|number| format!("BEGIN transaction:{number}")).collect();
+    assert_eq!(peer.ask(&begins.join("; ")).await, "");
+    assert_eq!(peer.ask("BEGIN transaction:t").await, "ERROR Bad transaction");
+
+    let mut peer = Peer::log_in(&broker, "guest", "guest").await;
+    let large = format!("{SEND} transaction:t |{}", "x".repeat(2 << 20));
+    peer.ask(&format!("BEGIN transaction:t; {large}; ABORT transaction:t; BEGIN transaction:t")).await;
+    for _ in 0..32 {
+        assert_eq!(peer.ask(&large).await, "");
+    }
+    assert_eq!(peer.ask(&large).await, "ERROR Bad transaction");
+}
