@@ -90,6 +90,13 @@ impl Client {
         self.check_credentials(user.map(|user| Credentials { user, password }));
     }
 
+    /// Logs in a client that has proved to hold a CURVE key. `user` is the one for whom that key is registered, or else
+    /// the reason for the log.
+    pub fn log_in_with_key(&mut self, user: Result<ShortStr, String>, client_properties: &FieldTable) {
+        self.begin_login(ShortStr::from_static("CURVE"), client_properties);
+        self.admit(user.map_err(LoginError::UnknownKey));
+    }
+
     fn begin_login(&mut self, mechanism: ShortStr, client_properties: &FieldTable) {
         self.mechanism = mechanism;
         self.note_name(client_properties);

@@ -42,7 +42,12 @@ impl Client {
         let Some(user) = self.user.as_ref().filter(|_| self.services.senders().is_recording()) else { return };
         if last.sequence == 0 {
             last.authority = self.external.as_ref().map_or(Authority::Internal, |external| external.identity.authority);
-            last.mechanism = Mechanism::named(if self.is_of_api { b"HTTP" } else { self.mechanism.as_bytes() });
+            last.mechanism = Mechanism::named(match self.mechanism.as_bytes() {
+                _ if self.is_of_api => b"HTTP",
+                // A stamp has no number left for it. Like a certificate, the key comes from the transport.
+                b"CURVE" => b"EXTERNAL",
+                name => name,
+            });
             last.connection = rand::random();
         }
         last.sequence += 1;

@@ -45,6 +45,9 @@ pub(crate) enum LoginError {
     NoCertificateName(String),
     #[error("the name in the certificate of '{0}' is too long")]
     CertificateNameTooLong(String),
+    /// Holds the protocol's explanation.
+    #[error("{0}")]
+    UnknownKey(String),
     /// Holds the back ends' own reasons.
     #[error("{0}")]
     RefusedByBackends(String),

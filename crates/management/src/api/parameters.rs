@@ -162,11 +162,11 @@ async fn set_limits(app: &App, caller: &Caller, vhost: &ShortStr, name: &str, va
 }
 
 /// Checks that the caller may change a global parameter. What limits the cluster, and what nodes keep there for themselves,
-/// is for administrators.
+/// is for administrators. So are the keys of ZeroMQ clients, each of which logs in as a user.
 fn may_change(caller: &Caller, name: &str) -> Result<(), Failure> {
     let limits = [ClusterLimit::Queues, ClusterLimit::Exchanges, ClusterLimit::Vhosts];
     let own = [HASH, SCRAM_SECRET, CLUSTER_ID];
-    if own.contains(&name) || limits.iter().any(|limit| limit.as_str() == name) {
+    if own.contains(&name) || name.starts_with("zeromq_key_") || limits.iter().any(|limit| limit.as_str() == name) {
         return caller.administrates();
     }
     Ok(())
