@@ -16,6 +16,8 @@ pub struct Failure {
     pub text: String,
     /// Set if the client lacks a right, which goes to the audit log.
     pub(crate) is_denial: bool,
+    /// Set if a connection is refused because there are too many.
+    is_overload: bool,
 }
 
 /// The kinds of [`Failure`].
@@ -80,12 +82,22 @@ pub(crate) fn exchange(name: &ShortStr, vhost: &ShortStr) -> String {
 
 impl Failure {
     fn new(kind: FailureKind, text: impl Into<String>) -> Self {
-        Failure { kind, text: text.into(), is_denial: false }
+        Failure { kind, text: text.into(), is_denial: false, is_overload: false }
     }
 
     /// Returns whether the client lacks a right, whatever the kind.
     pub fn is_denial(&self) -> bool {
         self.is_denial
+    }
+
+    /// Returns whether a connection was refused because there are too many, so that it may try again.
+    pub fn is_overload(&self) -> bool {
+        self.is_overload
+    }
+
+    /// Makes a 530 for a connection beyond a limit.
+    pub(crate) fn overload(text: String) -> Self {
+        Failure { is_overload: true, ..Self::not_allowed(text) }
     }
 
     /// Makes a 404 for what is not there: `no queue 'q' in vhost '/'`.

@@ -57,8 +57,8 @@ pub use broker::{
 pub use client::{Client, ClientEvent, ProtocolConnection, ProtocolLabel, UNREAD_MAX};
 pub use config::Config;
 pub use failure::{Failure, FailureKind};
-pub use replication::clock::now as wall_clock;
 pub use output::Output;
+pub use replication::clock::now as wall_clock;
 pub use secured::{ClientCertificate, Secured};
 pub use security::Security;
 pub use services::{

@@ -110,6 +110,7 @@ impl MqttConnection {
         let claim = Claim {
             id,
             is_clean: connect.clean_start,
+            queues: self.session.queues.own.to_vec(),
             expiry_ms: self.session.expiry_ms(),
             will: connect.will.map(|will| self.will(will)).transpose()?,
             quota: Quota { messages: self.config.retained_max, bytes: self.config.retained_bytes_max },
@@ -132,12 +133,9 @@ impl MqttConnection {
             }
             (ClientEvent::Opened, Phase::Opening(opening)) => {
                 self.core.open_tolerant_session(CHANNEL).map_err(|failure| errors::of_failure(&failure))?;
-                let survey = StateCall::Survey {
-                    queues: self.session.queues.own.to_vec(),
-                    exchange: self.config.exchange.clone(),
-                };
+
                 let prefetch = Call::SetPrefetch(Prefetch { count: self.flights.window, is_shared: false });
-                let calls = [prefetch, state(StateCall::Claim(opening.claim.clone())), state(survey)];
+                let calls = [prefetch, state(StateCall::Claim(opening.claim.clone())), self.survey()];
                 self.job = Some(Job::new(Goal::Connect(Box::default()), calls.map(Item::Call)));
             }
             (ClientEvent::LoginRefused, _) => {
@@ -145,6 +143,9 @@ impl MqttConnection {
                     Reason::BAD_USER_NAME_OR_PASSWORD,
                     "the login was refused; the node's log has the reason",
                 ));
+            }
+            (ClientEvent::OpenRefused(failure), _) if failure.is_overload() => {
+                return Err(errors::of_failure(&failure));
             }
             (ClientEvent::OpenRefused(failure), _) => return Err(Error::new(Reason::NOT_AUTHORIZED, failure.text)),
             (ClientEvent::ForceClose(reason), _) => {

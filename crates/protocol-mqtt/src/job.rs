@@ -105,6 +105,12 @@ impl MqttConnection {
             (Response::State(StateResponse::Surveyed(queues)), Goal::Connect(found)) => {
                 job.items.extend(self.plan_session(found, queues))
             }
+            (Response::Failed(failure), Goal::Connect(found))
+                if failure.kind == FailureKind::NotFound
+                    && matches!(job.current, Some((Item::Call(Call::Subscribe(_)), _))) =>
+            {
+                job.items = self.plan_new_session(found).into();
+            }
             (Response::Failed(failure), _) => {
                 job.calls.clear();
                 let Some((item, Some(change))) = job.current.take() else { return Err(errors::of_failure(&failure)) };

@@ -222,7 +222,12 @@ impl MqttConnection {
 
     /// Returns the routing key of a packet, and removes its topic alias.
     fn resolve_topic(&mut self, packet: &mut mqtt_codec::Publish) -> Result<ShortStr, Error> {
-        let Some(alias) = packet.properties.number(Property::TopicAlias) else { return routing_key(&packet.topic) };
+        let Some(alias) = packet.properties.number(Property::TopicAlias) else {
+            if packet.topic.is_empty() {
+                return Err(Error::protocol("a PUBLISH needs a topic or a topic alias"));
+            }
+            return routing_key(&packet.topic);
+        };
         let most = self.config.topic_aliases_max;
         if alias == 0 || alias > most.into() {
             return Err(Error::new(Reason::TOPIC_ALIAS_INVALID, format!("a topic alias must be between 1 and {most}")));

@@ -1,6 +1,6 @@
 //! Resumes or discards what a client id has from its last connection, or from imported definitions.
 
-use broker_core::request::{Call, Earlier, StateCall, SurveyedQueue};
+use broker_core::request::{Call, Cancel, Earlier, StateCall, SurveyedQueue};
 use bytes::Bytes;
 use types::ShortStr;
 
@@ -65,6 +65,20 @@ impl MqttConnection {
                 .then(|| Item::Call(state(StateCall::Update { notes: changes, retained: Vec::new() }))),
         );
         items
+    }
+
+    /// Returns what has to be done instead if a queue of the session has just ended, although the metadata still lists it.
+    pub(crate) fn plan_new_session(&mut self, found: &mut Found) -> Vec<Item> {
+        self.subscriptions.own.clear();
+        found.earlier = Some(Earlier::Ended);
+        let queues = &self.session.queues;
+        let cancel = |tag: &ShortStr| Call::Cancel(Cancel { consumer_tag: tag.clone(), no_wait: false });
+        queues.consumed.iter().map(cancel).chain([self.survey()]).map(Item::Call).collect()
+    }
+
+    /// Returns the call that finds the session's queues and their bindings.
+    pub(crate) fn survey(&self) -> Call {
+        state(StateCall::Survey { queues: self.session.queues.own.to_vec(), exchange: self.config.exchange.clone() })
     }
 
     /// Sends CONNACK, and goes on with the unfinished exchanges at QoS 2.

@@ -37,9 +37,10 @@ impl Broker {
     ) -> Result<(), String> {
         let found = self.services.tables().read().exchange(vhost.as_bytes(), exchange.as_bytes()).map(|info| info.kind);
         match found {
-            Some(ExchangeKind::Topic) => {
-                self.services.check_topic(user, vhost, access, (exchange, key), (&[], None)).map_err(|failure| failure.text)
-            }
+            Some(ExchangeKind::Topic) => self
+                .services
+                .check_topic(user, vhost, access, (exchange, key), (&[], None))
+                .map_err(|failure| failure.text),
             Some(_) | None => Ok(()),
         }
     }

@@ -16,7 +16,7 @@ impl Client {
         if self.services.registry().count() <= limit {
             return Ok(());
         }
-        Err(Failure::not_allowed(format!("connection refused: node connection limit ({limit}) is reached")))
+        Err(Failure::overload(format!("connection refused: node connection limit ({limit}) is reached")))
     }
 
     /// Refuses with 530 one more connection than a virtual host may have.
@@ -26,7 +26,7 @@ impl Client {
             return Ok(());
         }
         let (vhost, user) = (&vhost.name, self.user_name());
-        Err(Failure::not_allowed(format!(
+        Err(Failure::overload(format!(
             "access to vhost '{vhost}' refused for user '{user}': connection limit ({limit}) is reached"
         )))
     }
@@ -38,7 +38,7 @@ impl Client {
         if self.services.usage(Usage::UserConnections(&user)) < limit {
             return Ok(());
         }
-        Err(Failure::not_allowed(format!(
+        Err(Failure::overload(format!(
             "connection refused for user '{user}': user connection limit ({limit}) is reached"
         )))
     }

@@ -23,11 +23,16 @@ pub enum LoginProtocol {
     Amqp10,
     /// All versions of MQTT.
     Mqtt,
+    /// All versions of STOMP.
+    Stomp,
+    /// ZMTP, the protocol of `ZeroMQ`.
+    ZeroMq,
 }
 
 impl LoginProtocol {
     /// All protocols.
-    pub const ALL: [Self; 5] = [Self::Amqp, Self::Http, Self::Stream, Self::Amqp10, Self::Mqtt];
+    pub const ALL: [Self; 7] =
+        [Self::Amqp, Self::Http, Self::Stream, Self::Amqp10, Self::Mqtt, Self::Stomp, Self::ZeroMq];
 
     /// Returns the protocol's name in metrics and in the HTTP API.
     pub fn as_str(self) -> &'static str {
@@ -37,6 +42,8 @@ impl LoginProtocol {
             Self::Stream => "stream",
             Self::Amqp10 => "amqp10",
             Self::Mqtt => "mqtt",
+            Self::Stomp => "stomp",
+            Self::ZeroMq => "zeromq",
         }
     }
 }

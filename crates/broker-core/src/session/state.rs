@@ -135,6 +135,7 @@ impl Session {
 
     /// Attaches the owner, and returns the command that has to follow in the same chunk.
     fn claim(&mut self, shared: &mut Shared, place: Place, claim: &Claim) -> Result<KeyedCommand, Failure> {
+        queues::check_claim(&mut shared.client, claim)?;
         claim.will.iter().try_for_each(|will| retained::check_publish(&mut shared.client, &will.publish))?;
         // The queue's declarer may not have come that far.
         let create = create_command(&shared.client.services.metadata().read(), place.queue);

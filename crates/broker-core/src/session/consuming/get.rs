@@ -47,6 +47,9 @@ pub(crate) fn get(
     get: &Get,
 ) -> Result<Step, Failure> {
     let (name, place) = readable(cx, last_queue, &get.queue, "basic.get")?;
+    if name == metadata::STATE_QUEUE {
+        return Err(Failure::exclusive_use(&name, &cx.shared.client.vhost));
+    }
     endpoint.holds_in(place.group);
     Ok(Step::Get { place, name, no_ack: get.no_ack })
 }

@@ -57,6 +57,8 @@ pub struct Claim {
     pub id: ShortStr,
     /// Set to discard the state that the id has.
     pub is_clean: bool,
+    /// The queues that the id may have. For those that exist, a clean start needs the right to configure, and any other to read.
+    pub queues: Vec<ShortStr>,
     /// The time for which that state outlives the session. Unit: milliseconds.
     pub expiry_ms: u64,
     /// The message that the cluster publishes when the session has ended.

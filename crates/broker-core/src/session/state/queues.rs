@@ -15,7 +15,7 @@ use crate::{
         declaring::Step,
         endpoint::Endpoint,
         order::Session,
-        request::{StateResponse, SurveyedQueue},
+        request::{Claim, StateResponse, SurveyedQueue},
         shared::Context,
     },
 };
@@ -54,6 +54,18 @@ pub(super) fn declare_state_queue(client: &Client) -> Result<metadata::Command, 
         return Err(Failure::internal("the cluster has no queue groups yet, try again later"));
     }
     Ok(metadata::Command::DeclareQueue(declare))
+}
+
+/// Refuses a claim before it ends or evicts a session whose queues the client may not use.
+pub(super) fn check_claim(client: &mut Client, claim: &Claim) -> Result<(), Failure> {
+    let access = if claim.is_clean { Access::Configure } else { Access::Read };
+    for name in &claim.queues {
+        let exists = client.services.metadata().read().queue(client.vhost.as_bytes(), name.as_bytes()).is_some();
+        if exists {
+            client.check(access, Kind::Queue, name)?;
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn survey(
