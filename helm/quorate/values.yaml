@@ -138,6 +138,10 @@ service:
   streams: false
   # Enables and exposes MQTT, also over WebSocket: port 1883, or 8883 with TLS. Its settings go into config.mqtt.
   mqtt: false
+  # The same for STOMP: port 61613, or 61614 with TLS, and config.stomp.
+  stomp: false
+  # The same for ZeroMQ: port 5555, and config.zeromq. It has no TLS; only CURVE encrypts it.
+  zeromq: false
   # Annotations for the Service, such as cloud load balancer settings.
   annotations: {}
   # Additional fields of the Service spec, such as loadBalancerClass or externalTrafficPolicy.

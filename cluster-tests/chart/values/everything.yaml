@@ -7,7 +7,7 @@ definitions: { inline: { vhosts: [{ name: shop }] } }
 peerTls: { optional: true }
 tls: { enabled: true, clientCertificates: requested, names: [mq.example.org, 192.0.2.7] }
 persistence: { storageClass: fast }
-service: { type: LoadBalancer, streams: true, mqtt: true }
+service: { type: LoadBalancer, streams: true, mqtt: true, stomp: true, zeromq: true }
 ingress: { enabled: true, host: mq.example.org, tlsSecret: mq-ingress-tls }
 networkPolicy:
   clients: [{ namespaceSelector: {} }]

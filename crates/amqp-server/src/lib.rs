@@ -23,6 +23,7 @@ mod proxy;
 mod secure;
 mod socket;
 mod sockets;
+mod stomp;
 mod stream;
 mod websocket;
 
@@ -32,5 +33,6 @@ pub use ipnet::IpNet;
 pub use listener::Listener;
 pub use mqtt::MqttClients;
 pub use secure::SecureClients;
+pub use stomp::StompClients;
 pub use stream::StreamClients;
 pub use websocket::WebSocketClients;

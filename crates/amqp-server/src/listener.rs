@@ -17,7 +17,7 @@ use tokio::{
 use tracing::{debug, info, warn};
 
 use crate::{
-    Config, MqttClients, StreamClients,
+    Config, MqttClients, StompClients, StreamClients,
     driver::Driver,
     metrics,
     protocols::Protocol,
@@ -87,6 +87,19 @@ impl Listener {
     /// As [`Listener::and_streams`].
     pub fn and_mqtt(self, sockets: Vec<TcpListener>, clients: MqttClients, is_secure: bool) -> Self {
         self.and(sockets, Protocol::Mqtt(clients), is_secure)
+    }
+
+    /// Also listens on sockets whose clients speak STOMP.
+    ///
+    /// # Panics
+    /// As [`Listener::and_streams`].
+    pub fn and_stomp(self, sockets: Vec<TcpListener>, clients: StompClients, is_secure: bool) -> Self {
+        self.and(sockets, Protocol::Stomp(clients), is_secure)
+    }
+
+    /// Also listens on sockets whose clients speak ZeroMQ's protocol, which has no TLS.
+    pub fn and_zeromq(self, sockets: Vec<TcpListener>, settings: protocol_zeromq::Config) -> Self {
+        self.and(sockets, Protocol::ZeroMq(Arc::new(settings)), false)
     }
 
     fn and(mut self, sockets: Vec<TcpListener>, protocol: Protocol, is_secure: bool) -> Self {

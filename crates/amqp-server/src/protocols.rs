@@ -6,11 +6,13 @@ use broker_core::{Broker, LoginProtocol, ProtocolConnection, ProtocolLabel};
 use protocol_amqp10::Amqp10Connection;
 use protocol_amqp091::AmqpConnection;
 use protocol_mqtt::MqttConnection;
+use protocol_stomp::StompConnection;
 use protocol_stream::StreamConnection;
+use protocol_zeromq::ZeroMqConnection;
 use telemetry::Shutdown;
 
 use crate::{
-    Config, MqttClients, StreamClients,
+    Config, MqttClients, StompClients, StreamClients,
     opening::Opening,
     socket::Socket,
     websocket::{Binding, WebSocket},
@@ -20,10 +22,18 @@ use crate::{
 const WEB_AMQP_LABEL: ProtocolLabel = ProtocolLabel { name: "Web AMQP 1-0", counted_as: LoginProtocol::Amqp10 };
 
 /// The OASIS AMQP WebSocket Binding.
-pub(crate) const WEB_AMQP: Binding = Binding { protocol: "AMQP", subprotocols: &["amqp"], is_browser_remote: false };
+pub(crate) const WEB_AMQP: Binding =
+    Binding { protocol: "AMQP", subprotocols: &["amqp"], is_browser_remote: false, is_text: false };
 /// MQTT 5 §6, and the name that clients of MQTT 3.1 offer.
 pub(crate) const WEB_MQTT: Binding =
-    Binding { protocol: "MQTT", subprotocols: &["mqtt", "mqttv3.1"], is_browser_remote: true };
+    Binding { protocol: "MQTT", subprotocols: &["mqtt", "mqttv3.1"], is_browser_remote: true, is_text: false };
+/// The names that are registered with IANA.
+pub(crate) const WEB_STOMP: Binding = Binding {
+    protocol: "STOMP",
+    subprotocols: &["v12.stomp", "v11.stomp", "v10.stomp"],
+    is_browser_remote: true,
+    is_text: true,
+};
 
 /// The protocol that the clients of a listening socket speak, with its settings.
 #[derive(Clone, Debug)]
@@ -32,6 +42,8 @@ pub(crate) enum Protocol {
     Amqp(Arc<amqp_connection::Config>),
     Stream(Arc<StreamClients>),
     Mqtt(MqttClients),
+    Stomp(StompClients),
+    ZeroMq(Arc<protocol_zeromq::Config>),
 }
 
 impl Protocol {
@@ -45,7 +57,12 @@ impl Protocol {
             Protocol::Mqtt(mqtt) if mqtt.websocket.is_some() => {
                 (Opening::is_http_decided, mqtt.protocol.handshake_timeout_ms)
             }
-            Protocol::Amqp(_) | Protocol::Stream(_) | Protocol::Mqtt(_) => return opening,
+            Protocol::Stomp(stomp) if stomp.websocket.is_some() => {
+                (Opening::is_http_decided, stomp.protocol.handshake_timeout_ms)
+            }
+            Protocol::Amqp(_) | Protocol::Stream(_) | Protocol::Mqtt(_) | Protocol::Stomp(_) | Protocol::ZeroMq(_) => {
+                return opening;
+            }
         };
         opening.read_until(socket, is_enough, Duration::from_millis(limit_ms), shutdown).await;
         opening
@@ -72,6 +89,18 @@ impl Protocol {
                     }
                     None => Box::new(mqtt),
                 };
+            }
+            Protocol::Stomp(clients) => {
+                let stomp = StompConnection::new(broker, Arc::clone(&clients.protocol), peer, local, now);
+                return match clients.websocket.as_ref().filter(|_| opening.is_http()) {
+                    Some(websocket) => {
+                        Box::new(WebSocket::new(stomp.over_websocket(), &WEB_STOMP, Arc::clone(websocket)))
+                    }
+                    None => Box::new(stomp),
+                };
+            }
+            Protocol::ZeroMq(settings) => {
+                return Box::new(ZeroMqConnection::new(broker, Arc::clone(settings), peer, local, now));
             }
             Protocol::Stream(clients) => {
                 let config = clients.config(clients.advertised(socket, local));

@@ -26,6 +26,9 @@ pub(crate) struct Binding {
     pub(crate) subprotocols: &'static [&'static str],
     /// Set if a web page may not log in as a user who is limited to localhost.
     pub(crate) is_browser_remote: bool,
+    /// Set for a text protocol. Its clients may send text messages and need not offer a subprotocol, and each piece that
+    /// the connection transmits is a message.
+    pub(crate) is_text: bool,
 }
 
 /// The settings for clients that connect over WebSocket.
@@ -71,7 +74,7 @@ impl<C: ProtocolConnection> WebSocket<C> {
             clients,
             phase: Phase::Handshake,
             response: None,
-            reader: Reader::default(),
+            reader: Reader::new(binding.is_text),
             payload: BytesMut::new(),
             is_close_sent: false,
         }
@@ -158,7 +161,11 @@ impl<C: ProtocolConnection> ProtocolConnection for WebSocket<C> {
         pieces.extend(self.reader.take_pong());
         let mut payload = Vec::new();
         self.inner.transmit(&mut payload);
-        frames::put_messages(payload, pieces);
+        if self.binding.is_text {
+            frames::put_each(payload, pieces);
+        } else {
+            frames::put_messages(payload, pieces);
+        }
         if self.inner.is_closed() && self.inner.unsent_bytes() == 0 {
             self.is_close_sent = true;
             pieces.push(end.close_frame());

@@ -16,12 +16,14 @@ mod rabbitmq;
 mod rabbitmq_variables;
 mod security;
 mod spelling;
+mod stomp;
 mod stream;
 mod text;
 mod tls;
 mod values;
 mod variables;
 mod vhosts;
+mod zeromq;
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -48,8 +50,10 @@ pub(crate) use self::{
     rabbitmq_variables::PREFIX as RABBITMQ_PREFIX,
     security::SendersSection,
     spelling::is_slip,
+    stomp::StompSection,
     stream::StreamSection,
     variables::is_of_interest,
+    zeromq::ZeroMqSection,
 };
 use crate::addresses;
 
@@ -72,6 +76,8 @@ pub(crate) struct Config {
     pub senders: SendersSection,
     pub amqp10: Amqp10Section,
     pub mqtt: MqttSection,
+    pub stomp: StompSection,
+    pub zeromq: ZeroMqSection,
     pub websocket: WebSocketSection,
     pub links: LinksSection,
     pub stream: StreamSection,
@@ -116,9 +122,12 @@ pub(crate) struct ListenSection {
     /// These two may be empty: see [`Config::stream_ports`].
     pub stream: String,
     pub stream_tls: String,
-    /// These two are off if empty.
+    /// The listeners of MQTT, STOMP and ZeroMQ are off if empty.
     pub mqtt: String,
     pub mqtts: String,
+    pub stomp: String,
+    pub stomps: String,
+    pub zeromq: String,
     pub http: String,
     /// Empty: where `http` is, at the usual port, if there is a certificate.
     pub https: String,
@@ -446,6 +455,7 @@ impl Config {
         self.check_ports()?;
         self.check_stream()?;
         self.check_mqtt()?;
+        self.check_stomp()?;
         self.check_websocket()?;
         self.links.hosts()?;
         self.proxy_protocol.networks()?;

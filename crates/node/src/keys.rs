@@ -54,6 +54,9 @@ pub(crate) const KEYS: &[Key] = &[
         "Addresses for MQTT clients, as comma-separated host:port, usually with port 1883; empty: disabled",
     ),
     key("listen.mqtts", "Addresses for MQTT clients with TLS, usually with port 8883; empty: disabled"),
+    key("listen.stomp", "Addresses for STOMP clients, usually with port 61613; empty: disabled"),
+    key("listen.stomps", "Addresses for STOMP clients with TLS, usually with port 61614; empty: disabled"),
+    key("listen.zeromq", "Addresses for ZeroMQ clients, usually with port 5555; empty: disabled"),
     key(
         "listen.http",
         "Addresses for the management UI, HTTP API, health checks and metrics, as comma-separated host:port",
@@ -180,11 +183,11 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key(
         "auth.anonymous_user",
-        "User that clients are logged in as with the ANONYMOUS mechanism, and MQTT clients without a user name",
+        "User that clients are logged in as with the ANONYMOUS mechanism, and MQTT and STOMP clients without a user name",
     ),
     key(
         "auth.certificate_login_from",
-        "Certificate field that gives the user name for the EXTERNAL mechanism and mqtt.certificate_login: distinguished_name, common_name, dns, email or uri",
+        "Certificate field that gives the user name for the EXTERNAL mechanism and the certificate logins of MQTT and STOMP: distinguished_name, common_name, dns, email or uri",
     ),
     key(
         "auth.password_hashing",
@@ -233,7 +236,28 @@ pub(crate) const KEYS: &[Key] = &[
     key("mqtt.topic_aliases_max", "Maximum number of topic aliases per connection, in each direction; 0: no aliases"),
     key("mqtt.retained_max", "Maximum number of retained messages per virtual host"),
     key("mqtt.retained_bytes_max", "Maximum total size of the retained messages of a virtual host, in bytes"),
-    key("websocket.enabled", "Whether the ports that serve AMQP 1.0 or MQTT also serve it over WebSocket"),
+    key("stomp.vhost", "Virtual host of STOMP clients that name none; empty: defaults.vhost"),
+    key("stomp.exchange", "Topic exchange for the destinations under /topic/"),
+    key(
+        "stomp.allow_anonymous",
+        "Whether STOMP clients without a login header log in as auth.anonymous_user, if that is set",
+    ),
+    key("stomp.certificate_login", "Whether STOMP clients without a login header log in by their TLS certificate"),
+    key("stomp.nack_requeue", "Whether a NACK without the header requeue returns the message to its queue"),
+    key(
+        "stomp.frame_bytes_max",
+        "Maximum size of a STOMP frame, in bytes, if it is lower than limits.message_bytes_max; 0: that limit",
+    ),
+    key("zeromq.vhost", "Virtual host of ZeroMQ sockets that name none; empty: `defaults.vhost`"),
+    key(
+        "zeromq.queue",
+        "Queue of PUSH, PULL, REQ and DEALER sockets that name no destination; empty: they are refused",
+    ),
+    key("zeromq.exchange", "Exchange of PUB and SUB sockets that name none"),
+    key("zeromq.allow_anonymous", "Log sockets without PLAIN or CURVE in as `auth.anonymous_user`, if that is set"),
+    key("zeromq.curve_secret_key_file", "File with the server's secret CURVE key in Z85; empty: CURVE is refused"),
+    key("zeromq.prefetch", "Maximum number of unacknowledged messages per PULL or durable SUB socket"),
+    key("websocket.enabled", "Whether the ports that serve AMQP 1.0, MQTT or STOMP also serve it over WebSocket"),
     key(
         "websocket.origins",
         "Origins of the web pages that may open a WebSocket, such as https://app.example, comma-separated",

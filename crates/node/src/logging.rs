@@ -31,7 +31,7 @@ const LEVELS: [(&str, &str); 8] = [
     ("none", "off"),
 ];
 /// What logs: our parts, and the libraries that may have something to say.
-const TARGETS: [&str; 53] = [
+const TARGETS: [&str; 57] = [
     "amqp10_client",
     "amqp10_codec",
     "amqp10_connection",
@@ -68,11 +68,14 @@ const TARGETS: [&str; 53] = [
     "protocol_amqp091",
     "protocol_amqp10",
     "protocol_mqtt",
+    "protocol_stomp",
     "protocol_stream",
+    "protocol_zeromq",
     "queue",
     "quorate",
     "replication",
     "routing",
+    "stomp_codec",
     "storage",
     "stream",
     "stream_codec",
@@ -85,6 +88,7 @@ const TARGETS: [&str; 53] = [
     "tower",
     "types",
     "xtask",
+    "zmtp_codec",
 ];
 
 /// Starts logging at the configured level (`info`, or a filter such as `info,replication=debug`).

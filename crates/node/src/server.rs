@@ -69,6 +69,8 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
 async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCode> {
     let definitions = config.definitions.to_import().map(Definitions::read).transpose()?;
     let security = config.security()?;
+    // An unusable key ends the start before the node joins its cluster.
+    config.zeromq_settings()?;
     let turn = Arc::new(ImportProgress::new(definitions.is_some()));
     let root = Shutdown::new();
     let files = OpenFiles::claim(config.listen.connections_max);

@@ -148,6 +148,13 @@ impl Clients<'_> {
         for port in config.mqtt_ports().into_iter().filter(Port::is_on) {
             listener = listener.and_mqtt(listen_at(&port)?, config.mqtt_clients(&plain), port.is_secure());
         }
+        for port in config.stomp_ports().into_iter().filter(Port::is_on) {
+            listener = listener.and_stomp(listen_at(&port)?, config.stomp_clients(&plain), port.is_secure());
+        }
+        let port = config.zeromq_port();
+        if port.is_on() {
+            listener = listener.and_zeromq(listen_at(&port)?, config.zeromq_settings()?);
+        }
         Ok(listener)
     }
 }

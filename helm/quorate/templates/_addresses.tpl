@@ -14,7 +14,10 @@
 
 {{/* The ports at which a node listens only if its protocol is enabled, by their keys in [listen]. */}}
 {{- define "quorate.optionalListeners" -}}
-{{- range $name, $ports := dict "mqtt" (list 1883 8883) }}
+{{- if .Values.service.zeromq }}
+zeromq: 5555
+{{- end }}
+{{- range $name, $ports := dict "mqtt" (list 1883 8883) "stomp" (list 61613 61614) }}
 {{- if and (get $.Values.service $name) $.Values.tls.plaintext }}
 {{ $name }}: {{ first $ports }}
 {{- end }}

@@ -56,6 +56,8 @@ impl End {
 /// Reads a client's frames.
 #[derive(Debug, Default)]
 pub(super) struct Reader {
+    /// Set if a text message is read like a binary one.
+    accepts_text: bool,
     /// The part of the current data frame that has not been read. Unit: bytes.
     left: u64,
     /// The current frame's mask, rotated so that it starts at the next byte.
@@ -67,6 +69,10 @@ pub(super) struct Reader {
 }
 
 impl Reader {
+    pub(super) fn new(accepts_text: bool) -> Self {
+        Reader { accepts_text, ..Reader::default() }
+    }
+
     /// Takes frames from the front of `bytes`, and appends their data to `payload`.
     pub(super) fn read(&mut self, bytes: &mut BytesMut, payload: &mut BytesMut) -> Result<(), End> {
         payload.reserve(bytes.len());
@@ -118,7 +124,7 @@ impl Reader {
         let is_short = usize::try_from(length).is_ok_and(|length| length <= CONTROL_BYTES_MAX);
         match header.opcode {
             _ if header.rsv1 || header.rsv2 || header.rsv3 => Err(Violation::Reserved),
-            OpCode::Data(Data::Text) => Err(Violation::Text),
+            OpCode::Data(Data::Text) if !self.accepts_text => Err(Violation::Text),
             OpCode::Data(data) if (data == Data::Continue) != self.is_continued => Err(Violation::Fragment),
             OpCode::Control(_) if !(header.is_final && is_short) => Err(Violation::Control),
             OpCode::Data(_) | OpCode::Control(_) => header.mask.ok_or(Violation::Unmasked),
@@ -143,6 +149,14 @@ pub(super) fn put_messages(payload: Vec<Bytes>, pieces: &mut Vec<Bytes>) {
             room -= part.len();
             pieces.push(part);
         }
+    }
+}
+
+/// Appends each part of the payload to `pieces` as a message, which is text if the part is UTF-8.
+pub(super) fn put_each(payload: Vec<Bytes>, pieces: &mut Vec<Bytes>) {
+    for part in payload {
+        let kind = if str::from_utf8(&part).is_ok() { Data::Text } else { Data::Binary };
+        pieces.extend([frame_header(OpCode::Data(kind), part.len()).freeze(), part]);
     }
 }
 
@@ -180,6 +194,13 @@ mod tests {
         let mask = [0x37, 0xFA, 0x21, 0x3D];
         let masked = data.iter().zip(mask.iter().cycle()).map(|(byte, key)| byte ^ key);
         [first, 0x80 | u8::try_from(data.len()).unwrap()].into_iter().chain(mask).chain(masked).collect()
+    }
+
+    #[test]
+    fn a_part_is_sent_as_text_only_if_it_is_utf_8() {
+        let mut pieces = Vec::new();
+        put_each(vec![Bytes::from_static(b"a"), Bytes::from_static(b"\xFF")], &mut pieces);
+        assert_eq!(pieces.concat(), b"\x81\x01a\x82\x01\xFF");
     }
 
     #[test]

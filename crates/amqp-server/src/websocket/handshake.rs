@@ -85,8 +85,11 @@ pub(super) fn accept(bytes: &mut BytesMut, binding: &Binding, origins: &[String]
     }
     let offered = || values(header::SEC_WEBSOCKET_PROTOCOL).flat_map(|list| list.split(|byte| *byte == b','));
     let chosen = binding.subprotocols.iter().find(|known| offered().any(|name| name.trim_ascii() == known.as_bytes()));
-    let chosen = chosen.ok_or(Refusal::Subprotocol(binding.subprotocols))?;
-    response.headers_mut().insert(header::SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(chosen));
+    if let Some(chosen) = chosen {
+        response.headers_mut().insert(header::SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(chosen));
+    } else if !binding.is_text || offered().next().is_some() {
+        return Err(Refusal::Subprotocol(binding.subprotocols));
+    }
     let mut text = Vec::new();
     write_response(&mut text, &response).map_err(refusal)?;
     let is_from_browser = foreign().next().is_some();

@@ -3,9 +3,9 @@
 mod access;
 mod health;
 mod links;
-mod mqtt;
 mod node;
 mod plugins;
+mod protocols;
 mod refused;
 mod replicas;
 mod settings;
@@ -292,7 +292,7 @@ pub(crate) fn commands() -> impl Iterator<Item = &'static Command> {
         plugins::COMMANDS,
         replicas::COMMANDS,
         streams::COMMANDS,
-        mqtt::COMMANDS,
+        protocols::COMMANDS,
         links::COMMANDS,
         refused::COMMANDS,
     ];

@@ -16,9 +16,11 @@ const TASKS_MAX: u64 = 1_048_576;
 /// RabbitMQ's plugins that count as enabled if the node serves one of their protocols.
 const LISTENING_PLUGINS: &[(&str, &[&str])] = &[
     ("rabbitmq_mqtt", &["mqtt", "mqtt/ssl"]),
+    ("rabbitmq_stomp", &["stomp", "stomp/ssl"]),
     ("rabbitmq_stream", &["stream", "stream/ssl"]),
     ("rabbitmq_stream_management", &["stream", "stream/ssl"]),
     ("rabbitmq_web_mqtt", &["http/web-mqtt", "https/web-mqtt"]),
+    ("rabbitmq_web_stomp", &["http/web-stomp", "https/web-stomp"]),
 ];
 
 impl Node {
@@ -107,15 +109,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_mqtt_plugins_follow_the_listeners() {
+    fn the_mqtt_and_stomp_plugins_follow_the_listeners() {
         for (protocol, has_websocket, expected) in [
             ("amqp", true, &[][..]),
             ("mqtt", false, &["rabbitmq_mqtt"]),
             ("mqtt/ssl", true, &["rabbitmq_mqtt", "rabbitmq_web_mqtt"]),
+            ("stomp", true, &["rabbitmq_stomp", "rabbitmq_web_stomp"]),
         ] {
             let listeners = vec![(protocol, SocketAddr::from(([127, 0, 0, 1], 1)))];
             let mut enabled = plugins(&ProcessView { listeners, has_websocket, ..ProcessView::default() });
-            enabled.retain(|name| name.contains("mqtt"));
+            enabled.retain(|name| name.contains("mqtt") || name.contains("stomp"));
             assert_eq!(enabled, expected);
         }
     }

@@ -3,7 +3,12 @@
 use super::ProcessView;
 
 /// The listeners that can also serve WebSocket, each with the name of that.
-const OVER_WEBSOCKET: &[(&str, &str)] = &[("mqtt", "http/web-mqtt"), ("mqtt/ssl", "https/web-mqtt")];
+const OVER_WEBSOCKET: &[(&str, &str)] = &[
+    ("mqtt", "http/web-mqtt"),
+    ("mqtt/ssl", "https/web-mqtt"),
+    ("stomp", "http/web-stomp"),
+    ("stomp/ssl", "https/web-stomp"),
+];
 
 impl ProcessView {
     /// Returns the protocols that a listener serves besides its own.

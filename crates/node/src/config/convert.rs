@@ -12,6 +12,7 @@ mod listeners;
 mod mqtt;
 mod oauth2;
 mod source;
+mod stomp;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -173,6 +174,7 @@ fn convert(mut conversion: Conversion, name: Option<&str>, backends_file: &Path)
     cluster::convert(&mut conversion, name);
     general::convert(&mut conversion);
     mqtt::convert(&mut conversion);
+    stomp::convert(&mut conversion);
     vhosts::convert(&mut conversion);
     let backends = backends::convert(&mut conversion)?;
     if backends.is_some() {

@@ -33,7 +33,13 @@ impl Port {
 impl Config {
     /// Returns those of the listeners that are on.
     pub(crate) fn other_ports(&self) -> Vec<Port> {
-        self.stream_ports().into_iter().chain(self.mqtt_ports()).filter(Port::is_on).collect()
+        self.stream_ports()
+            .into_iter()
+            .chain(self.mqtt_ports())
+            .chain(self.stomp_ports())
+            .chain([self.zeromq_port()])
+            .filter(Port::is_on)
+            .collect()
     }
 
     pub(super) fn check_ports(&self) -> anyhow::Result<()> {

@@ -37,8 +37,8 @@ fn kind(target: &str, level: Level, text: &str) -> Option<Kind> {
         "management" if module == "api::caller" => None,
         "quorate" => Some(Kind::Node),
         "storage" | "tls" => trouble(Kind::Node),
-        "replication" | "broker_core" | "protocol_amqp10" | "protocol_mqtt" | "protocol_stream" | "links"
-        | "management" | "telemetry" => trouble(Kind::Other),
+        "replication" | "broker_core" | "protocol_amqp10" | "protocol_mqtt" | "protocol_stomp" | "protocol_zeromq"
+        | "protocol_stream" | "links" | "management" | "telemetry" => trouble(Kind::Other),
         _ => None,
     }
 }

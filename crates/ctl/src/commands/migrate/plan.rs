@@ -21,7 +21,10 @@ use crate::{
 const MIB: u64 = 1024 * 1024;
 
 /// The protocols that are off by default: a part of their listeners' names, the settings, and what stays behind.
-const OPTIONAL: &[(&str, &str, &str)] = &[("mqtt", "listen.mqtt or listen.mqtts", "retained messages and wills")];
+const OPTIONAL: &[(&str, &str, Option<&str>)] = &[
+    ("mqtt", "listen.mqtt or listen.mqtts", Some("retained messages and wills")),
+    ("stomp", "listen.stomp or listen.stomps", None),
+];
 
 /// The objects that each remark concerns.
 #[derive(Default)]
@@ -41,12 +44,7 @@ impl Migration<'_> {
         self.check_definitions(&wanted, &missing, &new, &mut findings)?;
         let moved = self.check_queues(&new, &mut findings)?;
         let clients = self.clients(&self.old.get(CONNECTIONS)?);
-        for client in &clients {
-            let protocol = text(&client["protocol"]);
-            if protocol.contains("STOMP") {
-                findings.add(format!("Cannot connect: {protocol} is not supported"), text(&client["connection"]));
-            }
-        }
+
         check_listeners(&self.old.overview, &self.new.get("overview")?, &mut findings);
         let [messages, bytes] =
             ["messages", "message_bytes"].map(|field| moved.iter().filter_map(|queue| queue[field].as_u64()).sum());
@@ -206,7 +204,9 @@ fn check_listeners(old: &Value, new: &Value, findings: &mut Findings) {
             items(&overview["listeners"]).iter().any(|one| text(&one["protocol"]).contains(protocol))
         };
         if listens(old) {
-            findings.add(format!("Not moved: {left}"), protocol.to_uppercase());
+            if let Some(left) = left {
+                findings.add(format!("Not moved: {left}"), protocol.to_uppercase());
+            }
             if !listens(new) {
                 findings.add(format!("Cannot connect until {settings} is set"), protocol.to_uppercase());
             }
@@ -226,7 +226,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn mqtt_needs_a_listener_and_leaves_its_retained_messages() {
+    fn optional_protocols_need_a_listener_and_mqtt_leaves_its_retained_messages() {
         let remarks = |protocols: [&str; 2]| {
             let [old, new] = protocols.map(|protocol| json!({"listeners": [{"protocol": protocol}]}));
             let mut findings = Findings::default();
@@ -234,6 +234,8 @@ mod tests {
             Vec::from_iter(findings.0.into_keys())
         };
         assert!(remarks(["amqp", "amqp"]).is_empty());
+        assert!(remarks(["stomp", "stomp"]).is_empty());
+        assert!(remarks(["stomp", "amqp"])[0].starts_with("Cannot connect until listen.stomp"));
         assert_eq!(remarks(["mqtt", "mqtt/ssl"]), ["Not moved: retained messages and wills"]);
         assert!(remarks(["http/web-mqtt", "amqp"])[0].starts_with("Cannot connect until listen.mqtt"));
     }

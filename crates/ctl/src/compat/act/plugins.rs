@@ -55,6 +55,7 @@ const fn optional(
 }
 
 const BUILT_IN: &[Plugin] = &[
+    optional("quorate_zeromq", &["zeromq"], "listen.zeromq", "an address"),
     switched("rabbitmq_amqp1_0", &["amqp10"], "amqp10.enabled"),
     always("rabbitmq_auth_backend_cache"),
     always("rabbitmq_auth_backend_http"),
@@ -78,6 +79,7 @@ const BUILT_IN: &[Plugin] = &[
     always("rabbitmq_shovel"),
     always("rabbitmq_shovel_management"),
     always("rabbitmq_shovel_prometheus"),
+    optional("rabbitmq_stomp", &["stomp", "stomp/ssl"], "listen.stomp", "an address"),
     listening("rabbitmq_stream", &["stream", "stream/ssl"], "listen.stream"),
     listening("rabbitmq_stream_management", &["stream", "stream/ssl"], "listen.stream"),
     switched("rabbitmq_web_amqp", &["websocket"], "websocket.enabled"),
@@ -86,6 +88,12 @@ const BUILT_IN: &[Plugin] = &[
         "rabbitmq_web_mqtt",
         &["http/web-mqtt", "https/web-mqtt"],
         "listen.mqtt",
+        "an address, leave websocket.enabled on",
+    ),
+    optional(
+        "rabbitmq_web_stomp",
+        &["http/web-stomp", "https/web-stomp"],
+        "listen.stomp",
         "an address, leave websocket.enabled on",
     ),
 ];

@@ -29,6 +29,8 @@ const TEXTS: &[(&str, &str)] = &[
     ("PRODUCT_VERSION", "product.version"),
     ("mqtt.vhost", "mqtt.vhost"),
     ("mqtt.exchange", "mqtt.exchange"),
+    ("stomp.default_vhost", "stomp.vhost"),
+    ("stomp.default_topic_exchange", "stomp.exchange"),
     ("stream.advertised_tls_host", "stream.advertised_host"),
     ("stream.advertised_host", "stream.advertised_host"),
 ];
@@ -45,6 +47,7 @@ const NUMBERS: &[(&str, &str)] = &[
     ("consumer_max_per_channel", "limits.consumers_per_channel_max"),
     ("consumer_timeout", "limits.consumer_timeout_ms"),
     ("mqtt.prefetch", "mqtt.prefetch"),
+    ("stomp.max_frame_size", "stomp.frame_bytes_max"),
     ("mqtt.topic_alias_maximum", "mqtt.topic_aliases_max"),
     ("stream.frame_max", "stream.frame_bytes_max"),
     ("stream.advertised_port", "stream.advertised_port"),

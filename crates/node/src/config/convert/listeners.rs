@@ -15,8 +15,10 @@ struct Plugins {
     web_ports: [u16; 2],
 }
 
-const PLUGINS: &[Plugins] =
-    &[Plugins { prefix: "mqtt", settings: ["listen.mqtt", "listen.mqtts"], web_ports: [15675, 15676] }];
+const PLUGINS: &[Plugins] = &[
+    Plugins { prefix: "mqtt", settings: ["listen.mqtt", "listen.mqtts"], web_ports: [15675, 15676] },
+    Plugins { prefix: "stomp", settings: ["listen.stomp", "listen.stomps"], web_ports: [15674, 15673] },
+];
 
 /// The addresses of the listeners with TLS, which are set together with the certificate.
 #[derive(Debug)]
@@ -69,6 +71,7 @@ fn of_plugins(conversion: &mut Conversion, plugins: &Plugins) -> Option<(&'stati
     let plain = addresses(source, &format!("{prefix}.listeners.tcp"), port).unwrap_or_else(|| format!("*:{port}"));
     let secure = addresses(source, &format!("{prefix}.listeners.ssl"), secure_port);
     let web_plain = web_listener(source, &format!("{web}.tcp"), web_ports[0]);
+    let web_plain = web_plain.or_else(|| endpoint(source, &format!("{web}.ip"), &format!("{web}.port"), web_ports[0]));
     let web_plain = web_plain.or_else(|| has_web.then(|| format!("*:{}", web_ports[0])));
     let web_secure = web_listener(source, &format!("{web}.ssl"), web_ports[1]);
     let [plain, secure] = [[Some(plain), web_plain], [secure, web_secure]].map(|both| {
@@ -189,5 +192,30 @@ fn prometheus(conversion: &mut Conversion) {
     } else if source.children("prometheus.ssl").is_empty() {
         conversion
             .check("if Prometheus scrapes port 15692, set listen.prometheus = \"*\": it is on localhost by default");
+    }
+}
+
+/// Handles the settings that a plugin's protocol shares with AMQP here, but not in RabbitMQ, if it has a listener.
+/// `vhost` is our setting for its virtual host.
+pub(super) fn compare_shared(
+    conversion: &mut Conversion,
+    prefix: &str,
+    vhost: &'static str,
+    has_anonymous_clients: bool,
+) {
+    if !conversion.has(&format!("listen.{prefix}")) && !conversion.has(&format!("listen.{prefix}s")) {
+        return;
+    }
+    let proxy = format!("{prefix}.proxy_protocol");
+    if conversion.has("defaults.vhost") && !conversion.has(vhost) {
+        conversion.set(vhost, "/");
+    }
+    if has_anonymous_clients && !conversion.has("auth.anonymous_user") {
+        let protocol = prefix.to_uppercase();
+        conversion
+            .check(format!("{protocol} clients without a user name are refused until auth.anonymous_user is set"));
+    }
+    if conversion.source.switch(&proxy).unwrap_or(false) != conversion.has("proxy_protocol.from") {
+        conversion.check(format!("{proxy} differs from proxy_protocol, but proxy_protocol.from applies to all protocols: list the proxies that send the header"));
     }
 }

@@ -1,6 +1,6 @@
 //! Converts the settings of MQTT that are not listeners, plain texts or plain numbers.
 
-use super::conversion::Conversion;
+use super::{conversion::Conversion, listeners};
 
 const ALLOW_ANONYMOUS: &str = "mqtt.allow_anonymous";
 const SWITCHES: &[(&str, &str)] = &[
@@ -33,20 +33,6 @@ pub(super) fn convert(conversion: &mut Conversion) {
             conversion.set("mqtt.session_expiry_s_max", u32::try_from(time.div_ceil(per_second)).unwrap_or(u32::MAX));
         }
     }
-    if conversion.has("listen.mqtt") || conversion.has("listen.mqtts") {
-        compare_defaults(conversion);
-    }
-}
-
-/// Handles the settings that MQTT shares with AMQP here, but not in RabbitMQ.
-fn compare_defaults(conversion: &mut Conversion) {
-    if conversion.has("defaults.vhost") && !conversion.has("mqtt.vhost") {
-        conversion.set("mqtt.vhost", "/");
-    }
-    if conversion.source.get(ALLOW_ANONYMOUS) != Some("false") && !conversion.has("auth.anonymous_user") {
-        conversion.check("MQTT clients without a user name are refused until auth.anonymous_user is set");
-    }
-    if conversion.source.switch("mqtt.proxy_protocol").unwrap_or(false) != conversion.has("proxy_protocol.from") {
-        conversion.check("mqtt.proxy_protocol differs from proxy_protocol, but proxy_protocol.from applies to all protocols: list the proxies that send the header");
-    }
+    let is_anonymous = conversion.source.get(ALLOW_ANONYMOUS) != Some("false");
+    listeners::compare_shared(conversion, "mqtt", "mqtt.vhost", is_anonymous);
 }

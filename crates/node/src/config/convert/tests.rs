@@ -346,3 +346,14 @@ fn mqtt_settings_keep_their_meaning_or_are_reported() {
     assert_eq!(load(&result).mqtt.session_expiry_s_max, u32::MAX);
     assert_reports(&result, &["mqtt.proxy_protocol differs", "auth.anonymous_user"]);
 }
+
+#[test]
+fn stomp_settings_keep_their_meaning_or_are_reported() {
+    let result = converted(
+        "default_vhost = shop\nstomp.default_nack_requeue = false\nweb_stomp.port = 81\nstomp.implicit_connect = true",
+    );
+    assert_eq!(table(&result.configuration)["listen"]["stomp"].as_str(), Some("*:61613,*:81"));
+    let stomp = load(&result).stomp;
+    assert_eq!((&*stomp.vhost, stomp.nack_requeue), ("/", false));
+    assert_reports(&result, &["must log in with CONNECT"]);
+}

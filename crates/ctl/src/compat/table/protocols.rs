@@ -1,4 +1,4 @@
-//! The commands of RabbitMQ's MQTT plugins.
+//! The commands of RabbitMQ's MQTT and STOMP plugins.
 
 use super::{Action::List, Command, Extra, Listing, Scope, at, command, key};
 
@@ -33,7 +33,18 @@ const WEB_CONNECTIONS: Listing = Listing {
     ..CONNECTIONS
 };
 
+const STOMP_CONNECTIONS: Listing = Listing {
+    // All but `client_id`.
+    keys: CONNECTIONS.keys.split_at(1).1,
+    defaults: &["conn_name", "protocol"],
+    is_wanted: |_, item| item["protocol"].as_str().is_some_and(|name| name.contains("STOMP")),
+    ..CONNECTIONS
+};
+
 pub(super) const COMMANDS: &[Command] = &[
+    command("list_stomp_connections", &[], "Listing STOMP connections ...", List(&STOMP_CONNECTIONS))
+        .extra(Extra::Many("column"))
+        .scope(Scope::Both),
     command("list_mqtt_connections", &[], "Listing MQTT connections ...", List(&CONNECTIONS))
         .extra(Extra::Many("column"))
         .scope(Scope::Both),
