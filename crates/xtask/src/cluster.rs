@@ -212,8 +212,8 @@ impl Cluster {
         let node = self.spec.node(number);
         let is_secure = self.is_secure()?;
         let secure = if is_secure { self.spec.secure_addresses(number).to_vec() } else { Vec::new() };
-        let mqtt = [false, is_secure].map(|is_secure| self.spec.mqtt_address(number, is_secure));
-        for address in [&node.amqp, &node.http, &node.peer].into_iter().chain(&secure).chain(mqtt.iter().flatten()) {
+        let optional = self.spec.optional_listeners(number, is_secure);
+        for address in [&node.amqp, &node.http, &node.peer].into_iter().chain(&secure).chain(optional.values()) {
             TcpListener::bind(address).with_context(|| format!("{address} is taken: does another broker run here?"))?;
         }
         fs::create_dir_all(&node.folder).with_context(|| format!("cannot make {}", node.folder.display()))?;

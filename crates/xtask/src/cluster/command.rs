@@ -16,9 +16,9 @@ pub enum ClusterCommand {
         /// With TLS for clients, beside the usual ports, and between nodes; makes the certificates
         #[arg(long)]
         tls: bool,
-        /// With MQTT on ports 1883 to 1885, and with --tls also on 8883 to 8885
+        /// Also with MQTT from port 1883, STOMP from 61613 and ZeroMQ from 5555
         #[arg(long)]
-        mqtt: bool,
+        all_protocols: bool,
     },
     /// Shows the nodes
     Status,
@@ -63,7 +63,7 @@ pub fn run(command: ClusterCommand) -> Result<()> {
             if cluster.is_secure()? {
                 print_secure_urls(&cluster, &binary);
             }
-            print_mqtt_urls(&cluster)?;
+            print_optional_listeners(&cluster)?;
             println!("\nManagement UI: http://{}", cluster.spec().node(1).http);
         }
         ClusterCommand::Status => print_status(&cluster)?,
@@ -91,24 +91,24 @@ pub fn run(command: ClusterCommand) -> Result<()> {
 /// Returns the standard cluster, which keeps the ports that it was started with until it is taken down.
 fn spec(root: &Path, command: &ClusterCommand) -> Result<ClusterSpec> {
     let spec = ClusterSpec::standard(root);
-    let wants_mqtt = matches!(command, ClusterCommand::Up { mqtt: true, .. });
-    let has_mqtt_ports =
-        ClusterFile::read(&spec)?.map_or(wants_mqtt, |file| file.nodes.iter().any(|node| node.mqtt.is_some()));
+    let wants_all = matches!(command, ClusterCommand::Up { all_protocols: true, .. });
+    let has_all_protocols =
+        ClusterFile::read(&spec)?.map_or(wants_all, |file| file.nodes.iter().any(|node| !node.listeners.is_empty()));
     ensure!(
-        has_mqtt_ports || !wants_mqtt,
-        "the cluster was started without MQTT: stop it first, with cargo xtask cluster down"
+        has_all_protocols || !wants_all,
+        "the cluster was started without --all-protocols: stop it first, with cargo xtask cluster down"
     );
-    Ok(ClusterSpec { has_mqtt_ports, ..spec })
+    Ok(ClusterSpec { has_all_protocols, ..spec })
 }
 
-fn print_mqtt_urls(cluster: &Cluster) -> Result<()> {
-    let Some(file) = ClusterFile::read(cluster.spec())?.filter(|_| cluster.spec().has_mqtt_ports) else {
+fn print_optional_listeners(cluster: &Cluster) -> Result<()> {
+    let Some(file) = ClusterFile::read(cluster.spec())?.filter(|_| cluster.spec().has_all_protocols) else {
         return Ok(());
     };
-    println!("\nMQTT, also over WebSocket:");
+    println!("\nOther protocols:");
     for node in file.nodes {
-        let secure = node.mqtts.map(|address| format!("   mqtts://{address}"));
-        println!("  {}   mqtt://{}{}", node.name, node.mqtt.unwrap_or_default(), secure.unwrap_or_default());
+        let addresses: Vec<_> = node.listeners.iter().map(|(key, address)| format!("{key} {address}")).collect();
+        println!("  {}   {}", node.name, addresses.join("   "));
     }
     Ok(())
 }

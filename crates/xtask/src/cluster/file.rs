@@ -1,6 +1,6 @@
 //! `cluster.json`: tells other programs the addresses and processes of a local cluster.
 
-use std::{fs, io::ErrorKind};
+use std::{collections::BTreeMap, fs, io::ErrorKind};
 
 use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
@@ -35,12 +35,9 @@ pub struct NodeEntry {
     /// The address of the HTTP API with TLS, in a cluster that has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub https: Option<String>,
-    /// The address for MQTT clients, in a cluster that serves them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub mqtt: Option<String>,
-    /// The same with TLS.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub mqtts: Option<String>,
+    /// The addresses for MQTT, STOMP and ZeroMQ by their keys in `[listen]`, in a cluster that serves them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub listeners: BTreeMap<String, String>,
 }
 
 impl ClusterFile {
@@ -55,8 +52,7 @@ impl ClusterFile {
             peer: node.peer,
             amqps: None,
             https: None,
-            mqtt: spec.mqtt_address(number, false),
-            mqtts: None,
+            listeners: spec.optional_listeners(number, false),
         };
         ClusterFile { nodes: spec.nodes().into_iter().zip(1..).map(entry).collect() }
     }
@@ -67,7 +63,7 @@ impl ClusterFile {
         for (node, number) in file.nodes.iter_mut().zip(1..) {
             let [amqps, https] = spec.secure_addresses(number);
             (node.amqps, node.https) = (Some(amqps), Some(https));
-            node.mqtts = spec.mqtt_address(number, true);
+            node.listeners = spec.optional_listeners(number, true);
         }
         file
     }

@@ -1,6 +1,9 @@
 //! The files and addresses of a local cluster. Clusters with different folders and port offsets do not meet.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use super::certificates;
 
@@ -17,8 +20,14 @@ const AMQPS_PORT: u16 = 5661;
 const HTTPS_PORT: u16 = 15661;
 /// Node N serves the stream protocol at this port plus N plus the cluster's offset.
 const STREAM_PORT: usize = 5551;
-/// The same for MQTT, without TLS and with it.
-const MQTT_PORTS: [usize; 2] = [1882, 8882];
+/// The same for the listeners that are off by default, each with its key and whether it has TLS.
+const OPTIONAL_PORTS: [(&str, usize, bool); 5] = [
+    ("mqtt", 1882, false),
+    ("mqtts", 8882, true),
+    ("stomp", 61612, false),
+    ("stomps", 61622, true),
+    ("zeromq", 5554, false),
+];
 /// The offset of the cluster of `cargo xtask bench`.
 pub(crate) const BENCH_PORT_OFFSET: u16 = 3000;
 
@@ -35,8 +44,8 @@ pub struct ClusterSpec {
     pub settings: String,
     /// Gives a cluster of tests ports for the stream protocol. Nodes of the first release do not start with them.
     pub has_stream_ports: bool,
-    /// Gives the nodes ports for MQTT. Nodes of releases without MQTT do not start with them.
-    pub has_mqtt_ports: bool,
+    /// Gives the nodes ports for MQTT, STOMP and ZeroMQ. Nodes of earlier releases do not start with them.
+    pub has_all_protocols: bool,
 }
 
 /// One node's folder, name and addresses (`host:port`).
@@ -63,7 +72,7 @@ impl ClusterSpec {
             port_offset: 0,
             settings: String::new(),
             has_stream_ports: false,
-            has_mqtt_ports: false,
+            has_all_protocols: false,
         }
     }
 
@@ -107,10 +116,21 @@ impl ClusterSpec {
         is_served.then(|| STREAM_PORT + number + usize::from(self.port_offset))
     }
 
-    /// A node's address for MQTT, if the cluster has such ports. Only a cluster with TLS listens on the secure one.
-    pub fn mqtt_address(&self, number: usize, is_secure: bool) -> Option<String> {
-        let port = MQTT_PORTS[usize::from(is_secure)] + number + usize::from(self.port_offset);
-        self.has_mqtt_ports.then(|| format!("127.0.0.1:{port}"))
+    /// A node's addresses for MQTT, STOMP and ZeroMQ by their keys in `[listen]`; none without `has_all_protocols`.
+    pub fn optional_listeners(&self, number: usize, has_tls: bool) -> BTreeMap<String, String> {
+        let address = |port: usize| format!("127.0.0.1:{}", port + number + usize::from(self.port_offset));
+        OPTIONAL_PORTS
+            .iter()
+            .filter(|(_, _, needs_tls)| self.has_all_protocols && (has_tls || !needs_tls))
+            .map(|&(key, port, _)| (key.to_owned(), address(port)))
+            .collect()
+    }
+
+    fn optional_lines(&self, number: usize, has_tls: bool) -> String {
+        self.optional_listeners(number, has_tls)
+            .into_iter()
+            .map(|(key, address)| listener(&key, Some(address)))
+            .collect()
     }
 
     /// The path of `cluster.json`, which holds the cluster's state.
@@ -136,7 +156,7 @@ impl ClusterSpec {
 
     /// The text of a node's configuration file.
     pub fn config(&self, number: usize) -> String {
-        self.config_with(number, "", "")
+        self.config_with(number, &self.optional_lines(number, false), "")
     }
 
     /// The text of a node's configuration file, for a cluster with TLS: for clients beside the ports without, and between
@@ -150,8 +170,8 @@ impl ClusterSpec {
              \"required\"\n\n[auth]\nmechanisms = [\"PLAIN\", \"AMQPLAIN\", \"EXTERNAL\"]\ncertificate_login_from = \"common_name\"\n",
             file("ca.pem".to_owned()),
         );
-        let mqtts = listener("mqtts", self.mqtt_address(number, true));
-        self.config_with(number, &format!("amqps = {amqps:?}\nhttps = {https:?}\n{mqtts}"), &sections)
+        let optional = self.optional_lines(number, true);
+        self.config_with(number, &format!("amqps = {amqps:?}\nhttps = {https:?}\n{optional}"), &sections)
     }
 
     fn config_with(&self, number: usize, listen: &str, sections: &str) -> String {
@@ -162,7 +182,7 @@ impl ClusterSpec {
             .map(|n| format!("  {{ name = {:?}, peer = {:?} }},\n", n.name, n.peer))
             .collect::<String>();
         let stream = listener("stream", self.stream_port(number).map(|port| format!("127.0.0.1:{port}")));
-        let listen = stream + &listener("mqtt", self.mqtt_address(number, false)) + listen;
+        let listen = stream + listen;
         format!(
             "[node]\nname = {:?}\ndata_dir = {:?}\n\n[listen]\namqp = {:?}\nhttp = {:?}\npeer = {:?}\n{listen}\n[cluster]\nname = {:?}\nnodes = [\n{peers}]\n{sections}{}",
             node.name,
@@ -228,8 +248,8 @@ mod tests {
 
     #[test]
     fn mqtt_has_a_port_with_tls_only_in_a_cluster_with_tls() {
-        let spec = ClusterSpec { has_mqtt_ports: true, ..ClusterSpec::standard(Path::new("/x")) };
-        assert!(spec.config(1).contains("mqtt = \"127.0.0.1:1883\"\n\n"));
+        let spec = ClusterSpec { has_all_protocols: true, ..ClusterSpec::standard(Path::new("/x")) };
+        assert!(spec.config(1).contains("mqtt = \"127.0.0.1:1883\"\nstomp = "));
         assert!(spec.secure_config(3).contains("mqtts = \"127.0.0.1:8885\"\n"));
     }
 
