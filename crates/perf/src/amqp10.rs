@@ -26,7 +26,7 @@ impl Amqp10 {
     /// # Errors
     /// When the broker refuses or the connection is lost.
     pub(crate) async fn open(link: &mut Link, broker: &Broker, name: &str, heartbeat_s: u16) -> Result<Self> {
-        let Broker { uri, secure } = broker;
+        let Broker { uri, secure, .. } = broker;
         let login = match secure {
             Some(secure) if secure.is_external => Login::External,
             _ => Login::Plain { user: uri.user.clone(), password: uri.password.clone() },

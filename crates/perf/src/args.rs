@@ -36,7 +36,7 @@ pub struct RunArgs {
     /// Broker addresses for consumers, if they differ from those of the publishers.
     #[arg(long, value_name = "URI[,URI...]")]
     pub consumer_uri: Option<UriList>,
-    /// Protocol of publishers, consumers and idle connections. Queues are always declared over AMQP 0-9-1.
+    /// Protocol of publishers, consumers and idle connections. With AMQP 1.0, queues are still declared over AMQP 0-9-1.
     #[arg(long, value_enum, default_value_t = Protocol::Amqp091)]
     pub protocol: Protocol,
     /// Number of publishers, each with its own connection. Publisher i publishes to queue i modulo the number of queues.
@@ -52,7 +52,7 @@ pub struct RunArgs {
     #[arg(long, default_value = "perf-%d", value_name = "NAME")]
     pub queue_pattern: String,
     /// Type of the queues, which are durable.
-    #[arg(long, value_enum, default_value_t = QueueType::Quorum)]
+    #[arg(long, value_enum, default_value_t = QueueType::Quorum, default_value_if("protocol", "mqtt", "none"))]
     pub queue_type: QueueType,
     /// Body size in bytes; suffixes k and M are binary. Messages of 16 bytes or more are tracked individually.
     #[arg(long, default_value = "1024", value_parser = parse_size, value_name = "BYTES")]
@@ -67,7 +67,7 @@ pub struct RunArgs {
     #[arg(long, default_value_t = 500, value_name = "N")]
     pub prefetch: u16,
     /// Acknowledge every N deliveries with one multiple ack; 0 consumes without acks.
-    #[arg(long, default_value_t = 50, value_name = "N")]
+    #[arg(long, default_value_t = 50, default_value_if("protocol", "mqtt", "1"), value_name = "N")]
     pub ack_every: u32,
     /// How long to publish, including the warm-up. The default is 10 unless --messages is given.
     #[arg(long, value_parser = parse_length, value_name = "S")]
@@ -183,6 +183,8 @@ pub enum Protocol {
     Amqp091,
     /// AMQP 1.0, with the addresses of RabbitMQ 4.
     Amqp10,
+    /// MQTT 5 at QoS 1, with topics for queues. Needs mqtt:// or mqtts:// addresses.
+    Mqtt,
 }
 
 /// The argument `x-queue-type` of a declare.
@@ -262,6 +264,11 @@ impl RunArgs {
             return vec![u32::from(consumer) % self.queues];
         }
         (0..self.queues).filter(|queue| queue % consumers == u32::from(consumer)).collect()
+    }
+
+    /// The MQTT client id of a consumer: its first topic, so that runs with different topics share no session.
+    pub(crate) fn client_id(&self, consumer: u16) -> String {
+        queue_name(&self.queue_pattern, consumer.into())
     }
 
     /// The brokers to which consumers connect.

@@ -14,8 +14,12 @@ use amqp_codec::{
 };
 use amqp10_client::Header;
 use bytes::BytesMut;
+use mqtt_codec::Version;
 
-use crate::identity::{STAMP_BYTES, Stamp};
+use crate::{
+    identity::{STAMP_BYTES, Stamp},
+    mqtt,
+};
 
 /// Most bytes of one burst, unless one publish is larger.
 const BURST_BYTES_MAX: usize = 256 * 1024;
@@ -26,7 +30,7 @@ const TRANSIENT: u8 = 1;
 /// What all messages of a publisher have in common.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Template<'a> {
-    /// The queue: the routing key on the default exchange.
+    /// The queue: the routing key on the default exchange, or the MQTT topic.
     pub(crate) queue: &'a str,
     /// Body size. Unit: bytes.
     pub(crate) size: usize,
@@ -65,6 +69,16 @@ impl Burst {
         Burst::of(template, encode(&vec![0; template.size]).len() - template.size, encode)
     }
 
+    /// Encodes the copies as packets of MQTT 5. Each needs [`Burst::set_packet_id`] before it is launched.
+    pub(crate) fn for_mqtt(template: &Template<'_>) -> Self {
+        let encode = |body: &[u8]| {
+            let mut bytes = BytesMut::new();
+            mqtt::publish(template.queue, 1, body).encode(Version::V5, &mut bytes);
+            bytes
+        };
+        Burst::of(template, encode(&vec![0; template.size]).len() - template.size, encode)
+    }
+
     fn of(template: &Template<'_>, body_at: usize, encode: impl Fn(&[u8]) -> BytesMut) -> Self {
         let publish_len = encode(&vec![0; template.size]).len();
         let copies = (BURST_BYTES_MAX / publish_len).clamp(1, template.copies_max.max(1));
@@ -92,6 +106,13 @@ impl Burst {
         }
         let at = place * self.publish_len + self.body_at;
         stamp.write(&mut self.bytes[at..at + self.stamp_len]);
+    }
+
+    /// Writes the packet id of the MQTT packet at `place`. One byte for its empty properties lies between id and body.
+    #[inline]
+    pub(crate) fn set_packet_id(&mut self, place: usize, id: u16) {
+        let end = place * self.publish_len + self.body_at - 1;
+        self.bytes[end - 2..end].copy_from_slice(&id.to_be_bytes());
     }
 
     /// Returns the copy at `place`.

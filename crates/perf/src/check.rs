@@ -6,7 +6,7 @@ use std::fs;
 use anyhow::{Result, ensure};
 
 use crate::{
-    args::{ConnectArgs, DeclareArgs, RunArgs, queue_name},
+    args::{ConnectArgs, DeclareArgs, Protocol, QueueType, RunArgs, queue_name},
     cpu::cpu_seconds,
     units::{count, grouped},
     uri::UriList,
@@ -14,6 +14,9 @@ use crate::{
 
 /// The largest body that brokers can be set to take (RabbitMQ's `max_message_size`). Unit: bytes.
 const BODY_BYTES_MAX: usize = 512 * 1024 * 1024;
+
+/// The largest body that leaves room for the rest of an MQTT packet. Unit: bytes.
+const MQTT_BODY_BYTES_MAX: usize = 255 * 1024 * 1024;
 
 /// The longest name in AMQP (0-9-1 §4.2.5.3). Unit: bytes.
 const NAME_BYTES_MAX: usize = 255;
@@ -24,8 +27,13 @@ impl RunArgs {
     /// # Errors
     /// With what is wrong, in the words of the command line.
     pub(crate) fn check(&self) -> Result<()> {
-        check_uris(&self.uri)?;
-        check_uris(self.consumer_uris())?;
+        for uris in [&self.uri, self.consumer_uris()] {
+            check_uris(uris)?;
+            uris.check_scheme(self.protocol == Protocol::Mqtt)?;
+        }
+        if self.protocol == Protocol::Mqtt {
+            self.check_mqtt()?;
+        }
         ensure!(self.queue_pattern.contains("%d") || self.queues == 1, "--queue-pattern must contain %d");
         check_names(&self.queue_pattern, self.queues.into())?;
         ensure!(
@@ -45,6 +53,22 @@ impl RunArgs {
         }
         let (publishers, consumers) = (u64::from(self.publishers), u64::from(self.consumers));
         check_files(publishers + consumers + u64::from(self.connections_idle))
+    }
+
+    fn check_mqtt(&self) -> Result<()> {
+        for (is_given, option, why) in [
+            (self.transient, "--transient", "messages at QoS 1 are persistent"),
+            (self.confirm_window == 0, "--confirm-window 0", "each publish at QoS 1 is acknowledged"),
+            (self.ack_every != 1, "--ack-every", "each delivery at QoS 1 is acknowledged"),
+            (self.queue_type != QueueType::None, "--queue-type", "the broker chooses the queues of a session"),
+            (self.is_staged(), "--fill or --drain", "a client cannot count a backlog"),
+            (u32::from(self.consumers) > self.queues, "more --consumers than --queues", "each would get every message"),
+            (self.queue_pattern.contains(['+', '#']), "+ or # in --queue-pattern", "they are wildcards"),
+            (self.size > MQTT_BODY_BYTES_MAX, "a --size above 255M", "it does not fit in a packet"),
+        ] {
+            ensure!(!is_given, "cannot use {option} with MQTT: {why}");
+        }
+        Ok(())
     }
 }
 
@@ -90,7 +114,7 @@ fn check_names(pattern: &str, queues: u64) -> Result<()> {
 
 /// Checks that the process may open that many connections, each of which is an open file. If the system does not tell
 /// the limit, opening a connection fails later.
-fn check_files(connections: u64) -> Result<()> {
+pub(crate) fn check_files(connections: u64) -> Result<()> {
     let Some(allowed) = fs::read_to_string("/proc/self/limits").ok().as_deref().and_then(open_files_max) else {
         return Ok(());
     };

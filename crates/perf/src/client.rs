@@ -10,10 +10,18 @@ use amqp_codec::{
 };
 use anyhow::{Context, Result, anyhow, bail};
 use bytes::Bytes;
+use mqtt_codec::Packet;
 use tokio::time::timeout;
 use types::{FieldTable, FieldValue, ShortStr};
 
-use crate::{amqp10::Amqp10, args::Protocol, broker::Broker, link::Link, scan::Frame};
+use crate::{
+    amqp10::Amqp10,
+    args::Protocol,
+    broker::Broker,
+    link::Link,
+    mqtt::{self, Mqtt, Session},
+    scan::Frame,
+};
 
 /// The channel that every connection of the generator uses.
 pub(crate) const CHANNEL: u16 = 1;
@@ -50,6 +58,8 @@ pub(crate) struct Client {
     pub(crate) heartbeat_s: u16,
     /// The session of a connection that speaks AMQP 1.0. Such a connection has neither channels nor methods.
     pub(crate) amqp10: Option<Box<Amqp10>>,
+    /// The same for MQTT.
+    pub(crate) mqtt: Option<Box<Mqtt>>,
 }
 
 impl Client {
@@ -58,16 +68,35 @@ impl Client {
     /// # Errors
     /// When the broker cannot be reached, refuses, or takes too long. The message names the broker.
     pub(crate) async fn connect(broker: &Broker, name: &str, options: ConnectOptions) -> Result<Self> {
-        match timeout(options.time_max, Self::open(broker, name, options)).await {
+        Self::connect_with(broker, name, options, &Session::default()).await
+    }
+
+    /// As [`Client::connect`], with the session that an MQTT connection asks for.
+    pub(crate) async fn connect_with(
+        broker: &Broker,
+        name: &str,
+        options: ConnectOptions,
+        session: &Session,
+    ) -> Result<Self> {
+        broker.check_scheme(options.protocol == Protocol::Mqtt)?;
+        match timeout(options.time_max, Self::open(broker, name, options, session)).await {
             Ok(opened) => opened.with_context(|| format!("cannot connect to {broker}")),
             Err(_) => bail!("cannot connect to {broker}: no answer within {} s", options.time_max.as_secs_f32()),
         }
     }
 
-    async fn open(broker: &Broker, name: &str, options: ConnectOptions) -> Result<Self> {
+    async fn open(broker: &Broker, name: &str, options: ConnectOptions, session: &Session) -> Result<Self> {
         let ConnectOptions { protocol, heartbeat_s, .. } = options;
         let (uri, link) = (&broker.uri, Link::connect(broker, broker.uri.port).await?);
-        let mut client = Client { link, frame_max: FRAME_MAX, heartbeat_s, amqp10: None };
+        let mut client = Client { link, frame_max: FRAME_MAX, heartbeat_s, amqp10: None, mqtt: None };
+        if protocol == Protocol::Mqtt {
+            let mqtt = Mqtt::open(&mut client.link, broker, session, heartbeat_s).await?;
+            return Ok(Client {
+                heartbeat_s: mqtt.keep_alive_s.unwrap_or(heartbeat_s),
+                mqtt: Some(Box::new(mqtt)),
+                ..client
+            });
+        }
         if protocol == Protocol::Amqp10 {
             client.amqp10 = Some(Box::new(Amqp10::open(&mut client.link, broker, name, heartbeat_s).await?));
             return Ok(client);
@@ -86,6 +115,11 @@ impl Client {
             Method::ConnectionOpenOk(_) => Ok(client),
             other => Err(unexpected(&other)),
         }
+    }
+
+    /// Returns the parts of a connection that was opened with MQTT.
+    pub(crate) fn as_mqtt(&mut self) -> (&mut Mqtt, &mut Link) {
+        (self.mqtt.as_mut().expect("the connection speaks MQTT"), &mut self.link)
     }
 
     fn take_tune(&mut self, tune: &connection::Tune) {
@@ -145,6 +179,9 @@ impl Client {
 
     /// Appends a heartbeat to the output.
     pub(crate) fn push_heartbeat(&mut self) {
+        if self.mqtt.is_some() {
+            return mqtt::push(&mut self.link, &Packet::PingReq);
+        }
         let Some(amqp10) = &mut self.amqp10 else { return self.link.push_heartbeat() };
         amqp10.client.heartbeat();
         amqp10.transmit(&mut self.link);
@@ -152,6 +189,10 @@ impl Client {
 
     /// Closes the connection in good order, as far as that goes quickly.
     pub(crate) async fn close(mut self) {
+        if self.mqtt.is_some() {
+            timeout(CLOSE_TIME_MAX, mqtt::close(&mut self.link)).await.ok();
+            return;
+        }
         if let Some(amqp10) = &mut self.amqp10 {
             timeout(CLOSE_TIME_MAX, amqp10.close(&mut self.link)).await.ok();
             return;
@@ -213,7 +254,7 @@ fn start_ok(broker: &Broker, name: &str) -> connection::StartOk {
     client_properties.push(ShortStr::from_static("version"), text(env!("CARGO_PKG_VERSION")));
     client_properties.push(ShortStr::from_static("connection_name"), text(name));
     client_properties.push(ShortStr::from_static("capabilities"), FieldValue::Table(capabilities));
-    let Broker { uri, secure } = broker;
+    let Broker { uri, secure, .. } = broker;
     let (mechanism, response) = match secure {
         Some(secure) if secure.is_external => ("EXTERNAL", Bytes::new()),
         _ => ("PLAIN", Bytes::from(format!("\0{}\0{}", uri.user, uri.password))),

@@ -15,6 +15,7 @@ use amqp_codec::{
 };
 use amqp10_client::{Event, Payload};
 use anyhow::{Result, bail};
+use mqtt_codec::Packet;
 use parking_lot::MutexGuard;
 use types::{FieldTable, ShortStr};
 
@@ -28,6 +29,7 @@ use crate::{
     identity::Stamp,
     ledger::Received,
     link::Link,
+    mqtt::{self, Mqtt},
     scan::{Frequent, body_size, frequent},
     stats::{Interval, Recorder},
     worker::{Role, Worker},
@@ -132,7 +134,12 @@ impl Flow {
         }
     }
 
-    fn subscribe(&mut self, Client { link, amqp10, .. }: &mut Client) -> Result<()> {
+    fn subscribe(&mut self, Client { link, amqp10, mqtt, .. }: &mut Client) -> Result<()> {
+        if mqtt.is_some() {
+            self.unsubscribed = 1;
+            mqtt::push(link, &mqtt::subscribe(&self.queues));
+            return Ok(());
+        }
         self.unsubscribed = self.queues.len();
         if let Some(amqp10) = amqp10 {
             self.receivers.attach(amqp10, &self.queues)?;
@@ -174,16 +181,17 @@ impl Flow {
     }
 
     /// Reads deliveries and writes acks until there is nothing to do; ready when the run has ended.
-    fn poll(&mut self, Client { link, amqp10, .. }: &mut Client, cx: &mut TaskContext<'_>) -> Poll<Result<()>> {
+    fn poll(&mut self, Client { link, amqp10, mqtt, .. }: &mut Client, cx: &mut TaskContext<'_>) -> Poll<Result<()>> {
         for _ in 0..TURNS_MAX {
             if self.ending {
                 ready!(link.poll_flush(cx))?;
                 return Poll::Ready(Ok(()));
             }
             let read = link.poll_fill(cx)?.is_ready();
-            match amqp10 {
-                Some(amqp10) if read => self.take_events(amqp10, link)?,
-                None if read => self.take_input(link)?,
+            match (&mut *amqp10, &mut *mqtt) {
+                (Some(amqp10), _) if read => self.take_events(amqp10, link)?,
+                (_, Some(mqtt)) if read => self.take_packets(mqtt, link)?,
+                (None, None) if read => self.take_input(link)?,
                 _ => {}
             }
             // What the socket does not take now waits in the link; the next poll goes on with it.
@@ -211,6 +219,20 @@ impl Flow {
                     self.receivers.renew(amqp10.client.session(), receiver);
                     self.subscribed();
                 }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes all that was read over MQTT.
+    fn take_packets(&mut self, mqtt: &mut Mqtt, link: &mut Link) -> Result<()> {
+        let (context, recorder) = (Arc::clone(&self.context), Arc::clone(&self.recorder));
+        let mut batch = Batch::new(&context, &recorder);
+        while let Some(packet) = mqtt.next_packet(link)? {
+            match packet {
+                Packet::Publish(publish) => batch.note(Stamp::read(&publish.payload), publish.dup, &mut self.follows),
+                Packet::SubAck { .. } => self.subscribed(),
                 _ => {}
             }
         }

@@ -12,11 +12,12 @@ use anyhow::Result;
 use tokio::sync::{Notify, Semaphore, watch};
 
 use crate::{
-    args::RunArgs,
+    args::{Protocol, RunArgs},
     client::{CONNECT_TIME_MAX, Client, ConnectOptions},
     clock::Clock,
     gap::GapWatch,
     ledger::Book,
+    mqtt::Session,
     uri::UriList,
 };
 
@@ -149,12 +150,19 @@ impl Context {
     ///
     /// # Errors
     /// When this broker cannot be reached or refuses.
-    pub(crate) async fn connect(&self, uris: &UriList, name: &str, number: usize, attempt: usize) -> Result<Client> {
+    pub(crate) async fn connect(
+        &self,
+        uris: &UriList,
+        name: &str,
+        number: usize,
+        attempt: usize,
+        session: &Session,
+    ) -> Result<Client> {
         let time_max = if attempt == 0 { CONNECT_TIME_MAX } else { RECONNECT_TIME_MAX };
         let options = ConnectOptions { protocol: self.args.protocol, heartbeat_s: self.args.heartbeat, time_max };
         let _permit = self.connects.acquire().await.expect("nobody closes the semaphore");
-        let mut client = Client::connect(uris.broker(number + attempt), name, options).await?;
-        if client.amqp10.is_none() {
+        let mut client = Client::connect_with(uris.broker(number + attempt), name, options, session).await?;
+        if self.args.protocol == Protocol::Amqp091 {
             client.open_channel().await?;
         }
         Ok(client)

@@ -14,6 +14,7 @@ use crate::{
     consumer::Consumer,
     context::{Context, Phase, PhaseWatch},
     idle,
+    mqtt::Session,
     pacer::Paced,
     publisher::{Publisher, schedule},
     stats::{Interval, Recorder},
@@ -126,7 +127,7 @@ impl Crew {
 async fn hold_idle(context: Arc<Context>, recorder: Recorder, phase: PhaseWatch, number: u32) -> Result<()> {
     let name = format!("perf idle {number}");
     let at = usize::try_from(number).expect("usize has at least 32 bits");
-    let client = context.connect(&context.args.uri, &name, at, 0).await?;
+    let client = context.connect(&context.args.uri, &name, at, 0, &Session::default()).await?;
     context.ready.add_permits(1);
     let held = idle::hold(client, phase).await;
     if held.is_err() {

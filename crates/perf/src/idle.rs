@@ -33,10 +33,13 @@ pub(crate) async fn hold(mut client: Client, mut phase: PhaseWatch) -> Result<()
 
 /// Reads and drops all frames; ready only with an error.
 fn poll(client: &mut Client, cx: &mut TaskContext<'_>) -> Poll<Result<()>> {
-    let Client { link, amqp10, .. } = client;
+    let Client { link, amqp10, mqtt, .. } = client;
     loop {
         if let Some(amqp10) = amqp10 {
             while amqp10.next_event(link)?.is_some() {}
+        }
+        if let Some(mqtt) = mqtt {
+            while mqtt.next_packet(link)?.is_some() {}
         }
         while let Some(frame) = link.input.next_frame()? {
             if frame.kind == FrameKind::Method {

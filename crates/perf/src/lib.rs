@@ -1,4 +1,4 @@
-//! `quorate perf`: a load generator for AMQP 0-9-1 and 1.0 brokers, with a client built for measuring.
+//! `quorate perf`: a load generator for AMQP 0-9-1, AMQP 1.0 and MQTT brokers, with a client built for measuring.
 //!
 //! A run has publishers and consumers (`publisher`, `consumer`: each is a task that polls its own socket, which
 //! `worker` opens, and opens again). A `crew` puts them on threads of its own, and a `stage` leads them through their
@@ -8,10 +8,10 @@
 //! The generator often shares two cores with three brokers, so a message may cost it well below a microsecond:
 //! publishes are encoded once and stamped in place (`burst`), confirms and deliveries are read in the receive buffer
 //! (`scan`), and clocks, locks and system calls are used once per batch. Over AMQP 1.0 (`amqp10`) a message is also
-//! copied once in each direction.
+//! copied once in each direction, and over MQTT (`mqtt`) once when it is delivered.
 //!
-//! Architecture invariant: the generator knows the broker only through AMQP. Nothing here depends on how Quorate is
-//! built, so that other brokers can be measured in the same way.
+//! Architecture invariant: the generator knows the broker only through public protocols. Nothing here depends on how
+//! Quorate is built, so that other brokers can be measured in the same way.
 
 #![expect(
     clippy::print_stdout,
@@ -34,12 +34,14 @@ mod context;
 mod cpu;
 mod crew;
 mod declare;
+mod devices;
 mod gap;
 mod heartbeat;
 mod identity;
 mod idle;
 mod ledger;
 mod link;
+mod mqtt;
 mod pacer;
 mod progress;
 mod publisher;
@@ -83,6 +85,8 @@ enum Measurement {
     Stream(stream::StreamArgs),
     /// Connect many OpenStack agents at once, with their queues and fanouts; report the time until all have received a message.
     Agents(agents::AgentsArgs),
+    /// Connect many MQTT devices with persistent sessions; report how fast they reconnect, and whether each gets a message.
+    Devices(devices::DevicesArgs),
 }
 
 impl CommandLine {
@@ -99,6 +103,7 @@ impl CommandLine {
         match self.measurement {
             Measurement::Basic(command) => run(Args { command }).await,
             Measurement::Agents(args) => agents::run(args).await,
+            Measurement::Devices(args) => devices::run(args).await,
             Measurement::Stream(args) => stream::run(args).await,
             Measurement::Subscribe(args) => connect::run(args.connect, Some(args.queues)).await,
         }

@@ -14,17 +14,19 @@ use std::{
 use amqp_codec::{Method, frame::FrameKind, methods::connection};
 use amqp10_client::{Event, codec::Outcome};
 use anyhow::Result;
+use mqtt_codec::Packet;
 use tokio::sync::Notify;
 
 use crate::{
     amqp10::Amqp10,
-    args::queue_name,
+    args::{Protocol, queue_name},
     burst::{Burst, Template},
     client::{CHANNEL, Client, notice},
     context::{Context, Phase, PhaseWatch},
     heartbeat::Heartbeat,
     identity::{Identity, Stamp},
     link::Link,
+    mqtt,
     progress::tell,
     scan::{Frequent, frequent},
     schedule::Schedule,
@@ -129,7 +131,11 @@ impl Flow {
             frame_max: client.frame_max,
             copies_max: if window_max == 0 { usize::MAX } else { window_max },
         };
-        let burst = if client.amqp10.is_some() { Burst::for_amqp10(&template) } else { Burst::new(&template, CHANNEL) };
+        let burst = match args.protocol {
+            Protocol::Amqp091 => Burst::new(&template, CHANNEL),
+            Protocol::Amqp10 => Burst::for_amqp10(&template),
+            Protocol::Mqtt => Burst::for_mqtt(&template),
+        };
         let began_ns = context.began_ns();
         Flow {
             burst,
@@ -252,6 +258,9 @@ impl Flow {
             if confirms {
                 self.window.push(publish);
             }
+            if self.context.args.protocol == Protocol::Mqtt {
+                self.burst.set_packet_id(loaded, mqtt::packet_id(self.window.last_tag()));
+            }
             loaded += 1;
         }
         if loaded > 0 {
@@ -292,7 +301,7 @@ impl Flow {
     fn take_input(&mut self, client: &mut Client) -> Result<()> {
         let now = self.context.clock.now_ns();
         let waiting_since = self.waiting_since();
-        let unsettled = self.window.unsettled();
+        let (unsettled, last_tag) = (self.window.unsettled(), self.window.last_tag());
         {
             let mut recorder = self.recorder.lock();
             let mut published = self.context.book.ledger(self.number).published.lock();
@@ -314,6 +323,13 @@ impl Flow {
                 if let Event::Outcome(mut numbers, outcome) = event {
                     let is_accepted = outcome == Outcome::ACCEPTED;
                     numbers.try_for_each(|number| settle(number, false, is_accepted))?;
+                }
+            }
+            while let Some(mqtt) = &mut client.mqtt
+                && let Some(packet) = mqtt.next_packet(&mut client.link)?
+            {
+                if let Packet::Ack(ack) = packet {
+                    settle(mqtt::tag_of(ack.id, last_tag), false, !ack.reason.is_failure())?;
                 }
             }
             while let Some(frame) = client.link.input.next_frame()? {

@@ -189,6 +189,7 @@ impl Report {
             let answer = match self.config.protocol {
                 Protocol::Amqp091 => "basic.nack, which gives no reason",
                 Protocol::Amqp10 => "the outcome rejected or released",
+                Protocol::Mqtt => "an error code in PUBACK",
             };
             return Some(format!(
                 "the broker refused {} of {} messages with {answer}: usually a queue is full, or a majority of its replicas \
@@ -308,8 +309,10 @@ fn counted_missing(args: &RunArgs, stages: &[StageReport]) -> u64 {
 fn headline(args: &RunArgs) -> String {
     let number = |count: u64, what: &str| format!("{} {what}{}", grouped(count), if count == 1 { "" } else { "s" });
     let mut parts = Vec::new();
-    if args.protocol == Protocol::Amqp10 {
-        parts.push("AMQP 1.0".to_owned());
+    match args.protocol {
+        Protocol::Amqp091 => {}
+        Protocol::Amqp10 => parts.push("AMQP 1.0".to_owned()),
+        Protocol::Mqtt => parts.push("MQTT 5 at QoS 1".to_owned()),
     }
     if args.publishes() {
         parts.push(number(args.publishers.into(), "publisher"));

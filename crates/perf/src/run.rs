@@ -5,7 +5,7 @@ use std::{process::ExitCode, sync::Arc};
 use anyhow::{Context as _, Result};
 
 use crate::{
-    args::{RunArgs, queue_name},
+    args::{Protocol, RunArgs, queue_name},
     context::Context,
     identity::run_number,
     progress::tell,
@@ -28,10 +28,16 @@ pub(crate) async fn run(args: RunArgs) -> Result<ExitCode> {
     let file = ReportFile::open(args.json.as_deref())?;
     let context = Arc::new(Context::new(args, run_number()));
     let args = &context.args;
-    declare_queues(args).await?;
-    let (report, failure) = run_stages(&context).await?;
+    if args.protocol != Protocol::Mqtt {
+        declare_queues(args).await?;
+    }
+    let stages = run_stages(&context).await;
+    if args.protocol == Protocol::Mqtt && !args.keep {
+        discard_sessions(args).await;
+    }
+    let (report, failure) = stages?;
     print!("{}", report.text());
-    if !args.keep && (args.consumes() || !args.publishes()) {
+    if args.protocol != Protocol::Mqtt && !args.keep && (args.consumes() || !args.publishes()) {
         delete_queues(args).await;
     }
     if let Some(file) = file {
@@ -101,6 +107,15 @@ async fn ready_messages(args: &RunArgs) -> Result<u64> {
     }
     client.close().await;
     Ok(ready)
+}
+
+/// Discards the consumers' MQTT sessions, which would otherwise collect the messages of later runs.
+async fn discard_sessions(args: &RunArgs) {
+    for consumer in 0..args.consumers {
+        if let Err(error) = topology::discard_session(args.consumer_uris(), args.client_id(consumer)).await {
+            return tell(&format!("sessions may be left behind: {error:#}"));
+        }
+    }
 }
 
 /// Deletes the queues. The measurement is done by now, so one that cannot be deleted costs a warning, not the result.

@@ -1,4 +1,4 @@
-//! Declares queues, counts their messages, and deletes them.
+//! Declares queues, counts their messages, and deletes them. Discards MQTT sessions.
 
 use amqp_codec::{
     Method,
@@ -11,6 +11,7 @@ use types::{FieldTable, FieldValue, ShortStr};
 use crate::{
     args::{Protocol, QueueType},
     client::{CHANNEL, CONNECT_TIME_MAX, Client, ConnectOptions, unexpected},
+    mqtt::Session,
     uri::UriList,
 };
 
@@ -19,14 +20,31 @@ use crate::{
 /// # Errors
 /// When no broker accepts it: returns the first broker's error.
 pub(crate) async fn connect(uris: &UriList) -> Result<Client> {
-    let options = ConnectOptions { protocol: Protocol::Amqp091, heartbeat_s: 0, time_max: CONNECT_TIME_MAX };
+    let mut client = connect_to_any(uris, Protocol::Amqp091, &Session::default()).await?;
+    client.open_channel().await?;
+    Ok(client)
+}
+
+/// As [`connect`], over MQTT.
+pub(crate) async fn connect_mqtt(uris: &UriList, session: &Session) -> Result<Client> {
+    connect_to_any(uris, Protocol::Mqtt, session).await
+}
+
+/// Discards the MQTT session of a client id, with its queues.
+///
+/// # Errors
+/// As [`connect`].
+pub(crate) async fn discard_session(uris: &UriList, client_id: String) -> Result<()> {
+    connect_mqtt(uris, &Session { client_id, ..Session::default() }).await?.close().await;
+    Ok(())
+}
+
+async fn connect_to_any(uris: &UriList, protocol: Protocol, session: &Session) -> Result<Client> {
+    let options = ConnectOptions { protocol, heartbeat_s: 0, time_max: CONNECT_TIME_MAX };
     let mut first_error = None;
     for broker in uris.brokers() {
-        match Client::connect(broker, "perf control", options).await {
-            Ok(mut client) => {
-                client.open_channel().await?;
-                return Ok(client);
-            }
+        match Client::connect_with(broker, "perf control", options, session).await {
+            Ok(client) => return Ok(client),
             Err(error) => {
                 first_error.get_or_insert(error);
             }

@@ -24,8 +24,9 @@ pub struct Uri {
     pub vhost: String,
 }
 
-/// One or more URIs, separated by commas; connections are spread over them. Those with `amqps://` take the parameters that
-/// RabbitMQ's clients know: `cacertfile`, `certfile`, `keyfile`, `verify`, `server_name_indication` and `auth_mechanism`.
+/// One or more URIs, separated by commas; connections are spread over them. They may also start with `mqtt://`.
+/// Those with `amqps://` or `mqtts://` take the parameters that RabbitMQ's clients know: `cacertfile`, `certfile`,
+/// `keyfile`, `verify`, `server_name_indication` and `auth_mechanism`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UriList(Vec<Broker>);
 
@@ -71,6 +72,11 @@ impl UriList {
         &self.0[number % self.0.len()]
     }
 
+    /// Applies [`Broker::check_scheme`] to all entries.
+    pub(crate) fn check_scheme(&self, is_mqtt: bool) -> anyhow::Result<()> {
+        self.brokers().try_for_each(|broker| broker.check_scheme(is_mqtt))
+    }
+
     /// A list of this one broker.
     pub(crate) fn only(&self, number: usize) -> Self {
         UriList(vec![self.broker(number).clone()])
@@ -100,6 +106,13 @@ impl FromStr for Uri {
             return Err(UriError::Tls(format!("'{}': TLS needs a list of URIs, which may have one", redacted(text))));
         }
         let rest = text.strip_prefix("amqp://").ok_or_else(|| UriError::Scheme(redacted(text)))?;
+        Uri::read(rest, PORT_DEFAULT, text)
+    }
+}
+
+impl Uri {
+    /// Reads what follows the scheme. Errors quote the whole `text`.
+    pub(crate) fn read(rest: &str, port_default: u16, text: &str) -> Result<Self, UriError> {
         let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
         let (user, password, address) = match authority.rsplit_once('@') {
             Some((login, address)) => {
@@ -108,7 +121,7 @@ impl FromStr for Uri {
             }
             None => ("guest".into(), "guest".into(), authority),
         };
-        let (host, port) = split_address(address).ok_or_else(|| UriError::Port(redacted(text)))?;
+        let (host, port) = split_address(address, port_default).ok_or_else(|| UriError::Port(redacted(text)))?;
         if host.is_empty() {
             return Err(UriError::NoHost(redacted(text)));
         }
@@ -117,7 +130,7 @@ impl FromStr for Uri {
     }
 }
 
-fn split_address(address: &str) -> Option<(&str, u16)> {
+fn split_address(address: &str, port_default: u16) -> Option<(&str, u16)> {
     let (host, port) = match address.strip_prefix('[') {
         Some(rest) => rest.split_once(']')?,
         None => match address.split_once(':') {
@@ -127,7 +140,7 @@ fn split_address(address: &str) -> Option<(&str, u16)> {
     };
     let port = port.strip_prefix(':').unwrap_or(port);
     if port.is_empty() {
-        return Some((host, PORT_DEFAULT));
+        return Some((host, port_default));
     }
     port.parse().ok().filter(|port| *port != 0).map(|port| (host, port))
 }
@@ -239,6 +252,12 @@ mod tests {
         assert!(matches!("amqp://localhost/%+1".parse::<Uri>(), Err(UriError::Encoding(_))));
         let error = "amqp://me:secret@localhost:x".parse::<Uri>().unwrap_err();
         assert!(!error.to_string().contains("secret"), "{error}");
+    }
+
+    #[test]
+    fn mqtt_has_its_own_ports() {
+        let list: UriList = "mqtt://me:secret@a/v,mqtts://b?verify=verify_none".parse().unwrap();
+        assert_eq!(list.to_string(), "mqtt://a:1883/v,mqtts://b:8883");
     }
 
     #[test]

@@ -45,6 +45,11 @@ impl Window {
         self.unsettled += 1;
     }
 
+    /// The delivery tag of the last publish; zero before the first.
+    pub(crate) fn last_tag(&self) -> u64 {
+        self.first_tag + crate::units::count(self.entries.len()) - 1
+    }
+
     /// How many publishes are not confirmed.
     pub(crate) fn unsettled(&self) -> usize {
         self.unsettled
@@ -66,7 +71,7 @@ impl Window {
         multiple: bool,
         mut settled: impl FnMut(Outstanding),
     ) -> Result<(), UnknownTag> {
-        let last = self.first_tag + crate::units::count(self.entries.len()) - 1;
+        let last = self.last_tag();
         if tag > last {
             return Err(UnknownTag { tag, last });
         }

@@ -6,13 +6,14 @@ use amqp_codec::{
     Method,
     methods::{basic, confirm},
 };
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use tokio::time::timeout;
 
 use crate::{
     args::queue_name,
     client::{CHANNEL, Client, unexpected},
     context::{Context, Phase, PhaseWatch},
+    mqtt::Session,
     progress::tell,
     stats::Recorder,
 };
@@ -90,7 +91,21 @@ impl Worker {
             Role::Consumer => args.consumer_uris(),
         };
         let name = format!("perf {} {}", self.role.name(), self.number);
-        let mut client = self.context.connect(uris, &name, usize::from(self.number), self.attempt).await?;
+        let session = match self.role {
+            Role::Publisher => Session::default(),
+            Role::Consumer => Session {
+                client_id: args.client_id(self.number),
+                is_persistent: true,
+                resumes: self.attempt > 0,
+                prefetch: args.prefetch,
+            },
+        };
+        let mut client = self.context.connect(uris, &name, usize::from(self.number), self.attempt, &session).await?;
+        if let Some(mqtt) = &client.mqtt {
+            let fits = self.role == Role::Consumer || args.confirm_window <= mqtt.window_max;
+            ensure!(fits, "--confirm-window must not exceed {}, the broker's Receive Maximum", mqtt.window_max);
+            return Ok(client);
+        }
         if let Some(amqp10) = &mut client.amqp10 {
             if self.role == Role::Publisher {
                 let queue = queue_name(&args.queue_pattern, args.queue_of(self.number).into());

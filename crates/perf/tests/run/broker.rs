@@ -1,6 +1,7 @@
 //! A broker of a few lines that can be told to misbehave: queues in memory, the default exchange, confirms, deliveries.
 
 mod amqp10;
+mod mqtt;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -51,6 +52,10 @@ pub(crate) struct Script {
     pub(crate) hangs_up: bool,
     /// Says that publishers are blocked, and confirms nothing. Over AMQP 1.0, gives no further credit.
     pub(crate) blocks: bool,
+    /// Closes an MQTT connection after its SUBACK.
+    pub(crate) cuts_subscribers: bool,
+    /// Resumes no MQTT session.
+    pub(crate) loses_sessions: bool,
 }
 
 #[derive(Debug)]
@@ -63,6 +68,8 @@ pub(crate) struct Broker {
 struct State {
     script: Script,
     queues: Mutex<BTreeMap<ShortStr, VecDeque<Message>>>,
+    /// The topics of each MQTT client id.
+    sessions: Mutex<BTreeMap<Bytes, Vec<Bytes>>>,
     published: Mutex<u64>,
     arrived: Notify,
 }
@@ -86,6 +93,10 @@ impl Broker {
             }
         });
         Broker { address, state }
+    }
+
+    pub(crate) fn sessions(&self) -> usize {
+        self.state.sessions.lock().len()
     }
 
     pub(crate) fn queues(&self) -> Vec<String> {
@@ -165,6 +176,9 @@ impl Session {
     async fn talk(&mut self) -> io::Result<()> {
         let mut header = [0; 8];
         self.stream.read_exact(&mut header).await?;
+        if !header.starts_with(b"AMQP") {
+            return mqtt::serve(&mut self.stream, &self.state, &header).await;
+        }
         if header != AMQP_0_9_1 {
             return amqp10::serve(&mut self.stream, &self.state).await;
         }

@@ -4,6 +4,7 @@
 
 mod amqp10;
 mod broker;
+mod mqtt;
 mod secure;
 
 use std::{process::ExitCode, time::Duration};
@@ -15,7 +16,7 @@ use serde_json::Value;
 #[derive(Parser)]
 struct Cli {
     #[command(flatten)]
-    args: perf::Args,
+    args: perf::CommandLine,
 }
 
 struct Ended {
@@ -44,7 +45,7 @@ async fn perf_at(uri: &str, line: &str) -> Ended {
     let json = dir.path().join("report.json");
     let line = format!("perf {line} --uri {uri} --json {}", json.display());
     let cli = Cli::try_parse_from(line.split_whitespace()).unwrap();
-    let exit = perf::run(cli.args).await.map_err(|error| format!("{error:#}"));
+    let exit = cli.args.run().await.map_err(|error| format!("{error:#}"));
     let report = std::fs::read(json).map_or(Value::Null, |bytes| serde_json::from_slice(&bytes).unwrap());
     Ended { exit, report }
 }
@@ -147,7 +148,7 @@ async fn a_broker_that_takes_no_such_body_is_quoted_while_the_body_is_on_its_way
 async fn a_report_that_cannot_be_written_is_refused_before_the_first_connection() {
     for line in ["run", "declare", "connect"] {
         let words = ["perf", line, "--uri", "amqp://127.0.0.1:1", "--json", "/nowhere/report.json"];
-        let error = perf::run(Cli::try_parse_from(words).unwrap().args).await.unwrap_err();
+        let error = Cli::try_parse_from(words).unwrap().args.run().await.unwrap_err();
         assert!(format!("{error:#}").starts_with("cannot write /nowhere/report.json: "), "{error:#}");
     }
 }
@@ -225,7 +226,7 @@ async fn a_broker_that_refuses_is_quoted() {
 async fn a_broker_that_is_not_there_is_named() {
     let broker = Broker::start(Script::default()).await;
     let cli = Cli::try_parse_from(["perf", "run", "--uri", "amqp://127.0.0.1:1"]).unwrap();
-    let error = perf::run(cli.args).await.unwrap_err();
+    let error = cli.args.run().await.unwrap_err();
     assert!(format!("{error:#}").starts_with("cannot connect to amqp://127.0.0.1:1: "), "{error:#}");
     drop(broker);
 }
