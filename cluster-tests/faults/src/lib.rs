@@ -4,7 +4,7 @@
 //! allows that (`world`); of clients, which write down what they see (`history`); and of faults, which a `scenario`
 //! makes on a `stage`. A `plan` says what the clients do, and `workload` does it over this crate's own AMQP clients
 //! (`amqp`, `amqp10`). Afterwards the checkers (`check`) look for what must not be in the history, and `report` writes
-//! the results. The clients of a stream (`streams`) are checked while they run.
+//! the results. The clients of a stream (`streams`) and of MQTT (`mqtt`) are checked while they run.
 //!
 //! Architecture invariant: this crate knows the broker only as a binary, through its public protocols. What counts as
 //! right is written here and in `test-streams`, and is taken from nowhere in the product.
@@ -16,6 +16,7 @@ pub mod api;
 pub mod check;
 pub mod history;
 pub mod host;
+mod mqtt;
 mod numbered;
 pub mod plan;
 pub mod report;

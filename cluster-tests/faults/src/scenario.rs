@@ -14,6 +14,7 @@ mod links;
 mod members;
 mod mixed;
 mod moves;
+mod mqtt;
 mod partitions;
 mod pauses;
 mod power;
@@ -50,6 +51,8 @@ pub struct Scenario {
     pub detours: bool,
     /// Whether nodes run with the shim, which can make their clocks wrong and their syncs slow or failing.
     pub shimmed: bool,
+    /// Whether nodes listen for MQTT.
+    pub has_mqtt: bool,
     /// Settings of the nodes' stores: keys of `[storage]`, as TOML. Empty for the default settings.
     pub settings: &'static str,
     /// The release with which nodes start, if they are upgraded.
@@ -85,6 +88,7 @@ impl Scenario {
             joiners: 0,
             detours: false,
             shimmed: false,
+            has_mqtt: false,
             settings: SMALL,
             upgrades_from: None,
             is_quick: false,
@@ -96,6 +100,11 @@ impl Scenario {
     /// Gives nodes the product's default settings.
     const fn with_defaults(mut self) -> Self {
         self.settings = "";
+        self
+    }
+
+    const fn with_mqtt(mut self) -> Self {
+        self.has_mqtt = true;
         self
     }
 
@@ -194,4 +203,7 @@ pub const ALL: &[Scenario] = &[
     upgrades::then_growth::FROM_FIRST,
     moves::BACKLOG,
     moves::KILLS,
+    mqtt::KILL,
+    mqtt::ROLLING,
+    mqtt::PARTITION,
 ];

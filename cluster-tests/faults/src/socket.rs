@@ -1,4 +1,4 @@
-//! The blocking socket of an AMQP connection, with its buffers, TLS, and the times of its heartbeats.
+//! The blocking socket of an AMQP or MQTT connection, with its buffers, TLS, and the times of its heartbeats.
 
 use std::{
     io::{ErrorKind, Read, Write},

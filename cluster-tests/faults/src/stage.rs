@@ -267,6 +267,7 @@ pub fn run(scenario: &'static Scenario, setting: &Setting) -> Result<Outcome> {
         members: scenario.nodes - scenario.joiners,
         need: scenario.need,
         detours: scenario.detours,
+        has_mqtt: scenario.has_mqtt,
         shim: scenario.shimmed.then(|| setting.shim.clone()),
         settings: scenario.settings,
         old_binary: setting.old_binary.clone(),

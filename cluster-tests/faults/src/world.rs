@@ -58,6 +58,8 @@ pub struct Shape {
     pub need: Need,
     /// Whether links between nodes go through proxies, which can make them slow.
     pub detours: bool,
+    /// Whether nodes listen for MQTT.
+    pub has_mqtt: bool,
     /// The library that stands between the nodes and their kernels, if any.
     pub shim: Option<PathBuf>,
     /// Settings of the nodes' stores, as TOML.
@@ -126,6 +128,9 @@ impl World {
             if shape.old_binary.is_some() {
                 node.listen_for_streams();
             }
+            if shape.has_mqtt {
+                node.listen_for_mqtt();
+            }
             node.write_config(&peers[..shape.members], shape.settings)?;
             node.shim = shape.shim.as_deref().map(|library| Shim::create(library, &node.folder)).transpose()?;
         }
@@ -176,6 +181,11 @@ impl World {
     /// Returns the address of a node's stream protocol listener. Only nodes that are upgraded have one.
     pub fn stream(&self, number: usize) -> Option<SocketAddr> {
         self.node(number).stream
+    }
+
+    /// Returns the address of a node's MQTT listener, if the scenario asks for one.
+    pub fn mqtt(&self, number: usize) -> Option<SocketAddr> {
+        self.node(number).mqtt
     }
 
     /// Makes a client for a node's HTTP API.

@@ -25,6 +25,8 @@ use super::{
 const LOOPBACK: [u16; 3] = [10_671, 20_671, 30_671];
 /// The same for the stream protocol.
 const STREAM_PORT: u16 = 10_551;
+/// The same for MQTT.
+const MQTT_PORT: u16 = 10_561;
 /// The number of lines that are shown of a log.
 const LOG_TAIL_LINES: usize = 20;
 
@@ -36,6 +38,7 @@ pub(super) struct Node {
     has_network: bool,
     pub amqp: SocketAddr,
     pub stream: Option<SocketAddr>,
+    pub mqtt: Option<SocketAddr>,
     pub http: String,
     pub peer: String,
     pub disk: Option<Disk>,
@@ -62,6 +65,7 @@ impl Node {
             has_network,
             amqp: amqp.parse().expect("it is an address and a port"),
             stream: None,
+            mqtt: None,
             http,
             peer,
             disk: None,
@@ -72,8 +76,15 @@ impl Node {
     }
 
     pub(super) fn listen_for_streams(&mut self) {
-        let port = STREAM_PORT + u16::try_from(self.number).expect("there are few nodes");
-        self.stream = Some(SocketAddr::new(self.amqp.ip(), port));
+        self.stream = Some(self.address(STREAM_PORT));
+    }
+
+    pub(super) fn listen_for_mqtt(&mut self) {
+        self.mqtt = Some(self.address(MQTT_PORT));
+    }
+
+    fn address(&self, base_port: u16) -> SocketAddr {
+        SocketAddr::new(self.amqp.ip(), base_port + u16::try_from(self.number).expect("there are few nodes"))
     }
 
     pub(super) fn name(&self) -> String {
@@ -126,6 +137,8 @@ impl Node {
         // Variables, since earlier versions refuse these keys in a file.
         command.envs(self.keeps_format.then_some(("QUORATE_SENDERS_RECORD", "false")));
         command.envs(self.stream.map(|address| ("QUORATE_LISTEN_STREAM", address.to_string())));
+        let mqtt = if secure::folder().is_some() { "QUORATE_LISTEN_MQTTS" } else { "QUORATE_LISTEN_MQTT" };
+        command.envs(self.mqtt.map(|address| (mqtt, address.to_string())));
         // A group of its own: Ctrl-C is for this program, which ends the nodes.
         command.stdin(Stdio::null()).stderr(log.try_clone()?).stdout(log).process_group(0);
         let child = command.spawn().with_context(|| format!("cannot start node{}", self.number))?;
