@@ -115,7 +115,7 @@ fn check_conservation(queue: &Queue) -> Result<(), String> {
         return Err(format!("{} messages are counted as unacked, {unacked} are", stats.unacked));
     }
     let gone = [stats.settled, stats.discarded, stats.purged, stats.expired, stats.dropped, stats.given_up];
-    let parts = [stats.ready, stats.unacked, stats.delayed].into_iter().chain(gone);
+    let parts = [stats.ready - queue.retained(), stats.unacked, stats.delayed].into_iter().chain(gone);
     let sum = parts.clone().try_fold(0, u64::checked_add);
     if sum != Some(stats.enqueued) {
         return Err(format!("{} messages came in, but there are {:?}", stats.enqueued, parts.collect::<Vec<_>>()));

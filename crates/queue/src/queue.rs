@@ -256,6 +256,10 @@ impl Queue {
         self.elect();
     }
 
+    pub(crate) fn retained(&self) -> u64 {
+        self.keyed.as_ref().map_or(0, |keyed| keyed.retention.count())
+    }
+
     pub(crate) fn is_attached(&self, key: &ConsumerKey) -> bool {
         self.consumers.find(key).is_some_and(|slot| self.consumers.get(slot).attached)
     }
@@ -362,7 +366,9 @@ impl Queue {
     pub(crate) fn stats(&self) -> QueueStats {
         QueueStats {
             ready: self.depth(),
-            ready_bytes: self.lanes.bytes() + self.stream.as_deref().map_or(0, Index::bytes),
+            ready_bytes: self.lanes.bytes()
+                + self.stream.as_deref().map_or(0, Index::bytes)
+                + self.keyed.as_ref().map_or(0, |keyed| keyed.retention.bytes()),
             unacked: self.unacked,
             unacked_bytes: self.unacked_bytes,
             delayed: self.delayed.as_ref().map_or(0, |delayed| delayed.count()),

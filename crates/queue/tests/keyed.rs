@@ -220,3 +220,16 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn retained_messages_are_counted_and_no_conditional_delete_removes_the_state() {
+    let mut group = Group::new();
+    keyed(&mut group, 1, claim(false, 50, None));
+    keyed(&mut group, 1, retain(vec![message("a", 0), message("b", 1), message("a", 2)]));
+    group.run(Command::CloseSession);
+    for if_empty in [true, false] {
+        group.run(Command::DeleteQueue { queue: QUEUE, if_unused: !if_empty, if_empty });
+    }
+    let stats = group.machine.stats(QUEUE).unwrap();
+    assert_eq!((stats.ready, stats.ready_bytes), (2, 10));
+}

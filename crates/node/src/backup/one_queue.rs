@@ -58,6 +58,7 @@ impl Args {
                 "the backup has no durable queue '{name}' in virtual host '{vhost}'; see `quorate backup verify --list`"
             )
         })?;
+        ensure!(!queue.is_state(), "'{name}' is the state of MQTT, which only `quorate restore` brings back");
         ensure!(!queue.is_stream(), "'{name}' is a stream, which keeps its offsets only through `quorate restore`");
         ensure!(
             exists(&client, &format!("vhosts/{}", part(vhost)))?,

@@ -9,10 +9,11 @@ pub(super) fn apply(machine: &mut Machine, id: QueueId, if_unused: bool, if_empt
     let Some(queue) = machine.queues.get(&id) else {
         return Reply::Refused(Refusal::NoSuchQueue);
     };
-    if if_unused && queue.consumers.attached() > 0 {
+    // Keyed state also has the sessions and wills of clients that are not connected.
+    if if_unused && (queue.consumers.attached() > 0 || queue.keyed.is_some()) {
         return Reply::Refused(Refusal::InUse);
     }
-    if if_empty && (queue.depth() > 0 || queue.delayed.is_some()) {
+    if if_empty && (queue.depth() > 0 || queue.delayed.is_some() || queue.keyed.is_some()) {
         return Reply::Refused(Refusal::NotEmpty);
     }
     Reply::Deleted { messages: machine.remove_queue(id, out) }

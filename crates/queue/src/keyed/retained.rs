@@ -41,6 +41,14 @@ pub(crate) struct RetainedChange {
 }
 
 impl Retention {
+    pub(crate) fn count(&self) -> u64 {
+        number::count(self.by_key.len())
+    }
+
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&ShortStr, &Retained)> {
         self.by_key.iter()
     }
@@ -110,7 +118,7 @@ impl Retention {
     fn has_room_for(&self, key: &ShortStr, size: u32) -> bool {
         let old = self.by_key.get(key).map(|old| old.record.size);
         let growth = size.saturating_sub(old.unwrap_or(0));
-        (old.is_some() || number::count(self.by_key.len()) < self.quota.messages)
+        (old.is_some() || self.count() < self.quota.messages)
             && (growth == 0 || self.bytes + u64::from(growth) <= self.quota.bytes)
     }
 

@@ -44,8 +44,8 @@ impl Queue {
         self.config.retention().map(|_| self.stream.as_deref().unwrap_or(&empty).state(self.next_position))
     }
 
-    /// Returns the number of messages that clients are told: the ready ones, or all that a stream keeps.
+    /// Returns the number of messages that clients are told: the ready or retained ones, or all that a stream keeps.
     pub(crate) fn depth(&self) -> u64 {
-        self.ready() + self.stream.as_deref().map_or(0, Index::messages)
+        self.ready() + self.retained() + self.stream.as_deref().map_or(0, Index::messages)
     }
 }
