@@ -59,6 +59,13 @@ impl MqttConnection {
         if self.pending.is_some() || self.is_behind {
             return Ok(false);
         }
+        if matches!(self.phase, Phase::Opening(_)) && self.job.is_some() {
+            // The end of another connection may have been read only after this CONNECT.
+            self.retry_at = self.departure.wait(self.now);
+            if self.retry_at.is_some() {
+                return Ok(false);
+            }
+        }
         if let Some(settled) = self.flights.unsure.take() {
             self.call(Call::Locate(settled), Pending::Barrier);
         } else if self.update.is_due() {
