@@ -9,6 +9,7 @@ mod asking;
 mod floor;
 mod latency_plot;
 mod load;
+mod mqtt;
 mod nats;
 mod outcome;
 mod page;
@@ -63,6 +64,18 @@ pub struct BenchArgs {
     /// Measure the build that users get, which takes long to compile, instead of that of the local cluster
     #[arg(long)]
     dist: bool,
+    /// Measure this binary, and build nothing
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["dist", "write"])]
+    binary: Option<PathBuf>,
+    /// Measure MQTT: the rate at `QoS` 1 in rounds, and once each `idle` connections and `devices` that lose their node
+    #[arg(long, conflicts_with_all = ["against_binary", "against_pids", "tls", "asked", "senders", "replay", "write"])]
+    mqtt: bool,
+    /// The number of idle MQTT connections, and of devices
+    #[arg(long, value_name = "N", default_value = "10000", requires = "mqtt")]
+    devices: NonZeroU32,
+    /// How long the devices may take to connect, to reconnect, and to get their messages
+    #[arg(long, value_name = "SECONDS", default_value = "30", requires = "mqtt")]
+    device_timeout: NonZeroU32,
     /// Measure clients with TLS beside clients without, on the same cluster, whose nodes have TLS between them
     #[arg(long, conflicts_with = "against")]
     tls: bool,
@@ -110,6 +123,8 @@ struct Broker {
     http: Vec<String>,
     /// The requests a second to the HTTP API meanwhile.
     asked: Option<NonZeroU32>,
+    /// The time after which the load generator is ended, and its run counts as failed. Unit: seconds.
+    timeout_s: Option<u32>,
 }
 
 /// All outcomes of one load, on the own cluster and on the other broker.
@@ -144,8 +159,14 @@ fn ratios(dividends: &[Outcome], divisors: &[Outcome], figure: Figure) -> Option
 /// When a run fails or loses a message, or the machine does not show how much CPU time and disk processes use.
 pub fn run(args: &BenchArgs) -> Result<()> {
     let root = paths::root()?;
-    let is_dist = args.dist || args.write;
-    let binary = if is_dist { image::static_binary(&root, env::consts::ARCH) } else { cargo::build_broker(&root) }?;
+    let binary = match &args.binary {
+        Some(binary) => std::path::absolute(binary)?,
+        None if args.dist || args.write => image::static_binary(&root, env::consts::ARCH)?,
+        None => cargo::build_broker(&root)?,
+    };
+    if args.mqtt {
+        return mqtt::run(&root, &binary, args);
+    }
     if let Some(messages) = args.replay {
         return replay::run(&root, &binary, args, messages.get());
     }
@@ -309,7 +330,7 @@ impl Broker {
 
     /// A broker that is known by AMQP and its processes alone.
     fn other(name: &str, uris: String, pids: Vec<u32>) -> Self {
-        Broker { name: name.to_owned(), uris, pids, http: Vec::new(), asked: None }
+        Broker { name: name.to_owned(), uris, pids, http: Vec::new(), asked: None, timeout_s: None }
     }
 
     fn measure(&self, cluster: &Cluster, work: &Work, seconds: u32) -> Result<Outcome> {

@@ -31,6 +31,8 @@ const AMQP_PORT: usize = 8771;
 const HTTP_PORT: usize = 18771;
 /// Node N serves the stream protocol, if it is enabled, at this port plus N.
 const STREAM_PORT: usize = 8751;
+/// Node N serves MQTT, if it is enabled, at this port plus N.
+const MQTT_PORT: usize = 8761;
 /// Node N listens for the others at this port plus N. Erlang's port mapper has the port itself.
 const PEER_PORT: usize = 28771;
 /// How long a node may take to start.
@@ -38,12 +40,23 @@ const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// The pause between two looks at a node that starts.
 const POLL: Duration = Duration::from_millis(200);
 
+/// The plugins that a cluster runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Plugins {
+    None,
+    /// Those of [`PLUGINS`].
+    Usual,
+    Mqtt {
+        prefetch: u16,
+    },
+}
+
 /// A running cluster. Dropping it kills its processes and deletes its data.
 #[derive(Debug)]
 pub struct RabbitMq {
     /// The installation, with the folders `sbin` and `plugins`.
     release: PathBuf,
-    has_plugins: bool,
+    plugins: Plugins,
     folder: PathBuf,
     mapper: Child,
     nodes: Vec<Child>,
@@ -56,16 +69,35 @@ impl RabbitMq {
     /// # Errors
     /// When RabbitMQ cannot be installed, or the cluster does not form.
     pub fn start(folder: PathBuf, has_plugins: bool) -> Result<Self> {
+        Self::start_with(folder, if has_plugins { Plugins::Usual } else { Plugins::None })
+    }
+
+    /// As [`RabbitMq::start`], with only the MQTT plugin, which keeps persistent sessions in quorum queues.
+    pub(crate) fn start_mqtt(folder: PathBuf, prefetch: u16) -> Result<Self> {
+        Self::start_with(folder, Plugins::Mqtt { prefetch })
+    }
+
+    /// Returns the address (`host:port`) at which a node of such a cluster serves MQTT.
+    pub(crate) fn mqtt_address(number: usize) -> String {
+        format!("127.0.0.1:{}", MQTT_PORT + number)
+    }
+
+    fn start_with(folder: PathBuf, plugins: Plugins) -> Result<Self> {
         let release = installation()?;
         if folder.exists() {
             fs::remove_dir_all(&folder)?;
         }
         fs::create_dir_all(&folder)?;
-        fs::write(folder.join("plugins"), if has_plugins { PLUGINS } else { "[]." })?;
+        let enabled = match plugins {
+            Plugins::None => "[].",
+            Plugins::Usual => PLUGINS,
+            Plugins::Mqtt { .. } => "[rabbitmq_mqtt].",
+        };
+        fs::write(folder.join("plugins"), enabled)?;
         let mut mapper = Command::new("epmd");
         mapper.args(["-address", "127.0.0.1", "-port", &PEER_PORT.to_string()]).env("PATH", search_path(&release));
         let mapper = mapper.spawn().context("cannot start epmd, Erlang's port mapper")?;
-        let mut cluster = RabbitMq { release, has_plugins, folder, mapper, nodes: Vec::new() };
+        let mut cluster = RabbitMq { release, plugins, folder, mapper, nodes: Vec::new() };
         (1..=NODES).try_for_each(|number| cluster.start_node(number))?;
         // Queues of a node that is alone would have one replica, and be faster for it.
         let mut wait = cluster.command("rabbitmqctl", 1);
@@ -88,12 +120,15 @@ impl RabbitMq {
 
     /// Returns the addresses (`host:port`) of the management API, if the cluster was started with it.
     pub fn http_addresses(&self) -> Vec<String> {
-        (1..=NODES).filter(|_| self.has_plugins).map(|number| format!("127.0.0.1:{}", HTTP_PORT + number)).collect()
+        (1..=NODES)
+            .filter(|_| self.plugins == Plugins::Usual)
+            .map(|number| format!("127.0.0.1:{}", HTTP_PORT + number))
+            .collect()
     }
 
     /// Returns the first node's address (`host:port`) for stream clients, if the cluster was started with its plugins.
     pub fn stream_address(&self) -> Option<String> {
-        self.has_plugins.then(|| format!("127.0.0.1:{}", STREAM_PORT + 1))
+        (self.plugins == Plugins::Usual).then(|| format!("127.0.0.1:{}", STREAM_PORT + 1))
     }
 
     /// Returns the nodes' process ids.
@@ -109,9 +144,17 @@ impl RabbitMq {
              cluster_formation.peer_discovery_backend = classic_config\n\
              cluster_formation.classic_config.nodes.1 = bench1@localhost\n"
         );
-        if self.has_plugins {
+        if self.plugins == Plugins::Usual {
             config += &format!("management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = {}\n", HTTP_PORT + number);
             config += &format!("stream.listeners.tcp.1 = 127.0.0.1:{}\n", STREAM_PORT + number);
+        }
+        if let Plugins::Mqtt { prefetch } = self.plugins {
+            // With the default backlog of 128, devices that reconnect at once would wait for TCP's retransmissions.
+            config += &format!(
+                "mqtt.listeners.tcp.1 = {}\nmqtt.durable_queue_type = quorum\nmqtt.prefetch = {prefetch}\n\
+                 mqtt.tcp_listen_options.backlog = 4096\nmqtt.tcp_listen_options.nodelay = true\n",
+                Self::mqtt_address(number)
+            );
         }
         fs::write(self.folder.join(format!("{number}.conf")), config)?;
         let path = self.folder.join(format!("{number}.out"));

@@ -104,7 +104,12 @@ impl Generator<'_> {
 
     /// Returns the command of the load generator.
     pub(super) fn command(&self, arguments: &str, uris: &str) -> Command {
-        let mut perf = Command::new(self.cluster.spec().binary());
+        let binary = self.cluster.spec().binary();
+        let mut perf = Command::new(&binary);
+        if let Some(seconds) = self.broker.timeout_s {
+            perf = Command::new("timeout");
+            perf.args(["--verbose", "--foreground", &seconds.to_string()]).arg(binary);
+        }
         perf.arg("perf").args(arguments.split_whitespace()).args(["--uri", uris]);
         perf
     }

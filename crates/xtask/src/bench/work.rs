@@ -63,7 +63,7 @@ const fn work(name: &'static str, load: Load) -> Work {
     Work { name, load, references: &[] }
 }
 
-const fn run(name: &'static str, arguments: &'static str) -> Work {
+pub(super) const fn run(name: &'static str, arguments: &'static str) -> Work {
     work(name, Load::Run(arguments))
 }
 

@@ -1,0 +1,180 @@
+//! `cargo xtask bench --mqtt`: the rate at QoS 1, the memory of idle connections, and devices that lose their node.
+//!
+//! Memory is measured on new clusters, since allocators keep what an earlier load has freed.
+
+use std::{
+    fs,
+    io::{BufRead, BufReader},
+    path::Path,
+    process::Stdio,
+    thread,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, Result, ensure};
+use serde::Deserialize;
+
+use super::{
+    BenchArgs, Broker, PORT_OFFSET, RABBITMQ, Series, end,
+    load::Generator,
+    table, take_turns,
+    work::{self, Work},
+};
+use crate::{
+    cluster::{Cluster, ClusterSpec, NODES},
+    process::{self, KillOnDrop},
+    rabbitmq::RabbitMq,
+};
+
+/// The limit of unacknowledged deliveries on both brokers. Consumers ask for as many as their publisher has in flight,
+/// since fewer would build up a backlog.
+const PREFETCH: u16 = 1000;
+/// How long RabbitMQ may take to subscribe and to deliver its backlog, beside the measured time. Unit: seconds.
+const OVERTIME_S: u32 = 15;
+/// How long new nodes are idle before their memory is read. Quorate releases memory of its startup after about 13 s,
+/// which would otherwise be subtracted from that of the connections.
+const STARTUP: Duration = Duration::from_secs(20);
+/// How long the connections are idle before the memory is read again.
+const SETTLING: Duration = Duration::from_secs(4);
+
+static RATES: [Work; 2] = [
+    work::run("QoS 1: 1 + 1, 1 KiB, window 1,000", "--protocol mqtt --prefetch 1000"),
+    work::run(
+        "QoS 1: 4 + 4, 1 KiB, window 128",
+        "--protocol mqtt --publishers 4 --consumers 4 --queues 4 --confirm-window 128 --prefetch 128",
+    ),
+];
+
+/// The part of the report of `quorate perf devices` that is shown.
+#[derive(Deserialize)]
+struct Report {
+    opened: u32,
+    reconnected: u32,
+    sessions_lost: u32,
+}
+
+struct Bench<'a> {
+    cluster: Cluster,
+    binary: &'a Path,
+    args: &'a BenchArgs,
+}
+
+/// Runs the loads and prints their results. Only a failure of Quorate is an error.
+pub(super) fn run(root: &Path, binary: &Path, args: &BenchArgs) -> Result<()> {
+    ensure!(args.against.as_ref().is_none_or(|other| other == RABBITMQ), "with --mqtt, --against takes no URIs");
+    let settings = format!("\n[mqtt]\nprefetch = {PREFETCH}\n");
+    let spec = ClusterSpec { settings, has_all_protocols: true, ..ClusterSpec::beside(root, "bench", PORT_OFFSET) };
+    let bench = Bench { cluster: Cluster::new(spec), binary, args };
+    let result = bench.measure();
+    end(&bench.cluster, &result).and(result)
+}
+
+impl Bench<'_> {
+    fn measure(&self) -> Result<()> {
+        let mut series: Vec<Series> = RATES.iter().filter(|work| self.args.wants(work.name)).map(Series::new).collect();
+        let mut fleets = vec![("idle connections", false), ("devices with persistent sessions", true)];
+        fleets.retain(|(name, _)| self.args.wants(name));
+        ensure!(series.len() + fleets.len() > 0, "no MQTT load has such a name; use QoS, idle or devices");
+        if !series.is_empty() {
+            self.rates(&mut series)?;
+        }
+        for (name, has_sessions) in fleets {
+            println!("\n{} {name}", self.args.devices);
+            self.devices(&self.quorate()?, has_sessions)?;
+            self.cluster.down()?;
+            if let Some((broker, _nodes)) = self.rabbitmq()?
+                && let Err(error) = self.devices(&broker, has_sessions)
+            {
+                println!("  {}: {error:#}", broker.name);
+            }
+        }
+        Ok(())
+    }
+
+    fn rates(&self, series: &mut [Series]) -> Result<()> {
+        let (theirs, _nodes) = self.rabbitmq()?.unzip();
+        let timeout_s = Some(self.args.seconds.saturating_add(OVERTIME_S));
+        let (ours, theirs) = (self.quorate()?, theirs.map(|broker| Broker { timeout_s, ..broker }));
+        for one in &mut *series {
+            println!("\n{}", one.work.name);
+            (0..self.args.rounds)
+                .try_for_each(|_| take_turns(&self.cluster, self.args, &ours, theirs.as_ref(), one))?;
+        }
+        let names: Vec<String> = [ours].into_iter().chain(theirs).map(|broker| broker.name).collect();
+        println!("\n{}", table::render(series, &names.join(" : ")));
+        Ok(())
+    }
+
+    /// Connects all devices to the first node, and reads the memory. If they have sessions, it then kills that node.
+    fn devices(&self, broker: &Broker, has_sessions: bool) -> Result<()> {
+        let BenchArgs { devices, device_timeout, seconds, .. } = *self.args;
+        let (first, others) = broker.uris.split_once(',').context("the cluster has only one node")?;
+        let (name, file) = (&broker.name, self.cluster.spec().folder.join("devices.json"));
+        fs::remove_file(&file).ok();
+        let (mode, margin_s) = if has_sessions { ("--keep", 10) } else { ("--clean", 2) };
+        let hold = SETTLING.as_secs() + margin_s;
+        let line = format!(
+            "devices --count {devices} --concurrency 256 --timeout {device_timeout} \
+             --failover-uri {others} --hold {hold} {mode}"
+        );
+        let mut command = Generator { broker, cluster: &self.cluster, seconds }.command(&line, first);
+        let before = idle_memory_kib(broker, STARTUP)?;
+        let mut perf = KillOnDrop(command.arg("--json").arg(&file).stdout(Stdio::piped()).spawn()?);
+        let mut lines = BufReader::new(perf.0.stdout.take().context("the load generator has no output")?).lines();
+        let mut await_step = || -> Result<Instant> {
+            println!("  {name}: {}", lines.next().context("the load generator has failed")??);
+            Ok(Instant::now())
+        };
+        await_step()?;
+        let after = idle_memory_kib(broker, SETTLING)?;
+        let mut outage = None;
+        if has_sessions {
+            let killed = Instant::now();
+            process::signal(broker.pids[0], "KILL")?;
+            outage = Some(await_step()? - killed);
+        }
+        lines.map_while(Result::ok).for_each(|line| println!("  {name}: {line}"));
+        let status = perf.0.wait()?;
+        let Report { opened, reconnected, sessions_lost } = serde_json::from_slice(&fs::read(file)?)?;
+        if let Some(outage) = outage {
+            let resumed = reconnected.saturating_sub(sessions_lost);
+            println!("  {name}: {resumed} of {opened} had resumed their session {outage:.2?} after the kill");
+        }
+        let [from, to] = [&before, &after].map(|nodes| nodes.iter().sum::<f64>() / 1024.0);
+        println!("  {name}: resident memory of all nodes: {from:.0} MiB before, {to:.0} MiB with {opened} connections");
+        let each: Vec<f64> = after.iter().zip(before).map(|(now, then)| (now - then) / f64::from(opened)).collect();
+        let (own, all) = (each[0], each.iter().sum::<f64>());
+        println!("  {name}: resident memory per connection: {own:.1} KiB on its node, {all:.1} KiB on all nodes");
+        ensure!(status.success(), "failed: not all {devices} devices completed each step within {device_timeout} s");
+        Ok(())
+    }
+
+    fn quorate(&self) -> Result<Broker> {
+        let addresses =
+            (1..=NODES).filter_map(|number| self.cluster.spec().optional_listeners(number, false).remove("mqtt"));
+        Ok(Broker { uris: uris(addresses), ..Broker::found(&self.cluster, self.binary, false)? })
+    }
+
+    fn rabbitmq(&self) -> Result<Option<(Broker, RabbitMq)>> {
+        if self.args.against.is_none() {
+            return Ok(None);
+        }
+        let nodes = RabbitMq::start_mqtt(self.cluster.spec().folder.with_file_name("bench-rabbitmq"), PREFETCH)?;
+        let uris = uris((1..=NODES).map(RabbitMq::mqtt_address));
+        Ok(Some((Broker { uris, ..Broker::rabbitmq(&nodes)? }, nodes)))
+    }
+}
+
+fn uris(addresses: impl Iterator<Item = String>) -> String {
+    addresses.map(|address| format!("mqtt://guest:guest@{address}")).collect::<Vec<String>>().join(",")
+}
+
+/// Lets the nodes settle, and returns the resident memory of each.
+fn idle_memory_kib(broker: &Broker, wait: Duration) -> Result<Vec<f64>> {
+    thread::sleep(wait);
+    let resident = |pid: &u32| -> Option<f64> {
+        let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+        status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?.split_whitespace().next()?.parse().ok()
+    };
+    broker.pids.iter().map(|pid| resident(pid).with_context(|| format!("process {pid} has ended"))).collect()
+}
