@@ -6,7 +6,7 @@ pub(crate) mod peer;
 use std::sync::Arc;
 
 use broker::{Broker, ProtocolConnection};
-use mqtt_codec::{Ack, AckKind, Packet, Publish, Qos, Reason, Version};
+use mqtt_codec::{Ack, AckKind, Connect, Packet, Publish, Qos, Reason, Version};
 use protocol_mqtt::Config;
 
 use self::peer::{Peer, message, persistent, subscribe};
@@ -83,4 +83,23 @@ async fn a_publish_without_a_majority_gets_an_error_code_or_ends_the_connection(
             other => panic!("{other:?}"),
         }
     }
+}
+
+#[tokio::test]
+async fn a_connect_waits_for_the_last_packets_of_a_client_that_has_left() {
+    let (fake, broker, _) = subscribed(Version::V5).await;
+    let config = Config::default();
+    let (mut old, _) = Peer::connect(&broker, config.clone(), persistent(Version::V5)).await;
+    fake.hold_metadata();
+    old.send(&subscribe("new", Qos::AtLeastOnce));
+    old.hang_up().await;
+    let mut next = Peer::open(&broker, config, Connect { client_id: "next".into(), ..persistent(Version::V5) });
+    fake.clear_log();
+    let publish = Publish { topic: "new".into(), ..message(Qos::AtLeastOnce, "m") };
+    assert_eq!(next.ask(&Packet::Publish(publish)).await, []);
+    assert!(fake.log().is_empty());
+    fake.release_metadata();
+    old.take().await;
+    drop(old);
+    assert_eq!(next.take().await.last(), Some(&ack(AckKind::PubAck, 1)));
 }

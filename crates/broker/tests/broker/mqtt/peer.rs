@@ -19,12 +19,19 @@ pub(crate) struct Peer {
 }
 
 impl Peer {
-    /// Returns the client, and the answers to its CONNECT.
-    pub(crate) async fn connect(broker: &Arc<Broker>, config: Config, connect: Connect) -> (Peer, Vec<Packet>) {
+    /// Sends CONNECT without waiting for the answer.
+    pub(crate) fn open(broker: &Arc<Broker>, config: Config, connect: Connect) -> Peer {
         let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 1883);
         let server = Box::new(MqttConnection::new(broker, Arc::new(config), address, address, NOW));
         let mut peer = Peer { server, version: connect.version };
-        let mut answers = peer.ask(&Packet::Connect(Box::new(connect))).await;
+        peer.send(&Packet::Connect(Box::new(connect)));
+        peer
+    }
+
+    /// Returns the client, and the answers to its CONNECT.
+    pub(crate) async fn connect(broker: &Arc<Broker>, config: Config, connect: Connect) -> (Peer, Vec<Packet>) {
+        let mut peer = Peer::open(broker, config, connect);
+        let mut answers = peer.take().await;
         while answers.is_empty() && !peer.server.is_closed() {
             Arc::clone(peer.server.client().mailbox()).arrived().await;
             answers = peer.take().await;
