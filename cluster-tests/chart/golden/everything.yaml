@@ -32,8 +32,11 @@ spec:
     - port: 5671
     - port: 1883
     - port: 8883
+    - port: 61613
+    - port: 61614
     - port: 5552
     - port: 5551
+    - port: 5555
   - from:
     - podSelector:
         matchLabels:
@@ -462,12 +465,21 @@ spec:
   - name: mqtts
     port: 8883
     targetPort: mqtts
+  - name: stomp
+    port: 61613
+    targetPort: stomp
+  - name: stomps
+    port: 61614
+    targetPort: stomps
   - name: stream
     port: 5552
     targetPort: stream
   - name: stream-tls
     port: 5551
     targetPort: stream-tls
+  - name: zeromq
+    port: 5555
+    targetPort: zeromq
   selector:
     app.kubernetes.io/component: node
     app.kubernetes.io/instance: mq
@@ -627,6 +639,12 @@ spec:
           value: "*:1883"
         - name: QUORATE_LISTEN_MQTTS
           value: "*:8883"
+        - name: QUORATE_LISTEN_STOMP
+          value: "*:61613"
+        - name: QUORATE_LISTEN_STOMPS
+          value: "*:61614"
+        - name: QUORATE_LISTEN_ZEROMQ
+          value: "*:5555"
         - name: RUST_BACKTRACE
           value: "1"
         image: quorate:0.1.0
@@ -664,10 +682,16 @@ spec:
           name: mqtt
         - containerPort: 8883
           name: mqtts
+        - containerPort: 61613
+          name: stomp
+        - containerPort: 61614
+          name: stomps
         - containerPort: 5552
           name: stream
         - containerPort: 5551
           name: stream-tls
+        - containerPort: 5555
+          name: zeromq
         readinessProbe:
           failureThreshold: 2
           httpGet:
