@@ -61,7 +61,10 @@ impl Destination {
             None if text.starts_with(TEMP_QUEUE.as_bytes()) => return Err(invalid("use it only in reply-to")),
             None if !text.is_empty() && !text.starts_with(b"/") => (Kind::Queue, ShortStr::EMPTY, text),
             None => {
-                return Err(error("Unknown destination", &format!("it must begin with one of {}", PREFIXES.join(", "))));
+                return Err(error(
+                    "Unknown destination",
+                    &format!("it must begin with one of {}", PREFIXES.join(", ")),
+                ));
             }
         };
         if exchange.is_empty() && key.iter().any(|byte| matches!(byte, b'\r' | b'\n')) {

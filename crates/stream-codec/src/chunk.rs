@@ -91,6 +91,8 @@ fn put_entry(out: &mut BytesMut, record: &Bytes) -> Result<u16, RecordError> {
             Ok(u16::from_be_bytes([*high, *low]))
         }
         (Format::CompressedSubEntry, _) => Err(RecordError),
-        (Format::Amqp091 | Format::Amqp10 | Format::Mqtt, _) => put_sized(out, |out| stored.put_amqp10(out)).map(|()| 1),
+        (Format::Amqp091 | Format::Amqp10 | Format::Mqtt, _) => {
+            put_sized(out, |out| stored.put_amqp10(out)).map(|()| 1)
+        }
     }
 }

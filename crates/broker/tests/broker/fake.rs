@@ -367,7 +367,8 @@ impl Fake {
     fn answer(&self, group: GroupId, reply: &Reply) -> Answer {
         match reply {
             Reply::Got(got) => Answer::Got(*got, self.record(group, got.message)),
-            Reply::Peeked(peeked) => Answer::Peeked(PeekedRecords {next_key: peeked.next_key.clone(),
+            Reply::Peeked(peeked) => Answer::Peeked(PeekedRecords {
+                next_key: peeked.next_key.clone(),
                 records: peeked.messages.iter().map(|message| self.record(group, *message)).collect(),
                 next: peeked.next,
             }),

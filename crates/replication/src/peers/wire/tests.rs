@@ -46,7 +46,7 @@ fn answers() -> impl Strategy<Value = Answer> {
         1 => (slots(), slots())
             .prop_map(|(rejected, missing)| Answer::Reply(Reply::NotTaken { rejected, missing })),
         1 => Just(Answer::Reply(Reply::Empty)),
-        1 => (0..3_u32).prop_map(|n| Answer::Reply(Reply::Claimed { earlier: queue::Earlier::from_number(n).unwrap(), notes: vec![(types::ShortStr::from_static("n"), "v".into())] })),
+        1 => (0..3_u32).prop_map(|n| Answer::Reply(Reply::Claimed { earlier: queue::Earlier::from_number(n).unwrap(), notes: vec![(ShortStr::from_static("n"), "v".into())] })),
         1 => any::<(u64, u64)>().prop_map(|(first, last)| Answer::Reply(Reply::Positions(vec![SeqRange { first, last }]))),
         1 => any::<(u64, u64)>().prop_map(|(last_seq, ready)| Answer::Reply(Reply::Stopped { last_seq, ready })),
         1 => any::<u64>().prop_map(|next_offset| Answer::Reply(Reply::Subscribed { next_offset })),
@@ -56,7 +56,7 @@ fn answers() -> impl Strategy<Value = Answer> {
         1 => prop::sample::select(refusals.to_vec()).prop_map(|refusal| Answer::Reply(Reply::Refused(refusal))),
         1 => got,
         1 => (vec(bytes(), 0..3), any::<Option<u64>>())
-            .prop_map(|(records, next)| Answer::Peeked(PeekedRecords { records, next, next_key: next.map(|n| types::ShortStr::truncated(&n.to_string())) })),
+            .prop_map(|(records, next)| Answer::Peeked(PeekedRecords { records, next, next_key: next.map(|n| ShortStr::truncated(&n.to_string())) })),
     ]
 }
 

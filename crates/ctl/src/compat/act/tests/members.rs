@@ -112,14 +112,14 @@ fn mqtt_is_enabled_only_if_the_node_is_known_to_listen_for_it() {
 #[test]
 fn stomp_connections_are_listed_for_both_transports() {
     let all = r#"[{"protocol":"STOMP 1.2","name":"a"},{"protocol":"Web STOMP 1.1","name":"b"},{"protocol":"stream"}]"#;
-    assert_eq!(run(&["list_stomp_connections", "--silent", "conn_name"], &[(200, all)]).0.unwrap(), "a\nb\n");
+    assert_eq!(run(&["list_stomp_connections", "conn_name"], &[(200, all)]).0.unwrap(), "conn_name\na\nb\n");
 }
 
 #[test]
 fn mqtt_connections_are_listed_by_transport() {
     let all = r#"[{"protocol":"MQTT 5-0","client_id":"a"},{"protocol":"Web MQTT 3-1","client_id":"b"},{"protocol":"stream"}]"#;
     for (command, expected) in [("list_mqtt_connections", "a\n"), ("list_web_mqtt_connections", "b\n")] {
-        assert_eq!(run(&[command, "--silent", "client_id"], &[(200, all)]).0.unwrap(), expected);
+        assert_eq!(run(&[command, "client_id"], &[(200, all)]).0.unwrap(), format!("client_id\n{expected}"));
     }
 }
 
