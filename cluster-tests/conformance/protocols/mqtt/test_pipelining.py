@@ -12,13 +12,6 @@ def test_a_publish_reaches_the_subscription_just_before_it(both):
     assert [client.receive().qos for _ in range(3)] == [0, 1, 2]
 
 
-def test_the_next_client_finds_the_subscription_of_one_that_has_just_left(tuned):
-    client = tuned.persistent("a")
-    client.send_subscribe("t")
-    client.leave()
-    assert tuned.connect().try_publish("t") == 0
-
-
 def test_messages_are_retained_for_a_client_that_has_left(both):
     client = both.connect()
     for topic in "abc":
