@@ -14,7 +14,7 @@ use auth::Mechanism;
 use broker_core::Broker;
 use links::Links;
 use replication::Replication;
-use telemetry::{Shutdown, task::TaskKind};
+use telemetry::{Cause, Shutdown, task::TaskKind};
 use tokio::net::TcpListener;
 use types::{FieldTable, FieldValue, ShortStr};
 
@@ -27,6 +27,9 @@ use crate::{
 
 /// How long leaderships may take to go to other nodes at shutdown.
 const HAND_OVER: Duration = Duration::from_secs(3);
+/// The same after a failure. A failed store may be unable to complete a transfer, and the other nodes elect at once when the
+/// process has ended.
+const HAND_OVER_AFTER_FAILURE: Duration = Duration::from_millis(100);
 /// How long clients may take to answer `connection.close` at shutdown.
 const GOODBYE: Duration = Duration::from_secs(3);
 
@@ -53,7 +56,7 @@ pub(crate) async fn serve(
         tokio::select! {
             () = until(replication, true) => {}
             () = &mut stop => {
-                replication.hand_over(HAND_OVER).await;
+                replication.hand_over(hand_over_timeout(root)).await;
                 return Ok(());
             }
         }
@@ -83,7 +86,7 @@ pub(crate) async fn serve(
         is_serving.store(false, Ordering::Relaxed);
         if is_stopping {
             // Leaders first, so that others serve on while this node says goodbye to its clients.
-            replication.hand_over(HAND_OVER).await;
+            replication.hand_over(hand_over_timeout(root)).await;
         }
         clients.request("shutdown");
         if tokio::time::timeout(GOODBYE, async { (serving.await, links.await) }).await.is_err() {
@@ -93,6 +96,10 @@ pub(crate) async fn serve(
             return Ok(());
         }
     }
+}
+
+fn hand_over_timeout(root: &Shutdown) -> Duration {
+    if matches!(root.cause(), Some(Cause::Failed(_))) { HAND_OVER_AFTER_FAILURE } else { HAND_OVER }
 }
 
 /// Waits until clients are to be served, or are not to be.
