@@ -35,23 +35,26 @@ impl Replication {
 }
 
 impl Inner {
-    /// Transfers the group's leadership, when this node has it, to the live voter that has most of the log.
+    /// Transfers the group's leadership, when this node has it, to another voter.
     async fn hand_over_group<M: Machine>(&self, group: &Group<M>) {
-        if !group.is_leader() {
-            return;
+        if group.is_leader()
+            && let Some(heir) = self.best_heir(group, None)
+        {
+            // A group that failed has nothing to hand over.
+            group.offer_to(heir).await;
         }
+    }
+
+    /// Returns the live voter that has most of the log, apart from this node and the `excluded` one.
+    fn best_heir<M: Machine>(&self, group: &Group<M>, excluded: Option<NodeId>) -> Option<NodeId> {
         // Learners have the log, too.
         let voters = group.voters();
         let is_fit = |node: NodeId| {
             node != self.identity.node && self.liveness.is_up(node) && self.health.could_lead(node, group.id)
         };
         let heirs = group.matched().into_iter().map(|(node, matched)| (NodeId(node), matched));
-        let heirs = heirs.filter(|(node, _)| voters.contains(node) && is_fit(*node));
-        let heir = heirs.max_by_key(|(node, matched)| (self.members.may_lead(*node), *matched));
-        if let Some((heir, _)) = heir {
-            // A group that failed has nothing to hand over.
-            group.offer_to(heir).await;
-        }
+        let heirs = heirs.filter(|(node, _)| voters.contains(node) && is_fit(*node) && Some(*node) != excluded);
+        heirs.max_by_key(|(node, matched)| (self.members.may_lead(*node), *matched)).map(|(heir, _)| heir)
     }
 
     /// Takes part in replacing a peer as leader, after its process has ended.
@@ -69,6 +72,16 @@ impl Inner {
 
     fn take_over_group<M: Machine>(&self, group: &Arc<Group<M>>, gone: NodeId) {
         let node = self.identity.node;
+        if group.is_offered_to(gone)
+            && let Some(heir) = self.best_heir(group, Some(gone))
+        {
+            // openraft cannot cancel a transfer, but it can give it another target.
+            let (group, to) = (Arc::clone(group), self.members.name(heir));
+            tracing::info!(group_id = %group.id, to, "redirecting a leadership transfer, its target's process has ended");
+            telemetry::task::spawn(TaskKind::Background, "take over", async move {
+                group.offer_to(heir).await;
+            });
+        }
         if group.leader() != Some(gone) {
             return;
         }

@@ -17,6 +17,8 @@ pub(crate) struct Lease {
     heard: Mutex<BTreeMap<NodeId, (u64, Instant)>>,
     /// The last term in which this node has offered the leadership to another one, which may then lead at any time.
     offered: AtomicU64,
+    /// The term and the target of the last offer.
+    heir: Mutex<Option<(u64, NodeId)>>,
 }
 
 impl Lease {
@@ -29,8 +31,14 @@ impl Lease {
     }
 
     /// Notes that another node may take over. Called before it is told so.
-    pub(crate) fn offer(&self, term: u64) {
+    pub(crate) fn offer(&self, term: u64, heir: NodeId) {
         self.offered.fetch_max(term, Ordering::SeqCst);
+        *self.heir.lock() = Some((term, heir));
+    }
+
+    /// Returns whether the last offer was made in this term, to this node.
+    pub(crate) fn is_offered(&self, term: u64, heir: NodeId) -> bool {
+        *self.heir.lock() == Some((term, heir))
     }
 
     /// Returns whether nobody else can have led the group up to now: in each configuration, a majority that is up has heard
@@ -74,7 +82,7 @@ mod tests {
         assert!(!lease.holds(NodeId(1), 4, Duration::ZERO, &voters, |_| true), "it was too long ago");
         lease.heard(NodeId(3), 4, Instant::now());
         assert!(holds(4));
-        lease.offer(4);
+        lease.offer(4, NodeId(2));
         assert!(!holds(4), "another one may lead by now");
         lease.heard(NodeId(3), 6, Instant::now());
         assert!(holds(6));

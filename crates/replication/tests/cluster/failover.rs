@@ -185,6 +185,34 @@ fn when_the_first_in_turn_lacks_entries_the_second_takes_over_from_a_killed_lead
     cluster.nodes().for_each(|node| until("they are equal", || node.stats(GROUP, QUEUE).enqueued == 20));
 }
 
+#[test]
+fn a_leadership_transfer_whose_target_is_killed_goes_to_another_voter() {
+    let mut cluster = patient();
+    let mut by_id: Vec<usize> = (0..3).collect();
+    by_id.sort_by_key(|at| cluster.node(*at).id);
+    // Of two followers with equal logs, the one with the higher id becomes the target.
+    let [leader, other, target] = by_id.try_into().unwrap();
+    let node = cluster.node(leader);
+    node.order(|replication| replication.transfer_leader(GROUP, cluster.name(leader))).unwrap();
+    until("it leads", || node.replication.is_leader(GROUP));
+    node.create(GROUP, node.session(1), QUEUE);
+    publish(node, node.session(2), 1..=1);
+    cluster.nodes().for_each(|node| until("they are equal", || node.stats(GROUP, QUEUE).enqueued == 1));
+
+    // The target cannot stand for election before it has synced the leader's last entry.
+    for at in [other, target] {
+        cluster.gate(at).hang();
+    }
+    publish(node, node.session(2), 2..=2);
+    until("both are writing", || [other, target].iter().all(|at| cluster.gate(*at).held() > 0));
+    node.runtime().block_on(node.replication.hand_over(Duration::ZERO));
+    cluster.kill(target);
+    cluster.gate(other).resume();
+    check_answers(cluster.node(leader), cluster.node(leader).session(2), 2);
+    publish(cluster.node(leader), cluster.node(leader).session(2), 3..=3);
+    check_answers(cluster.node(leader), cluster.node(leader).session(2), 3);
+}
+
 /// It is there again before anybody finds that it was not.
 #[test]
 fn a_leader_that_is_started_again_at_once_is_replaced_at_once() {

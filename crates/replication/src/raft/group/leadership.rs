@@ -20,9 +20,14 @@ impl<M: Machine> Group<M> {
         self.leadership.holds(own, term, length, &self.voters_by_config(), is_up)
     }
 
+    /// Returns whether this replica is transferring its leadership to that node. It accepts no writes meanwhile.
+    pub(crate) fn is_offered_to(&self, heir: NodeId) -> bool {
+        self.raft.is_leader() && self.leadership.is_offered(self.term(), heir)
+    }
+
     /// Asks another voter to take over. Returns whether the group could be told to.
     pub(crate) async fn offer_to(&self, heir: NodeId) -> bool {
-        self.leadership.offer(self.term());
+        self.leadership.offer(self.term(), heir);
         self.raft.trigger().transfer_leader(heir.0).await.is_ok()
     }
 }
