@@ -27,11 +27,11 @@ use crate::{
 
 /// How long leaderships may take to go to other nodes at shutdown.
 const HAND_OVER: Duration = Duration::from_secs(3);
-/// The same after a failure. A failed store may be unable to complete a transfer, and the other nodes elect at once when the
-/// process has ended.
-const HAND_OVER_AFTER_FAILURE: Duration = Duration::from_millis(100);
 /// How long clients may take to answer `connection.close` at shutdown.
 const GOODBYE: Duration = Duration::from_secs(3);
+/// Replaces both after a failure. Closing connections wait for confirms from groups whose replica has failed, and the other
+/// nodes elect new leaders for those at once only when this process has ended.
+const AFTER_FAILURE: Duration = Duration::from_millis(200);
 
 /// What clients are served with.
 pub(crate) struct Clients<'a> {
@@ -56,7 +56,7 @@ pub(crate) async fn serve(
         tokio::select! {
             () = until(replication, true) => {}
             () = &mut stop => {
-                replication.hand_over(hand_over_timeout(root)).await;
+                replication.hand_over(stop_timeout(root, HAND_OVER)).await;
                 return Ok(());
             }
         }
@@ -86,10 +86,10 @@ pub(crate) async fn serve(
         is_serving.store(false, Ordering::Relaxed);
         if is_stopping {
             // Leaders first, so that others serve on while this node says goodbye to its clients.
-            replication.hand_over(hand_over_timeout(root)).await;
+            replication.hand_over(stop_timeout(root, HAND_OVER)).await;
         }
         clients.request("shutdown");
-        if tokio::time::timeout(GOODBYE, async { (serving.await, links.await) }).await.is_err() {
+        if tokio::time::timeout(stop_timeout(root, GOODBYE), async { (serving.await, links.await) }).await.is_err() {
             tracing::warn!("some clients did not close their connections in time");
         }
         if is_stopping {
@@ -98,8 +98,8 @@ pub(crate) async fn serve(
     }
 }
 
-fn hand_over_timeout(root: &Shutdown) -> Duration {
-    if matches!(root.cause(), Some(Cause::Failed(_))) { HAND_OVER_AFTER_FAILURE } else { HAND_OVER }
+fn stop_timeout(root: &Shutdown, usual: Duration) -> Duration {
+    if matches!(root.cause(), Some(Cause::Failed(_))) { AFTER_FAILURE } else { usual }
 }
 
 /// Waits until clients are to be served, or are not to be.
