@@ -4,6 +4,7 @@ import copy
 import json
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -86,6 +87,15 @@ def test_definitions_streams_and_messages_come_as_they_are(migrate):
     new.broker.api("DELETE", f"queues/{new.name}/events")
     migrate("start")
     assert new.numbers("events", 14, stream_offset="first") == list(range(14))
+
+
+def test_queues_that_are_declared_during_the_start_do_not_fail_it(migrate):
+    migrate.old.queue("first")
+    with ThreadPoolExecutor(1) as pool:
+        started = pool.submit(migrate, "start")
+        for number in range(30):
+            migrate.old.queue(f"new-{number}")
+        assert "Queues and streams being moved" in started.result()
 
 
 def test_nothing_is_lost_there_and_back(migrate, tmp_path):

@@ -99,13 +99,17 @@ impl Migration<'_> {
     }
 
     fn begin(&self, phase: Phase, advice: &str) -> Result<String> {
-        let synced = self.sync(phase)?;
+        let mut synced = self.sync(phase)?;
         let (mut status, begin) = (self.status_of(phase.direction())?, Instant::now());
         // A shovel shows the error of an earlier command until it has tried again.
         while (status.is_starting() && begin.elapsed() < 5 * SETTLE_TIME)
             || (status.trouble().is_some() && begin.elapsed() < SETTLE_TIME)
         {
             thread::sleep(POLL_INTERVAL / 4);
+            // Clients go on declaring queues while this command runs.
+            if status.lacks_shovels() {
+                synced = self.sync(phase)?;
+            }
             status = self.status_of(phase.direction())?;
         }
         if let Some(trouble) = status.trouble() {

@@ -100,6 +100,10 @@ impl Status {
         self.queues.iter().any(|row| row["state"] == "starting")
     }
 
+    pub(super) fn lacks_shovels(&self) -> bool {
+        self.queues.iter().any(|row| row["state"].is_null())
+    }
+
     /// Describes the queues whose messages cannot be moved now, if there are any.
     pub(super) fn trouble(&self) -> Option<String> {
         let mut troubled = self.queues.iter().filter(|row| !row["problem"].is_null() && row["state"] != "blocked");
