@@ -7,6 +7,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
+use cargo_metadata::MetadataCommand;
 
 use crate::{
     cargo,
@@ -46,10 +47,21 @@ pub(crate) fn check_cargo_install(root: &Path) -> Result<()> {
     let mut install = Command::new("cargo");
     install.args(["install", "--force", "--locked", "--git", &format!("file://{}", root.display()), cargo::BROKER]);
     // Its own target folder keeps the dependencies for the next run, and leaves `release/quorate` alone.
-    install.arg("--target-dir").arg(paths::target()?.join("installed")).arg("--root").arg(folder.join("cargo"));
+    let target = paths::target()?.join("installed");
+    clean_workspace_crates(root, &target)?;
+    install.arg("--target-dir").arg(target).arg("--root").arg(folder.join("cargo"));
     rocksdb::link(root, &mut install)?;
     shell::run(install.current_dir(&folder))?;
     run_cluster("cargo install --git", &folder.join("cargo/bin").join(cargo::BROKER))
+}
+
+/// Removes our own crates from a target folder. Cargo assumes that the files of a git checkout never change, and would reuse
+/// what it built from an earlier commit.
+fn clean_workspace_crates(root: &Path, target: &Path) -> Result<()> {
+    let metadata = MetadataCommand::new().manifest_path(root.join("Cargo.toml")).no_deps().exec()?;
+    let mut clean = Command::new("cargo");
+    clean.current_dir(root).args(["clean", "--release", "--target-dir"]).arg(target);
+    shell::run(clean.args(metadata.packages.iter().map(|package| format!("--package={}", package.name))))
 }
 
 /// Checks under QEMU that the broker starts on the oldest supported CPU, and names the missing features on older ones.
