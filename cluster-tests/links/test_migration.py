@@ -93,8 +93,10 @@ def test_queues_that_are_declared_during_the_start_do_not_fail_it(migrate):
     migrate.old.queue("first")
     with ThreadPoolExecutor(1) as pool:
         started = pool.submit(migrate, "start")
-        for number in range(30):
+        number = 0
+        while not started.done():
             migrate.old.queue(f"new-{number}")
+            number += 1
         assert "Queues and streams being moved" in started.result()
 
 

@@ -99,25 +99,23 @@ impl Migration<'_> {
     }
 
     fn begin(&self, phase: Phase, advice: &str) -> Result<String> {
-        let mut synced = self.sync(phase)?;
-        let (mut status, begin) = (self.status_of(phase.direction())?, Instant::now());
+        let synced = self.sync(phase)?;
+        // Clients go on declaring queues while this command runs. Those are left to the next `start`, or to `finish`.
+        let current = || self.status_of(phase.direction()).map(|status| status.restricted_to(&synced.queues));
+        let (mut status, begin) = (current()?, Instant::now());
         // A shovel shows the error of an earlier command until it has tried again.
         while (status.is_starting() && begin.elapsed() < 5 * SETTLE_TIME)
             || (status.trouble().is_some() && begin.elapsed() < SETTLE_TIME)
         {
             thread::sleep(POLL_INTERVAL / 4);
-            // Clients go on declaring queues while this command runs.
-            if status.lacks_shovels() {
-                synced = self.sync(phase)?;
-            }
-            status = self.status_of(phase.direction())?;
+            status = current()?;
         }
         if let Some(trouble) = status.trouble() {
             bail!("{trouble}. Fix that, and run the command again; `migrate status` lists all queues");
         }
         Ok(format!(
             "Queues and streams being moved: {}. {advice}, and run `quorate ctl migrate finish`.\n",
-            synced.count
+            synced.queues.len()
         ))
     }
 

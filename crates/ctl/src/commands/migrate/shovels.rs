@@ -37,7 +37,8 @@ pub(super) enum Phase {
 }
 
 pub(super) struct Synced {
-    pub(super) count: usize,
+    /// The queues and streams that were given a shovel.
+    pub(super) queues: BTreeSet<Name>,
     pub(super) has_changed: bool,
 }
 
@@ -117,7 +118,7 @@ impl Migration<'_> {
         }
         let has_changed = wanted.iter().any(|(name, shovel)| present.get(name) != Some(&&shovel["value"]));
         self.new.post_for("definitions?links=started", &json!({"parameters": Vec::from_iter(wanted.into_values())}))?;
-        Ok(Synced { count: queues.len(), has_changed })
+        Ok(Synced { queues: queues.iter().map(name).collect(), has_changed })
     }
 
     pub(super) fn remove_shovels(&self) -> Result<()> {

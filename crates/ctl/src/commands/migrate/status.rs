@@ -1,6 +1,9 @@
 //! The progress of a migration, and what keeps it from being finished.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use anyhow::Result;
 use serde_json::{Value, json};
@@ -100,8 +103,10 @@ impl Status {
         self.queues.iter().any(|row| row["state"] == "starting")
     }
 
-    pub(super) fn lacks_shovels(&self) -> bool {
-        self.queues.iter().any(|row| row["state"].is_null())
+    /// Leaves out all other queues.
+    pub(super) fn restricted_to(mut self, queues: &BTreeSet<Name>) -> Self {
+        self.queues.retain(|row| queues.contains(&(text(&row["vhost"]), text(&row["queue"]))));
+        self
     }
 
     /// Describes the queues whose messages cannot be moved now, if there are any.
