@@ -81,7 +81,8 @@ pub(super) fn select(mut stages: Vec<Stage>, texts: &[String]) -> Result<Vec<Sta
     Ok(stages)
 }
 
-/// The tests against real nodes, which mostly wait. Parts of conformance that share a cache folder share a lane.
+/// The tests against real nodes, which mostly wait, and beside them steps that only need the CPU. Parts of conformance
+/// that share a cache folder share a lane.
 fn cluster_tests(is_full: bool) -> Stage {
     let part = |name, ports| conformance_part(name, ports, is_full);
     let examples = step("manual: client examples", |root| python(root, "manual", &["--examples"]));
@@ -113,11 +114,20 @@ fn cluster_tests(is_full: bool) -> Stage {
     } else {
         step("faults", |root| faults::test_shim(root).and_then(|()| faults::bounded()))
     };
+    let mut computing = vec![step("build the last release", move |root| with_release(root, is_full, |_| Ok(())))];
+    if is_full {
+        computing.extend([
+            step("build the first release", |root| released::first_broker(root).map(drop)),
+            step("dependencies", verify::dependencies),
+            step("rustdoc", verify::documentation),
+            step("Rust API", released::check_rust_api),
+        ]);
+    }
     vec![
         light.into_iter().chain(demanding).map(|name| part(name, CLIENT_PORTS)).chain([examples]).collect(),
         vec![part("senders", SENDER_PORTS), part("links", SENDER_PORTS)],
         [first].into_iter().chain(others).collect(),
-        vec![step("build the last release", move |root| with_release(root, is_full, |_| Ok(()))).in_background()],
+        computing.into_iter().map(Step::in_background).collect(),
     ]
 }
 
@@ -134,9 +144,6 @@ fn release_tests() -> Stage {
         step("manual: shell blocks", |root| python(root, "manual", &[])),
     ];
     let computing = [
-        step("dependencies", verify::dependencies),
-        step("rustdoc", verify::documentation),
-        step("Rust API", released::check_rust_api),
         step("optimised simulation", sim::full),
         step("libFuzzer", fuzz::bounded),
         step("cargo install --git", shipped::check_cargo_install),
