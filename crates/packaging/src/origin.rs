@@ -26,7 +26,7 @@ pub(crate) struct Origin {
 }
 
 /// What the project is, in one line.
-pub(crate) const SUMMARY: &str = "Clustered message broker for AMQP 0-9-1";
+pub(crate) const SUMMARY: &str = "Clustered message broker for AMQP, MQTT and STOMP";
 /// The license of everything in it.
 pub(crate) const LICENSE: &str = env!("CARGO_PKG_LICENSE");
 /// Who makes the packages. The same stands in this crate's manifest.

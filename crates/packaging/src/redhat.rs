@@ -15,8 +15,9 @@ use crate::{
 const LEVEL: i32 = 19;
 const DESCRIPTION: &str = "\
 Quorate replicates every durable queue by Raft to a majority of the nodes of a
-cluster before it confirms a message. It speaks AMQP 0-9-1 with RabbitMQ's
-extensions, so that existing clients work unmodified.";
+cluster before it confirms a message. It speaks AMQP 0-9-1 and 1.0, RabbitMQ's
+stream protocol, MQTT, STOMP and ZeroMQ, so that existing clients work
+unmodified.";
 /// Makes the user before its files are there.
 const BEFORE: &str = "\
 getent group quorate > /dev/null || groupadd --system quorate
