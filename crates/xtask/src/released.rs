@@ -34,8 +34,7 @@ impl Build {
         }
     }
 
-    /// Returns the arguments of `cargo build`. The settings are the release's own. They differ from today's, which
-    /// keeps the release's crates apart from today's in the target folder.
+    /// Returns the arguments of `cargo build`. The settings are the release's own.
     fn arguments(self) -> &'static [&'static str] {
         match self {
             Build::Unoptimised => &[
@@ -78,6 +77,9 @@ fn broker_of(root: &Path, commit: &str, build: Build) -> Result<Option<PathBuf>>
         fs::copy(root.join(file), sources.join(file)).with_context(|| format!("cannot copy {file}"))?;
     }
     let mut command = cargo::command(root, &["build", "--bin", cargo::BROKER])?;
+    // The release's crates have the same names, versions and relative paths as today's. Cargo keeps apart what each
+    // wrapper builds, including the output of build scripts, which other settings of the profile would not.
+    command.env("RUSTC_WORKSPACE_WRAPPER", "env");
     shell::run(command.args(build.arguments()).current_dir(&sources))?;
     cargo::copy_executable(&paths::target()?.join("debug").join(cargo::BROKER), &broker)?;
     Ok(Some(broker))
