@@ -57,7 +57,7 @@ const TOOLS: [Tool; 10] = [
         prepare: rabbitmqadmin::first,
     },
     Tool { title: "Ansible's community.rabbitmq", folder: "ansible", needs: &["python3"], prepare: ansible::prepare },
-    Tool { title: "suite of rabbit-hole", folder: "rabbit-hole", needs: &["go"], prepare: go::rabbit_hole },
+    Tool { title: "suite of rabbit-hole", folder: "rabbit-hole", needs: &["go", "python3"], prepare: go::rabbit_hole },
     Tool { title: "recovery in the suite of amqp091-go", folder: "recovery", needs: &["go"], prepare: go::recovery },
     Tool {
         title: "suite of the stream client for Go",

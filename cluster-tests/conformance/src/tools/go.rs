@@ -41,6 +41,8 @@ pub(super) fn rabbit_hole(place: &Place) -> Result<Prepared> {
             let mut command = site.command(&rabbitmqctl);
             shell::quiet(command.args(words.split(' ')).env("QUORATE_NODE_DATA_DIR", site.folder().join("data")))?;
         }
+        // Some tests take the first of a queue's samples without waiting for it.
+        site.wait_for_statistics()?;
         specs(site, &folder, &skipped)
     }))
 }

@@ -21,6 +21,14 @@ use crate::DEADLINE;
 /// The pause between two looks at a node that is to become ready.
 const POLL: Duration = Duration::from_millis(100);
 
+/// A Python program that fails unless the node has samples of its queues' lengths.
+const HAS_SAMPLES: &str = r#"
+import http.client, json
+node = http.client.HTTPConnection("127.0.0.1", 15672, timeout=10)
+node.request("GET", "/api/overview?lengths_age=5&lengths_incr=5", headers={"Authorization": "Basic Z3Vlc3Q6Z3Vlc3Q="})
+assert json.load(node.getresponse())["queue_totals"]["messages_details"]["samples"]
+"#;
+
 /// The node's name.
 pub(super) const NODE: &str = "node1";
 
@@ -68,6 +76,16 @@ impl Site {
 
     pub(super) fn broker(&self) -> &Path {
         &self.broker
+    }
+
+    /// Waits for the node's first sample of its statistics, which takes up to five seconds. Needs `python3`.
+    pub(super) fn wait_for_statistics(&self) -> Result<()> {
+        let begin = Instant::now();
+        while let Err(error) = shell::quiet(self.command("python3").args(["-c", HAS_SAMPLES])) {
+            ensure!(begin.elapsed() < DEADLINE, "the node has no statistics: {error:#}");
+            thread::sleep(POLL);
+        }
+        Ok(())
     }
 
     fn wait(&mut self) -> Result<()> {
