@@ -5,6 +5,7 @@
 
 use std::{
     fs,
+    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     process::Command,
     time::Duration,
@@ -186,7 +187,7 @@ fn copied(folders: &Folders, name: &str) -> Result<PathBuf> {
     Ok(target)
 }
 
-/// Copies a folder with everything below it.
+/// Copies a folder with everything below it. The copies are writable, unlike the files of a Go module.
 pub(crate) fn copy(from: &Path, to: &Path) -> Result<()> {
     fs::create_dir_all(to)?;
     for entry in fs::read_dir(from)? {
@@ -196,6 +197,8 @@ pub(crate) fn copy(from: &Path, to: &Path) -> Result<()> {
             copy(&path, &target)?;
         } else {
             fs::copy(&path, &target)?;
+            let mode = fs::metadata(&target)?.permissions().mode();
+            fs::set_permissions(&target, fs::Permissions::from_mode(mode | 0o200))?;
         }
     }
     Ok(())

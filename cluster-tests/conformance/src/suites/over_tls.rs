@@ -69,6 +69,7 @@ fn amqp091_go(root: &Path, place: &Place<'_>, listener: &Listener) -> Result<Pro
     let sources = go_module(root, "github.com/rabbitmq/amqp091-go")?;
     let copied = place.cache.join("amqp091-go");
     copy(&sources, &copied)?;
+    wait_for_dead_letter(&sources, &copied)?;
     let mut skipped = skipped(place, "amqp091-go")?;
     let (mut tests, mut script) = (Vec::new(), String::new());
     for entry in fs::read_dir(&copied)? {
@@ -97,6 +98,19 @@ fn amqp091_go(root: &Path, place: &Place<'_>, listener: &Listener) -> Result<Pro
     let uri = format!("{}?cacertfile={}", place.uris[0], listener.authority.display());
     command.env("AMQP_URL", uri);
     Ok(Program { title: "suite of amqp091-go".to_owned(), command, limit: LIMIT })
+}
+
+/// Makes the copy of `TestDeclareArgsRejectToDeadLetterQueue` poll with a timeout. The original gives up after ten gets
+/// without a pause, which can all be answered before its own goroutine has rejected the message.
+fn wait_for_dead_letter(sources: &Path, copied: &Path) -> Result<()> {
+    const FILE: &str = "integration_test.go";
+    const BODY: &str = "{\n\t\t\td, got, err := ch.Get(dlq, false)";
+    let counted = format!("for i := 0; i < 10; i++ {BODY}");
+    let timed = format!("for start := time.Now(); time.Since(start) < 5*time.Second; {BODY}");
+    let source = fs::read_to_string(sources.join(FILE))?;
+    ensure!(source.contains(&counted), "amqp091-go's dead letter test has changed; update or remove this patch");
+    let patched = source.replace(&counted, &timed).replace("after 10 get attempts", "within 5 s");
+    fs::write(copied.join(FILE), patched).with_context(|| format!("cannot write {FILE} in {}", copied.display()))
 }
 
 /// Runs the tests whose names fit, and turns what Go says of each into the lines that the runner expects. The program's status
