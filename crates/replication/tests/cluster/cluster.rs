@@ -1,6 +1,7 @@
 //! Nodes, each in a runtime of its own, so that one can be killed with everything that it runs.
 
 use std::{
+    collections::BTreeSet,
     net::{SocketAddr, TcpListener},
     sync::Arc,
     time::{Duration, Instant},
@@ -8,7 +9,7 @@ use std::{
 
 use bytes::Bytes;
 use metadata::Reply;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use queue::{Command, Enqueue, EnqueueRun, QueueConfig, QueueStats};
 use replication::{
     Checkpoints, ClusterError, Config, Environment, Founder, Groups, Hints, Joined, Metadata, Recovered, Replication,
@@ -30,9 +31,6 @@ pub(crate) const SHARDS: u32 = 3;
 /// Ids that metadata has not given out, so that no leader takes these queues for deleted ones.
 pub(crate) const QUEUE: QueueId = QueueId(1 << 40);
 
-/// One cluster at a time: they are for few cores.
-static ONE: Mutex<()> = Mutex::new(());
-
 /// Slower than in production: on a busy machine a node that waits for its turn is not dead.
 pub(crate) const TIMERS: Timers = Timers {
     heartbeat: Duration::from_millis(150),
@@ -42,6 +40,17 @@ pub(crate) const TIMERS: Timers = Timers {
     replace_after: Duration::from_secs(1),
     heal_after: Duration::ZERO,
 };
+
+/// Returns a free address, and never the same twice: tests run in parallel, and a killed node needs its port again.
+fn unused_address() -> SocketAddr {
+    static ASSIGNED: Mutex<BTreeSet<SocketAddr>> = Mutex::new(BTreeSet::new());
+    loop {
+        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        if ASSIGNED.lock().insert(address) {
+            return address;
+        }
+    }
+}
 
 /// What a node keeps when it is killed.
 enum Disk {
@@ -89,7 +98,6 @@ pub(crate) struct Cluster {
     checkpoints: Checkpoints,
     nodes: Vec<Option<Node>>,
     disks: Vec<Disk>,
-    _one: MutexGuard<'static, ()>,
 }
 
 impl Cluster {
@@ -123,24 +131,13 @@ impl Cluster {
     }
 
     fn found(founding: usize, zones: Vec<&'static str>, checkpoints: Checkpoints, disk: impl Fn() -> Disk) -> Self {
-        let one = ONE.lock();
-        let mut cluster = Cluster {
-            addresses: Vec::new(),
-            founding,
-            zones,
-            checkpoints,
-            nodes: Vec::new(),
-            disks: Vec::new(),
-            _one: one,
-        };
-        // All are held until all are known, so that no two are the same.
-        let ports: Vec<TcpListener> = (0..founding).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        for port in &ports {
-            cluster.addresses.push(cluster.address(port));
+        let mut cluster =
+            Cluster { addresses: Vec::new(), founding, zones, checkpoints, nodes: Vec::new(), disks: Vec::new() };
+        for _ in 0..founding {
+            cluster.addresses.push(cluster.next_address());
             cluster.nodes.push(None);
             cluster.disks.push(disk());
         }
-        drop(ports);
         // None is founded before all are there.
         let nodes: Vec<Node> = std::thread::scope(|scope| {
             let cluster = &cluster;
@@ -151,16 +148,14 @@ impl Cluster {
         cluster
     }
 
-    fn address(&self, port: &TcpListener) -> Founder {
+    fn next_address(&self) -> Founder {
         let name = format!("node-{}", self.addresses.len() + 1);
-        Founder { name, address: port.local_addr().unwrap().to_string() }
+        Founder { name, address: unused_address().to_string() }
     }
 
     /// Another node, with an empty disk, that knows the founders; it joins.
     pub(crate) fn add(&mut self) -> usize {
-        let port = TcpListener::bind("127.0.0.1:0").unwrap();
-        self.addresses.push(self.address(&port));
-        drop(port);
+        self.addresses.push(self.next_address());
         let at = self.nodes.len();
         self.disks.push(Disk::memory());
         self.nodes.push(None);
