@@ -107,8 +107,10 @@ fn cluster_tests(is_full: bool) -> Stage {
         part("tools", TOOL_PORTS),
         step("compatibility", |root| python(root, "compatibility", &["--port-offset", &TOOL_PORTS.to_string()])),
         step("management UI in a browser", page::browser),
-        step("chart: rendering", |root| chart::with_helm(root, &["render"])),
     ];
+    let mut senders = vec![part("senders", SENDER_PORTS)];
+    let mut links =
+        vec![part("links", SENDER_PORTS), step("chart: rendering", |root| chart::with_helm(root, &["render"]))];
     let first = if is_full {
         step("OpenStack", |_| openstack::run_on(&shipped::debian_broker()?, openstack::OpenStackArgs::default()))
     } else {
@@ -116,6 +118,8 @@ fn cluster_tests(is_full: bool) -> Stage {
     };
     let mut computing = vec![step("build the last release", move |root| with_release(root, is_full, |_| Ok(())))];
     if is_full {
+        // The builds keep the CPU busy, so another lane would save no time.
+        senders.append(&mut links);
         computing.extend([
             step("build the first release", |root| released::first_broker(root).map(drop)),
             step("dependencies", verify::dependencies),
@@ -125,7 +129,8 @@ fn cluster_tests(is_full: bool) -> Stage {
     }
     vec![
         light.into_iter().chain(demanding).map(|name| part(name, CLIENT_PORTS)).chain([examples]).collect(),
-        vec![part("senders", SENDER_PORTS), part("links", SENDER_PORTS)],
+        senders,
+        links,
         [first].into_iter().chain(others).collect(),
         computing.into_iter().map(Step::in_background).collect(),
     ]
