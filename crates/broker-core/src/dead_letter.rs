@@ -13,6 +13,7 @@ mod pending;
 mod retry;
 mod router;
 mod settings;
+mod targets;
 mod waiting;
 
 use std::sync::{

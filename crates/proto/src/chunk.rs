@@ -154,10 +154,11 @@ fn enqueue_to_wire(enqueue: &Enqueue, runs: &[EnqueueRun]) -> wire::Enqueue {
         sizes,
         count: u32::try_from(enqueue.sizes.len()).unwrap_or(u32::MAX),
         runs: runs.iter().map(run_to_wire).collect(),
-        source: enqueue
-            .source
-            .as_ref()
-            .map(|source| wire::DeadLetterSource { queue: source.queue.0, numbers: source.numbers.clone() }),
+        source: enqueue.source.as_ref().map(|source| wire::DeadLetterSource {
+            queue: source.queue.0,
+            numbers: source.numbers.clone(),
+            in_flight: ranges_to_wire(&source.in_flight),
+        }),
     }
 }
 
@@ -185,7 +186,16 @@ fn run_to_wire(run: &EnqueueRun) -> wire::EnqueueRun {
 }
 
 fn held_to_wire(queue: QueueId, number: u32, ranges: &[SeqRange]) -> wire::Held {
-    wire::Held { queue: queue.0, number, ranges: ranges.iter().flat_map(|r| [r.first, r.last]).collect() }
+    wire::Held { queue: queue.0, number, ranges: ranges_to_wire(ranges) }
+}
+
+fn ranges_to_wire(ranges: &[SeqRange]) -> Vec<u64> {
+    ranges.iter().flat_map(|range| [range.first, range.last]).collect()
+}
+
+fn ranges_from_wire(numbers: &[u64]) -> Option<Vec<SeqRange>> {
+    let (pairs, []) = numbers.as_chunks() else { return None };
+    Some(pairs.iter().map(|&[first, last]| SeqRange { first, last }).collect())
 }
 
 fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
@@ -286,8 +296,13 @@ fn enqueue_from_wire(c: wire::Enqueue) -> Result<Enqueue, DecodeError> {
         first_slot: c.first_slot,
         sizes,
         runs: runs.map(run_from_wire).collect::<Result<_, _>>()?,
-        source: c.source.map(|source| DeadLetterSource { queue: QueueId(source.queue), numbers: source.numbers }),
+        source: c.source.map(source_from_wire).transpose()?,
     })
+}
+
+fn source_from_wire(source: wire::DeadLetterSource) -> Result<DeadLetterSource, DecodeError> {
+    let in_flight = ranges_from_wire(&source.in_flight).ok_or_else(|| DecodeError::new("dead letters in flight"))?;
+    Ok(DeadLetterSource { queue: QueueId(source.queue), numbers: source.numbers, in_flight })
 }
 
 fn once_from_wire(
@@ -313,10 +328,6 @@ fn run_from_wire(run: wire::EnqueueRun) -> Result<EnqueueRun, DecodeError> {
 }
 
 fn held_from_wire(held: &wire::Held) -> Result<(QueueId, u32, Vec<SeqRange>), DecodeError> {
-    let pairs = held.ranges.chunks_exact(2);
-    if !pairs.remainder().is_empty() {
-        return Err(DecodeError::new("delivery ranges"));
-    }
-    let ranges = pairs.map(|pair| SeqRange { first: pair[0], last: pair[1] }).collect();
+    let ranges = ranges_from_wire(&held.ranges).ok_or_else(|| DecodeError::new("delivery ranges"))?;
     Ok((QueueId(held.queue), held.number, ranges))
 }

@@ -76,7 +76,7 @@ fn chunks() -> Vec<Chunk> {
     let queue = QueueId(5);
     let ranges = |first, last| vec![SeqRange { first, last }];
     let options = ConsumerOptions { prefetch: 2, priority: -1, timeout_ms: Some(90_000), ..ConsumerOptions::default() };
-    let source = DeadLetterSource { queue: QueueId(77), numbers: vec![4] };
+    let source = DeadLetterSource { queue: QueueId(77), numbers: vec![4], in_flight: Vec::new() };
     let letters = Enqueue {
         sizes: vec![5],
         runs: vec![EnqueueRun { queue, count: 1, ..EnqueueRun::default() }],
@@ -256,7 +256,7 @@ fn target_sets_and_the_feature_level_that_allows_them_are_written_and_read_as_ev
     };
     // The first 300 queues get both messages, the others the second.
     let runs = (1..=300).flat_map(|queue| [run(queue, 0), run(queue, 1)]).chain((301..400).map(|queue| run(queue, 1)));
-    let source = Some(DeadLetterSource { queue: QueueId(2), numbers: vec![7, 8] });
+    let source = Some(DeadLetterSource { queue: QueueId(2), numbers: vec![7, 8], in_flight: Vec::new() });
     let enqueue = Enqueue { first_slot: 0, sizes: vec![10, 20], runs: runs.collect(), source };
     let wide = Chunk { seq: 4, slots: 2, commands: vec![Command::Enqueue(enqueue)], ..Chunk::default() };
     let commands = [
@@ -374,4 +374,23 @@ fn commands_and_receipts_of_shovels_are_written_and_read_as_ever() {
     let kept = golden("format-3-receipts.bin", &parts);
     assert_eq!(chunk::decode(kept[0].clone()).as_ref(), Ok(&written[0]));
     assert_eq!(apply(&mut Machine::restore((0..).zip(kept[1..].to_vec())).unwrap(), 2), 3);
+}
+
+#[test]
+fn dead_letters_in_flight_and_the_state_after_them_are_written_and_read_as_ever() {
+    let (queue, mut machine) = (QueueId(5), Machine::new());
+    let runs = vec![EnqueueRun { queue, count: 1, ..EnqueueRun::default() }];
+    let in_flight = vec![SeqRange::one(1), SeqRange { first: 3, last: 5 }];
+    let source = Some(DeadLetterSource { queue: QueueId(6), numbers: vec![4], in_flight });
+    let commands = vec![
+        Command::AdoptStreamFormat,
+        Command::CreateQueue { queue, config: QueueConfig::default() },
+        Command::Enqueue(Enqueue { first_slot: 0, sizes: vec![7], runs, source }),
+    ];
+    let written = [Chunk { slots: 1, commands, ..Chunk::default() }];
+    machine.apply_entry(At { index: 1, proposed_at: Timestamp(1000) }, &written, &mut Outcome::default());
+    let mut parts = vec![chunk::encode(&written[0]), chunk::encode_with_target_sets(&written[0])];
+    parts.iter().for_each(|bytes| assert_eq!(chunk::decode(bytes.clone()).as_ref(), Ok(&written[0])));
+    parts.extend(machine.snapshot().into_iter().map(|(_, segment)| segment));
+    assert_eq!(golden("format-3-letters.bin", &parts), parts);
 }

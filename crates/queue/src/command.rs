@@ -335,15 +335,17 @@ pub enum Delay {
     Until(Timestamp),
 }
 
-/// The queue whose dead letters an [`Enqueue`] brings, and their numbers. Numbers ascend within a source as long as its
-/// leader sends them in order, so the greatest that came in stands for all before it: a new leader may send them again,
-/// and none is in a queue twice.
+/// The queue whose dead letters an [`Enqueue`] brings, and their numbers. A new leader may send them again, so a group
+/// skips the numbers up to the greatest that came, except for those that it knows it has not taken.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeadLetterSource {
     /// The queue in which the messages died; it may be in another group.
     pub queue: QueueId,
     /// The dead letter number of each message, ascending, from `first_slot` on.
     pub numbers: Vec<u64>,
+    /// The source's [`DeadLetters::in_flight`](crate::DeadLetters::in_flight); empty before data format 3. The group still
+    /// takes these numbers when they come after greater ones. If there are any, `Undelivered` replaces the reply `NotTaken`.
+    pub in_flight: Vec<SeqRange>,
 }
 
 /// What a consumer asked for when it was attached.

@@ -9,6 +9,7 @@ mod delete_queue;
 mod detach;
 mod discard;
 mod enqueue;
+mod enqueue_dead;
 mod enqueue_once;
 mod forget;
 mod get;
@@ -31,7 +32,7 @@ mod touch;
 
 use types::{ConsumerKey, QueueId, SeqRange, SessionId};
 
-use crate::{Command, Machine, Outcome, Reply, moves, queue::Verdict, streams};
+use crate::{Command, Enqueue, Machine, Outcome, Reply, moves, queue::Verdict, streams};
 
 /// The chunk that a command is in.
 #[derive(Clone, Copy, Debug, Default)]
@@ -64,8 +65,10 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         Command::DeleteQueue { queue, if_unused, if_empty } => {
             delete_queue::apply(machine, *queue, *if_unused, *if_empty, out)
         }
-        Command::Enqueue(enqueue) if enqueue.source.is_some() => {
-            moves::for_each_table(machine, enqueue, |machine, part| enqueue::apply(machine, scope, part, out))
+        Command::Enqueue(enqueue @ Enqueue { source: Some(source), .. }) => {
+            moves::for_each_table(machine, enqueue, |machine, part| {
+                enqueue_dead::apply(machine, scope, part, source, out)
+            })
         }
         Command::Enqueue(enqueue) => enqueue::apply(machine, scope, enqueue, out),
         Command::Attach { queue, number, options } => attach::apply(machine, scope, *queue, *number, *options, out),

@@ -6,7 +6,8 @@ use std::collections::VecDeque;
 use types::{MessageRef, QueueId, SeqRange, Timestamp};
 
 use crate::{
-    DeadLetter, DeadLetters, DeathReason, Reference, held::Taken, lanes::Portion, machine::NEVER, number, rows::Rows,
+    DeadLetter, DeadLetterStrategy, DeadLetters, DeathReason, QueueConfig, Reference, held::Taken, lanes::Portion,
+    machine::NEVER, number, rows::Rows,
 };
 
 /// Most dead letters that may be on their way at once: more would keep no target queue busier.
@@ -127,7 +128,7 @@ impl Letters {
     }
 
     /// Adds to `out` the next letters to send to the leader's node, as far as the window goes.
-    pub(crate) fn tell(&mut self, queue: QueueId, out: &mut Vec<DeadLetters>) {
+    pub(crate) fn tell(&mut self, queue: QueueId, config: &QueueConfig, out: &mut Vec<DeadLetters>) {
         if !self.has_news() {
             return;
         }
@@ -141,12 +142,13 @@ impl Letters {
             self.outstanding_bytes += u64::from(letter.size);
             self.told_up_to = number;
         }
-        out.push(DeadLetters { queue, messages });
+        out.push(self.batch(queue, config, messages));
     }
 
     /// The letters that were sent to the leader's node and not answered yet.
-    pub(crate) fn told(&self) -> Vec<DeadLetter> {
-        self.in_flight().map(|(number, letter)| letter.as_told(number)).collect()
+    pub(crate) fn told(&self, queue: QueueId, config: &QueueConfig) -> Option<DeadLetters> {
+        let messages: Vec<DeadLetter> = self.in_flight().map(|(number, letter)| letter.as_told(number)).collect();
+        (!messages.is_empty()).then(|| self.batch(queue, config, messages))
     }
 
     /// Removes letters that have reached all their target queues, or that have none, and calls `on_letter` with each.
@@ -226,6 +228,22 @@ impl Letters {
             return Err("dead letters do not come again in order".to_owned());
         }
         Ok(())
+    }
+
+    fn batch(&self, queue: QueueId, config: &QueueConfig, messages: Vec<DeadLetter>) -> DeadLetters {
+        let at_least_once = config.dead_letter == Some(DeadLetterStrategy::AtLeastOnce);
+        DeadLetters { queue, messages, in_flight: at_least_once.then(|| self.numbers_in_flight()) }
+    }
+
+    fn numbers_in_flight(&self) -> Vec<SeqRange> {
+        let mut ranges: Vec<SeqRange> = Vec::new();
+        for (number, _) in self.in_flight() {
+            match ranges.last_mut() {
+                Some(range) if range.last + 1 == number => range.last = number,
+                Some(_) | None => ranges.push(SeqRange::one(number)),
+            }
+        }
+        ranges
     }
 
     fn all(&self) -> impl Iterator<Item = Letter> + '_ {

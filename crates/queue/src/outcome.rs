@@ -79,6 +79,9 @@ pub enum Reply {
         /// Messages for a queue that does not exist (any more).
         missing: Vec<SlotRange>,
     },
+    /// The answer to an `Enqueue` of at-least-once dead letters: the queues that are full or missing, with the slots that
+    /// they have not taken. A queue may come several times.
+    Undelivered(Vec<(QueueId, SlotRange)>),
     /// The answer to `DeleteQueue`.
     Deleted {
         /// Number of ready messages that were deleted with the queue.
@@ -149,6 +152,7 @@ impl Reply {
                 rejected: SlotRange::merged([rejected, also_rejected].concat()),
                 missing: SlotRange::merged([missing, also_missing].concat()),
             },
+            (Reply::Undelivered(some), Reply::Undelivered(more)) => Reply::Undelivered([some, more].concat()),
             (Reply::Done, reply) | (reply, _) => reply,
         }
     }
@@ -303,6 +307,9 @@ pub struct DeadLetters {
     pub queue: QueueId,
     /// The dead letters, by ascending number.
     pub messages: Vec<DeadLetter>,
+    /// Set if the queue's strategy is at-least-once: the numbers of these letters, and of all earlier ones that are neither
+    /// settled nor put back, ascending.
+    pub in_flight: Option<Vec<SeqRange>>,
 }
 
 /// A dead message, to be forwarded to a dead letter exchange.

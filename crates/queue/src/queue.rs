@@ -207,7 +207,7 @@ impl Queue {
     pub(crate) fn attend(&mut self, work: &mut Work<'_>) {
         self.serve(work);
         if let Some(letters) = &mut self.letters {
-            letters.tell(work.id, work.dead_letters);
+            letters.tell(work.id, &self.config, work.dead_letters);
         }
         self.marked = false;
     }

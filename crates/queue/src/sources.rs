@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use types::QueueId;
+use types::{QueueId, SeqRange};
 
 use crate::{Mark, steps::step};
 
@@ -23,7 +23,7 @@ pub(crate) struct Sources {
 pub(crate) struct Source {
     /// The greatest number that came.
     pub(crate) up_to: u64,
-    /// Numbers up to `up_to` that a full queue rejected. They come again if the answer is lost.
+    /// Numbers up to `up_to` that the group still takes: a queue has refused them, or greater ones came first.
     pub(crate) refused: BTreeSet<u64>,
 }
 
@@ -38,7 +38,20 @@ impl Sources {
         self.queues.get(&queue).map(|source| source.up_to)
     }
 
-    /// Notes that a dead letter came; `refused` says that a full queue rejected it.
+    /// Prepares for dead letters with numbers up to `last`. Those that the source has in flight and that have not come
+    /// stay new. All others are done with in the source.
+    pub(crate) fn advance(&mut self, queue: QueueId, last: u64, in_flight: &[SeqRange]) {
+        let numbers = in_flight.iter().flat_map(|range| range.first..=range.last.min(last));
+        let numbers: BTreeSet<u64> = numbers.take(REFUSED_MAX).collect();
+        self.change(queue, |queues| {
+            let Source { up_to, refused } = queues.entry(queue).or_default();
+            refused.retain(|number| *number > last || numbers.contains(number));
+            refused.extend(numbers.into_iter().filter(|number| number > up_to));
+            *up_to = last.max(*up_to);
+        });
+    }
+
+    /// Notes that a dead letter came; `refused` says that it has to be taken when it comes again.
     pub(crate) fn note(&mut self, queue: QueueId, number: u64, refused: bool) {
         self.change(queue, |queues| {
             let source = queues.entry(queue).or_default();

@@ -176,7 +176,7 @@ fn only_so_many_bytes_of_letters_are_on_their_way() {
 
 fn arriving(numbers: &[u64]) -> Command {
     let run = EnqueueRun { queue: QUEUE, count: numbers.len() as u32, ..EnqueueRun::default() };
-    let source = Some(DeadLetterSource { queue: QueueId(77), numbers: numbers.to_vec() });
+    let source = Some(DeadLetterSource { queue: QueueId(77), numbers: numbers.to_vec(), in_flight: Vec::new() });
     Command::Enqueue(Enqueue { sizes: vec![10; numbers.len()], runs: vec![run], source, first_slot: 0 })
 }
 
@@ -202,6 +202,63 @@ fn a_dead_letter_that_was_refused_may_come_again() {
     group.run(Command::Purge { queue: QUEUE });
     assert_eq!(group.run(arriving(&[1, 2, 3])), Reply::Done, "the answer was lost");
     assert_eq!(group.ready(QUEUE), 1);
+}
+
+/// One at-least-once dead letter for these queues.
+fn arriving_in(queues: &[QueueId], number: u64, in_flight: Vec<SeqRange>) -> Command {
+    let runs = queues.iter().map(|&queue| EnqueueRun { queue, count: 1, ..EnqueueRun::default() }).collect();
+    let source = Some(DeadLetterSource { queue: QueueId(77), numbers: vec![number], in_flight });
+    Command::Enqueue(Enqueue { sizes: vec![10], runs, source, first_slot: 0 })
+}
+
+#[test]
+fn at_least_once_letters_name_all_that_are_in_flight() {
+    let mut group = Group::with(dead_letters());
+    group.publish(5);
+    group.run(attach(1, prefetch(5)));
+    for command in [discard(1, 1, 4), settle_dead(2, 2), retry_dead(3, 3)] {
+        group.run(command);
+    }
+    let (_, mut out) = group.act(discard(1, 5, 5));
+    group.machine.reissue(&mut out);
+    let in_flight: Vec<_> = out.dead_letters.into_iter().map(|letters| letters.in_flight).collect();
+    assert_eq!(in_flight, vec![Some([range(1, 1), range(4, 5)].concat()); 2]);
+}
+
+#[test]
+fn letters_in_flight_are_taken_once_in_any_order() {
+    for order in 0..4_u64.pow(5) {
+        let (mut group, mut seen) = (Group::new(), std::collections::BTreeSet::new());
+        for number in (0..5).map(|at| order / 4_u64.pow(at) % 4 + 1) {
+            group.run(arriving_in(&[QUEUE], number, range(1, number)));
+            seen.insert(number);
+            assert_eq!(group.ready(QUEUE), seen.len() as u64, "order {order}");
+        }
+    }
+}
+
+#[test]
+fn a_letter_in_flight_is_taken_however_many_were_refused_after_it() {
+    let mut group = Group::with(limited(1, Overflow::RejectPublish));
+    group.publish(1);
+    for number in 2..1100 {
+        group.run(arriving_in(&[QUEUE], number, vec![SeqRange::one(1), SeqRange::one(number)]));
+    }
+    group.run(Command::Purge { queue: QUEUE });
+    group.run(arriving_in(&[QUEUE], 1090, vec![SeqRange::one(1), SeqRange::one(1090)]));
+    assert_eq!(group.ready(QUEUE), 0, "it has a new number by now");
+    group.run(arriving_in(&[QUEUE], 1, range(1, 1)));
+    assert_eq!(group.ready(QUEUE), 1);
+}
+
+#[test]
+fn full_and_missing_targets_are_named_and_have_not_taken_the_letter() {
+    let (mut group, missing) = (Group::with(limited(1, Overflow::RejectPublish)), QueueId(99));
+    let undelivered = |queue| Reply::Undelivered(vec![(queue, SlotRange { first: 0, count: 1 })]);
+    assert_eq!(group.run(arriving_in(&[], 1, range(1, u64::MAX))), Reply::Done);
+    assert_eq!(group.run(arriving_in(&[missing], 1, range(1, 1))), undelivered(missing));
+    assert_eq!(group.run(arriving_in(&[QUEUE], 1, range(1, 1))), Reply::Done);
+    assert_eq!(group.run(arriving_in(&[QUEUE], 2, range(1, 2))), undelivered(QUEUE));
 }
 
 // Limits

@@ -175,7 +175,7 @@ fn chunks_of_an_older_epoch_keep_their_numbers_unused() {
 fn dead_letters_and_messages_of_links_reach_a_moved_queue_and_its_new_neighbour_once() {
     let letter = |enqueue, number| {
         Command::Enqueue(Enqueue {
-            source: Some(DeadLetterSource { queue: QueueId(9), numbers: vec![number] }),
+            source: Some(DeadLetterSource { queue: QueueId(9), numbers: vec![number], in_flight: Vec::new() }),
             ..enqueue
         })
     };

@@ -54,7 +54,7 @@ fn effects(out: &Outcome) -> Effects {
     let ended = out.ended.iter().map(|ended| (ended.queue, ended.reason == EndReason::Expired)).collect();
     let cancelled = out.cancelled.iter().map(model::cancelled).collect();
     let mut dead_letters = Vec::new();
-    for DeadLetters { queue, messages } in &out.dead_letters {
+    for DeadLetters { queue, messages, .. } in &out.dead_letters {
         dead_letters.extend(messages.iter().map(|letter| {
             (*queue, letter.number, letter.message, letter.reason, letter.died_at.0, letter.delivery_count)
         }));

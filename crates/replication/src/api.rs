@@ -8,7 +8,7 @@ use std::{future::Future, pin::Pin, time::Duration};
 
 use bytes::Bytes;
 use queue::{Cancelled, Command, DeadLetter, DeathReason, QueueEnded};
-use types::{Blob, ConsumerKey, GroupId, NodeId, QueueId, SessionId};
+use types::{Blob, ConsumerKey, GroupId, NodeId, QueueId, SeqRange, SessionId};
 
 /// A boxed future, so that the traits here can be objects.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -37,9 +37,11 @@ pub trait Groups: Send + Sync + 'static {
         address
     }
 
-    /// Returns whether a queue that is or was in this group is active in a group that this node leads.
-    fn leads_queue(&self, group: GroupId, _queue: QueueId) -> bool {
-        self.is_leader(group)
+    /// Submits a command that must not reach the group's next leader. It is dropped if this node does not lead the group in
+    /// that term, or cannot append it to the log; the group then hands over its [dead letters](Sessions::dead_letters) again.
+    /// The command does not follow a queue that has moved, and may get no answer.
+    fn submit_as_leader(&self, group: GroupId, _term: u64, session: SessionId, token: u64, command: Command) {
+        self.submit(group, session, token, vec![command], Blob::default());
     }
 
     /// Returns whether a group has been created, and this node can reach a majority of its voters.
@@ -261,6 +263,10 @@ pub struct DeadLetterBatch {
     pub queue: QueueId,
     /// The messages with their records, in the order in which they died.
     pub letters: Vec<(DeadLetter, Bytes)>,
+    /// The term in which this node leads the queue's group, for [`Groups::submit_as_leader`].
+    pub term: u64,
+    /// See [`queue::DeadLetters::in_flight`].
+    pub in_flight: Option<Vec<SeqRange>>,
 }
 
 /// The resource that a node is short of.

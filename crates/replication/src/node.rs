@@ -77,7 +77,7 @@ use crate::{
     },
     metrics,
     peers::{Peers, alarms::Alarms, ask::Asking, counts::Counts, health::Health, liveness::Liveness},
-    queues::{client::GroupClient, effects::EffectQueue, router::Router, shard::ShardMachine},
+    queues::{chores::system_chunk, client::GroupClient, effects::EffectQueue, router::Router, shard::ShardMachine},
     raft::{cache_budget::CacheBudget, group::Group, network::Asked},
     rounds::Rounds,
 };
@@ -273,9 +273,12 @@ impl Groups for Replication {
         self.0.router.group_of(address, queue)
     }
 
-    fn leads_queue(&self, group: GroupId, queue: QueueId) -> bool {
-        let has_it = |group| self.is_leader(group) && self.queue_stats(group, queue).is_some();
-        has_it(group) || has_it(self.group_of(group, queue))
+    fn submit_as_leader(&self, group: GroupId, term: u64, session: SessionId, token: u64, command: Command) {
+        if group.local_node().is_some() {
+            self.submit(group, session, token, vec![command], Blob::default());
+        } else if let Some(group) = self.0.shards.read().get(&group) {
+            group.batcher.push_in_term(term, system_chunk(vec![command]));
+        }
     }
 
     fn is_available(&self, group: GroupId) -> bool {

@@ -10,14 +10,15 @@ use replication::DeadLetterBatch;
 use routing::Routes;
 use tokio::time::Instant;
 use tracing::error;
-use types::{GroupId, QueueId, RecordMeta, RecordParts, SessionId, ShortStr};
+use types::{GroupId, QueueId, RecordMeta, RecordParts, SeqRange, SessionId, ShortStr};
 
 use super::{
     Input,
-    pending::{Chunk, Finished, Pending, Source, Targets},
+    pending::{Chunk, Finished, Pending, Source},
     retry::Retries,
     router::{self, Router},
     settings::Settings,
+    targets::Targets,
     waiting::{Letters, Waiting},
 };
 use crate::{
@@ -92,14 +93,18 @@ impl Worker {
 
     /// Takes letters in hand, but for those that are in hand already.
     fn begin(&mut self, backend: &Backend, group: GroupId, batch: DeadLetterBatch) {
-        let DeadLetterBatch { queue, letters } = batch;
-        self.retries.forget(queue, &Vec::from_iter(letters.iter().map(|(letter, _)| letter.number)));
+        let DeadLetterBatch { queue, letters, term, in_flight } = batch;
+        let machine = backend.metadata.read();
+        // Either may be behind: the queue's own settings, or this node's metadata, which may not have the queue yet.
         let at_least_once =
-            Settings::of(&backend.metadata.read(), queue).is_some_and(|settings| settings.at_least_once);
-        let source = Source { group, queue, at_least_once };
+            in_flight.is_some() || Settings::of(&machine, queue).is_some_and(|settings| settings.at_least_once);
+        let in_flight = in_flight.filter(|_| machine.has_stream_format()).unwrap_or_default();
+        drop(machine);
+        let source = Source { group, term, queue, at_least_once };
+        self.retries.forget(source, &Vec::from_iter(letters.iter().map(|(letter, _)| letter.number)));
         let begin = |(letter, record)| Some((self.pending.begin(source, letter)?, letter, record));
         let left = letters.into_iter().filter_map(begin).collect();
-        self.waiting.push(queue, Letters { left, paused: None });
+        self.waiting.push(queue, Letters { left, in_flight, paused: None });
     }
 
     /// Forwards letters of one queue, until the time slice is over, routing pauses or too much is in flight.
@@ -153,7 +158,7 @@ impl Worker {
             }
         }
         for draft in drafts {
-            self.submit(backend, queue, draft);
+            self.submit(backend, queue, letters.in_flight.clone(), draft);
         }
         self.settle(backend, finished);
     }
@@ -175,20 +180,20 @@ impl Worker {
             self.pending.expect(id);
             let draft = draft_of(drafts, part.group);
             draft.batch.push(part, parts, meta, asks);
-            draft.letters.push((id, Targets { route: Arc::clone(&route), part: at }));
+            draft.letters.push((id, Targets::new(Arc::clone(&route), at)));
         }
         if route.parts.is_empty() { self.pending.finish(id) } else { None }
     }
 
-    fn submit(&mut self, backend: &Backend, source: QueueId, draft: Draft) {
+    fn submit(&mut self, backend: &Backend, source: QueueId, in_flight: Vec<SeqRange>, draft: Draft) {
         let Draft { batch, letters } = draft;
         let (group, cost) = (batch.group, batch.cost());
         let (mut enqueue, blob) = batch.finish();
         let numbers = letters.iter().filter_map(|(id, _)| self.pending.number_of(*id));
-        enqueue.source = Some(DeadLetterSource { queue: source, numbers: numbers.collect() });
+        enqueue.source = Some(DeadLetterSource { queue: source, numbers: numbers.collect(), in_flight });
         let at_least_once = letters.first().is_some_and(|(id, _)| self.pending.is_at_least_once(*id));
         let again = at_least_once.then(|| (enqueue.clone(), blob.clone()));
-        let token = self.pending.sent(Chunk { group, letters, cost, again });
+        let token = self.pending.sent(Chunk { group, letters, cost, again, is_repeat: false });
         backend.groups.submit(group, self.session, token, vec![Command::Enqueue(enqueue)], blob);
     }
 }

@@ -1,15 +1,12 @@
 //! Dead letters in flight: which targets have answered, and what follows for the source.
 
-use std::{
-    collections::{HashMap, HashSet},
-    sync::Arc,
-};
+use std::collections::{HashMap, HashSet};
 
 use queue::{DeadLetter, DeathReason, Enqueue, Reply, SlotRange};
 use replication::{Answer, ChunkReplies};
 use types::{Blob, GroupId, MessageRef, QueueId};
 
-use crate::message::route::{Asks, Route};
+use super::targets::{Targets, failed_by_slot};
 
 /// What the chunks in flight may [cost](queue::Command::cost) together, as much as those of one connection. Unit: bytes.
 const IN_FLIGHT_COST_MAX: usize = 8 * 1024 * 1024;
@@ -31,26 +28,13 @@ struct Letter {
     reached: Vec<Targets>,
 }
 
-/// The queues of a letter's route that are in one group. Letters with the same route share its memory.
-#[derive(Debug)]
-pub(crate) struct Targets {
-    /// The whole route.
-    pub(crate) route: Arc<Route>,
-    /// The position of the group's part in it.
-    pub(crate) part: usize,
-}
-
-impl Targets {
-    fn queues(&self) -> impl Iterator<Item = QueueId> {
-        self.route.parts[self.part].runs(Asks::default()).map(|(queue, _)| queue)
-    }
-}
-
 /// The queue that a dead letter comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Source {
     /// Where the queue is.
     pub(crate) group: GroupId,
+    /// The term in which this node was given the letter. Each term tracks its letters separately.
+    pub(crate) term: u64,
     /// The queue.
     pub(crate) queue: QueueId,
     /// What cannot be delivered stays in the queue.
@@ -68,6 +52,9 @@ pub(crate) struct Chunk {
     pub(crate) cost: usize,
     /// What was submitted, where it has to be asked again when the answer is lost.
     pub(crate) again: Option<(Enqueue, Blob)>,
+    /// Whether it is submitted again, and so may follow later chunks. A group also skips letters that have got new numbers
+    /// meanwhile, so its answer does not prove that its queues have them.
+    pub(crate) is_repeat: bool,
 }
 
 /// What has become of a dead letter.
@@ -107,10 +94,10 @@ pub(crate) enum Verdict {
 #[derive(Debug, Default)]
 pub(crate) struct Pending {
     letters: HashMap<u64, Letter>,
-    in_hand: HashSet<(QueueId, u64)>,
+    in_hand: HashSet<(Source, u64)>,
     chunks: HashMap<u64, Chunk>,
     /// Targets that have a letter which is to come again.
-    partly: HashMap<(QueueId, MessageRef), Vec<Targets>>,
+    partly: HashMap<(Source, MessageRef), Vec<Targets>>,
     /// What all chunks cost. Unit: bytes.
     in_flight_cost: usize,
     next_id: u64,
@@ -120,12 +107,12 @@ pub(crate) struct Pending {
 impl Pending {
     /// Takes a letter in hand; returns its id, or `None` when it is in hand already.
     pub(crate) fn begin(&mut self, source: Source, letter: DeadLetter) -> Option<u64> {
-        if !self.in_hand.insert((source.queue, letter.number)) {
+        if !self.in_hand.insert((source, letter.number)) {
             return None;
         }
         let reached = match self.partly.is_empty() {
             true => Vec::new(),
-            false => self.partly.remove(&(source.queue, letter.message)).unwrap_or_default(),
+            false => self.partly.remove(&(source, letter.message)).unwrap_or_default(),
         };
         let id = self.next_id;
         self.next_id += 1;
@@ -154,7 +141,7 @@ impl Pending {
     /// Ends a letter that is answered by all its targets, or that all have from earlier tries.
     pub(crate) fn finish(&mut self, id: u64) -> Option<Finished> {
         let Letter { source, letter, failed, reached, .. } = self.letters.remove(&id)?;
-        self.in_hand.remove(&(source.queue, letter.number));
+        self.in_hand.remove(&(source, letter.number));
         let fate = match (failed, source.at_least_once) {
             (false, _) => Fate::Delivered,
             (true, false) => Fate::Dropped,
@@ -164,7 +151,7 @@ impl Pending {
             if self.partly.len() >= PARTLY_MAX {
                 self.partly.clear();
             }
-            self.partly.insert((source.queue, letter.message), reached);
+            self.partly.insert((source, letter.message), reached);
         }
         Some(Finished { source, number: letter.number, reason: letter.reason, fate })
     }
@@ -205,17 +192,21 @@ impl Pending {
     pub(crate) fn answered(&mut self, token: u64, replies: &ChunkReplies) -> Option<Verdict> {
         let chunk = self.chunks.remove(&token)?;
         self.in_flight_cost -= chunk.cost;
-        let (rejected, missing) = match replies {
+        let (rejected, missing, undelivered): (&[_], &[_], &[_]) = match replies {
             ChunkReplies::Applied(answers) => match answers.first() {
-                Some(Answer::Reply(Reply::NotTaken { rejected, missing })) => (&rejected[..], &missing[..]),
+                Some(Answer::Reply(Reply::NotTaken { rejected, missing })) => (rejected, missing, &[]),
+                Some(Answer::Reply(Reply::Undelivered(undelivered))) => (&[], &[], undelivered),
                 _ => Default::default(),
             },
-            ChunkReplies::AppliedUnanswered if chunk.again.is_some() => return Some(Verdict::Again(chunk)),
+            ChunkReplies::AppliedUnanswered if chunk.again.is_some() => {
+                return Some(Verdict::Again(Chunk { is_repeat: true, ..chunk }));
+            }
             ChunkReplies::AppliedUnanswered | ChunkReplies::Unavailable => Default::default(),
         };
+        let failed = failed_by_slot(undelivered, chunk.letters.len());
         let is_lost = *replies == ChunkReplies::Unavailable;
         let mut finished = Vec::new();
-        for (slot, (id, targets)) in (0_u32..).zip(chunk.letters) {
+        for ((slot, (id, targets)), failed) in (0_u32..).zip(chunk.letters).zip(failed) {
             let Some(letter) = self.letters.get_mut(&id) else { continue };
             let is_in =
                 |slots: &[SlotRange]| slots.iter().any(|range| slot >= range.first && slot - range.first < range.count);
@@ -224,7 +215,8 @@ impl Pending {
             if is_lost || is_in(rejected) || is_untaken {
                 letter.failed = true;
             } else {
-                letter.reached.push(targets);
+                letter.failed |= failed.is_some();
+                letter.reached.extend(targets.without(failed).filter(|_| !chunk.is_repeat));
             }
             letter.due -= 1;
             if letter.due == 0 {

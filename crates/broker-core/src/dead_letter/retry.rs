@@ -3,15 +3,14 @@
 use std::{collections::HashMap, time::Duration};
 
 use tokio::time::Instant;
-use types::{GroupId, QueueId};
+use types::QueueId;
+
+use super::pending::Source;
 
 /// The first pause. A target that is full, or a binding that is missing, is not mended sooner.
 const PAUSE_FIRST: Duration = Duration::from_millis(250);
 /// The longest pause: what an operator who mends it has to wait for.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
-
-/// The time that a new leader gets for the letters that this node was about to put back.
-const HANDOVER: Duration = Duration::from_secs(30);
 
 /// A dead letter that waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,9 +18,7 @@ pub(crate) struct Waiting {
     /// When it goes back.
     pub(crate) due: Instant,
     /// Its queue.
-    pub(crate) queue: QueueId,
-    /// Where the queue is.
-    pub(crate) group: GroupId,
+    pub(crate) source: Source,
     /// Its number.
     pub(crate) number: u64,
 }
@@ -30,18 +27,15 @@ pub(crate) struct Waiting {
 #[derive(Debug, Default)]
 pub(crate) struct Retries {
     waiting: Vec<Waiting>,
-    /// Those whose queue this node did not lead when they were due. The new leader sends them again under their numbers,
-    /// and if they got new numbers meanwhile they would arrive twice. Later, putting them back changes nothing.
-    handed_over: Vec<Waiting>,
     /// Of queues whose last dead letter could not be delivered.
     pauses: HashMap<QueueId, Duration>,
 }
 
 impl Retries {
     /// Notes a dead letter that could not be delivered.
-    pub(crate) fn add(&mut self, now: Instant, queue: QueueId, group: GroupId, number: u64) {
-        let pause = *self.pauses.entry(queue).or_insert(PAUSE_FIRST);
-        self.waiting.push(Waiting { due: now + pause, queue, group, number });
+    pub(crate) fn add(&mut self, now: Instant, source: Source, number: u64) {
+        let pause = *self.pauses.entry(source.queue).or_insert(PAUSE_FIRST);
+        self.waiting.push(Waiting { due: now + pause, source, number });
     }
 
     /// Notes that one of the queue's dead letters was delivered.
@@ -51,11 +45,9 @@ impl Retries {
         }
     }
 
-    /// Forgets letters that are in flight again, because this node has become the leader again. `numbers` ascend.
-    pub(crate) fn forget(&mut self, queue: QueueId, numbers: &[u64]) {
-        for list in [&mut self.waiting, &mut self.handed_over] {
-            list.retain(|waiting| waiting.queue != queue || numbers.binary_search(&waiting.number).is_err());
-        }
+    /// Forgets letters that are in flight again, because their group has handed them over again. `numbers` ascend.
+    pub(crate) fn forget(&mut self, source: Source, numbers: &[u64]) {
+        self.waiting.retain(|waiting| waiting.source != source || numbers.binary_search(&waiting.number).is_err());
     }
 
     /// Shortens all pauses: what is in the way may be gone.
@@ -67,12 +59,9 @@ impl Retries {
     }
 
     /// Takes what is due. The next pause of its queues is longer.
-    pub(crate) fn take_due(&mut self, now: Instant, is_led: impl Fn(&Waiting) -> bool) -> Vec<Waiting> {
-        let due = self.waiting.extract_if(.., |waiting| waiting.due <= now);
-        let (mut due, others): (Vec<Waiting>, Vec<Waiting>) = due.partition(is_led);
-        self.handed_over.extend(others.into_iter().map(|waiting| Waiting { due: now + HANDOVER, ..waiting }));
-        due.extend(self.handed_over.extract_if(.., |waiting| waiting.due <= now));
-        let mut queues: Vec<QueueId> = due.iter().map(|waiting| waiting.queue).collect();
+    pub(crate) fn take_due(&mut self, now: Instant) -> Vec<Waiting> {
+        let due: Vec<Waiting> = self.waiting.extract_if(.., |waiting| waiting.due <= now).collect();
+        let mut queues: Vec<QueueId> = due.iter().map(|waiting| waiting.source.queue).collect();
         queues.sort_unstable();
         queues.dedup();
         for queue in queues {
@@ -84,57 +73,56 @@ impl Retries {
 
     /// Returns when the first is due.
     pub(crate) fn next(&self) -> Option<Instant> {
-        self.waiting.iter().chain(&self.handed_over).map(|waiting| waiting.due).min()
+        self.waiting.iter().map(|waiting| waiting.due).min()
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use types::GroupId;
+
     use super::*;
+
+    const SOURCE: Source = Source { group: GroupId(1), term: 1, queue: QueueId(1), at_least_once: true };
 
     #[test]
     fn pauses_grow_until_a_letter_is_delivered() {
         let (mut retries, mut now) = (Retries::default(), Instant::now());
-        let (queue, group) = (QueueId(1), GroupId(1));
         let mut pauses = Vec::new();
         for number in 1..8 {
-            retries.add(now, queue, group, number);
+            retries.add(now, SOURCE, number);
             let due = retries.next().unwrap();
             pauses.push(due - now);
-            assert_eq!(retries.take_due(due - Duration::from_millis(1), |_| true), []);
-            assert_eq!(retries.take_due(due, |_| true), [Waiting { due, queue, group, number }]);
+            assert_eq!(retries.take_due(due - Duration::from_millis(1)), []);
+            assert_eq!(retries.take_due(due), [Waiting { due, source: SOURCE, number }]);
             now = due;
         }
         assert_eq!(pauses[..3], [250, 500, 1000].map(Duration::from_millis));
         assert_eq!(pauses[6], PAUSE_MAX);
-        retries.delivered(queue);
-        retries.add(now, queue, group, 9);
+        retries.delivered(SOURCE.queue);
+        retries.add(now, SOURCE, 9);
         assert_eq!(retries.next(), Some(now + PAUSE_FIRST));
     }
 
     #[test]
-    fn a_letter_that_a_new_leader_sends_again_is_not_put_back_meanwhile() {
+    fn a_letter_that_is_in_flight_again_is_not_put_back_meanwhile() {
         let (mut retries, now) = (Retries::default(), Instant::now());
-        (1..=2).for_each(|number| retries.add(now, QueueId(1), GroupId(1), number));
-        assert_eq!(retries.take_due(now + PAUSE_FIRST, |_| false), []);
-        retries.hasten(now);
-        retries.forget(QueueId(1), &[1]);
-        let due = now + PAUSE_FIRST + HANDOVER;
-        assert_eq!(retries.next(), Some(due));
-        assert_eq!(
-            retries.take_due(due, |_| false),
-            [Waiting { due, queue: QueueId(1), group: GroupId(1), number: 2 }]
-        );
+        (1..=2).for_each(|number| retries.add(now, SOURCE, number));
+        retries.forget(SOURCE, &[1]);
+        // A late batch from the group that the queue has left must not cancel the retry in its present group.
+        retries.forget(Source { group: GroupId(2), ..SOURCE }, &[2]);
+        let due = now + PAUSE_FIRST;
+        assert_eq!(retries.take_due(due), [Waiting { due, source: SOURCE, number: 2 }]);
     }
 
     #[test]
     fn a_change_of_topology_shortens_what_waits() {
         let (mut retries, now) = (Retries::default(), Instant::now());
         for _ in 0..6 {
-            retries.add(now, QueueId(1), GroupId(1), 1);
-            retries.take_due(now + PAUSE_MAX, |_| true);
+            retries.add(now, SOURCE, 1);
+            retries.take_due(now + PAUSE_MAX);
         }
-        retries.add(now, QueueId(1), GroupId(1), 2);
+        retries.add(now, SOURCE, 2);
         assert_eq!(retries.next(), Some(now + PAUSE_MAX));
         retries.hasten(now);
         assert_eq!(retries.next(), Some(now + PAUSE_FIRST));

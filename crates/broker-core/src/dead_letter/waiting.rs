@@ -6,7 +6,7 @@ use std::collections::{HashMap, VecDeque};
 use bytes::Bytes;
 use queue::DeadLetter;
 use routing::Routes;
-use types::QueueId;
+use types::{QueueId, SeqRange};
 
 use super::settings::Settings;
 
@@ -15,6 +15,8 @@ use super::settings::Settings;
 pub(super) struct Letters {
     /// Each with its id among the pending letters, and its record.
     pub(super) left: VecDeque<(u64, DeadLetter, Bytes)>,
+    /// What the targets are told of the source's letters: see [`queue::DeadLetterSource::in_flight`].
+    pub(super) in_flight: Vec<SeqRange>,
     /// How far routing has come with the first, and the settings that it began with.
     pub(super) paused: Option<Box<(Routes, Settings)>>,
 }

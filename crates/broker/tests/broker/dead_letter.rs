@@ -66,11 +66,11 @@ pub(crate) fn died_with(
 }
 
 pub(crate) fn tell(broker: &Arc<Broker>, queue: QueueId, letters: Vec<(DeadLetter, Bytes)>) {
-    broker.dead_letters(SHARDS[0], DeadLetterBatch { queue, letters });
+    broker.dead_letters(SHARDS[0], DeadLetterBatch { queue, letters, term: 1, in_flight: None });
 }
 
 /// Waits until the source was told something about dead letters that was not told before.
-async fn told(fake: &Arc<Fake>) -> Vec<Command> {
+pub(crate) async fn told(fake: &Arc<Fake>) -> Vec<Command> {
     let of_dead = |command: &Command| matches!(command, Command::SettleDead { .. } | Command::RetryDead { .. });
     for _ in 0..2_000 {
         let log = fake.log();
@@ -85,11 +85,11 @@ async fn told(fake: &Arc<Fake>) -> Vec<Command> {
     panic!("the source is told nothing");
 }
 
-fn settled(queue: QueueId, first: u64, last: u64) -> Command {
+pub(crate) fn settled(queue: QueueId, first: u64, last: u64) -> Command {
     Command::SettleDead { queue, ranges: vec![SeqRange { first, last }] }
 }
 
-fn retried(queue: QueueId, number: u64) -> Command {
+pub(crate) fn retried(queue: QueueId, number: u64) -> Command {
     Command::RetryDead { queue, ranges: vec![SeqRange::one(number)] }
 }
 

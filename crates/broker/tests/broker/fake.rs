@@ -320,7 +320,10 @@ impl Fake {
         for dead in &outcome.dead_letters {
             let letters = dead.messages.iter().map(|letter| (*letter, self.record(group, letter.message)));
             let letters = letters.collect();
-            self.broker().dead_letters(group, DeadLetterBatch { queue: dead.queue, letters });
+            self.broker().dead_letters(
+                group,
+                DeadLetterBatch { queue: dead.queue, letters, term: 1, in_flight: dead.in_flight.clone() },
+            );
         }
         if !outcome.ended.is_empty() {
             self.broker().queues_ended(group, outcome.ended.clone());

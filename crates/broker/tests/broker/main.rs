@@ -12,6 +12,7 @@ mod closing;
 mod confirms;
 mod consume;
 mod dead_letter;
+mod dead_letter_retries;
 mod declare;
 mod ended_queues;
 mod events;

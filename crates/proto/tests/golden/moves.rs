@@ -20,7 +20,7 @@ fn the_steps_in_a_group_and_the_state_after_each_are_written_and_read_as_ever() 
         Move::Leave { queue },
     ];
     let runs = vec![EnqueueRun { queue, count: 1, ..EnqueueRun::default() }];
-    let source = Some(DeadLetterSource { queue: QueueId(6), numbers: vec![4] });
+    let source = Some(DeadLetterSource { queue: QueueId(6), numbers: vec![4], in_flight: Vec::new() });
     let first = [
         Command::CreateQueue { queue, config: QueueConfig::default() },
         Command::Enqueue(Enqueue { first_slot: 0, sizes: vec![7], runs, source }),

@@ -3,10 +3,10 @@
 //! Its cost is per run, whatever the number of messages, but for their sizes, which are summed. A run with slots that
 //! its chunk does not have is dropped: nobody can have been promised that these messages are there.
 
-use std::{borrow::Cow, collections::BTreeSet};
+use std::borrow::Cow;
 
 use crate::{
-    DeadLetterSource, Enqueue, EnqueueRun, Machine, Outcome, Reply, SlotRange,
+    Enqueue, EnqueueRun, Machine, Outcome, Reply, SlotRange,
     backlog::{Piece, SIZE_MAX, Sizes},
     machine::NEVER,
     number,
@@ -16,10 +16,7 @@ use super::Scope;
 
 pub(super) fn apply(machine: &mut Machine, scope: &Scope, enqueue: &Enqueue, out: &mut Outcome) -> Reply {
     let mut not_taken = NotTaken::default();
-    match &enqueue.source {
-        None => enqueue.runs.iter().for_each(|run| apply_run(machine, scope, enqueue, run, &mut not_taken, out)),
-        Some(source) => apply_dead_letters(machine, scope, enqueue, source, &mut not_taken, out),
-    }
+    enqueue.runs.iter().for_each(|run| apply_run(machine, scope, enqueue, run, &mut not_taken, out));
     not_taken.into_reply()
 }
 
@@ -71,36 +68,6 @@ pub(super) fn apply_run(
     let bytes = sizes_of(enqueue, run).iter().copied().map(u64::from).sum();
     if !machine.append_to_stream(scope, run.queue, stream::Batch { first_slot, count: run.count, bytes }, out) {
         missing.push(SlotRange { first: run.first_slot, count: run.count });
-    }
-}
-
-/// Adds dead letters of another queue, without those that the group has taken in before.
-fn apply_dead_letters(
-    machine: &mut Machine,
-    scope: &Scope,
-    enqueue: &Enqueue,
-    source: &DeadLetterSource,
-    not_taken: &mut NotTaken,
-    out: &mut Outcome,
-) {
-    let slots = || (enqueue.first_slot..=u32::MAX).zip(source.numbers.iter().copied());
-    let known: BTreeSet<u32> =
-        slots().filter(|(_, number)| !machine.sources.is_new(source.queue, *number)).map(|(slot, _)| slot).collect();
-    for run in &enqueue.runs {
-        let Some(end) = run.first_slot.checked_add(run.count).filter(|_| run.count > 0) else { continue };
-        let mut first = run.first_slot;
-        for slot in known.range(run.first_slot..end).copied().chain([end]) {
-            if slot > first {
-                let part = EnqueueRun { first_slot: first, count: slot - first, ..*run };
-                apply_run(machine, scope, enqueue, &part, not_taken, out);
-            }
-            first = slot.saturating_add(1);
-        }
-    }
-    let refused: BTreeSet<u32> =
-        not_taken.rejected.iter().flat_map(|range| range.first..range.first + range.count).collect();
-    for (slot, number) in slots().filter(|(slot, _)| !known.contains(slot)) {
-        machine.sources.note(source.queue, number, refused.contains(&slot));
     }
 }
 

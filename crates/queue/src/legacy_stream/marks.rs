@@ -43,7 +43,7 @@ impl Mark {
     /// Returns the source of messages with these ids, one for each slot. The stream takes those above the mark, and
     /// raises it.
     pub fn source(self, numbers: Vec<u64>) -> DeadLetterSource {
-        DeadLetterSource { queue: QueueId(self.0), numbers }
+        DeadLetterSource { queue: QueueId(self.0), numbers, in_flight: Vec::new() }
     }
 
     /// Returns whether a row is a mark's. Clients choose its value, and nothing counts on from it.
@@ -101,7 +101,7 @@ impl Machine {
 
 fn raise(row: QueueId, value: u64) -> Command {
     Command::Enqueue(Enqueue {
-        source: Some(DeadLetterSource { queue: row, numbers: vec![value] }),
+        source: Some(DeadLetterSource { queue: row, numbers: vec![value], in_flight: Vec::new() }),
         ..Enqueue::default()
     })
 }

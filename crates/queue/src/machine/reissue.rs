@@ -3,7 +3,7 @@
 
 use types::{ConsumerKey, NodeId, QueueId, SessionId};
 
-use crate::{DeadLetters, Delivery, Machine, Outcome, consumers::Consumer};
+use crate::{Delivery, Machine, Outcome, consumers::Consumer};
 
 /// Part of what a consumer holds: messages with consecutive delivery numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,10 +27,7 @@ impl Machine {
                 reissue_consumer(*queue, consumer, &mut out.deliveries);
                 out.cancelled.extend(state.displaced(*queue, consumer.key));
             }
-            let messages = state.letters.as_ref().map(|letters| letters.told()).unwrap_or_default();
-            if !messages.is_empty() {
-                out.dead_letters.push(DeadLetters { queue: *queue, messages });
-            }
+            out.dead_letters.extend(state.letters.as_ref().and_then(|letters| letters.told(*queue, &state.config)));
         }
     }
 

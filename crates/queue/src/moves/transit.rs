@@ -7,7 +7,7 @@ use types::{MessageRef, QueueId, SessionId};
 
 use super::{Export, Tables};
 use crate::{
-    DeadLetters, Machine, Outcome, Reference, Refusal,
+    Machine, Outcome, Reference, Refusal,
     commands::Scope,
     live::{LiveCounts, Releaser},
     machine::NEVER,
@@ -137,8 +137,7 @@ impl Machine {
         self.streams.merge(streams);
         self.moves.tables.insert(id, Arc::new(Tables { sources, receipts }));
         for queue in queues.into_values() {
-            let told = queue.letters.as_ref().map(|letters| letters.told()).filter(|told| !told.is_empty());
-            out.dead_letters.extend(told.map(|messages| DeadLetters { queue: id, messages }));
+            out.dead_letters.extend(queue.letters.as_ref().and_then(|letters| letters.told(id, &queue.config)));
             self.restore_queue(id, Arc::unwrap_or_clone(queue));
         }
     }

@@ -193,7 +193,7 @@ fn publish() -> impl Strategy<Value = Step> {
     let source = (queue(), numbers).prop_map(|(queue, mut numbers)| {
         numbers.sort_unstable();
         numbers.dedup();
-        DeadLetterSource { queue: QueueId(queue), numbers }
+        DeadLetterSource { queue: QueueId(queue), numbers, in_flight: Vec::new() }
     });
     (steps, prop::option::weighted(0.1, source)).prop_map(|((sizes, runs), source)| Step::Publish(sizes, runs, source))
 }

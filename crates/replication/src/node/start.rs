@@ -302,6 +302,7 @@ impl Inner {
             peers: Arc::clone(&self.peers),
             liveness: Arc::clone(&self.liveness),
             behind: effects::Behind::default(),
+            term: 0,
         }
     }
 

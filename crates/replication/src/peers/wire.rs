@@ -221,6 +221,10 @@ fn answer(answer: Answer) -> p::Answer {
         }
         Answer::Reply(Reply::Detached { consumers, queue_ended: false }) => W::Detached(consumers),
         Answer::Reply(Reply::Detached { consumers, queue_ended: true }) => W::DetachedAndEnded(consumers),
+        Answer::Reply(Reply::Undelivered(runs)) => {
+            let (queues, slots): (_, Vec<_>) = runs.into_iter().map(|(queue, slots)| (queue.0, slots)).unzip();
+            W::Undelivered(p::Undelivered { queues, slots: pairs(&slots) })
+        }
         Answer::Reply(Reply::Empty) => W::Empty(p::Nothing {}),
         Answer::Reply(Reply::Purged { messages }) => W::Purged(messages),
         Answer::Reply(Reply::Depth { messages, consumers }) => W::Depth(p::Depth { messages, consumers }),
@@ -266,6 +270,10 @@ fn answer_from(answer: p::Answer) -> Result<Answer, DecodeError> {
         W::DetachedAndEnded(consumers) => Reply::Detached { consumers, queue_ended: true },
         W::Rejected(p::Rejected { slots, missing }) => {
             Reply::NotTaken { rejected: ranges(&slots).ok_or(unknown)?, missing: ranges(&missing).ok_or(unknown)? }
+        }
+        W::Undelivered(p::Undelivered { queues, slots }) => {
+            let slots = ranges(&slots).filter(|slots| slots.len() == queues.len()).ok_or(unknown)?;
+            Reply::Undelivered(queues.into_iter().map(QueueId).zip(slots).collect())
         }
         W::Empty(_) => Reply::Empty,
         W::Purged(messages) => Reply::Purged { messages },

@@ -44,6 +44,8 @@ pub(crate) struct Effects {
     pub peers: Arc<Peers>,
     pub liveness: Arc<Liveness>,
     pub behind: Behind,
+    /// The term that was announced last.
+    pub term: u64,
 }
 
 impl Effects {
@@ -71,6 +73,7 @@ impl Effects {
     }
 
     fn announce(&mut self, term: u64) {
+        self.term = term;
         self.behind.clear();
         self.client.leader(self.node, term);
         self.peers.broadcast(&wire::leader(self.group, term));
@@ -223,7 +226,8 @@ impl Effects {
             }
         }
         if !letters.is_empty() {
-            self.sessions.dead_letters(self.group, DeadLetterBatch { queue: dead.queue, letters });
+            let batch = DeadLetterBatch { queue: dead.queue, letters, term: self.term, in_flight: dead.in_flight };
+            self.sessions.dead_letters(self.group, batch);
         }
     }
 

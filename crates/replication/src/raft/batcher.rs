@@ -97,8 +97,17 @@ impl Batcher {
 
     /// Queues a chunk of that [cost](Command::cost); drops it when this node does not lead.
     pub(crate) fn push_with_cost(&self, submission: Submission, cost: usize) {
+        self.push_if(|_| true, submission, cost);
+    }
+
+    /// Queues a chunk that costs little to apply; drops it unless this node leads in that term.
+    pub(crate) fn push_in_term(&self, term: u64, submission: Submission) {
+        self.push_if(|current| current == term, submission, 0);
+    }
+
+    fn push_if(&self, accepts_term: impl FnOnce(u64) -> bool, submission: Submission, cost: usize) {
         let mut state = self.state.lock();
-        if state.leading.is_none() {
+        if !state.leading.is_some_and(accepts_term) {
             return;
         }
         state.queued_bytes += submission.bytes();

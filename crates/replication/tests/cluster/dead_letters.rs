@@ -1,6 +1,7 @@
 //! Messages that die are told on the node that leads, with their bodies, until they are settled.
 
 use queue::{Command, DeadLetterStrategy, DeathReason, QueueConfig};
+use replication::Groups;
 use types::{GroupId, MessageRecord, SeqRange};
 
 use crate::{
@@ -78,4 +79,40 @@ fn messages_in_the_memory_of_a_node_expire_and_are_told_there() {
     create(other, group);
     let bodies = publish(other, group);
     assert_eq!(told(owner, group).into_iter().map(|(_, body)| body).collect::<Vec<_>>(), bodies);
+}
+
+#[test]
+fn a_command_of_a_leader_is_applied_in_its_own_term_only() {
+    let cluster = Cluster::in_memory();
+    cluster.settle();
+    let first = cluster.leader(GROUP);
+    let transfer = |to| cluster.node(first).order(|node| node.transfer_leader(GROUP, cluster.name(to))).unwrap();
+    let term_after = |at, earlier| {
+        cluster.node(at).recorder.wait("dead letters of a later term", |told| {
+            told.dead_letters.last().map(|(_, batch)| batch.term).filter(|term| *term > earlier)
+        })
+    };
+    let node = cluster.node(first);
+    let settle = |term, first, last| {
+        let command = Command::SettleDead { queue: QUEUE, ranges: vec![SeqRange { first, last }] };
+        node.replication.submit_as_leader(GROUP, term, node.session(3), 1, command);
+    };
+    // An explicit transfer keeps the balancer from moving the leadership.
+    transfer(first);
+    create(node, GROUP);
+    publish(node, GROUP);
+    told(node, GROUP);
+    let old_term = term_after(first, 0);
+
+    transfer((first + 1) % 3);
+    let other_term = term_after((first + 1) % 3, old_term);
+    settle(old_term, 1, 2);
+    transfer(first);
+    term_after(first, other_term);
+    settle(old_term, 3, 4);
+    until("the present leader has settled one", || {
+        settle(term_after(first, other_term), 5, 5);
+        node.stats(GROUP, QUEUE).dead_letters.settled > 0
+    });
+    assert_eq!(node.stats(GROUP, QUEUE).dead_letters.settled, 1);
 }

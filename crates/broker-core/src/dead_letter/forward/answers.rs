@@ -8,11 +8,10 @@ use tokio::time::Instant;
 use types::{Blob, GroupId, QueueId};
 
 use super::{
-    super::pending::{Fate, Finished, Verdict},
+    super::pending::{Fate, Finished, Source, Verdict},
     Worker,
 };
 use crate::{
-    dead_letter::retry::Waiting,
     message::ranges,
     metrics::{self, Origin},
     services::Backend,
@@ -21,16 +20,15 @@ use crate::{
 impl Worker {
     /// Puts back what has waited long enough.
     pub(crate) fn retry(&mut self, backend: &Backend, now: Instant) {
-        let mut numbers: BTreeMap<(GroupId, QueueId), Vec<u64>> = BTreeMap::new();
-        let is_led = |&Waiting { group, queue, .. }: &Waiting| {
-            group.local_node().is_some() || backend.groups.leads_queue(group, queue)
-        };
-        for waiting in self.retries.take_due(now, is_led) {
-            numbers.entry((waiting.group, waiting.queue)).or_default().push(waiting.number);
+        let mut numbers: BTreeMap<Source, Vec<u64>> = BTreeMap::new();
+        for waiting in self.retries.take_due(now) {
+            numbers.entry(waiting.source).or_default().push(waiting.number);
         }
-        for ((group, queue), numbers) in numbers {
+        for (Source { group, term, queue, .. }, numbers) in numbers {
             metrics::dead_letters_retried(numbers.len());
-            self.tell(backend, group, Command::RetryDead { queue, ranges: ranges::of(numbers) });
+            // A new leader forwards these letters under their present numbers. With new ones they would arrive twice.
+            let command = Command::RetryDead { queue, ranges: ranges::of(numbers) };
+            backend.groups.submit_as_leader(group, term, self.session, self.pending.token(), command);
         }
     }
 
@@ -66,19 +64,15 @@ impl Worker {
                 }
                 Fate::Dropped => metrics::dead_letter_dropped(reason, from()),
                 Fate::Failed => {
-                    self.retries.add(now, source.queue, source.group, number);
+                    self.retries.add(now, source, number);
                     continue;
                 }
             }
             done.entry((source.group, source.queue)).or_default().push(number);
         }
         for ((group, queue), numbers) in done {
-            self.tell(backend, group, Command::SettleDead { queue, ranges: ranges::of(numbers) });
+            let command = Command::SettleDead { queue, ranges: ranges::of(numbers) };
+            backend.groups.submit(group, self.session, self.pending.token(), vec![command], Blob::default());
         }
-    }
-
-    fn tell(&mut self, backend: &Backend, group: GroupId, command: Command) {
-        let token = self.pending.token();
-        backend.groups.submit(group, self.session, token, vec![command], Blob::default());
     }
 }

@@ -45,6 +45,7 @@ fn answers() -> impl Strategy<Value = Answer> {
             .prop_map(|(consumers, queue_ended)| Answer::Reply(Reply::Detached { consumers, queue_ended })),
         1 => (slots(), slots())
             .prop_map(|(rejected, missing)| Answer::Reply(Reply::NotTaken { rejected, missing })),
+        1 => slots().prop_map(|slots| Answer::Reply(Reply::Undelivered((7..).map(QueueId).zip(slots).collect()))),
         1 => Just(Answer::Reply(Reply::Empty)),
         1 => (0..3_u32).prop_map(|n| Answer::Reply(Reply::Claimed { earlier: queue::Earlier::from_number(n).unwrap(), notes: vec![(ShortStr::from_static("n"), "v".into())] })),
         1 => any::<(u64, u64)>().prop_map(|(first, last)| Answer::Reply(Reply::Positions(vec![SeqRange { first, last }]))),
