@@ -156,7 +156,7 @@ pub enum Pace {
 /// Receives what the groups decide for the sessions of this node. Implemented by the broker.
 ///
 /// Calls must not block. For one session and group they come in the order of the log, with one exception: when an
-/// answer was lost on the way, [`ChunkReplies::AppliedUnanswered`] comes late in its place.
+/// answer was lost on the way, it comes late, or [`ChunkReplies::AppliedUnanswered`] does in its place.
 pub trait Sessions: Send + Sync + 'static {
     /// Hands over the answers to the chunk that was submitted with this `token`.
     fn replied(&self, session: SessionId, group: GroupId, token: u64, replies: ChunkReplies);

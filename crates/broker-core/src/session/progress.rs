@@ -213,6 +213,11 @@ impl Session {
                 Reply::Refused(Refusal::NoSuchQueue) if is_again => {
                     Err(Failure::outcome_unknown("purging", &name, &cx.shared.client.vhost))
                 }
+                // The count is lost, and the protocols cannot leave it out.
+                Reply::Depth { .. } if is_again => {
+                    endpoint.answer(cx, no_wait, Response::Purged(0));
+                    Ok(())
+                }
                 Reply::Purged { messages } => {
                     endpoint.answer(cx, no_wait, Response::Purged(messages));
                     Ok(())

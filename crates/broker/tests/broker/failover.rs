@@ -71,6 +71,24 @@ async fn a_delete_whose_answer_was_lost_is_done() {
 }
 
 #[tokio::test]
+async fn a_purge_whose_answer_was_lost_keeps_later_messages() {
+    let (fake, broker) = Fake::start();
+    let (mut client, mut other) = (Client::connect(&broker).await, Client::connect(&broker).await);
+    client.declare("q").await;
+    client.publish("", "q", "old");
+    fake.hold();
+    client.send(1, queue::Purge { queue: short("q"), no_wait: false });
+    client.heard_so_far().await;
+    let applied = fake.apply_held();
+    other.publish("", "q", "new");
+    other.heard_so_far().await;
+    fake.answers_are_lost(applied);
+    assert_eq!(client.expect::<queue::PurgeOk>().await.message_count, 0);
+    client.consume("q", "c").await;
+    assert_eq!(client.expect_delivery().await.1, "new");
+}
+
+#[tokio::test]
 async fn a_group_that_gives_up_ends_who_waits_for_it() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

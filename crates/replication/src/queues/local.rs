@@ -25,6 +25,7 @@ use crate::{
         deadlines::{self, Pace},
         effects::{Blobs, Effect, EffectQueue},
         reconcile::Reconcile,
+        reply_cache::ReplyCache,
         trim::Ledger,
     },
     raft::{batcher::Submission, group_time::GroupTime},
@@ -69,6 +70,7 @@ impl LocalGroup {
     pub(crate) async fn run(self) {
         let mut index = 0;
         let mut pace = Pace::default();
+        let mut replies = ReplyCache::default();
         // What was applied since other tasks last had the thread.
         let mut cost = 0_usize;
         loop {
@@ -104,7 +106,7 @@ impl LocalGroup {
                 continue;
             }
             index += 1;
-            self.apply(index, batch);
+            self.apply(index, batch, &mut replies);
             if cost >= Command::BATCH_COST_MAX {
                 cost = 0;
                 tokio::task::yield_now().await;
@@ -119,7 +121,7 @@ impl LocalGroup {
         self.queue.time.read(self.health.time())
     }
 
-    fn apply(&self, index: u64, batch: Vec<Submission>) {
+    fn apply(&self, index: u64, batch: Vec<Submission>, replies: &mut ReplyCache) {
         let mut chunks = Vec::with_capacity(batch.len());
         let mut blobs = Vec::new();
         for submission in batch {
@@ -146,6 +148,7 @@ impl LocalGroup {
         // Whoever sees the new state finds its outcome in the queue of effects.
         let mut machine = self.machine.lock();
         machine.apply_entry(At { index, proposed_at }, &chunks, &mut outcome);
+        replies.record_and_fill(&chunks, &mut outcome.replies);
         self.ledger.applied(index, blob.slot_count(), &blob);
         self.effects.push(Effect::Outcome(outcome));
     }

@@ -17,6 +17,7 @@ use crate::{
         deadlines::{self, Deadlines},
         disconnected::Disconnected,
         effects::{Effect, EffectQueue, MESSAGE_OVERHEAD, PART_BYTES},
+        reply_cache::ReplyCache,
         trim::Ledger,
     },
     raft::{
@@ -43,6 +44,7 @@ pub(crate) struct ShardMachine {
     /// What the commands have cost since other tasks were last given the thread. Unit: bytes.
     cost: usize,
     disconnected: Disconnected,
+    replies: ReplyCache,
     /// The number of messages in the entries since the last sample.
     messages: u64,
 }
@@ -83,6 +85,7 @@ impl ShardMachine {
             cost: 0,
             messages: 0,
             disconnected: Disconnected::default(),
+            replies: ReplyCache::default(),
         }
     }
 
@@ -211,6 +214,7 @@ impl Machine for ShardMachine {
             decode(batch).expect("a committed entry has the layout of a version this node knows");
         let mut outcome = Outcome::default();
         self.queues.apply_entry(At { index: at.index, proposed_at }, &chunks, &mut outcome);
+        self.replies.record_and_fill(&chunks, &mut outcome.replies);
         self.disconnected.applied(&chunks, &self.queues);
         if !self.awaited.is_empty() || !self.watched.is_empty() {
             self.wake_readers(&chunks);
@@ -267,6 +271,7 @@ impl Machine for ShardMachine {
             proto::DecodeError::new("queue machine checkpoint")
         })?;
         self.awaited.clear();
+        self.replies = ReplyCache::default();
         self.disconnected.note_fenced(&self.queues);
         Ok(())
     }

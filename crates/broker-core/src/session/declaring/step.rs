@@ -256,6 +256,8 @@ impl Step {
             Step::Locate(place, Settled { consumer, range, .. }) => {
                 (place, Command::Locate { queue: place.queue, number: *consumer, range: *range })
             }
+            // A second purge would drop messages that came after the first. If the queue exists, the first has succeeded.
+            Step::Purge { place, is_again: true, .. } => (place, Command::Inspect { queue: place.queue }),
             Step::Purge { place, .. } => (place, Command::Purge { queue: place.queue }),
         };
         Some((place.group, command))
