@@ -33,6 +33,8 @@ pub struct QueueSettings {
     /// How dead messages are forwarded. At-least-once only where there is a dead letter exchange and `overflow` rejects
     /// new messages.
     pub dead_letter_strategy: DeadLetterStrategy,
+    /// Set if at-least-once is requested but not in force.
+    pub dead_letter_fallback: Option<DeadLetterFallback>,
     /// The highest priority of a message, where `x-max-priority` was declared.
     pub max_priority: Option<u8>,
     /// Whether only one consumer at a time gets messages.
@@ -85,6 +87,15 @@ pub enum DeadLetterStrategy {
     AtLeastOnce,
 }
 
+/// The reason why a queue that requests at-least-once dead lettering does not get it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DeadLetterFallback {
+    /// The queue has no dead letter exchange.
+    NoExchange,
+    /// Its overflow is `drop-head`. Waiting dead letters count against its length, so it must reject new messages when full.
+    DropHead,
+}
+
 /// How long returned messages wait: `min_ms` times the number of deliveries that failed (at least once), at most
 /// `max_ms`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -135,7 +146,7 @@ impl QueueSettings {
         self.target_group_size.or(self.initial_group_size).filter(|count| *count > 0).map(crate::Replicas::at_least)
     }
 
-    /// Returns whether a queue works the same under both settings. The names of the policies do not matter.
+    /// Returns whether a queue works the same under both settings, and gets the same warnings. The names of the policies do not matter.
     pub fn has_same_effect(&self, other: &QueueSettings) -> bool {
         let named = QueueSettings {
             policy: self.policy.clone(),

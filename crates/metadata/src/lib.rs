@@ -53,7 +53,8 @@ pub use command::{
     VhostDefaults,
 };
 pub use effective::{
-    DeadLetterStrategy, DelayedRetry, DelayedRetryKind, ExchangeSettings, LeaderLocator, Overflow, QueueSettings,
+    DeadLetterFallback, DeadLetterStrategy, DelayedRetry, DelayedRetryKind, ExchangeSettings, LeaderLocator, Overflow,
+    QueueSettings,
 };
 pub use event::Event;
 pub use exchange::{Exchange, ExchangeKind};

@@ -1,8 +1,8 @@
-//! Log warnings about the settings of new queues that are not honoured.
+//! Log warnings about queue settings that are not honoured.
 
 use std::{collections::BTreeMap, time::Instant};
 
-use metadata::{Event, Machine, Queue};
+use metadata::{DeadLetterFallback, Event, Machine, Queue, QueueSettings};
 use parking_lot::Mutex;
 use telemetry::Seldom;
 use tracing::warn;
@@ -18,7 +18,7 @@ pub(super) struct QueueWarnings(Mutex<BTreeMap<&'static str, Seldom>>);
 
 impl QueueWarnings {
     /// Warns about the queues that were created through this process. Other nodes, and a replay of the log after a
-    /// restart, do not repeat the warning.
+    /// restart, do not repeat the warning. A policy change has no such origin, so every node warns about it.
     pub(super) fn check(&self, services: &Services, machine: &Machine, events: &[Event]) {
         let Some(backend) = services.attached() else { return };
         let created = events.iter().filter_map(|event| match event {
@@ -26,14 +26,35 @@ impl QueueWarnings {
             _ => None,
         });
         for queue in created.filter(|queue| queue.home == services.config().home()) {
+            let settings = machine.effective_queue(queue);
             self.check_arguments(queue);
+            self.check_dead_letters(queue, &settings);
             // Replication has yet to hear of a group that was added for this queue.
             let placed = machine.cluster().placements.get(&queue.group).map(|placement| placement.wanted.len());
             if !queue.is_local()
                 && let Some(replicas) = placed.or_else(|| backend.groups.replica_count(queue.group))
             {
-                self.check_replicas(machine, queue, replicas);
+                self.check_replicas(queue, &settings, replicas);
             }
+        }
+        for event in events {
+            if let Event::QueueSettingsChanged { queue, .. } = event
+                && let Some(queue) = machine.queue_by_id(*queue)
+            {
+                self.check_dead_letters(queue, &machine.effective_queue(queue));
+            }
+        }
+    }
+
+    fn check_dead_letters(&self, queue: &Queue, settings: &QueueSettings) {
+        let reason = match settings.dead_letter_fallback {
+            None => return,
+            Some(DeadLetterFallback::NoExchange) => "the queue has no dead letter exchange: set one",
+            Some(DeadLetterFallback::DropHead) => "overflow is drop-head: set it to reject-publish",
+        };
+        if let Some(times) = self.happened(reason) {
+            let (vhost, queue) = (queue.vhost.to_string_lossy(), queue.name.to_string_lossy());
+            warn!(?vhost, ?queue, reason, times, "at-least-once dead lettering has no effect");
         }
     }
 
@@ -46,8 +67,7 @@ impl QueueWarnings {
         }
     }
 
-    fn check_replicas(&self, machine: &Machine, queue: &Queue, replicas: usize) {
-        let settings = machine.effective_queue(queue);
+    fn check_replicas(&self, queue: &Queue, settings: &QueueSettings, replicas: usize) {
         let mut counts = [settings.initial_group_size, settings.target_group_size].into_iter().flatten();
         if let Some(requested) = counts.find(|count| usize::try_from(*count) != Ok(replicas))
             && let Some(times) = self.happened(REPLICAS)

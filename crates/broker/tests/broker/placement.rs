@@ -21,6 +21,18 @@ async fn declare(client: &mut Client, name: &str, durable: bool, arguments: Fiel
     client.expect::<queue::DeclareOk>().await;
 }
 
+fn put_policy(fake: &Fake, pattern: &str, definition: FieldTable) {
+    fake.change(Command::PutPolicy(PutPolicy {
+        vhost: short("/"),
+        name: short("p"),
+        pattern: pattern.to_owned(),
+        priority: 0,
+        apply_to: short("queues"),
+        definition,
+        operator: false,
+    }));
+}
+
 fn group_of(fake: &Fake, name: &str) -> GroupId {
     Metadata::read(fake).queue(b"/", name.as_bytes()).unwrap().group
 }
@@ -32,15 +44,7 @@ fn warnings(log: &Log) -> Vec<String> {
 #[tokio::test]
 async fn the_leader_locator_of_a_policy_places_the_queues_that_it_matches() {
     let (fake, broker) = Fake::start();
-    fake.change(Command::PutPolicy(PutPolicy {
-        vhost: short("/"),
-        name: short("p"),
-        pattern: "^spread".to_owned(),
-        priority: 0,
-        apply_to: short("queues"),
-        definition: table("queue-leader-locator", FieldValue::LongStr("balanced".into())),
-        operator: false,
-    }));
+    put_policy(&fake, "^spread", table("queue-leader-locator", FieldValue::LongStr("balanced".into())));
     let mut client = Client::connect(&broker).await;
     let [led_here, emptier] = SHARDS;
     for (name, group) in [("a", led_here), ("b", led_here), ("c", led_here), ("spread-1", emptier)] {
@@ -83,4 +87,39 @@ async fn an_argument_that_a_queue_in_memory_cannot_use_is_warned_about() {
     let lines = warnings(&log);
     let [line] = &lines[..] else { panic!("{lines:?}") };
     assert!(line.contains(r#"queue="q" argument="x-consumer-disconnected-timeout""#), "{line}");
+}
+
+#[tokio::test]
+async fn at_least_once_without_effect_is_warned_about_whether_it_is_declared_or_set_by_a_policy() {
+    let (strategy, exchange) = (("dead-letter-strategy", "at-least-once"), ("dead-letter-exchange", "x"));
+    let reject = ("overflow", "reject-publish");
+    for (settings, reason) in [
+        (vec![strategy, exchange, reject], None),
+        (vec![exchange], None),
+        (vec![strategy, exchange], Some("overflow is drop-head: set it to reject-publish")),
+        (vec![strategy], Some("the queue has no dead letter exchange: set one")),
+    ] {
+        for is_policy in [false, true] {
+            let (log, _guard) = Log::start();
+            let (fake, broker) = Fake::start();
+            let mut client = Client::connect(&broker).await;
+            let prefix = if is_policy { "" } else { "x-" };
+            let fields = settings
+                .iter()
+                .map(|&(name, value)| (short(&format!("{prefix}{name}")), FieldValue::LongStr(value.into())));
+            let fields = FieldTable(fields.collect());
+            if is_policy {
+                client.declare("q").await;
+                put_policy(&fake, "^q$", fields);
+            } else {
+                declare(&mut client, "q", true, fields).await;
+            }
+            let expected = reason.map(|reason| {
+                format!(
+                    r#"WARN at-least-once dead lettering has no effect vhost="/" queue="q" reason="{reason}" times=1"#
+                )
+            });
+            assert_eq!(warnings(&log), expected.as_slice(), "{settings:?}, by policy: {is_policy}");
+        }
+    }
 }

@@ -3,7 +3,7 @@
 use types::{FieldTable, FieldValue, ShortStr};
 
 use super::{
-    DeadLetterStrategy, DelayedRetry, DelayedRetryKind, LeaderLocator, Overflow, QueueSettings,
+    DeadLetterFallback, DeadLetterStrategy, DelayedRetry, DelayedRetryKind, LeaderLocator, Overflow, QueueSettings,
     sources::{Names, Rule, Sources, Winner},
 };
 use crate::{AppliedPolicies, Queue, QueueType, arguments::EXPIRY_MS_MAX, policy::delivery_limit_of_two};
@@ -41,7 +41,7 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
     };
     let overflow = overflow(&sources, queue.declared_type);
     let dead_letter_exchange = name(&sources, DEAD_LETTER_EXCHANGE);
-    let dead_letter_strategy = strategy(&sources, overflow, dead_letter_exchange.is_some());
+    let strategy = strategy(&sources, overflow, dead_letter_exchange.is_some());
     QueueSettings {
         message_ttl_ms: milliseconds(&sources, MESSAGE_TTL, i64::min),
         expires_ms: milliseconds(&sources, EXPIRES, i64::min).filter(|ms| *ms > 0),
@@ -50,7 +50,8 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
         overflow,
         dead_letter_routing_key: name(&sources, DEAD_LETTER_ROUTING_KEY).filter(|_| dead_letter_exchange.is_some()),
         dead_letter_exchange,
-        dead_letter_strategy,
+        dead_letter_strategy: strategy.unwrap_or(DeadLetterStrategy::AtMostOnce),
+        dead_letter_fallback: strategy.err(),
         max_priority: max_priority(&sources),
         single_active_consumer: matches!(sources.argument("x-single-active-consumer"), Some(FieldValue::Bool(true))),
         delivery_limit: delivery_limit(&sources, queue.declared_type),
@@ -98,13 +99,21 @@ fn overflow(sources: &Sources<'_>, declared_type: QueueType) -> Overflow {
     }
 }
 
-fn strategy(sources: &Sources<'_>, overflow: Overflow, has_exchange: bool) -> DeadLetterStrategy {
+/// Returns the requested strategy, or the reason why the queue cannot have it.
+fn strategy(
+    sources: &Sources<'_>,
+    overflow: Overflow,
+    has_exchange: bool,
+) -> Result<DeadLetterStrategy, DeadLetterFallback> {
     let asked = sources.text(DEAD_LETTER_STRATEGY, Winner::Argument).is_some_and(|text| &text[..] == b"at-least-once");
-    // Dead messages that wait for confirms count against the queue's length, so a full queue must reject new ones.
-    if asked && has_exchange && overflow != Overflow::DropHead {
-        DeadLetterStrategy::AtLeastOnce
+    if !asked {
+        Ok(DeadLetterStrategy::AtMostOnce)
+    } else if !has_exchange {
+        Err(DeadLetterFallback::NoExchange)
+    } else if overflow == Overflow::DropHead {
+        Err(DeadLetterFallback::DropHead)
     } else {
-        DeadLetterStrategy::AtMostOnce
+        Ok(DeadLetterStrategy::AtLeastOnce)
     }
 }
 

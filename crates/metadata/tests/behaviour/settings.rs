@@ -1,8 +1,8 @@
 //! What is in force for a queue: arguments, policy and operator policy, merged key by key.
 
 use metadata::{
-    Command, DeadLetterStrategy, DeclareQueue, DelayedRetry, DelayedRetryKind, LeaderLocator, Overflow, PutPolicy,
-    QueueSettings, QueueType,
+    Command, DeadLetterFallback, DeadLetterStrategy, DeclareQueue, DelayedRetry, DelayedRetryKind, LeaderLocator,
+    Overflow, PutPolicy, QueueSettings, QueueType,
 };
 use types::FieldValue;
 
@@ -78,6 +78,7 @@ fn a_plain_queue_has_no_limits_but_a_quorum_queues_delivery_limit() {
         dead_letter_exchange: None,
         dead_letter_routing_key: None,
         dead_letter_strategy: DeadLetterStrategy::AtMostOnce,
+        dead_letter_fallback: None,
         max_priority: None,
         single_active_consumer: false,
         delivery_limit: None,
@@ -160,11 +161,15 @@ fn dead_letters_go_where_the_argument_says_or_else_the_policy() {
 fn at_least_once_needs_an_exchange_and_a_queue_that_can_say_no() {
     let strategy = ("x-dead-letter-strategy", text("at-least-once"));
     let (exchange, reject) = (("x-dead-letter-exchange", text("x")), ("x-overflow", text("reject-publish")));
-    let of = |fields: &[_]| arguments(fields).settings().dead_letter_strategy;
-    assert_eq!(of(&[strategy.clone(), exchange.clone(), reject.clone()]), DeadLetterStrategy::AtLeastOnce);
-    assert_eq!(of(&[strategy.clone(), exchange.clone()]), DeadLetterStrategy::AtMostOnce);
-    assert_eq!(of(&[strategy, reject.clone()]), DeadLetterStrategy::AtMostOnce);
-    assert_eq!(of(&[exchange, reject]), DeadLetterStrategy::AtMostOnce);
+    for (fields, expected, fallback) in [
+        (vec![strategy.clone(), exchange.clone(), reject.clone()], DeadLetterStrategy::AtLeastOnce, None),
+        (vec![strategy.clone(), exchange.clone()], DeadLetterStrategy::AtMostOnce, Some(DeadLetterFallback::DropHead)),
+        (vec![strategy, reject.clone()], DeadLetterStrategy::AtMostOnce, Some(DeadLetterFallback::NoExchange)),
+        (vec![exchange, reject], DeadLetterStrategy::AtMostOnce, None),
+    ] {
+        let settings = arguments(&fields).settings();
+        assert_eq!((settings.dead_letter_strategy, settings.dead_letter_fallback), (expected, fallback), "{fields:?}");
+    }
 }
 
 #[test]
