@@ -232,6 +232,7 @@ pub(crate) const KEYS: &[Key] = &[
         "mqtt.session_expiry_s_max",
         "Maximum time for which a session outlives its connection, in seconds; 4294967295: no limit",
     ),
+    key("mqtt.keep_alive_s_max", "Maximum keep alive of MQTT 5 clients, in seconds, up to 65535; 0: no limit"),
     key("mqtt.prefetch", "Maximum number of unacknowledged deliveries per MQTT client"),
     key("mqtt.topic_aliases_max", "Maximum number of topic aliases per connection, in each direction; 0: no aliases"),
     key("mqtt.retained_max", "Maximum number of retained messages per virtual host"),

@@ -1,5 +1,7 @@
 //! The settings that all connections of a listener share.
 
+use std::num::NonZeroU16;
+
 use types::{ShortStr, limits::MESSAGE_BYTES_MAX_DEFAULT};
 
 /// The settings of MQTT.
@@ -19,6 +21,8 @@ pub struct Config {
     pub disconnects_unauthorized: bool,
     /// The longest time for which a session outlives its connection; `u32::MAX`: for ever. Unit: seconds.
     pub session_expiry_s_max: u32,
+    /// The longest keep alive of an MQTT 5 client; `None`: no limit. Unit: seconds.
+    pub keep_alive_s_max: Option<NonZeroU16>,
     /// The most unacknowledged deliveries of a client; not zero.
     pub prefetch: u16,
     /// The most topic aliases in each direction.
@@ -45,6 +49,7 @@ impl Default for Config {
             ignores_colon_in_user_name: false,
             disconnects_unauthorized: true,
             session_expiry_s_max: 24 * 60 * 60,
+            keep_alive_s_max: None,
             prefetch: 128,
             topic_aliases_max: 16,
             retained_max: 100_000,

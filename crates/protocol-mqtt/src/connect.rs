@@ -86,10 +86,11 @@ impl MqttConnection {
         let id = client_id(&connect)?;
         let is_kept = connect.version != Version::V5 && !connect.clean_start;
         let asked_s = if is_kept { u32::MAX } else { number(Property::SessionExpiry).unwrap_or(0) };
+        let server_keep_alive_s = self.server_keep_alive_s(&connect);
         self.session = Session {
             publisher: u64::from_be_bytes(*Sha256::digest(id.as_bytes()).first_chunk().expect("it has 32 bytes")),
             queues: Queues::of(&id),
-            keep_alive_s: Some(connect.keep_alive_s),
+            keep_alive_s: Some(server_keep_alive_s.unwrap_or(connect.keep_alive_s)),
             expiry_s: asked_s.min(self.config.session_expiry_s_max),
             has_asked_expiry: asked_s > 0,
             has_will: connect.will.is_some(),
@@ -99,6 +100,7 @@ impl MqttConnection {
                 Property::SessionExpiry,
                 (asked_s != self.session.expiry_s).then_some(Value::Number(self.session.expiry_s)),
             ),
+            (Property::ServerKeepAlive, server_keep_alive_s.map(|s| Value::Number(s.into()))),
             (Property::AssignedClientId, connect.client_id.is_empty().then(|| Value::Bytes(id.bytes()))),
             (Property::ReceiveMaximum, Some(Value::Number(RECEIVE_MAXIMUM.into()))),
             (Property::TopicAliasMaximum, Some(Value::Number(self.config.topic_aliases_max.into()))),
@@ -198,6 +200,12 @@ impl MqttConnection {
             self.request(Request::Call(state(call)));
         }
         Error::new(Reason::SUCCESS, "the client sent DISCONNECT")
+    }
+
+    /// Returns the keep alive that replaces the client's. MQTT 3 cannot announce one, so its clients keep their own.
+    fn server_keep_alive_s(&self, connect: &Connect) -> Option<u16> {
+        let limit_s = self.config.keep_alive_s_max?.get();
+        (connect.version == Version::V5 && !(1..=limit_s).contains(&connect.keep_alive_s)).then_some(limit_s)
     }
 
     fn will(&self, will: mqtt_codec::Will) -> Result<Will, Error> {

@@ -3,13 +3,13 @@
 mod exactly_once;
 pub(crate) mod peer;
 
-use std::sync::Arc;
+use std::{num::NonZeroU16, sync::Arc};
 
 use broker::{Broker, ProtocolConnection};
-use mqtt_codec::{Ack, AckKind, Connect, Packet, Publish, Qos, Reason, Version};
+use mqtt_codec::{Ack, AckKind, Connect, Packet, Property, Publish, Qos, Reason, Version};
 use protocol_mqtt::Config;
 
-use self::peer::{Peer, message, persistent, subscribe};
+use self::peer::{NOW, Peer, message, persistent, subscribe};
 use crate::fake::Fake;
 
 const VERSIONS: [Version; 2] = [Version::V311, Version::V5];
@@ -102,4 +102,34 @@ async fn a_connect_waits_for_the_last_packets_of_a_client_that_has_left() {
     old.take().await;
     drop(old);
     assert_eq!(next.take().await.last(), Some(&ack(AckKind::PubAck, 1)));
+}
+
+#[tokio::test]
+async fn the_keep_alive_is_limited_only_where_connack_can_announce_it() {
+    for (version, limit_s, keep_alive_s, announced_s, timeout_ms) in [
+        (Version::V5, 60, 0, Some(60), Some(90_000)),
+        (Version::V5, 60, 1, None, Some(1500)),
+        (Version::V5, 60, 60, None, Some(90_000)),
+        (Version::V5, 60, 61, Some(60), Some(90_000)),
+        (Version::V5, 0, 0, None, None),
+        (Version::V5, 0, u16::MAX, None, Some(98_302_500)),
+        (Version::V311, 60, 0, None, None),
+        (Version::V311, 60, 120, None, Some(180_000)),
+    ] {
+        let (fake, broker) = Fake::start();
+        fake.change(metadata::Command::adopt_stream_format());
+        let config = Config { keep_alive_s_max: NonZeroU16::new(limit_s), ..Config::default() };
+        let (mut peer, answers) = Peer::connect(&broker, config, Connect { keep_alive_s, ..persistent(version) }).await;
+        let [Packet::ConnAck { reason: Reason::SUCCESS, properties, .. }] = &answers[..] else { panic!("{answers:?}") };
+        let deadline = timeout_ms.map(|ms| NOW.plus_ms(ms));
+        assert_eq!(
+            (properties.number(Property::ServerKeepAlive), peer.server.next_timeout()),
+            (announced_s, deadline),
+            "{version:?} asks for {keep_alive_s} s with a limit of {limit_s} s"
+        );
+        if let Some(deadline) = deadline {
+            peer.server.on_timeout(deadline);
+            assert!(peer.server.is_closed());
+        }
+    }
 }

@@ -1,6 +1,6 @@
 //! The settings of MQTT. The largest packet and the handshake timeout follow those of AMQP.
 
-use std::sync::Arc;
+use std::{num::NonZeroU16, sync::Arc};
 
 use amqp_server::MqttClients;
 use anyhow::ensure;
@@ -21,6 +21,8 @@ pub(crate) struct MqttSection {
     pub ignore_colon_in_user_name: bool,
     pub disconnect_on_unauthorized: bool,
     pub session_expiry_s_max: u32,
+    /// Zero: no limit.
+    pub keep_alive_s_max: u16,
     pub prefetch: u16,
     pub topic_aliases_max: u16,
     pub retained_max: u64,
@@ -38,6 +40,7 @@ impl Default for MqttSection {
             ignore_colon_in_user_name: usual.ignores_colon_in_user_name,
             disconnect_on_unauthorized: usual.disconnects_unauthorized,
             session_expiry_s_max: usual.session_expiry_s_max,
+            keep_alive_s_max: usual.keep_alive_s_max.map_or(0, NonZeroU16::get),
             prefetch: usual.prefetch,
             topic_aliases_max: usual.topic_aliases_max,
             retained_max: usual.retained_max,
@@ -66,6 +69,7 @@ impl Config {
             ignores_colon_in_user_name: mqtt.ignore_colon_in_user_name,
             disconnects_unauthorized: mqtt.disconnect_on_unauthorized,
             session_expiry_s_max: mqtt.session_expiry_s_max,
+            keep_alive_s_max: NonZeroU16::new(mqtt.keep_alive_s_max),
             prefetch: mqtt.prefetch,
             topic_aliases_max: mqtt.topic_aliases_max,
             retained_max: mqtt.retained_max,
@@ -127,11 +131,20 @@ mod tests {
     }
 
     #[test]
+    fn the_keep_alive_has_no_limit_by_default() {
+        let limit =
+            |text| load(text).unwrap().mqtt_clients(&amqp_connection::Config::default()).protocol.keep_alive_s_max;
+        assert_eq!(limit(""), None);
+        assert_eq!(limit("mqtt.keep_alive_s_max = '2m'"), NonZeroU16::new(120));
+    }
+
+    #[test]
     fn a_setting_that_cannot_work_is_refused_by_name() {
         for (name, value) in [
             ("listen.mqtts", "'a'"),
             ("mqtt.exchange", "''"),
             ("mqtt.prefetch", "0"),
+            ("mqtt.keep_alive_s_max", "65536"),
             ("mqtt.certificate_login", "true"),
         ] {
             let error = load(&format!("{name} = {value}")).unwrap_err();

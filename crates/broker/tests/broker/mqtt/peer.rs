@@ -11,7 +11,7 @@ use mqtt_codec::{Connect, Options, Packet, Properties, Property, Publish, Qos, V
 use protocol_mqtt::{Config, MqttConnection};
 use types::Timestamp;
 
-const NOW: Timestamp = Timestamp(1);
+pub(crate) const NOW: Timestamp = Timestamp(1);
 
 pub(crate) struct Peer {
     pub(crate) server: Box<MqttConnection>,
