@@ -256,6 +256,7 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key("zeromq.exchange", "Exchange of PUB and SUB sockets that name none"),
     key("zeromq.allow_anonymous", "Log sockets without PLAIN or CURVE in as `auth.anonymous_user`, if that is set"),
+    key("zeromq.allow_plain", "Whether sockets may use PLAIN, which encrypts neither the password nor the messages"),
     key("zeromq.curve_secret_key_file", "File with the server's secret CURVE key in Z85; empty: CURVE is refused"),
     key("zeromq.prefetch", "Maximum number of unacknowledged messages per PULL or durable SUB socket"),
     key("websocket.enabled", "Whether the ports that serve AMQP 1.0, MQTT or STOMP also serve it over WebSocket"),

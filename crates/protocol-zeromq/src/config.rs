@@ -14,6 +14,8 @@ pub struct Config {
     pub exchange: ShortStr,
     /// Set if the mechanism NULL logs in as the broker's anonymous user, if there is one.
     pub allows_anonymous: bool,
+    /// Set if the mechanism PLAIN is accepted.
+    pub allows_plain: bool,
     /// Without it, the mechanism CURVE is refused.
     pub curve_key: Option<ServerKey>,
     /// The most unacknowledged deliveries of a client; not zero.
@@ -31,6 +33,7 @@ impl Default for Config {
             queue: None,
             exchange: ShortStr::from_static("amq.topic"),
             allows_anonymous: true,
+            allows_plain: true,
             curve_key: None,
             prefetch: 128,
             message_bytes_max: MESSAGE_BYTES_MAX_DEFAULT,

@@ -55,7 +55,8 @@ impl ZeroMqConnection {
         let (user, destination) = Destination::parse(login.as_deref().unwrap_or_default(), peer)?;
         match &peer.credentials {
             Credentials::Null if !self.config.allows_anonymous => {
-                return Err(Cause::LoginRefused.with("zeromq.allow_anonymous is off: use PLAIN or CURVE"));
+                let others = if self.config.allows_plain { "PLAIN or CURVE" } else { "CURVE" };
+                return Err(Cause::LoginRefused.with(format!("zeromq.allow_anonymous is off: use {others}")));
             }
             Credentials::Null => client.log_in(&ShortStr::from_static("ANONYMOUS"), &Bytes::new(), &properties),
             Credentials::Plain(_, password) => {

@@ -9,7 +9,7 @@ use broker_core::{
 use bytes::Bytes;
 use message::{Format, multipart::FRAMES_MAX};
 use types::{SeqRange, ShortStr};
-use zmtp_codec::{Entropy, Limits, Server, frame::Kind};
+use zmtp_codec::{Entropy, Limits, Mechanisms, Server, frame::Kind};
 
 use crate::{
     Config,
@@ -40,9 +40,10 @@ impl Wire {
     pub(crate) fn new(config: &Config) -> Self {
         let limits = Limits { bytes: config.message_bytes_max.try_into().unwrap_or(usize::MAX), frames: FRAMES_MAX };
         let entropy: Entropy = rand::fill;
+        let curve = config.curve_key.clone().map(|key| (key, entropy));
         let mut output = Output::default();
         Wire {
-            server: Server::new(limits, config.curve_key.clone().map(|key| (key, entropy)), output.buffer()),
+            server: Server::new(limits, Mechanisms { allows_plain: config.allows_plain, curve }, output.buffer()),
             output,
             events: VecDeque::new(),
             stats: SessionStats::default(),

@@ -8,6 +8,8 @@ pub enum Error {
     NoGreeting,
     #[error("the mechanism is not supported: use NULL, PLAIN or CURVE")]
     UnknownMechanism,
+    #[error("PLAIN is refused because zeromq.allow_plain is off: use CURVE")]
+    PlainNotAllowed,
     #[error("CURVE is not set up: set zeromq.curve_secret_key_file")]
     NoServerKey,
     #[error("the client does not have this server's public CURVE key")]

@@ -59,10 +59,19 @@ pub struct Peer {
     properties: Vec<(Bytes, Bytes)>,
 }
 
+/// The mechanisms that a server accepts besides NULL.
+#[derive(Debug)]
+pub struct Mechanisms {
+    /// Whether it accepts PLAIN.
+    pub allows_plain: bool,
+    /// Without it, CURVE is refused.
+    pub curve: Option<(ServerKey, Entropy)>,
+}
+
 /// The input that is expected next.
 #[derive(Debug)]
 pub(crate) enum Step {
-    Greeting(Option<(ServerKey, Entropy)>),
+    Greeting(Mechanisms),
     NullReady,
     PlainHello,
     PlainInitiate(Credentials),
@@ -115,12 +124,13 @@ impl Step {
         input: &mut BytesMut,
         out: &mut BytesMut,
     ) -> Result<Option<(Peer, Option<Cipher>)>, Error> {
-        if let Step::Greeting(curve) = self {
-            let Some((spoken, mechanism)) = greet(input, out)? else { return Ok(None) };
+        if let Step::Greeting(Mechanisms { allows_plain, curve }) = self {
+            let Some((spoken, mechanism)) = greet(input, *allows_plain, out)? else { return Ok(None) };
             *version = Some(spoken);
             *self = match mechanism.as_str() {
                 "NULL" => Step::NullReady,
-                "PLAIN" => Step::PlainHello,
+                "PLAIN" if *allows_plain => Step::PlainHello,
+                "PLAIN" => return Err(Error::PlainNotAllowed),
                 "CURVE" => {
                     curve.take().map(|(key, entropy)| Step::CurveHello(key, entropy)).ok_or(Error::NoServerKey)?
                 }
@@ -166,7 +176,7 @@ impl fmt::Debug for Credentials {
 }
 
 /// Takes the client's greeting, and completes the server's. Returns the version and the mechanism.
-fn greet(input: &mut BytesMut, out: &mut BytesMut) -> Result<Option<(Version, String)>, Error> {
+fn greet(input: &mut BytesMut, allows_plain: bool, out: &mut BytesMut) -> Result<Option<(Version, String)>, Error> {
     let byte = |at: usize| input.get(at).copied().unwrap_or(GREETING_START[at]);
     if byte(0) != 0xff || byte(9) != 0x7f || byte(10) < 3 {
         return Err(Error::NoGreeting);
@@ -174,7 +184,13 @@ fn greet(input: &mut BytesMut, out: &mut BytesMut) -> Result<Option<(Version, St
     let Ok(greeting) = take_array::<64>(input) else { return Ok(None) };
     let version = if greeting[10..12] == [3, 0] { Version::V30 } else { Version::V31 };
     let mechanism = String::from_utf8_lossy(&greeting[12..32]).trim_end_matches('\0').to_owned();
-    out.put_slice(&greeting[12..32]);
+    if mechanism == "PLAIN" && !allows_plain {
+        // A client sends its password as soon as the server's greeting names PLAIN too.
+        out.put_slice(b"CURVE");
+        out.put_bytes(0, 15);
+    } else {
+        out.put_slice(&greeting[12..32]);
+    }
     out.put_u8((mechanism != "NULL").into());
     out.put_bytes(0, 31);
     Ok(Some((version, mechanism)))

@@ -12,5 +12,5 @@ mod server;
 
 pub use curve::{Entropy, ServerKey};
 pub use error::Error;
-pub use handshake::{Credentials, Peer, SocketType, Version};
+pub use handshake::{Credentials, Mechanisms, Peer, SocketType, Version};
 pub use server::{Event, Limits, Server};

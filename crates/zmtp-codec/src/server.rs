@@ -3,7 +3,7 @@
 use bytes::{Bytes, BytesMut};
 
 use crate::{
-    Credentials, Entropy, Error, Peer, ServerKey, SocketType, Version,
+    Credentials, Error, Mechanisms, Peer, SocketType, Version,
     curve::{Cipher, OVERHEAD_BYTES},
     frame::{self, Kind, take_array, take_field},
     handshake::{COMMAND_BYTES_MAX, GREETING_START, Step},
@@ -59,10 +59,10 @@ pub struct Server {
 }
 
 impl Server {
-    /// Begins the greeting. Without `curve`, that mechanism is refused.
-    pub fn new(limits: Limits, curve: Option<(ServerKey, Entropy)>, out: &mut BytesMut) -> Self {
+    /// Begins the greeting.
+    pub fn new(limits: Limits, mechanisms: Mechanisms, out: &mut BytesMut) -> Self {
         out.extend_from_slice(GREETING_START);
-        let handshake = Some(Box::new(Step::Greeting(curve)));
+        let handshake = Some(Box::new(Step::Greeting(mechanisms)));
         Server {
             limits,
             handshake,

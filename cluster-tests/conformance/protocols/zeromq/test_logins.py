@@ -1,14 +1,16 @@
 """Mechanisms, destinations, permissions and refusals."""
 
 import socket
+from contextlib import closing
 
 import pytest
 import zmq
+from zmq.utils.monitor import recv_monitor_message
 
 from brokers import HOST, TIMEOUT_S, quorate
 from nodes import Nodes
 from sites import ALL_RIGHTS
-from sockets import ACCEPTED, MORE, REFUSED, Peer, ask, key_path, new_keys
+from sockets import ACCEPTED, MORE, REFUSED, SERVER_SECRET, Peer, ZmqTenant, ask, key_path, new_keys
 
 
 def test_wrong_logins_are_refused_and_logged(site):
@@ -35,6 +37,27 @@ def test_curve_needs_the_right_keys(site, tuned):
     assert site.handshake(site.start(zmq.PUSH, 3, **keys)) == ACCEPTED
     site.nodes.api("DELETE", f"users/{site.name}")
     assert site.handshake(site.start(zmq.PUSH, **keys)) == REFUSED
+
+
+def test_plain_can_be_refused_before_the_password_is_sent(tmp_path):
+    (key := tmp_path / "key").write_bytes(SERVER_SECRET)
+    settings = f'zeromq.curve_secret_key_file = "{key}"\nzeromq.allow_plain = false'
+    with Nodes(tmp_path, 1, ["zeromq"], settings) as node, closing(ZmqTenant(node)) as site:
+        push = site.context.socket(zmq.PUSH)
+        push.plain_username = push.plain_password = b"guest"
+        monitor = push.get_monitor_socket(zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL)
+        push.connect(f"tcp://{HOST}:{node.port('zeromq')}")
+        assert monitor.poll(TIMEOUT_S * 1000)
+        assert recv_monitor_message(monitor)["value"] == zmq.PROTOCOL_ERROR_ZMTP_MECHANISM_MISMATCH
+        site.await_log("zeromq.allow_plain is off")
+        site.uses_curve = True
+        assert ask(site.connect(zmq.REQ)) == b"OK"
+
+
+def test_a_node_without_plain_needs_a_curve_key(tmp_path):
+    Nodes(tmp_path, 1, ["zeromq"], "zeromq.allow_plain = false")
+    result = quorate("server", "--config", tmp_path / "n1.toml")
+    assert result.returncode and "set zeromq.curve_secret_key_file" in result.stderr
 
 
 def test_only_administrators_register_keys(site, nodes):

@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use bytes::{Bytes, BytesMut};
 use message::multipart;
 use types::{MessageRecord, ShortStr};
-use zmtp_codec::{Entropy, Event, Limits, Server, ServerKey};
+use zmtp_codec::{Entropy, Event, Limits, Mechanisms, Server, ServerKey};
 
 use crate::memory;
 
@@ -18,7 +18,8 @@ static KEY: LazyLock<ServerKey> = LazyLock::new(|| ServerKey::from_z85(&"1".repe
 /// Reads a connection in small pieces. Each message has to keep the limits, and to be delivered in the same frames.
 pub fn zmtp_frames(data: &[u8]) {
     let (mut input, mut out) = (BytesMut::new(), BytesMut::new());
-    let mut server = Server::new(LIMITS, Some((KEY.clone(), ENTROPY)), &mut out);
+    let mut server =
+        Server::new(LIMITS, Mechanisms { allows_plain: true, curve: Some((KEY.clone(), ENTROPY)) }, &mut out);
     memory::bounded(data.len(), 64 * 1024, || {
         for piece in data.chunks(1 + data.len() % 61) {
             input.extend_from_slice(piece);
