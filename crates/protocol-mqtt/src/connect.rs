@@ -29,6 +29,8 @@ pub(crate) struct Session {
     pub(crate) queues: Queues,
     /// Taken when its timer starts.
     pub(crate) keep_alive_s: Option<u16>,
+    /// Set if the server has replaced the client's keep alive.
+    pub(crate) has_server_keep_alive: bool,
     expiry_s: u32,
     has_asked_expiry: bool,
     has_will: bool,
@@ -91,6 +93,7 @@ impl MqttConnection {
             publisher: u64::from_be_bytes(*Sha256::digest(id.as_bytes()).first_chunk().expect("it has 32 bytes")),
             queues: Queues::of(&id),
             keep_alive_s: Some(server_keep_alive_s.unwrap_or(connect.keep_alive_s)),
+            has_server_keep_alive: server_keep_alive_s.is_some(),
             expiry_s: asked_s.min(self.config.session_expiry_s_max),
             has_asked_expiry: asked_s > 0,
             has_will: connect.will.is_some(),

@@ -177,6 +177,10 @@ impl ProtocolConnection for MqttConnection {
         self.tick(now);
         let text = match self.timers.due(now) {
             Some(Due::Handshake) => "the client sent no CONNECT in time",
+            Some(Due::PeerSilent) if self.session.has_server_keep_alive => {
+                "the client sent nothing for one and a half times mqtt.keep_alive_s_max; \
+                 if its library ignores Server Keep Alive, set its keep alive to that limit"
+            }
             Some(Due::PeerSilent) => "the client sent nothing for one and a half times its keep alive",
             Some(Due::Close | Due::SendHeartbeat) | None => return,
         };

@@ -10,7 +10,7 @@ use mqtt_codec::{Ack, AckKind, Connect, Packet, Property, Publish, Qos, Reason, 
 use protocol_mqtt::Config;
 
 use self::peer::{NOW, Peer, message, persistent, subscribe};
-use crate::fake::Fake;
+use crate::{fake::Fake, log::Log};
 
 const VERSIONS: [Version; 2] = [Version::V311, Version::V5];
 
@@ -130,6 +130,9 @@ async fn the_keep_alive_is_limited_only_where_connack_can_announce_it() {
         if let Some(deadline) = deadline {
             peer.server.on_timeout(deadline);
             assert!(peer.server.is_closed());
+            let (log, _guard) = Log::start();
+            peer.server.log_end(None);
+            assert_eq!(log.lines().concat().contains("mqtt.keep_alive_s_max"), announced_s.is_some());
         }
     }
 }
