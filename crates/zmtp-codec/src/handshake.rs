@@ -62,9 +62,9 @@ pub struct Peer {
 /// The mechanisms that a server accepts besides NULL.
 #[derive(Debug)]
 pub struct Mechanisms {
-    /// Whether it accepts PLAIN.
+    /// Whether the server accepts logins with PLAIN.
     pub allows_plain: bool,
-    /// Without it, CURVE is refused.
+    /// The key and the source of randomness for CURVE. With `None`, the server refuses CURVE.
     pub curve: Option<(ServerKey, Entropy)>,
 }
 
