@@ -14,7 +14,7 @@ use std::{
 use anyhow::{Context, Result};
 use xtask::{python, shell};
 
-use crate::{program::follow, report::Report};
+use crate::{program::follow, report::Report, tools::java::SHORT_JVM};
 
 /// How long one client may take. Each takes some seconds.
 const LIMIT: Duration = Duration::from_secs(300);
@@ -176,6 +176,7 @@ fn prepare_java(folders: &Folders, work: Work) -> Result<Command> {
     let build = copied(folders, "java")?;
     shell::quiet(Command::new("mvn").args(["--batch-mode", "--quiet", "compile"]).current_dir(&build))?;
     let mut command = Command::new("java");
+    command.args(SHORT_JVM);
     command.arg("-cp").arg("target/classes:target/dependency/*").arg(work.class()).current_dir(&build);
     Ok(command)
 }

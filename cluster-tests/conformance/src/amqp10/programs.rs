@@ -6,10 +6,10 @@ use anyhow::Result;
 use xtask::{install, python, shell};
 
 use super::{Place, Prepared, printing};
-use crate::{stock::install_node_program, tools::java::libraries};
-
-/// Options for a JVM that runs for seconds.
-const SHORT_JVM: [&str; 2] = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
+use crate::{
+    stock::install_node_program,
+    tools::java::{SHORT_JVM, libraries},
+};
 
 /// Prepares the program in a folder of `amqp10/java`. Each has its own POM, as the clients need different Nettys.
 pub(super) fn java(place: &Place<'_>, name: &str) -> Result<Prepared> {

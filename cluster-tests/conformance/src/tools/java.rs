@@ -15,15 +15,20 @@ use crate::program::follow;
 
 const LIMIT: Duration = Duration::from_secs(200);
 
+/// Options for a JVM that runs for seconds.
+pub(crate) const SHORT_JVM: [&str; 2] = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
+
 pub(super) fn streams(place: &Place) -> Result<Prepared> {
     let (sources, folder) = (place.suites.join("../clients/java-streams"), place.cache.join("java-streams"));
     let classes = format!("{}/*:{}", libraries(&sources.join("pom.xml"), &folder)?.display(), folder.display());
     let mut compile = Command::new("javac");
+    compile.args(SHORT_JVM.map(|option| format!("-J{option}")));
     compile.args(["-Xlint:all,-classfile,-path", "-Werror", "-cp", &classes, "-d"]);
     shell::quiet(compile.arg(&folder).arg(sources.join("Streams.java")))?;
     Ok(Box::new(move |site| {
         let mut lines = Vec::new();
-        follow(site.command("java").args(["-cp", &classes, "Streams"]), LIMIT, |line| lines.push(line.to_owned()))?;
+        let mut java = site.command("java");
+        follow(java.args(SHORT_JVM).args(["-cp", &classes, "Streams"]), LIMIT, |line| lines.push(line.to_owned()))?;
         Ok(lines)
     }))
 }

@@ -10,7 +10,11 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use xtask::shell;
 
-use super::{Place, collectors::ask, java::libraries};
+use super::{
+    Place,
+    collectors::ask,
+    java::{SHORT_JVM, libraries},
+};
 use crate::{DEADLINE, program::follow, report::Report};
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -36,6 +40,7 @@ pub(super) fn run(place: &Place, uris: &[String], address: &str, report: &mut Re
 
 fn work(classes: &Path, uris: &[String], address: &str, queue: &str, options: &[&str]) -> Result<()> {
     let mut java = Command::new("java");
+    java.args(SHORT_JVM);
     java.arg("-cp").arg(classes.join("*")).args(["com.rabbitmq.perf.PerfTest", "--uris", &uris.join(",")]);
     let words = format!(
         "--queue {queue} --auto-delete false --queue-args x-expires=600000 --confirm 100 --qos 100 --pmessages {MESSAGES} \
