@@ -112,12 +112,13 @@ class TestWithAnswersThatLastAnHour:
                 latest_first = list(dict.fromkeys(reversed(findings)))
                 failures.append(f"{part} with {vhost}: {latest_first or done.stderr[-300:]}")
 
-        serial = list(OSLO_OPTIONS)[-1:] if "QUICK" in os.environ else list(OSLO_OPTIONS)
+        # The options of "streams" include those of "quorum".
+        vhosts, serial = (["defaults", "streams"], []) if "QUICK" in os.environ else (OSLO_OPTIONS, OSLO_OPTIONS)
         # A run sleeps for most of its time, so they run in parallel, except those with fixed ports.
-        with ThreadPoolExecutor(2 * len(OSLO_OPTIONS)) as pool:
+        with ThreadPoolExecutor(2 * len(vhosts)) as pool:
             parts = ("test_functional", "notify.test_logger")
-            parallel = [pool.submit(run, part, vhost) for part in parts for vhost in OSLO_OPTIONS]
-            wait(parallel[: len(OSLO_OPTIONS)])
+            parallel = [pool.submit(run, part, vhost) for part in parts for vhost in vhosts]
+            wait(parallel[: len(vhosts)])
             for vhost in serial:
                 run("test_rabbitmq", vhost)
                 run("test_functional.MetricsTestCase", vhost)

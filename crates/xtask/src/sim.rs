@@ -91,8 +91,17 @@ pub fn run(args: &SimArgs) -> Result<()> {
 /// # Errors
 /// When the simulation is not built, or a run breaks an invariant.
 pub fn bounded(root: &Path) -> Result<()> {
+    ordinary_seeds().and_then(|()| special_seeds(root))
+}
+
+/// Runs the first part of [`bounded`]: the check of determinism, and one seed of each kind of plan.
+pub(crate) fn ordinary_seeds() -> Result<()> {
     shell::run(sim()?.args(["batch", "--twice", "--from", TWICE_FROM, "--seeds", TWICE, "--jobs", "1"]))?;
-    shell::run(sim()?.args(["batch", "--seeds", TEST_SEEDS, "--jobs", "1"]))?;
+    shell::run(sim()?.args(["batch", "--seeds", TEST_SEEDS, "--jobs", "1"]))
+}
+
+/// Runs the second part of [`bounded`]: the seeds with backups, with moves, and with the deliberate bugs.
+pub(crate) fn special_seeds(root: &Path) -> Result<()> {
     shell::run(sim()?.args(["batch", "--from", BACKUPS_FROM, "--seeds", "3", "--jobs", "1"]))?;
     shell::run(sim()?.args(["batch", "--from", MOVES_FROM, "--seeds", "4", "--jobs", "1"]))?;
     mutations(root)

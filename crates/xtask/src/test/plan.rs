@@ -1,8 +1,10 @@
 //! The steps of a test run, and which of them run in parallel.
 
 use std::{
+    env,
     path::{Path, PathBuf},
     process::Command,
+    thread,
 };
 
 use anyhow::{Result, ensure};
@@ -22,6 +24,9 @@ pub(super) type Stage = Vec<Lane>;
 const CLIENT_PORTS: u16 = 1000;
 const SENDER_PORTS: u16 = 1100;
 const TOOL_PORTS: u16 = 1200;
+
+/// The fewest unit tests that run at once. Those with several nodes mostly wait, so one for each core leaves two cores idle.
+const TEST_THREADS_MIN: usize = 4;
 
 /// A row of the final table.
 pub(super) struct Step {
@@ -60,11 +65,11 @@ pub(super) fn stages(is_full: bool) -> Vec<Stage> {
         alone(build("build and lint the tests", lints::check)),
         vec![
             vec![step("unit and property tests", unit_tests)],
-            vec![step("simulation", sim::bounded).in_background()],
+            vec![step("simulation", |_| sim::ordinary_seeds()).in_background()],
             builds,
         ],
         cluster_tests(is_full),
-        if is_full { release_tests() } else { vec![vec![rolling_upgrade(is_full), quick_pods()]] },
+        if is_full { release_tests() } else { last_tests() },
     ]
 }
 
@@ -87,53 +92,55 @@ fn cluster_tests(is_full: bool) -> Stage {
     let part = |name, ports| conformance_part(name, ports, is_full);
     let examples = step("manual: client examples", |root| python(root, "manual", &["--examples"]));
     // The parts that mostly wait come first, while a new machine is busy installing what the other lanes need.
-    let light = [
-        "minority",
-        "edges",
-        "bad-input",
-        "power-loss",
-        "behaviours",
-        "conversions",
-        "stock",
-        "suites",
-        "secure",
-        "amqp10",
-        "mqtt",
-        "stomp",
-        "zeromq",
-    ];
+    let light = ["minority", "edges", "bad-input", "behaviours", "conversions", "stock", "suites", "secure", "amqp10"];
     let demanding = ["ordinary", "adversarial", "life"];
-    let others = [
+    let mut clients: Lane =
+        light.into_iter().chain(demanding).map(|name| part(name, CLIENT_PORTS)).chain([examples]).collect();
+    let mut senders = vec![part("senders", SENDER_PORTS)];
+    // These four take their ports from one range.
+    let protocols = ["links", "mqtt", "stomp", "zeromq"].map(|name| part(name, SENDER_PORTS));
+    let tools = [
         part("tools", TOOL_PORTS),
         step("compatibility", |root| python(root, "compatibility", &["--port-offset", &TOOL_PORTS.to_string()])),
-        step("management UI in a browser", page::browser),
     ];
-    let mut senders = vec![part("senders", SENDER_PORTS)];
-    let mut links =
-        vec![part("links", SENDER_PORTS), step("chart: rendering", |root| chart::with_helm(root, &["render"]))];
-    let first = if is_full {
-        step("OpenStack", |_| openstack::run_on(&shipped::debian_broker()?, openstack::OpenStackArgs::default()))
-    } else {
-        step("faults", |root| faults::test_shim(root).and_then(|()| faults::bounded()))
-    };
-    let mut computing = vec![step("build the last release", move |root| with_release(root, is_full, |_| Ok(())))];
-    if is_full {
-        // The builds keep the CPU busy, so another lane would save no time.
-        senders.append(&mut links);
-        computing.extend([
-            step("build the first release", |root| released::first_broker(root).map(drop)),
-            step("dependencies", verify::dependencies),
-            step("rustdoc", verify::documentation),
-            step("Rust API", released::check_rust_api),
-        ]);
+    let browser = step("management UI in a browser", page::browser);
+    let rendering = step("chart: rendering", |root| chart::with_helm(root, &["render"]));
+    let last_release = step("build the last release", move |root| with_release(root, is_full, |_| Ok(())));
+    if !is_full {
+        let faults = step("faults", |root| faults::test_shim(root).and_then(|()| faults::bounded()));
+        // The first four lanes take about the same time.
+        return vec![
+            clients,
+            senders,
+            protocols.into_iter().chain(tools).collect(),
+            vec![faults, rendering, browser],
+            vec![last_release.in_background()],
+        ];
     }
+    clients.extend([part("power-loss", CLIENT_PORTS), rendering]);
+    // The builds keep the CPU busy, so another lane would save no time.
+    senders.extend(protocols);
+    let openstack =
+        step("OpenStack", |_| openstack::run_on(&shipped::debian_broker()?, openstack::OpenStackArgs::default()));
+    let computing = [
+        last_release,
+        step("build the first release", |root| released::first_broker(root).map(drop)),
+        step("dependencies", verify::dependencies),
+        step("rustdoc", verify::documentation),
+        step("Rust API", released::check_rust_api),
+    ];
     vec![
-        light.into_iter().chain(demanding).map(|name| part(name, CLIENT_PORTS)).chain([examples]).collect(),
+        clients,
         senders,
-        links,
-        [first].into_iter().chain(others).collect(),
+        [openstack].into_iter().chain(tools).chain([browser]).collect(),
         computing.into_iter().map(Step::in_background).collect(),
     ]
+}
+
+/// The last stage of a usual run. Its cluster tests leave one core idle, which the simulation uses.
+fn last_tests() -> Stage {
+    let pods = step("chart: pods", |root| chart::with_helm(root, &["pods", "--quick"]));
+    vec![vec![rolling_upgrade(false), pods], vec![special_seeds().in_background()]]
 }
 
 /// The last stage of a release: the tests with time bounds, and beside them those that only need the CPU.
@@ -149,6 +156,7 @@ fn release_tests() -> Stage {
         step("manual: shell blocks", |root| python(root, "manual", &[])),
     ];
     let computing = [
+        special_seeds(),
         step("optimised simulation", sim::full),
         step("libFuzzer", fuzz::bounded),
         step("cargo install --git", shipped::check_cargo_install),
@@ -160,8 +168,8 @@ fn rolling_upgrade(is_full: bool) -> Step {
     step("rolling upgrade", move |root| with_release(root, is_full, |old| faults::upgrade(root, old)))
 }
 
-fn quick_pods() -> Step {
-    step("chart: pods", |root| chart::with_helm(root, &["pods", "--quick"]))
+fn special_seeds() -> Step {
+    step("simulation: special seeds", sim::special_seeds)
 }
 
 fn step(name: &str, work: impl Fn(&Path) -> Result<()> + Sync + 'static) -> Step {
@@ -173,7 +181,12 @@ fn build(name: &str, work: fn(&Path) -> Result<()>) -> Step {
 }
 
 fn unit_tests(root: &Path) -> Result<()> {
-    shell::run(cargo::for_tests(root, "test")?.arg("--no-fail-fast"))
+    let mut cargo = cargo::for_tests(root, "test")?;
+    if env::var_os("RUST_TEST_THREADS").is_none() {
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        cargo.env("RUST_TEST_THREADS", cores.max(TEST_THREADS_MIN).to_string());
+    }
+    shell::run(cargo.arg("--no-fail-fast"))
 }
 
 /// A release tests the static binary that users get.
