@@ -12,6 +12,8 @@ const ENTRIES: u64 = 1500;
 const MIB: u64 = 1 << 20;
 /// What a quiet store of this size may keep: its log and those for recycling, and what is not worth a compaction.
 const LEFT_BYTES_MAX: u64 = 48 * MIB;
+/// A quiet store does not flush less than this.
+const UNFLUSHED_BYTES_MAX: u64 = 16 * MIB;
 
 fn open(folder: &std::path::Path) -> Arc<RocksStore> {
     let mut options = options();
@@ -27,6 +29,12 @@ fn shrinks(store: &RocksStore) {
         assert!(start.elapsed() < DEADLINE, "{} MiB are left: {:?}", bytes / MIB, store.statistics());
         std::thread::park_timeout(Duration::from_millis(20));
     }
+}
+
+/// Waits until a backlog of this size is in files. If a pause between two appends caused a flush, the last bodies may
+/// stay in memory.
+fn await_flush(store: &RocksStore, backlog_bytes: u64) {
+    until("the backlog is in files", || store.statistics().blob_files_bytes >= backlog_bytes - UNFLUSHED_BYTES_MAX);
 }
 
 fn fill(store: &RocksStore, blob_bytes: usize) {
@@ -125,7 +133,7 @@ fn space_comes_back_of_blobs_that_were_replaced_with_small_ones() {
     let folder = tempfile::tempdir().unwrap();
     let store = open(folder.path());
     fill(&store, 64 << 10);
-    until("the backlog is in files", || store.statistics().blob_files_bytes > 80 * MIB);
+    await_flush(&store, ENTRIES * (64 << 10));
     store.replace_blobs(A, (1..=ENTRIES).map(|index| (index, vec![1; 50].into())).collect(), ENTRIES << 16);
     barrier(&*store);
     shrinks(&store);
@@ -144,7 +152,7 @@ fn space_comes_back_of_a_few_large_messages_among_many_small_ones() {
     until("the first messages are gone", || store.statistics().blob_files_bytes < MIB);
     append(&*store, A, records(21..5000, 50));
     (5000..5020).for_each(|index| append(&*store, A, records(index..index + 1, 4 << 20)));
-    until("the backlog is in files", || store.statistics().blob_files_bytes >= 80 * MIB);
+    await_flush(&store, 80 * MIB);
     store.delete_blobs(A, (5000..5020).collect());
     barrier(&*store);
     until("the large messages are gone", || store.statistics().blob_files_bytes < MIB);
@@ -156,7 +164,7 @@ fn what_lives_among_the_dead_is_moved_when_the_store_is_quiet() {
     let folder = tempfile::tempdir().unwrap();
     let store = open(folder.path());
     fill(&store, 64 << 10);
-    until("the backlog is in files", || store.statistics().blob_files_bytes > 80 * MIB);
+    await_flush(&store, ENTRIES * (64 << 10));
     store.delete_blobs(A, (1..=ENTRIES).filter(|index| index % 16 != 7).collect());
     barrier(&*store);
     shrinks(&store);
@@ -189,7 +197,7 @@ fn space_comes_back_of_a_backlog_that_lay_in_tables_for_long() {
     let store = open(folder.path());
     fill(&store, 64 << 10);
     // Until nothing but what lives is there, and the log is short.
-    until("the backlog is in tables", || store.statistics().blob_files_bytes > 80 * MIB);
+    await_flush(&store, ENTRIES * (64 << 10));
     drop(store);
     let store = open(folder.path());
     store.delete_blobs(A, (1..=ENTRIES).collect());
