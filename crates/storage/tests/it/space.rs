@@ -12,8 +12,6 @@ const ENTRIES: u64 = 1500;
 const MIB: u64 = 1 << 20;
 /// What a quiet store of this size may keep: its log and those for recycling, and what is not worth a compaction.
 const LEFT_BYTES_MAX: u64 = 48 * MIB;
-/// A quiet store does not flush less than this.
-const UNFLUSHED_BYTES_MAX: u64 = 16 * MIB;
 
 fn open(folder: &std::path::Path) -> Arc<RocksStore> {
     let mut options = options();
@@ -31,16 +29,13 @@ fn shrinks(store: &RocksStore) {
     }
 }
 
-/// Waits until a backlog of this size is in files. If a pause between two appends caused a flush, the last bodies may
-/// stay in memory.
-fn await_flush(store: &RocksStore, backlog_bytes: u64) {
-    until("the backlog is in files", || store.statistics().blob_files_bytes >= backlog_bytes - UNFLUSHED_BYTES_MAX);
-}
-
+/// Appends a backlog. A quiet store flushes only 16 MiB or more, so with bodies of 64 KiB the last append exceeds that.
 fn fill(store: &RocksStore, blob_bytes: usize) {
-    for first in (1..ENTRIES).step_by(50) {
+    let last = ENTRIES + 1 - 300;
+    for first in (1..last).step_by(50) {
         append(store, A, records(first..(first + 50), blob_bytes));
     }
+    append(store, A, records(last..ENTRIES + 1, blob_bytes));
 }
 
 #[test]
@@ -133,7 +128,7 @@ fn space_comes_back_of_blobs_that_were_replaced_with_small_ones() {
     let folder = tempfile::tempdir().unwrap();
     let store = open(folder.path());
     fill(&store, 64 << 10);
-    await_flush(&store, ENTRIES * (64 << 10));
+    until("the backlog is in files", || store.statistics().blob_files_bytes > 80 * MIB);
     store.replace_blobs(A, (1..=ENTRIES).map(|index| (index, vec![1; 50].into())).collect(), ENTRIES << 16);
     barrier(&*store);
     shrinks(&store);
@@ -151,8 +146,10 @@ fn space_comes_back_of_a_few_large_messages_among_many_small_ones() {
     barrier(&*store);
     until("the first messages are gone", || store.statistics().blob_files_bytes < MIB);
     append(&*store, A, records(21..5000, 50));
-    (5000..5020).for_each(|index| append(&*store, A, records(index..index + 1, 4 << 20)));
-    await_flush(&store, 80 * MIB);
+    (5000..5015).for_each(|index| append(&*store, A, records(index..index + 1, 4 << 20)));
+    // The last append exceeds 16 MiB, as in `fill`.
+    append(&*store, A, records(5015..5020, 4 << 20));
+    until("the backlog is in files", || store.statistics().blob_files_bytes >= 80 * MIB);
     store.delete_blobs(A, (5000..5020).collect());
     barrier(&*store);
     until("the large messages are gone", || store.statistics().blob_files_bytes < MIB);
@@ -164,7 +161,7 @@ fn what_lives_among_the_dead_is_moved_when_the_store_is_quiet() {
     let folder = tempfile::tempdir().unwrap();
     let store = open(folder.path());
     fill(&store, 64 << 10);
-    await_flush(&store, ENTRIES * (64 << 10));
+    until("the backlog is in files", || store.statistics().blob_files_bytes > 80 * MIB);
     store.delete_blobs(A, (1..=ENTRIES).filter(|index| index % 16 != 7).collect());
     barrier(&*store);
     shrinks(&store);
@@ -197,7 +194,7 @@ fn space_comes_back_of_a_backlog_that_lay_in_tables_for_long() {
     let store = open(folder.path());
     fill(&store, 64 << 10);
     // Until nothing but what lives is there, and the log is short.
-    await_flush(&store, ENTRIES * (64 << 10));
+    until("the backlog is in tables", || store.statistics().blob_files_bytes > 80 * MIB);
     drop(store);
     let store = open(folder.path());
     store.delete_blobs(A, (1..=ENTRIES).collect());
