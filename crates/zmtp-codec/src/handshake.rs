@@ -62,7 +62,7 @@ pub struct Peer {
 /// The mechanisms that a server accepts besides NULL.
 #[derive(Debug)]
 pub struct Mechanisms {
-    /// Whether the server accepts logins with PLAIN.
+    /// If true, clients may log in with PLAIN. If false, the server refuses PLAIN.
     pub allows_plain: bool,
     /// The key and the source of randomness for CURVE. With `None`, the server refuses CURVE.
     pub curve: Option<(ServerKey, Entropy)>,

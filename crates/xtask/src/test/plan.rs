@@ -25,7 +25,7 @@ const CLIENT_PORTS: u16 = 1000;
 const SENDER_PORTS: u16 = 1100;
 const TOOL_PORTS: u16 = 1200;
 
-/// The fewest unit tests that run at once. Those with several nodes mostly wait, so one for each core leaves two cores idle.
+/// The minimum number of test threads. Tests with several nodes mostly wait, so two threads do not keep two cores busy.
 const TEST_THREADS_MIN: usize = 4;
 
 /// A row of the final table.
