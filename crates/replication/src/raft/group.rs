@@ -159,7 +159,7 @@ impl<M: Machine> Group<M> {
             asked: Arc::clone(asked),
             health: Arc::clone(health),
             votes: Arc::new(VoteClient::new(id, Arc::clone(peers), Arc::clone(asked), Arc::clone(health))),
-            lease: Arc::default(),
+            lease: state_machine.lease(),
             spare: Arc::default(),
             rounds: context.rounds,
             live,

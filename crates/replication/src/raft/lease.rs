@@ -41,9 +41,22 @@ impl Lease {
         *self.heir.lock() == Some((term, heir))
     }
 
-    /// Returns whether nobody else can have led the group up to now: in each configuration, a majority that is up has heard
-    /// `own` as the leader of this term less than `length` ago.
+    /// Returns whether nobody else can have led the group up to now: `own` [has a majority](Self::has_majority), and has
+    /// not offered its leadership.
     pub(crate) fn holds(
+        &self,
+        own: NodeId,
+        term: u64,
+        length: Duration,
+        voters: &[BTreeSet<NodeId>],
+        is_up: impl Fn(NodeId) -> bool,
+    ) -> bool {
+        self.offered.load(Ordering::SeqCst) < term && self.has_majority(own, term, length, voters, is_up)
+    }
+
+    /// Returns whether, in each configuration, a majority that is up has heard `own` as the leader of this term less than
+    /// `length` ago.
+    pub(crate) fn has_majority(
         &self,
         own: NodeId,
         term: u64,
@@ -58,7 +71,7 @@ impl Lease {
         };
         let is_majority =
             |voters: &BTreeSet<NodeId>| voters.iter().filter(|node| has_heard(node)).count() * 2 > voters.len();
-        self.offered.load(Ordering::SeqCst) < term && !voters.is_empty() && voters.iter().all(is_majority)
+        !voters.is_empty() && voters.iter().all(is_majority)
     }
 }
 

@@ -7,6 +7,7 @@ use std::{
         atomic::{AtomicBool, Ordering},
     },
     thread,
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -25,10 +26,14 @@ use crate::{
     blocking, log_codec,
     machine::{Encoded, EntryAt, Frozen, Machine, leader_of},
     metrics,
-    raft::log_store::GroupLog,
+    raft::{lease::Lease, log_store::GroupLog},
     raft_types::{C, LogId, SnapshotData, SnapshotMeta, StoredMembership},
     witness::{EntryId, MachineState, Witness},
 };
+
+/// How long a replaced leader still acts on its own entries, so that a leadership transfer loses none of their outcomes. A
+/// partition takes longer than this to time out a link, and with it the node's consumers.
+const HANDOVER_GRACE: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(crate) struct StateMachine<M> {
@@ -42,6 +47,7 @@ pub(crate) struct StateMachine<M> {
     /// Entries of terms up to this one were proposed before this process started.
     past_term: u64,
     leading: Option<u64>,
+    lease: Arc<Lease>,
     witness: Option<Arc<dyn Witness>>,
     guard: Guard,
 }
@@ -89,6 +95,7 @@ impl<M: Machine> StateMachine<M> {
             membership: StoredMembership::default(),
             past_term,
             leading: None,
+            lease: Arc::default(),
             witness,
             guard: Guard::default(),
         };
@@ -108,20 +115,38 @@ impl<M: Machine> StateMachine<M> {
         self.guard.0.clone()
     }
 
+    /// Returns the lease in which the group has to record its followers' answers.
+    pub(crate) fn lease(&self) -> Arc<Lease> {
+        Arc::clone(&self.lease)
+    }
+
+    /// Returns whether a later term has begun, and this node lost the majority of its own more than [`HANDOVER_GRACE`] ago.
+    ///
+    /// A leader that was cut off applies its last entries only when it is back. By then its successor may have given their
+    /// messages to other consumers, so it must not deliver them.
+    fn is_deposed(&self, term: u64) -> bool {
+        if self.log.vote().is_none_or(|vote| vote.leader_id.term <= term) {
+            return false;
+        }
+        let configs = self.membership.membership().get_joint_config().iter();
+        let voters: Vec<_> = configs.map(|config| config.iter().copied().map(NodeId).collect()).collect();
+        !self.lease.has_majority(self.node, term, HANDOVER_GRACE, &voters, |_| true)
+    }
+
     fn apply_one(
         &mut self,
         log_id: LogId,
         payload: &EntryPayload<crate::raft_types::Batch, u64, openraft::impls::EmptyNode>,
     ) {
         let term = log_id.leader_id.term;
-        let own = leader_of(&log_id) == self.node;
+        let may_lead = leader_of(&log_id) == self.node && !self.is_deposed(term);
         let mut machine = self.machine.lock();
-        if !own && self.leading.take().is_some() {
+        if !may_lead && self.leading.take().is_some() {
             machine.follow();
         }
         match payload {
             EntryPayload::Blank => {
-                if own && term > self.past_term {
+                if may_lead && term > self.past_term {
                     self.leading = Some(term);
                     machine.lead(term);
                     if let Some(witness) = &self.witness {
@@ -130,7 +155,7 @@ impl<M: Machine> StateMachine<M> {
                 }
             }
             EntryPayload::Normal(batch) => {
-                let leading = own && self.leading == Some(term);
+                let leading = may_lead && self.leading == Some(term);
                 machine.apply(EntryAt { index: log_id.index, leading }, batch);
             }
             EntryPayload::Membership(membership) => {

@@ -112,6 +112,42 @@ async fn entries_that_an_earlier_incarnation_proposed_are_applied_without_leadin
 }
 
 #[tokio::test]
+async fn a_deposed_leader_does_not_act_on_its_last_entries() {
+    let (mut log, mut machine) = open(&sim());
+    log.save_vote(&Vote::new_committed(1, NODE.0)).await.unwrap();
+    apply(&mut machine, vec![(1, 1, 1, EntryPayload::Blank), (1, 1, 2, batch(1))]).await;
+    log.save_vote(&Vote::new_committed(2, 2)).await.unwrap();
+    apply(&mut machine, vec![(1, 1, 3, batch(1)), (2, 2, 4, EntryPayload::Blank)]).await;
+    assert_eq!(told(&machine), ["lead 1", "apply 2 leading", "follow", "apply 3"]);
+}
+
+#[tokio::test]
+async fn a_leader_that_is_deposed_before_its_first_entry_is_applied_leads_only_in_a_later_term() {
+    let (mut log, mut machine) = open(&sim());
+    log.save_vote(&Vote::new_committed(3, NODE.0)).await.unwrap();
+    let blank = |term, node| (term, node, term, EntryPayload::Blank);
+    apply(&mut machine, vec![blank(1, 1), blank(2, 2), blank(3, 1)]).await;
+    assert_eq!(told(&machine), ["lead 3"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replaced_leader_acts_on_its_last_entries_only_if_a_majority_has_just_heard_it() {
+    let (mut log, mut machine) = open(&sim());
+    let members = openraft::Membership::new_with_defaults(vec![[1, 2, 3, 4, 5].into()], []);
+    apply(&mut machine, vec![(0, 1, 0, EntryPayload::Membership(members)), (1, 1, 1, EntryPayload::Blank)]).await;
+    let lease = machine.lease();
+    let heard = |node| lease.heard(NodeId(node), 1, tokio::time::Instant::now());
+    heard(2);
+    heard(3);
+    log.save_vote(&Vote::new_committed(2, 2)).await.unwrap();
+    apply(&mut machine, vec![(1, 1, 2, batch(1))]).await;
+    tokio::time::advance(HANDOVER_GRACE).await;
+    heard(2);
+    apply(&mut machine, vec![(1, 1, 3, batch(1))]).await;
+    assert_eq!(told(&machine), ["lead 1", "apply 2 leading", "follow", "apply 3"]);
+}
+
+#[tokio::test]
 async fn a_checkpoint_is_found_at_the_next_start() {
     let store = sim();
     let (_, mut machine) = open(&store);
