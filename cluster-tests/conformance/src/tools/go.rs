@@ -32,7 +32,7 @@ const PREPARATION: [&str; 6] = [
 ];
 
 pub(super) fn rabbit_hole(place: &Place) -> Result<Prepared> {
-    let folder = build(place, &go::download(&place.cache, RABBIT_HOLE)?, ".", &[])?;
+    let folder = build(place, &go::download(&place.cache, RABBIT_HOLE)?, &[])?;
     let skipped = parse_skipped(&fs::read_to_string(place.suites.join("skipped.txt"))?, "rabbit-hole");
     Ok(Box::new(move |site| {
         let rabbitmqctl = site.folder().join("rabbitmqctl");
@@ -49,9 +49,22 @@ pub(super) fn rabbit_hole(place: &Place) -> Result<Prepared> {
 
 /// Prepares the tests of one package of the stream client.
 pub(super) fn streams(place: &Place, package: &str) -> Result<Prepared> {
-    let folder = build(place, &go::download(&place.cache, STREAM_CLIENT)?, &format!("pkg/{package}"), &[])?;
+    let folder = go::copy_module(&go::download(&place.cache, STREAM_CLIENT)?, &place.cache)?.join("pkg").join(package);
+    if package == "ha" {
+        allow_for_backoff(&folder.join("ha_publisher_test.go"))?;
+    }
+    go::compile_tests(&folder, &[])?;
     let skipped = parse_skipped(&fs::read_to_string(place.suites.join("skipped.txt"))?, &format!("go-{package}"));
     Ok(Box::new(move |site| specs(site, &folder, &skipped)))
+}
+
+/// Extends the timeout of "Delete the stream should close the producer". The client sleeps twice for a random 3 to 11 s
+/// before it asks the broker about the stream, so the original 20 s fail about one run in thirty with any broker.
+fn allow_for_backoff(file: &Path) -> Result<()> {
+    let wait = |seconds: u32| format!("WithTimeout({seconds} * time.Second).Should(Equal(StatusClosed))");
+    let source = fs::read_to_string(file)?;
+    ensure!(source.contains(&wait(20)), "{} has changed; update or remove this patch", file.display());
+    Ok(fs::write(file, source.replace(&wait(20), &wait(25)))?)
 }
 
 /// Runs the specifications of a suite; returns a line for each.
@@ -60,7 +73,7 @@ fn specs(site: &Site, folder: &Path, skipped: &[(String, String)]) -> Result<Vec
 }
 
 pub(super) fn recovery(place: &Place) -> Result<Prepared> {
-    let folder = build(place, &go_module(&place.root, "github.com/rabbitmq/amqp091-go")?, ".", &["-tags=integration"])?;
+    let folder = build(place, &go_module(&place.root, "github.com/rabbitmq/amqp091-go")?, &["-tags=integration"])?;
     let tests = fs::read_to_string(folder.join("recovery_test.go"))?;
     let tests = tests.lines().filter_map(|line| line.strip_prefix("func Test")?.split('(').next());
     let names = tests.map(|name| format!("Test{name}")).collect::<Vec<_>>();
@@ -74,9 +87,9 @@ pub(super) fn recovery(place: &Place) -> Result<Prepared> {
     }))
 }
 
-/// Compiles the tests of a package in a copy of its module, and returns the package's folder.
-fn build(place: &Place, sources: &Path, package: &str, options: &[&str]) -> Result<PathBuf> {
-    let folder = go::copy_module(sources, &place.cache)?.join(package);
+/// Compiles the tests of a module's root package in a copy of the module, and returns the copy.
+fn build(place: &Place, sources: &Path, options: &[&str]) -> Result<PathBuf> {
+    let folder = go::copy_module(sources, &place.cache)?;
     go::compile_tests(&folder, options)?;
     Ok(folder)
 }
