@@ -135,6 +135,7 @@ mod bounds {
 /// All scenarios, in the order of their numbers.
 pub const ALL: &[Scenario] = &[
     partitions::MINORITY,
+    partitions::DEPOSED,
     partitions::LEADER,
     partitions::FOLLOWER,
     partitions::RING,

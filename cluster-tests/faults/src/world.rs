@@ -398,6 +398,15 @@ impl World {
         self.apply_links()
     }
 
+    /// Repairs one direction of a link.
+    ///
+    /// # Errors
+    /// When the rules cannot be changed.
+    pub fn repair_link(&mut self, from: End, to: End) -> Result<()> {
+        self.links.remove(&(from, to));
+        self.apply_links()
+    }
+
     /// Repairs all links between nodes, and between nodes and clients.
     ///
     /// # Errors

@@ -2,17 +2,22 @@
 
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 
 use super::{Scenario, bounds};
 use crate::{
     host::Need,
+    plan::{ConsumerPlan, Plan, PublisherPlan, QueuePlan},
     stage::Stage,
     world::net::{End, Fate},
 };
 
 pub(super) const MINORITY: Scenario =
     Scenario::new("S1", "a leader on the smaller side of a partition", Need::Network, minority).quick();
+pub(super) const DEPOSED: Scenario = Scenario {
+    plan: with_standby_consumers,
+    ..Scenario::new("S2-deposed", "a leader returns after its consumers have timed out", Need::Network, deposed_leader)
+};
 pub(super) const LEADER: Scenario =
     Scenario::new("S2-leader", "a leader that nobody reaches", Need::Network, isolated_leader);
 pub(super) const FOLLOWER: Scenario =
@@ -40,6 +45,48 @@ fn minority(stage: &mut Stage) -> Result<()> {
             stage.world.partition(&[leader], &others)?;
             let apart = stage.random_ms(2500, 8000);
             stage.work_for(apart);
+            stage.world.heal()
+        })?;
+    }
+    Ok(())
+}
+
+/// Makes queues whose messages go to a consumer on node2. The other nodes' consumers commit their acknowledgements, so I7
+/// finds the outdated deliveries of that node.
+fn with_standby_consumers() -> Plan {
+    let preferred = ConsumerPlan { priority: 1, ..ConsumerPlan::default() };
+    let standby = ConsumerPlan { is_fenced: true, ..ConsumerPlan::default() };
+    let queue = |number| QueuePlan {
+        publishers: vec![PublisherPlan { rate: 30, ..PublisherPlan::default() }; 3],
+        consumers: vec![preferred, standby, standby],
+        ..QueuePlan::new(&format!("standby{number}"))
+    };
+    Plan { queues: (0..6).map(queue).collect(), ..Plan::default() }
+}
+
+/// Cuts a leader off so that the others commit its last entries without its knowledge. It returns after their messages have
+/// gone to other consumers, and must not deliver them to its own.
+fn deposed_leader(stage: &mut Stage) -> Result<()> {
+    /// Longer than the others wait for the node's consumers.
+    const APART: Duration = Duration::from_secs(13);
+    let leader = 2;
+    let leads = |stage: &Stage| stage.plan.queues.iter().any(|queue| stage.leader_of(&queue.name).ok() == Some(leader));
+    while stage.goes_on() {
+        stage.fault(format!("node{leader} stops receiving, and then sending"), None, |stage| {
+            ensure!(stage.wait(Duration::from_secs(60), leads), "node{leader} leads no queue");
+            let others = stage.world.others(&[leader]);
+            for other in &others {
+                stage.world.break_link(End::Node(*other), End::Node(leader), Fate::Cut)?;
+            }
+            stage.work_for(Duration::from_millis(100));
+            stage.world.partition(&[leader], &others)?;
+            stage.work_for(APART);
+            // It catches up over the others' connections, before it learns over its own that its consumers have ended.
+            for other in &others {
+                stage.world.break_link(End::Node(leader), End::Node(*other), Fate::NoConnect)?;
+                stage.world.repair_link(End::Node(*other), End::Node(leader))?;
+            }
+            stage.work_for(Duration::from_secs(3));
             stage.world.heal()
         })?;
     }

@@ -41,6 +41,8 @@ pub enum Fate {
     Cut,
     /// This many of a hundred are lost, by chance.
     Lossy(u8),
+    /// Those that open a connection are lost, so only the other end can connect.
+    NoConnect,
 }
 
 /// The links that lose packets, each with its direction and with what happens to its packets.
@@ -108,6 +110,7 @@ fn rules(node: usize, faults: &Faults, detours: &[(usize, u16)]) -> String {
         let drop = match fate {
             Fate::Cut => "drop".to_owned(),
             Fate::Lossy(percent) => format!("numgen random mod 100 < {percent} drop"),
+            Fate::NoConnect => "tcp flags & (syn | ack) == syn drop".to_owned(),
         };
         let line = match (from, to) {
             (End::Node(other), End::Node(to)) if *to == node => writeln!(input, "ip saddr {} {drop}", address(*other)),
