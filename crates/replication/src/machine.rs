@@ -38,7 +38,7 @@ pub(crate) trait Machine: Send + 'static {
     /// Called when this node begins to lead: everything of earlier terms is applied.
     fn lead(&mut self, term: u64);
 
-    /// Called when this node no longer leads: before another node's entry, or before one of its own after it was deposed.
+    /// Called when this node stops leading: the next entry is another node's, or this node is deposed.
     fn follow(&mut self);
 
     /// Returns the whole state, in pieces with unique keys.
