@@ -51,20 +51,20 @@ pub(super) fn rabbit_hole(place: &Place) -> Result<Prepared> {
 pub(super) fn streams(place: &Place, package: &str) -> Result<Prepared> {
     let folder = go::copy_module(&go::download(&place.cache, STREAM_CLIENT)?, &place.cache)?.join("pkg").join(package);
     if package == "ha" {
-        allow_for_backoff(&folder.join("ha_publisher_test.go"))?;
+        limit_backoff(&folder.join("reliable_common.go"))?;
     }
     go::compile_tests(&folder, &[])?;
     let skipped = parse_skipped(&fs::read_to_string(place.suites.join("skipped.txt"))?, &format!("go-{package}"));
     Ok(Box::new(move |site| specs(site, &folder, &skipped)))
 }
 
-/// Extends the timeout of "Delete the stream should close the producer". The client sleeps twice for a random 3 to 11 s
-/// before it asks the broker about the stream, so the original 20 s fail about one run in thirty with any broker.
-fn allow_for_backoff(file: &Path) -> Result<()> {
-    let wait = |seconds: u32| format!("WithTimeout({seconds} * time.Second).Should(Equal(StatusClosed))");
+/// Limits the client's random backoff to 9 s. It sleeps twice for 3 to 11 s before it asks the broker about a deleted
+/// stream, which exceeds its own test's timeout of 20 s in about one run of thirty.
+fn limit_backoff(file: &Path) -> Result<()> {
+    const BACKOFF: &str = "3_000 + r.Intn(8_000)";
     let source = fs::read_to_string(file)?;
-    ensure!(source.contains(&wait(20)), "{} has changed; update or remove this patch", file.display());
-    Ok(fs::write(file, source.replace(&wait(20), &wait(25)))?)
+    ensure!(source.contains(BACKOFF), "{} has changed; update or remove this patch", file.display());
+    Ok(fs::write(file, source.replace(BACKOFF, "3_000 + r.Intn(6_000)"))?)
 }
 
 /// Runs the specifications of a suite; returns a line for each.
