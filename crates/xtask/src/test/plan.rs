@@ -103,17 +103,15 @@ fn cluster_tests(is_full: bool) -> Stage {
         part("tools", TOOL_PORTS),
         step("compatibility", |root| python(root, "compatibility", &["--port-offset", &TOOL_PORTS.to_string()])),
     ];
-    let browser = step("management UI in a browser", page::browser);
     let rendering = step("chart: rendering", |root| chart::with_helm(root, &["render"]));
     let last_release = step("build the last release", move |root| with_release(root, is_full, |_| Ok(())));
     if !is_full {
         let faults = step("faults", |root| faults::test_shim(root).and_then(|()| faults::bounded()));
-        // The first four lanes take about the same time.
         return vec![
             clients,
             senders,
             protocols.into_iter().chain(tools).collect(),
-            vec![faults, rendering, browser],
+            vec![faults, rendering],
             vec![last_release.in_background()],
         ];
     }
@@ -132,7 +130,7 @@ fn cluster_tests(is_full: bool) -> Stage {
     vec![
         clients,
         senders,
-        [openstack].into_iter().chain(tools).chain([browser]).collect(),
+        [openstack].into_iter().chain(tools).collect(),
         computing.into_iter().map(Step::in_background).collect(),
     ]
 }
@@ -140,13 +138,14 @@ fn cluster_tests(is_full: bool) -> Stage {
 /// The last stage of a usual run. Its cluster tests leave one core idle, which the simulation uses.
 fn last_tests() -> Stage {
     let pods = step("chart: pods", |root| chart::with_helm(root, &["pods", "--quick"]));
-    vec![vec![rolling_upgrade(false), pods], vec![special_seeds().in_background()]]
+    vec![vec![rolling_upgrade(false), pods, browser()], vec![special_seeds().in_background()]]
 }
 
 /// The last stage of a release: the tests with time bounds, and beside them those that only need the CPU.
 fn release_tests() -> Stage {
     let timed = vec![
         rolling_upgrade(true),
+        browser(),
         step("chart: pods", |root| {
             with_release(root, true, |old| chart::with_helm(root, &["pods", "--old-binary", &old.to_string_lossy()]))
         }),
@@ -166,6 +165,11 @@ fn release_tests() -> Stage {
 
 fn rolling_upgrade(is_full: bool) -> Step {
     step("rolling upgrade", move |root| with_release(root, is_full, |old| faults::upgrade(root, old)))
+}
+
+/// These tests have a time limit, and Chromium needs most of a core, so only background steps may run beside them.
+fn browser() -> Step {
+    step("management UI in a browser", page::browser)
 }
 
 fn special_seeds() -> Step {
@@ -232,6 +236,21 @@ mod tests {
         let all: BTreeSet<_> = names(&full).into_iter().collect();
         assert_eq!(all.len(), names(&full).len());
         assert!(names(&usual).iter().all(|name| all.contains(name)));
+    }
+
+    #[test]
+    fn only_background_steps_run_beside_those_with_time_bounds() {
+        for stage in [false, true].into_iter().flat_map(stages) {
+            let busy_lanes = stage.iter().filter(|lane| lane.iter().any(|step| !step.is_background)).count();
+            for step in stage.iter().flatten() {
+                let has_time_bounds = step.name == browser().name || step.name == "chart: pods";
+                assert!(
+                    !has_time_bounds || busy_lanes == 1,
+                    "{} is in a stage with {busy_lanes} busy lanes",
+                    step.name
+                );
+            }
+        }
     }
 
     #[test]
