@@ -77,7 +77,10 @@ use crate::{
     },
     metrics,
     peers::{Peers, alarms::Alarms, ask::Asking, counts::Counts, health::Health, liveness::Liveness},
-    queues::{chores::system_chunk, client::GroupClient, effects::EffectQueue, router::Router, shard::ShardMachine},
+    queues::{
+        chores::system_chunk, client::GroupClient, effects::EffectQueue, router::Router, shard::ShardMachine,
+        timeout_cache::TimeoutCache,
+    },
     raft::{cache_budget::CacheBudget, group::Group, network::Asked},
     rounds::Rounds,
 };
@@ -126,6 +129,7 @@ struct Inner {
     /// The recent messages per second of this node's replicas.
     rates: Mutex<BTreeMap<GroupId, u64>>,
     local_machine: Arc<Mutex<queue::Machine>>,
+    local_timeouts: Arc<Mutex<TimeoutCache>>,
     local_effects: Arc<EffectQueue>,
     leaders: Mutex<BTreeMap<GroupId, (NodeId, u64)>>,
     peer_boots: Mutex<BTreeMap<NodeId, u64>>,

@@ -187,6 +187,21 @@ async fn a_consumer_that_held_a_message_for_too_long_is_over_and_its_late_acks_a
 }
 
 #[tokio::test]
+async fn a_repeated_timeout_notice_does_not_cancel_a_new_consumer_with_the_same_tag() {
+    let (fake, broker) = Fake::start();
+    let mut client = Client::connect(&broker).await;
+    client.declare("q").await;
+    client.consume("q", "c").await;
+    let reason = CancelReason::Timeout { after_ms: 500 };
+    let notice = Cancelled { consumer: attached(&fake).1, queue: types::QueueId(1), reason };
+    broker.cancelled(notice);
+    assert_eq!(client.expect::<basic::Cancel>().await.consumer_tag, short("c"));
+    client.consume("q", "c").await;
+    broker.cancelled(notice);
+    assert!(client.heard_so_far().await.is_empty());
+}
+
+#[tokio::test]
 async fn a_single_active_consumer_is_not_exclusive() {
     let (_fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;

@@ -203,6 +203,7 @@ impl Inner {
             router,
             rates: Mutex::default(),
             local_machine: Arc::new(Mutex::new(queue::Machine::new())),
+            local_timeouts: Arc::default(),
             local_effects: Arc::default(),
             leaders: Mutex::default(),
             peer_boots: Mutex::default(),
@@ -259,6 +260,7 @@ impl Inner {
         let local = LocalGroup {
             queue: Arc::clone(&self.routes.local),
             machine: Arc::clone(&self.local_machine),
+            timeouts: Arc::clone(&self.local_timeouts),
             bodies: Arc::clone(&bodies),
             ledger: Arc::clone(&ledger),
             effects: Arc::clone(&effects),

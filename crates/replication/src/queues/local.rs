@@ -26,6 +26,7 @@ use crate::{
         effects::{Blobs, Effect, EffectQueue},
         reconcile::Reconcile,
         reply_cache::ReplyCache,
+        timeout_cache::TimeoutCache,
         trim::Ledger,
     },
     raft::{batcher::Submission, group_time::GroupTime},
@@ -59,6 +60,8 @@ impl LocalQueue {
 pub(crate) struct LocalGroup {
     pub queue: Arc<LocalQueue>,
     pub machine: Arc<Mutex<queue::Machine>>,
+    /// Locked after `machine`.
+    pub timeouts: Arc<Mutex<TimeoutCache>>,
     pub bodies: Bodies,
     pub ledger: Arc<Ledger>,
     pub effects: Arc<EffectQueue>,
@@ -149,6 +152,7 @@ impl LocalGroup {
         let mut machine = self.machine.lock();
         machine.apply_entry(At { index, proposed_at }, &chunks, &mut outcome);
         replies.record_and_fill(&chunks, &mut outcome.replies);
+        self.timeouts.lock().record(&outcome.cancelled);
         self.ledger.applied(index, blob.slot_count(), &blob);
         self.effects.push(Effect::Outcome(outcome));
     }

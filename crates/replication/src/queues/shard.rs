@@ -18,6 +18,7 @@ use crate::{
         disconnected::Disconnected,
         effects::{Effect, EffectQueue, MESSAGE_OVERHEAD, PART_BYTES},
         reply_cache::ReplyCache,
+        timeout_cache::TimeoutCache,
         trim::Ledger,
     },
     raft::{
@@ -45,6 +46,7 @@ pub(crate) struct ShardMachine {
     cost: usize,
     disconnected: Disconnected,
     replies: ReplyCache,
+    timeouts: TimeoutCache,
     /// The number of messages in the entries since the last sample.
     messages: u64,
 }
@@ -86,6 +88,7 @@ impl ShardMachine {
             messages: 0,
             disconnected: Disconnected::default(),
             replies: ReplyCache::default(),
+            timeouts: TimeoutCache::default(),
         }
     }
 
@@ -169,7 +172,7 @@ impl ShardMachine {
         if self.batcher.leading().is_none() {
             return;
         }
-        reissue(&self.queues, &self.effects, node);
+        reissue(&self.queues, &self.timeouts, &self.effects, node);
     }
 
     /// Follows a session's report on whether it has room for more messages of its consumer, if this node leads the
@@ -181,11 +184,12 @@ impl ShardMachine {
     }
 }
 
-/// Sends everything that the sessions of `node` hold to that node again. Dead letters are not part of that: the leader
-/// itself forwards them.
-pub(crate) fn reissue(queues: &queue::Machine, effects: &EffectQueue, node: NodeId) {
+/// Sends everything that the sessions of `node` hold to that node again, and the notices of their recent timeouts. Dead
+/// letters are not part of that: the leader itself forwards them.
+pub(crate) fn reissue(queues: &queue::Machine, timeouts: &TimeoutCache, effects: &EffectQueue, node: NodeId) {
     let mut outcome = Outcome::default();
     queues.reissue_to(node, &mut outcome);
+    outcome.cancelled.extend(timeouts.of_node(node));
     effects.push(Effect::Anew(node));
     effects.push(Effect::Outcome(outcome));
 }
@@ -215,6 +219,7 @@ impl Machine for ShardMachine {
         let mut outcome = Outcome::default();
         self.queues.apply_entry(At { index: at.index, proposed_at }, &chunks, &mut outcome);
         self.replies.record_and_fill(&chunks, &mut outcome.replies);
+        self.timeouts.record(&outcome.cancelled);
         self.disconnected.applied(&chunks, &self.queues);
         if !self.awaited.is_empty() || !self.watched.is_empty() {
             self.wake_readers(&chunks);
@@ -249,6 +254,7 @@ impl Machine for ShardMachine {
         self.batcher.lead(term, self.queues.time());
         let mut outcome = Outcome::default();
         self.queues.reissue(&mut outcome);
+        outcome.cancelled.extend(self.timeouts.all());
         self.effects.push(Effect::Lead(term));
         self.effects.push(Effect::Outcome(outcome));
         self.deadlines.lead(deadlines::due(&self.queues));

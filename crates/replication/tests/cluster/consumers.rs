@@ -4,7 +4,7 @@ use queue::{Command, ConsumerOptions};
 use types::{ConsumerKey, GroupId, SeqRange};
 
 use crate::{
-    cluster::{Cluster, Node, QUEUE},
+    cluster::{Cluster, Node, QUEUE, TIMERS},
     recorder::until,
 };
 
@@ -93,4 +93,48 @@ fn a_consumer_is_told_when_its_queue_is_deleted_by_another_node() {
         vec![Command::DeleteQueue { queue: QUEUE, if_unused: false, if_empty: false }],
     );
     consuming.recorder.wait("the cancellation", |told| told.cancelled.contains(&(consumer, QUEUE)).then_some(()));
+}
+
+/// Attaches a consumer that never acknowledges, and waits for the notice of its timeout.
+fn time_out(node: &Node, group: GroupId) -> ConsumerKey {
+    node.create(group, node.session(1), QUEUE);
+    let options = ConsumerOptions { prefetch: 1, timeout_ms: Some(1), ..ConsumerOptions::default() };
+    let consumer = attach(node, group, 2, options);
+    publish(node, group, 0..1);
+    await_notices(node, consumer, 1);
+    consumer
+}
+
+fn await_notices(node: &Node, consumer: ConsumerKey, count: usize) {
+    node.recorder.wait("the notice of the timeout", |told| {
+        (told.cancelled.iter().filter(|notice| **notice == (consumer, QUEUE)).count() >= count).then_some(())
+    });
+}
+
+#[test]
+fn a_new_leader_repeats_the_notice_of_a_consumer_timeout() {
+    let mut cluster = Cluster::in_memory();
+    cluster.settle();
+    let group = GroupId(1);
+    let leader = cluster.leader(group);
+    let consuming = (leader + 1) % 3;
+    let consumer = time_out(cluster.node(consuming), group);
+    cluster.kill(leader);
+    await_notices(cluster.node(consuming), consumer, 2);
+}
+
+/// The restart brings the link up again, and empties the recorder.
+#[test]
+fn the_notice_of_a_consumer_timeout_is_repeated_when_the_link_is_back() {
+    for is_replicated in [true, false] {
+        let mut cluster = Cluster::in_memory();
+        cluster.settle();
+        let leader = cluster.leader(GroupId(1));
+        let group = if is_replicated { GroupId(1) } else { GroupId::local(cluster.node(leader).id) };
+        let consuming = (leader + 1) % 3;
+        let consumer = time_out(cluster.node(consuming), group);
+        cluster.kill(consuming);
+        cluster.revive(consuming, TIMERS);
+        await_notices(cluster.node(consuming), consumer, 1);
+    }
 }

@@ -1,0 +1,79 @@
+//! Keeps recent consumer timeouts, so that their notices can be sent again (ADR 0014).
+//!
+//! A queue forgets a consumer when it times out. If the notice is then lost with a leader or a link, the client waits for
+//! deliveries that never come. Every replica has its own cache, which is not part of the replicated state. Sessions
+//! ignore a notice that they have seen, because they never reuse a consumer's number.
+//!
+//! Other cancellations need no cache: the metadata shows that a queue is gone, and the queue machine repeats the loss of
+//! a client id from its state.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use queue::{CancelReason, Cancelled};
+use types::NodeId;
+
+/// The most timeouts that are kept for one node. It bounds what each leader change and reconnection sends again.
+const TIMEOUTS_MAX: usize = 4096;
+
+/// The recent consumer timeouts of one group, by the consumer's node, oldest first.
+#[derive(Debug, Default)]
+pub(crate) struct TimeoutCache {
+    nodes: BTreeMap<NodeId, VecDeque<Cancelled>>,
+}
+
+impl TimeoutCache {
+    /// Records the timeouts among an entry's cancellations.
+    pub(super) fn record(&mut self, cancelled: &[Cancelled]) {
+        for notice in cancelled.iter().filter(|notice| matches!(notice.reason, CancelReason::Timeout { .. })) {
+            let notices = self.nodes.entry(notice.consumer.session.node).or_default();
+            if notices.len() == TIMEOUTS_MAX {
+                notices.pop_front();
+            }
+            notices.push_back(*notice);
+        }
+    }
+
+    /// Returns the notices for all nodes.
+    pub(super) fn all(&self) -> impl Iterator<Item = Cancelled> {
+        self.nodes.values().flatten().copied()
+    }
+
+    /// Returns the notices for one node.
+    pub(super) fn of_node(&self, node: NodeId) -> impl Iterator<Item = Cancelled> {
+        self.nodes.get(&node).into_iter().flatten().copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use types::{ConsumerKey, QueueId, SessionId};
+
+    use super::*;
+
+    const TIMEOUT: CancelReason = CancelReason::Timeout { after_ms: 1 };
+
+    fn notice(node: u64, number: u32, reason: CancelReason) -> Cancelled {
+        let consumer = ConsumerKey { session: SessionId { node: NodeId(node), serial: 1 }, number };
+        Cancelled { consumer, queue: QueueId(1), reason }
+    }
+
+    #[test]
+    fn only_timeouts_are_kept_and_each_node_gets_its_own() {
+        let (first, second) = (notice(1, 1, TIMEOUT), notice(2, 1, TIMEOUT));
+        let mut cache = TimeoutCache::default();
+        cache.record(&[notice(1, 2, CancelReason::QueueGone), first, notice(1, 3, CancelReason::TakenOver), second]);
+        assert_eq!(cache.all().collect::<Vec<_>>(), [first, second]);
+        assert_eq!(cache.of_node(NodeId(2)).collect::<Vec<_>>(), [second]);
+        assert_eq!(cache.of_node(NodeId(3)).count(), 0);
+    }
+
+    #[test]
+    fn many_timeouts_of_one_node_evict_only_its_own_oldest() {
+        let many: Vec<_> = (1..).take(10 * TIMEOUTS_MAX).map(|number| notice(1, number, TIMEOUT)).collect();
+        let mut cache = TimeoutCache::default();
+        cache.record(&[notice(2, 1, TIMEOUT)]);
+        cache.record(&many);
+        assert!(cache.of_node(NodeId(1)).eq(many[9 * TIMEOUTS_MAX..].iter().copied()));
+        assert_eq!(cache.of_node(NodeId(2)).count(), 1);
+    }
+}
