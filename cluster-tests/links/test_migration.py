@@ -114,14 +114,20 @@ def test_nothing_is_lost_there_and_back(migrate, tmp_path):
         assert perf.poll() is None, (tmp_path / "perf.log").read_text()[-1000:]
         return sum(queue.get(field, 0) for queue in site.get("queues"))
 
+    def has_started():
+        assert perf.poll() is None, (tmp_path / "perf.log").read_text()[-1000:]
+        return (tmp_path / "perf.log").read_text()
+
     try:
+        # The publishers start when every consumer has its consume-ok, which an earlier cut could drop.
+        until(has_started, "the first progress line of perf", 5 * TIMEOUT_S)
         for verb, source, destination in ("start", old, new), ("back", new, old):
-            until(lambda site=source: total(site, "consumers") >= queues, seconds=5 * TIMEOUT_S)
+            until(lambda site=source: total(site, "consumers") >= queues, f"consumers before {verb}", 5 * TIMEOUT_S)
             consumers.cut()
-            until(lambda site=source: total(site, "messages") >= 5 * queues)
+            until(lambda site=source: total(site, "messages") >= 5 * queues, f"a backlog before {verb}")
             migrate(verb)
             consumers.reset(destination.broker.amqp)
-            until(lambda: any(link["forwarded"] for link in new.links()))
+            until(lambda: any(link["forwarded"] for link in new.links()), f"forwarded messages after {verb}")
             cluster.kill(max((link["node"] for link in new.links() if link["node"] != "n1"), default="n3"))
             publishers.reset(destination.broker.amqp)
             migrate("finish")
