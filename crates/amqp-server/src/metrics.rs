@@ -16,13 +16,13 @@ pub const HANDSHAKES_FAILED: &str = "quorate_amqp_tls_handshakes_failed_total";
 
 /// All metrics of this crate.
 pub const METRICS: &[Metric] = &[
-    Metric::counter(READ_BYTES, Unit::Bytes, "Bytes that the node read from AMQP clients"),
-    Metric::counter(WRITTEN_BYTES, Unit::Bytes, "Bytes that the node wrote to AMQP clients"),
-    Metric::counter(TURNED_AWAY, Unit::Count, "AMQP connections rejected because the connection limit was reached"),
+    Metric::counter(READ_BYTES, Unit::Bytes, "Bytes read from clients of all messaging protocols"),
+    Metric::counter(WRITTEN_BYTES, Unit::Bytes, "Bytes written to clients of all messaging protocols"),
+    Metric::counter(TURNED_AWAY, Unit::Count, "Client connections rejected because the connection limit was reached"),
     Metric::counter(
         HANDSHAKES_FAILED,
         Unit::Count,
-        "AMQP connections whose TLS handshake failed; the reason is logged",
+        "Client connections whose TLS handshake failed; the reason is logged",
     ),
 ];
 

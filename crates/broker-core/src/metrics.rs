@@ -112,12 +112,12 @@ pub const METRICS: &[Metric] = &[
     .by(ORIGIN_LABELS),
     Metric::counter(RABBITMQ_CONFIRMED, Unit::Count, "Dead-lettered messages confirmed by their target queues")
         .by(ORIGIN_LABELS),
-    Metric::gauge(CONNECTIONS, Unit::Count, "Open connections of AMQP clients"),
-    Metric::gauge(CHANNELS, Unit::Count, "Open channels of AMQP clients"),
+    Metric::gauge(CONNECTIONS, Unit::Count, "Open client connections of all messaging protocols"),
+    Metric::gauge(CHANNELS, Unit::Count, "Open channels; an MQTT, STOMP or ZeroMQ connection has one"),
     Metric::gauge(CONSUMERS, Unit::Count, "Consumers on open channels"),
-    Metric::counter(CONNECTIONS_OPENED, Unit::Count, "Connections that AMQP clients opened"),
-    Metric::counter(LOGINS_ACCEPTED, Unit::Count, "Logins of AMQP clients that succeeded"),
-    Metric::counter(LOGINS_REFUSED, Unit::Count, "Logins of AMQP clients that the broker refused"),
+    Metric::counter(CONNECTIONS_OPENED, Unit::Count, "Connections that clients opened"),
+    Metric::counter(LOGINS_ACCEPTED, Unit::Count, "Client logins that succeeded"),
+    Metric::counter(LOGINS_REFUSED, Unit::Count, "Client logins that the broker refused"),
     Metric::counter(
         CLIENT_ERRORS,
         Unit::Count,

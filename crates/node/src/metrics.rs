@@ -5,12 +5,12 @@ use telemetry::metrics::{Metric, describe_all};
 
 use crate::config::Config;
 
-/// Most connections of AMQP clients.
+/// The maximum number of client connections.
 const CONNECTIONS_MAX: &str = "quorate_connections_max";
 
 /// The metrics of this crate.
 const METRICS: &[Metric] =
-    &[Metric::gauge(CONNECTIONS_MAX, Unit::Count, "Maximum number of AMQP client connections that the node accepts")];
+    &[Metric::gauge(CONNECTIONS_MAX, Unit::Count, "Maximum number of client connections that the node accepts")];
 
 /// The crates' tables under their headings, in the order of the reference.
 pub(crate) const TABLES: [(&str, &[Metric]); 11] = [
