@@ -45,6 +45,7 @@ class Keystone:
     def __init__(self, folder):
         self.folder, self.address, self.process = folder, f"127.0.0.1:{free_port()}", None
         self.url = f"http://{self.address}/v3"
+        self.admin_token, self.ids = None, {}
         self.configure()
         owner = ["--keystone-user", str(os.getuid()), "--keystone-group", str(os.getgid())]
         steps = ["db_sync"], ["fernet_setup", *owner], ["create_jws_keypair", *owner]
@@ -68,6 +69,8 @@ class Keystone:
             command = [sys.executable, "-c", SERVE, self.address]
             self.process = subprocess.Popen(command, env=env, stdout=log, stderr=log)
         until(lambda: web.get(self.url).ok)
+        # A token costs Keystone much CPU time, so the admin's is reused unless it could expire during the tests.
+        self.admin_token = None if "expiration" in settings else self.token("admin")
 
     def stop(self):
         if self.process:
@@ -82,10 +85,18 @@ class Keystone:
         return web.post(f"{self.url}/auth/tokens", json={"auth": auth}).headers["X-Subject-Token"]
 
     def api(self, method, path, body=None, user="admin", headers=None):
-        headers = {"X-Auth-Token": self.token(user), **(headers or {})}
+        token = self.admin_token if user == "admin" else None
+        headers = {"X-Auth-Token": token or self.token(user), **(headers or {})}
         answer = web.request(method, f"{self.url}/{path}", json=body, headers=headers)
         assert answer.ok, answer.text
         return answer.json() if answer.content else None
+
+    def id_of(self, collection, name):
+        """The id of one of the projects or roles that the bootstrap created."""
+        path = f"{collection}?name={name}"
+        if path not in self.ids:
+            self.ids[path] = self.api("GET", path)[collection][0]["id"]
+        return self.ids[path]
 
 
 class User:
@@ -94,8 +105,7 @@ class User:
     def __init__(self, keystone, role="service"):
         self.name = uuid.uuid4().hex[:8]
         user = keystone.api("POST", "users", {"user": {"name": self.name, "password": self.name}})["user"]["id"]
-        project = keystone.api("GET", "projects?name=admin")["projects"][0]["id"]
-        role = keystone.api("GET", f"roles?name={role}")["roles"][0]["id"]
+        project, role = keystone.id_of("projects", "admin"), keystone.id_of("roles", role)
         self.paths = {"user": f"users/{user}", "role": f"projects/{project}/users/{user}/roles/{role}"}
         keystone.api("PUT", self.paths["role"])
         path = f"users/{user}/application_credentials"
