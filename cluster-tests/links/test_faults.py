@@ -36,7 +36,7 @@ class Load:
         assert len(numbers) - self.sent <= doubles_per_fault * self.faults
 
 
-@pytest.mark.parametrize("kind", ["quorum", "stream"])
+@pytest.mark.parametrize("kind", ["quorum", pytest.param("stream", marks=pytest.mark.slow)])
 def test_inside_a_cluster_each_message_arrives_once(near, kind):
     cluster, load = near.broker, Load(near, near)
     near.queue("in", queue_type=kind)
@@ -59,6 +59,7 @@ def test_inside_a_cluster_each_message_arrives_once(near, kind):
     load.check(0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["pull", "push", "stream", "exchange"])
 def test_between_clusters_nothing_is_lost_and_a_fault_doubles_at_most_a_prefetch(near, other, kind):
     source, destination = (near, other) if kind == "push" else (other, near)

@@ -21,7 +21,7 @@ pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) ->
         python::environment(&paths::cache()?.join("conformance/links"), &["pika==1.3.2", "pytest==9.2.0"])?;
     let mut command = pytest(&interpreter, root, "links", broker, port_offset)?;
     command.current_dir(root.join("cluster-tests/links"));
-    command.args(report.is_quick().then_some("--ignore=test_faults.py"));
+    command.args(report.is_quick().then_some(["-m", "not slow"]).into_iter().flatten());
     let rabbitmq =
         (!report.is_quick()).then(|| RabbitMq::start(root.join("target/links-rabbitmq"), true)).transpose()?;
     if let Some(rabbitmq) = &rabbitmq {

@@ -43,13 +43,19 @@ def deleted(t):
 def contested(t):
     """Publisher, fetcher and deleter are on three nodes.
 
-    Where a commit takes longer than the deleter's pause, nearly every message comes back. So the race ends after 200
-    confirmed messages or after 15 s. At least one is confirmed in any case.
+    The deleter's pace follows the confirms, so that a slow machine has as much of the race as a fast one: the queue is
+    deleted after every 2 to 10 of the 200 confirmed messages.
     """
     exchange, queue, count = t.exchange(), t.name(), 200
+    gap_min, gap_max = 2, 10
     t.queues.append(queue)
     confirmed, fetched = set(), set()
-    is_race_over, is_published = threading.Event(), threading.Event()
+    progress, is_published = threading.Condition(), threading.Event()
+    # The number of confirmed messages at the start and at each deletion.
+    deleted_at = [0]
+
+    def since_deletion():
+        return len(confirmed) - deleted_at[-1]
 
     def declare(connection):
         while True:
@@ -76,11 +82,17 @@ def contested(t):
 
     def delete(connection):
         channel = connection.channel()
-        while not is_race_over.wait(0.01):
+        while not is_published.wait(0.01):
+            if since_deletion() < gap_min:
+                continue
             try:
                 channel.queue_delete(queue, if_empty=True)
             except (ChannelClosedByBroker, ChannelWrongStateError):
                 channel = connection.channel()
+                continue
+            with progress:
+                deleted_at.append(len(confirmed))
+                progress.notify()
 
     publisher = t.connection(1)
     channel = publisher.channel()
@@ -89,18 +101,17 @@ def contested(t):
     threads = [threading.Thread(target=work, args=(t.connection(node),)) for node, work in ((2, fetch), (3, delete))]
     for thread in threads:
         thread.start()
-    ends_at = time.monotonic() + 15
     try:
-        while len(confirmed) < count and not (confirmed and is_race_over.is_set()):
-            if time.monotonic() > ends_at:
-                is_race_over.set()
+        while len(confirmed) < count:
+            with progress:
+                is_deleted = progress.wait_for(lambda: since_deletion() < gap_max, DEADLINE_S)
+            expect(is_deleted, True, "the queue was emptied and deleted")
             try:
                 t.publish(exchange, "k", len(confirmed), mandatory=True, channel=channel)
                 confirmed.add(len(confirmed))
             except (UnroutableError, NackError):
                 declare(publisher)
     finally:
-        is_race_over.set()
         is_published.set()
     for thread in threads:
         thread.join()
