@@ -196,7 +196,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    checksum/secrets: 82172677a5bb0f5ac835290dc5bc4587fb2f461d6439bd6324b6de165340df0b
+    checksum/secrets: 930d374dd30605ebf4974bedeca5458fcac71423a7ba47d6332935d382a60212
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
@@ -647,7 +647,7 @@ spec:
           value: "*:5555"
         - name: RUST_BACKTRACE
           value: "1"
-        image: quorate:0.1.0
+        image: quorate:0.4.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -818,7 +818,7 @@ metadata:
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
     team: shop
-  name: mq-quorate-scale-down-f11c3826
+  name: mq-quorate-scale-down-84893d65
   namespace: messaging
 spec:
   activeDeadlineSeconds: 660
@@ -856,7 +856,7 @@ spec:
               optional: true
         - name: QUORATE_SCALE_DOWN_STATEFUL_SET
           value: mq-quorate
-        image: quorate:0.1.0
+        image: quorate:0.4.0
         imagePullPolicy: IfNotPresent
         name: quorate
         resources:
@@ -897,7 +897,7 @@ metadata:
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
     team: shop
-  name: mq-quorate-secrets-6a41ab67
+  name: mq-quorate-secrets-eb4f4568
   namespace: messaging
 spec:
   activeDeadlineSeconds: 1800
@@ -915,10 +915,10 @@ spec:
         - --common-name
         - mq-quorate
         - --certificate
-        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"*.mq-quorate-nodes.messaging.svc\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.1.0\",\"helm.sh/chart\":\"quorate-0.1.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-peer-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
+        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"*.mq-quorate-nodes.messaging.svc\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.4.0\",\"helm.sh/chart\":\"quorate-0.4.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-peer-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
         - --certificate
-        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"localhost,mq-quorate,mq-quorate.messaging,mq-quorate.messaging.svc,mq-quorate.messaging.svc.cluster.local,*.mq-quorate-nodes,*.mq-quorate-nodes.messaging,*.mq-quorate-nodes.messaging.svc,*.mq-quorate-nodes.messaging.svc.cluster.local,mq.example.org,192.0.2.7\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.1.0\",\"helm.sh/chart\":\"quorate-0.1.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
-        image: quorate:0.1.0
+        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"localhost,mq-quorate,mq-quorate.messaging,mq-quorate.messaging.svc,mq-quorate.messaging.svc.cluster.local,*.mq-quorate-nodes,*.mq-quorate-nodes.messaging,*.mq-quorate-nodes.messaging.svc,*.mq-quorate-nodes.messaging.svc.cluster.local,mq.example.org,192.0.2.7\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.4.0\",\"helm.sh/chart\":\"quorate-0.4.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
+        image: quorate:0.4.0
         imagePullPolicy: IfNotPresent
         name: quorate
         resources:
@@ -1218,7 +1218,7 @@ spec:
           name: mq-quorate-admin
     - name: QUORATE_TEST_AMQP
       value: amqp://mq-quorate.messaging.svc:5672
-    image: quorate:0.1.0
+    image: quorate:0.4.0
     imagePullPolicy: IfNotPresent
     name: quorate
     resources:

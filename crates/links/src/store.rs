@@ -125,7 +125,8 @@ impl Definition {
             return Ok(());
         }
         if !broker.read_metadata().has_stream_format() {
-            let text = "links need the feature flag named_stream_state: upgrade all nodes, enable the flag, and start the link";
+            let text =
+                "links need the feature flag data_format_3: upgrade all nodes, enable the flag, and start the link";
             return Err(AdminError::Refused { code: PRECONDITION_FAILED, text: text.to_owned() });
         }
         let earlier = self.read::<Start>(&broker.read_metadata(), START);

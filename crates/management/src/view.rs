@@ -141,6 +141,10 @@ pub struct ProductView {
     pub version: String,
     /// Name of the cluster, as configured.
     pub cluster: String,
+    /// Version of the binary. Unlike `version`, no setting changes it.
+    pub build_version: &'static str,
+    /// The commit that the binary was built from, if that is known.
+    pub build_commit: Option<&'static str>,
 }
 
 /// Figures of the process of the node that answers. `None` means that the value is not known.

@@ -177,6 +177,8 @@ pub(crate) struct ClusterSection {
     /// The cluster that was founded. Empty: none, as far as is known.
     pub id: String,
     pub rejoin: bool,
+    /// Keeps the data format, so that nodes can be downgraded.
+    pub hold_upgrade: bool,
     /// Shard groups of a new cluster; zero chooses by the number of cores.
     pub shards: u32,
     pub heartbeat_ms: u64,

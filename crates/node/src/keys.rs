@@ -109,6 +109,10 @@ pub(crate) const KEYS: &[Key] = &[
         "Whether a node that was removed from the cluster moves its old data aside at its next start and joins as a new node",
     ),
     key(
+        "cluster.hold_upgrade",
+        "Whether to keep nodes downgradable after an upgrade, without the features that older versions lack; set it on all nodes",
+    ),
+    key(
         "cluster.shards",
         "Number of shard groups in a new cluster; 0: each founding node adds one per CPU core, at least 2 and at most 8, and groups are added when nodes join",
     ),
@@ -201,10 +205,7 @@ pub(crate) const KEYS: &[Key] = &[
         "auth.default_exchange_checks_queue",
         "Whether publishing to the default exchange also requires write permission on the queue",
     ),
-    key(
-        "senders.record",
-        "Whether to store the sender with each message, once all nodes support it; false also holds back a new data format, so that nodes can be downgraded",
-    ),
+    key("senders.record", "Whether to store the sender with each message; false also acts as cluster.hold_upgrade"),
     key(
         "senders.key_days",
         "Days after which the key that signs deliveries is rotated; 0: only by quorate ctl keys rotate",

@@ -30,6 +30,7 @@ mod stall;
 mod supervisor;
 mod threads;
 mod token;
+mod version;
 
 use std::{env, process::ExitCode};
 
@@ -39,7 +40,7 @@ use clap::{
 };
 
 #[derive(Debug, Parser)]
-#[command(name = "quorate", version, about = "A clustered AMQP broker with Raft-replicated queues")]
+#[command(name = "quorate", version = version::text(), about = "A clustered AMQP broker with Raft-replicated queues")]
 struct Cli {
     #[command(subcommand)]
     command: Command,

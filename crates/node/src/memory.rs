@@ -25,7 +25,15 @@ pub(crate) fn return_freed_memory() {
 
 #[cfg(test)]
 mod tests {
+    use tikv_jemalloc_ctl::{Access, AsName};
+
     use super::*;
+
+    #[test]
+    fn the_allocator_keeps_large_blocks_for_reuse() {
+        let threshold: usize = b"opt.oversize_threshold\0".name().read().unwrap();
+        assert_eq!(threshold, 0);
+    }
 
     #[test]
     fn the_process_uses_memory_and_less_than_there_is() {

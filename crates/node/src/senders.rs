@@ -1,5 +1,6 @@
 //! Turns on the recording of senders once all nodes can read them, and replaces the signing key when it is old (ADR 0048).
-//! It also switches the cluster to data format 3. `senders.record = false` holds both back, so that nodes can be downgraded.
+//! It also switches the cluster to data format 3. `cluster.hold_upgrade` holds back whichever of the two would prevent a
+//! downgrade, and `senders.record = false` holds back both.
 
 use std::{sync::Arc, time::Duration};
 
@@ -25,6 +26,8 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// Looks after the signing key and the store's format.
 pub(crate) struct Keeper {
     settings: SendersSection,
+    /// Set if this node leaves the data format as it is.
+    holds_upgrade: bool,
     broker: Arc<Broker>,
     replication: Replication,
     store: Arc<RocksStore>,
@@ -37,15 +40,27 @@ impl Keeper {
         replication: &Replication,
         store: &Arc<RocksStore>,
     ) -> Self {
-        let (broker, store) = (Arc::clone(broker), Arc::clone(store));
-        Keeper { settings: config.senders.clone(), broker, replication: replication.clone(), store }
+        Keeper {
+            settings: config.senders.clone(),
+            holds_upgrade: config.cluster.hold_upgrade || !config.senders.record,
+            broker: Arc::clone(broker),
+            replication: replication.clone(),
+            store: Arc::clone(store),
+        }
     }
 
     /// Starts the work. Returns when the cluster has a key or cannot have one now, so that the first message of a new
     /// cluster has its sender.
     pub(crate) async fn start(self, root: &Shutdown) {
         let (broker, replication, begin) = (Arc::clone(&self.broker), self.replication.clone(), Instant::now());
-        let (is_wanted, root) = (self.settings.record, root.clone());
+        let wants_key = self.wants_key();
+        let holds_upgrade = self.holds_upgrade;
+        if holds_upgrade && !broker.read_metadata().has_stream_format() {
+            tracing::warn!(
+                "cluster.hold_upgrade or senders.record holds the upgrade; enable the feature flag data_format_3 to finish it"
+            );
+        }
+        let root = root.clone();
         telemetry::spawn(TaskKind::Background, "signing-keys", async move {
             tokio::select! {
                 () = self.run(begin) => {}
@@ -55,12 +70,19 @@ impl Keeper {
         // The nodes of a new cluster are about to be there, and its definitions may need the key.
         let is_new = broker.read_metadata().queues().next().is_none();
         let patience = || if !is_new && replication.without_senders().is_some() { FOR_VERSIONS } else { FOR_KEY };
-        while is_wanted && broker.signing_keys().is_empty() && begin.elapsed() < patience() {
+        while wants_key && broker.signing_keys().is_empty() && begin.elapsed() < patience() {
             sleep(AT_START).await;
         }
-        if is_wanted && is_new {
+        if !holds_upgrade && is_new {
             timeout(FOR_KEY.saturating_sub(begin.elapsed()), replication.adopt_stream_format()).await.ok();
         }
+    }
+
+    /// Returns whether the cluster is to have a signing key. The first one raises data format 1 to 2.
+    fn wants_key(&self) -> bool {
+        let metadata = self.broker.read_metadata();
+        let raises_format = !metadata.uses_senders() && !metadata.has_stream_format();
+        self.settings.record && !(self.holds_upgrade && raises_format)
     }
 
     async fn run(self, begin: Instant) {
@@ -68,7 +90,7 @@ impl Keeper {
         let mut is_marked = false;
         loop {
             let leads = self.replication.leader(GroupId::META) == Some(self.broker.config().node);
-            if self.settings.record
+            if self.wants_key()
                 && leads
                 && self.broker.needs_signing_key(age_max)
                 && let Err(error) = self.broker.rotate_signing_key().await
@@ -79,7 +101,7 @@ impl Keeper {
                 let store = Arc::clone(&self.store);
                 is_marked = matches!(tokio::task::spawn_blocking(move || store.mark_stamped()).await, Ok(Ok(())));
             }
-            let is_format_settled = !self.settings.record || self.replication.adopt_stream_format().await;
+            let is_format_settled = self.holds_upgrade || self.replication.adopt_stream_format().await;
             let pause = if begin.elapsed() < FOR_KEY { AT_START } else { UNTIL_FIRST };
             sleep(if is_marked && is_format_settled && !self.broker.signing_keys().is_empty() { LATER } else { pause })
                 .await;

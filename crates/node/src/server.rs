@@ -38,7 +38,7 @@ use crate::{
     rejoin, release, scraping,
     senders::Keeper,
     serving::{self, Clients},
-    stall, supervisor, threads, token,
+    stall, supervisor, threads, token, version,
 };
 
 /// How long stopping may take after the store has failed: each of its steps has a shorter limit.
@@ -53,6 +53,7 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
     config.check_first_start(has_data)?;
     backup::refuse_unfinished(&config.node.data_dir)?;
     logging::start_node(&config.log)?;
+    tracing::info!(version = version::NUMBER, commit = version::COMMIT, "starting quorate");
     config.tell_notes();
     memory::return_freed_memory();
     // HTTP ends first: its requests use the other runtime.
@@ -259,8 +260,13 @@ fn process(
 }
 
 fn product(config: &Config) -> ProductView {
-    let (name, version) = (config.product.name.clone(), config.product.version.clone());
-    ProductView { name, version, cluster: config.cluster.name.clone() }
+    ProductView {
+        name: config.product.name.clone(),
+        version: config.product.version.clone(),
+        cluster: config.cluster.name.clone(),
+        build_version: version::NUMBER,
+        build_commit: version::COMMIT,
+    }
 }
 
 fn broker_config(config: &Config, joined: &Joined) -> anyhow::Result<broker_core::Config> {

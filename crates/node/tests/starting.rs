@@ -6,7 +6,7 @@ use std::{
     fs::{self, File},
     io::{Read, Write},
     net::{TcpListener, TcpStream},
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     thread,
     time::{Duration, Instant},
@@ -90,6 +90,16 @@ impl Cluster {
 
     fn wait_until_ready(&self, node: usize) {
         wait(|| self.get(node, "/health/ready"), |answer| answer.as_ref().is_some_and(|(status, _)| *status == 200));
+    }
+
+    /// Sends a request as `guest`, which must succeed, and returns the body of its answer.
+    fn api(&self, node: usize, request: &str) -> String {
+        let mut stream = TcpStream::connect(("127.0.0.1", self.ports[node][1])).unwrap();
+        write!(stream, "{request} HTTP/1.0\r\nauthorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\n\r\n").unwrap();
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).unwrap();
+        assert!(answer.starts_with("HTTP/1.0 20"), "{request}: {answer}");
+        answer.split_once("\r\n\r\n").unwrap().1.to_owned()
     }
 
     /// Whether it was done, and what was said.
@@ -212,4 +222,49 @@ fn a_node_that_may_open_few_files_turns_clients_away_and_goes_on() {
         assert!(done, "{said}");
     }
     cluster.wait_until_ready(0);
+}
+
+#[test]
+fn the_command_line_the_log_the_api_and_the_metrics_name_the_build_whatever_the_product_is_called() {
+    let version = env!("CARGO_PKG_VERSION");
+    let Some(commit) = option_env!("BUILT_FROM_COMMIT") else {
+        assert!(!Path::new("../../.git").exists(), "the build has not found the checkout's commit");
+        return;
+    };
+    let printed = Command::new(BINARY).arg("--version").output().unwrap().stdout;
+    assert_eq!(String::from_utf8(printed).unwrap(), format!("quorate {version} ({commit})\n"));
+
+    let cluster = Cluster::new(1);
+    let node = cluster.run(0, Command::new(BINARY).args(["server", "--product-version", "7.0"]));
+    cluster.wait_until_ready(0);
+    let log = node.logged();
+    assert!(log.lines().next().unwrap().ends_with(&format!("version=\"{version}\" commit=\"{commit}\"")), "{log}");
+    for request in ["GET /api/overview", "GET /api/nodes/node0"] {
+        let document: serde_json::Value = serde_json::from_str(&cluster.api(0, request)).unwrap();
+        let fields = ["product_version", "quorate_version", "quorate_commit"].map(|name| document[name].clone());
+        assert_eq!(fields, ["7.0", version, commit], "{request}");
+    }
+    let metric = format!("\nquorate_build_info{{version=\"{version}\",commit=\"{commit}\"}} 1\n");
+    assert!(cluster.api(0, "GET /metrics").contains(&metric));
+}
+
+#[test]
+fn either_setting_holds_the_data_format_until_either_flag_is_enabled() {
+    for (setting, flag) in
+        [("--cluster-hold-upgrade=true", "data_format_3"), ("--senders-record=false", "named_stream_state")]
+    {
+        let cluster = Cluster::new(1);
+        let node = cluster.run(0, Command::new(BINARY).args(["server", setting]));
+        cluster.wait_until_ready(0);
+        let has_format =
+            |format: u32| cluster.api(0, "GET /metrics").contains(&format!("\nquorate_storage_data_format {format}\n"));
+        assert!(has_format(1), "{setting}");
+        assert!(node.logged().contains("holds the upgrade"), "{}", node.logged());
+        cluster.api(0, &format!("PUT /api/feature-flags/{flag}/enable"));
+        wait(|| has_format(3), |has| *has);
+        if flag == "data_format_3" {
+            // The key prevents no downgrade any more.
+            wait(|| cluster.api(0, "GET /.well-known/jwks.json"), |keys| keys.contains("kid"));
+        }
+    }
 }

@@ -62,7 +62,7 @@ impl Amqp10Connection {
         self.links.insert(id, Link { description: Description::new(&attach), ..Link::default() });
         let step = if self.core.client_mut().record_layout() != Layout::FormatByte {
             let description =
-                "AMQP 1.0 needs data format 3: upgrade all nodes, and enable the feature flag named_stream_state";
+                "AMQP 1.0 needs data format 3: upgrade all nodes, and enable the feature flag data_format_3";
             Err(Error::new(condition::PRECONDITION_FAILED, description))
         } else if attach.role == amqp10_codec::Role::Sender {
             self.attach_target(id, attach)

@@ -29,7 +29,7 @@ impl Features {
     pub(crate) const TARGET_SETS: Features = Features(8);
     /// Streams have their own commands and state. The metadata says when the cluster uses this level.
     pub(crate) const STREAM_FORMAT: Features = Features(metadata::STREAM_FORMAT_LEVEL);
-    /// The level of this version. Whatever is new in a log gets the next level, and is proposed only when all nodes
-    /// have reached it.
+    /// The level of this version. The levels up to 9 are released and final. Whatever is new in a log belongs to level 10
+    /// and data format 4, and is proposed only when all nodes have reached that level.
     pub(crate) const OWN: Features = Features::STREAM_FORMAT;
 }

@@ -3,6 +3,8 @@
 use super::{AdminError, Broker};
 
 /// The name of the feature that stands for data format 3.
+const DATA_FORMAT_3: &str = "data_format_3";
+/// Another name of [`DATA_FORMAT_3`], which scripts may use.
 const STREAM_FORMAT: &str = "named_stream_state";
 
 /// Something that all nodes have to understand before it may be used.
@@ -19,7 +21,19 @@ pub struct Feature {
 }
 
 impl Broker {
-    /// Returns what newer versions have brought that older ones in the same cluster would not understand.
+    /// Returns all feature flags: those of [`Broker::features`], and the data formats.
+    pub fn feature_flags(&self) -> Vec<Feature> {
+        let mut flags = Vec::from(self.features());
+        flags.push(
+            self.format_3(
+                DATA_FORMAT_3,
+                "Data format 3, which AMQP 1.0, MQTT, shovels, federation and queue moves need",
+            ),
+        );
+        flags
+    }
+
+    /// Returns the flags that are named after a single feature which older versions would not understand.
     pub fn features(&self) -> [Feature; 3] {
         let metadata = self.services.metadata();
         let feature = |name, description, awaits: Option<String>| Feature {
@@ -35,13 +49,13 @@ impl Broker {
                 "Look-around in regular expressions of policies and permissions",
                 metadata.without_look_around(),
             ),
-            Feature {
-                name: STREAM_FORMAT,
-                description: "Data format 3, with named offsets, publishing ids and consumer groups of streams",
-                awaits: metadata.without_stream_format(),
-                is_enabled: self.has_stream_format(),
-            },
+            self.format_3(STREAM_FORMAT, "Another name for data_format_3"),
         ]
+    }
+
+    fn format_3(&self, name: &'static str, description: &'static str) -> Feature {
+        let awaits = self.services.metadata().without_stream_format();
+        Feature { name, description, awaits, is_enabled: self.has_stream_format() }
     }
 
     /// Enables a feature that all nodes understand, and that the settings hold back. That cannot be undone. Changes nothing
@@ -50,7 +64,7 @@ impl Broker {
     /// # Errors
     /// When no majority answers.
     pub async fn enable_feature(&self, feature: &Feature) -> Result<(), AdminError> {
-        let is_held_back = feature.name == STREAM_FORMAT && !self.has_stream_format();
+        let is_held_back = [DATA_FORMAT_3, STREAM_FORMAT].contains(&feature.name) && !self.has_stream_format();
         if is_held_back && self.services.metadata().without_stream_format().is_none() {
             self.change(metadata::Command::adopt_stream_format()).await?;
         }

@@ -54,7 +54,7 @@ pub(super) fn routes() -> Routes {
 
 async fn flags(State(app): State<App>, query: ListQuery) -> Outcome {
     let always = ALWAYS.iter().map(|(name, what)| flag(name, what, true, "RabbitMQ"));
-    let own = app.broker.features().into_iter();
+    let own = app.broker.feature_flags().into_iter();
     let own = own.map(|one| flag(one.name, one.description, one.is_enabled, "Quorate"));
     query.answer_whole(always.chain(own).collect())
 }
@@ -63,7 +63,7 @@ async fn enable(State(app): State<App>, Path(name): Path<String>) -> Outcome {
     if ALWAYS.iter().any(|(always, _)| *always == name) {
         return no_content();
     }
-    let feature = app.broker.features().into_iter().find(|one| one.name == name);
+    let feature = app.broker.feature_flags().into_iter().find(|one| one.name == name);
     match feature {
         Some(one) => match &one.awaits {
             None => {

@@ -51,6 +51,7 @@ async fn overview(State(app): State<App>, caller: Caller, query: ListQuery) -> O
     let own = json!({
         "management_version": version, "rabbitmq_version": version,
         "product_name": product.name, "product_version": product.version,
+        "quorate_version": product.build_version, "quorate_commit": product.build_commit,
         "erlang_version": "", "erlang_full_version": "", "crypto_lib_version": "rustls",
         "release_series_support_status": "supported",
         "node": cluster.node, "node_tags": {}, "alarms": app.view.alarms(),

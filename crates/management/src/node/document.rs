@@ -41,6 +41,7 @@ impl Node {
             "disk_free": process.disk_free, "disk_free_limit": process.disk_free_limit,
             "disk_free_alarm": stands(AlarmKind::Disk),
             "unreachable_nodes": unreachable, "rates_mode": "basic", "product_version": self.product.version,
+            "quorate_version": self.product.build_version, "quorate_commit": self.product.build_commit,
             "enabled_plugins": plugins(&process), "exchange_types": exchange_types(),
             "listeners": own_listeners(&cluster.node, &process),
         });

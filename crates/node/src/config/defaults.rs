@@ -67,6 +67,7 @@ impl Default for ClusterSection {
             address: String::new(),
             id: String::new(),
             rejoin: false,
+            hold_upgrade: false,
             shards: 0,
             heartbeat_ms: 100,
             election_min_ms: 300,

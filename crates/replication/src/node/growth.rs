@@ -114,7 +114,7 @@ impl Inner {
         if !self.meta.read().has_stream_format() {
             return Err(ClusterError::Refused(match self.without_stream_format() {
                 Some(old) => format!("{old} is down or runs an older version: start or upgrade it first"),
-                None => "this needs data format 3: enable the feature flag named_stream_state first".to_owned(),
+                None => "this needs data format 3: enable the feature flag data_format_3 first".to_owned(),
             }));
         }
         self.record().await

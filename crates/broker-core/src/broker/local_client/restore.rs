@@ -27,7 +27,7 @@ impl Broker {
     ) -> Result<(), ClientError> {
         let refused = |why: String| ClientError::from(&Failure::precondition(why));
         if !self.read_metadata().has_stream_format() {
-            return Err(refused("a restore needs the feature flag named_stream_state".to_owned()));
+            return Err(refused("a restore needs the feature flag data_format_3".to_owned()));
         }
         let decode = |record| {
             let stored = Stored::decode(record).map_err(|why| why.to_string())?;

@@ -27,7 +27,7 @@ pub(super) fn declare_state_queue(client: &Client) -> Result<metadata::Command, 
     let (config, machine) = (client.services.config(), client.services.metadata().read());
     if !machine.has_stream_format() {
         return Err(Failure::internal(
-            "client ids need the feature flag named_stream_state: upgrade all nodes, and enable it",
+            "client ids need the feature flag data_format_3: upgrade all nodes, and enable it",
         ));
     }
     let arguments = [
