@@ -1,9 +1,9 @@
-"""Checks that every public name of a release still exists. Additions pass.
+"""Checks that every public name of the releases still exists, and that their golden data is unchanged. Additions pass.
 
 Each file in `frozen/` lists one kind of name, an entry per line. An entry exists if the version under test has it,
 with or without more words at the end: the field `$.policy`, which was null, matches `$.policy string`.
 
-To freeze a new release, run the check first, then run it again with `--freeze` and that release's binary and checkout.
+To add a new release to the lists, run this with `--freeze` and that release's binary and checkout.
 """
 
 import argparse
@@ -13,6 +13,7 @@ from pathlib import Path
 
 import command_line
 import http_api
+import protocols
 import scenario
 import sources
 from node import Node, running, wait
@@ -42,6 +43,8 @@ def fixed(node: Node, tree: Path) -> Inventory:
         "declared-metrics": sources.declared_metrics(tree),
         "chart-values": sources.chart_values(tree),
         "python-api": sources.python_api(tree),
+        "golden-data": sources.golden_data(tree),
+        "protobuf-fields": sources.protobuf_fields(tree),
     }
 
 
@@ -52,7 +55,7 @@ def observed(node: Node) -> Inventory:
 
 def check(node: Node, tree: Path) -> bool:
     """Prints a line for each list, and returns whether nothing is missing."""
-    inventory = fixed(node, tree)
+    inventory: Inventory = {}
 
     def is_complete() -> bool:
         latest = observed(node)
@@ -60,7 +63,9 @@ def check(node: Node, tree: Path) -> bool:
         return not any(missing(name, found) for name, found in latest.items())
 
     scenario.wait_for_statistics(node)
+    # These come first, before the node closes a silent client's connection.
     wait(is_complete)
+    inventory.update(fixed(node, tree))
     results = {name: missing(name, found) for name, found in inventory.items()}
     for name, lost in results.items():
         print(f"not ok - {name}: {'; '.join(lost)}" if lost else f"ok - {name}")
@@ -68,14 +73,16 @@ def check(node: Node, tree: Path) -> bool:
 
 
 def freeze(node: Node, tree: Path) -> None:
-    """Replaces the frozen lists."""
+    """Adds to the frozen lists. What an earlier release had stays in them."""
     scenario.wait_for_statistics(node)
     inventory = fixed(node, tree) | observed(node)
     if empty := [name for name, found in inventory.items() if not found]:
         sys.exit(f"found no entries for: {', '.join(empty)}")
     for name, found in inventory.items():
-        (FROZEN / f"{name}.txt").write_text("".join(f"{entry}\n" for entry in sorted(found)))
-        print(f"froze {len(found)} entries in {name}.txt")
+        file = FROZEN / f"{name}.txt"
+        earlier = set(file.read_text().splitlines()) if file.exists() else set()
+        file.write_text("".join(f"{entry}\n" for entry in sorted(earlier | found)))
+        print(f"added {len(found - earlier)} entries to the {len(earlier)} of {name}.txt")
 
 
 def main() -> int:
@@ -83,12 +90,13 @@ def main() -> int:
     parser.add_argument("--broker", type=Path, required=True, help="the quorate binary")
     parser.add_argument("--port-offset", type=int, default=0, help="added to each standard port")
     parser.add_argument("--tree", type=Path, default=HERE.parents[1], help="the binary's checkout; default: this one")
-    parser.add_argument("--freeze", action="store_true", help="replace the frozen lists instead of checking them")
+    parser.add_argument("--freeze", action="store_true", help="add to the frozen lists instead of checking them")
     options = parser.parse_args()
     with (
         tempfile.TemporaryDirectory(prefix="quorate-compatibility-") as folder,
         running(options.broker.resolve(), Path(folder), options.port_offset) as node,
         scenario.populated(node),
+        protocols.connected(node),
     ):
         if options.freeze:
             freeze(node, options.tree)

@@ -20,7 +20,7 @@ VALUES = {
     ("", "node"): [NAME],
     ("", "source"): ["x"],
     ("", "properties_key"): ["k"],
-    ("", "component"): ["federation-upstream"],
+    ("", "component"): ["federation-upstream", "shovel"],
     ("", "within"): ["1"],
     ("", "unit"): ["days"],
     ("", "protocols"): ["amqp"],

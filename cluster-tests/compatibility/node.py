@@ -14,8 +14,17 @@ from pathlib import Path
 from typing import Any
 
 HOST = "127.0.0.1"
-# All listeners that a node without certificates opens.
-PORTS = {"amqp": 5672, "stream": 5552, "http": 15672, "prometheus": 15692, "peer": 25672}
+# All listeners that need no certificate.
+PORTS = {
+    "amqp": 5672,
+    "stream": 5552,
+    "mqtt": 1883,
+    "stomp": 61613,
+    "zeromq": 5555,
+    "http": 15672,
+    "prometheus": 15692,
+    "peer": 25672,
+}
 NAME = "node1"
 USER = "admin"
 TIMEOUT_S = 60

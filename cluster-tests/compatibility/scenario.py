@@ -26,7 +26,18 @@ OBJECTS: dict[str, object] = {
     "queues/v/classic": {"durable": True},
     "queues/v/transient": {"durable": False},
     "queues/v/stream": {"durable": True, "arguments": {"x-queue-type": "stream"}},
+    "queues/v/amqp10": {"durable": True},
+    # A shovel and a federation link inside the node, which move no message.
+    "vhosts/upstream": {},
+    f"permissions/upstream/{USER}": ALL,
+    "parameters/shovel/v/p": {
+        "value": {"src-uri": "amqp:///v", "src-queue": "from", "dest-uri": "amqp:///v", "dest-queue": "to"}
+    },
+    "parameters/federation-upstream/v/local": {"value": {"uri": "amqp:///upstream"}},
+    "exchanges/v/federated": {"type": "topic", "durable": True},
+    "policies/v/federate": {"pattern": "^federated$", "definition": {"federation-upstream": "local"}},
 }
+LINKS = 2
 # All have the routing key `k`. The exchange `x` is both a source and a destination.
 BINDINGS = ["e/x/q/q", "e/x/q/classic", "e/x/q/transient", "e/x/q/stream", "e/x/e/y", "e/amq.direct/e/x"]
 MESSAGES = 3
@@ -132,6 +143,8 @@ def populated(node: Node) -> Iterator[None]:
     for method, path, body in requests:
         if not (response := node.request(method, f"/api/{path}", body)).ok:
             sys.exit(f"{method} /api/{path} failed: {response.text}")
+    if not wait(lambda: [link["state"] for link in node.get("/api/quorate/links").json()] == ["running"] * LINKS):
+        sys.exit(f"the links do not run: {node.get('/api/quorate/links').text}")
     with socket.create_connection((HOST, node.ports["amqp"]), TIMEOUT_S) as connection:
         client = Client(connection)
         client.open(node.password)

@@ -1,6 +1,7 @@
-"""Lists the public names that are read from a checkout: chart values, declared metrics and the Python API."""
+"""Lists what is read from a checkout: chart values, declared metrics, the Python API, and the stored formats."""
 
 import ast
+import hashlib
 import json
 import re
 from collections.abc import Iterator
@@ -8,12 +9,37 @@ from pathlib import Path
 from typing import Any
 
 PACKAGE = "quorate_sender"
+# The files with which other tests compare what the code reads and writes.
+GOLDEN_FILES = ["crates/proto/tests/golden/*.bin", "crates/replication/golden/*.bin", "cluster-tests/links/*.backup"]
 
 
 def column_candidates(tree: Path) -> set[str]:
     """Returns words that may be columns of `rabbitmqctl list_*`. The binary can confirm them, but not list them."""
     files = (tree / "crates/ctl/src").rglob("*.rs")
     return {word for file in files for word in re.findall(r'\("([a-z]\w*)"', file.read_text())}
+
+
+def golden_data(tree: Path) -> set[str]:
+    """Returns each golden file with its hash, so that no format can change together with its files."""
+    files = (file for pattern in GOLDEN_FILES for file in tree.glob(pattern))
+    return {f"{file.relative_to(tree)} {hashlib.sha256(file.read_bytes()).hexdigest()}" for file in files}
+
+
+def protobuf_fields(tree: Path) -> set[str]:
+    """Returns the number and type of each field in `proto/`, including those that no golden file has."""
+    found = set()
+    for file in (tree / "proto").glob("*.proto"):
+        # The enclosing blocks. A `oneof` has no name here, since its fields are numbered with those of its message.
+        scopes = [file.stem]
+        for statement, end in re.findall(r"([^;{}]*)([;{}])", re.sub(r"//.*", "", file.read_text())):
+            words = statement.split()
+            if end == "{":
+                scopes.append("" if words[0] == "oneof" else words[1])
+            elif end == "}":
+                scopes.pop()
+            elif field := re.fullmatch(r"(.*\w) ?= ?(\d+)", " ".join(words)):
+                found.add(f"{'.'.join(filter(None, scopes))} {field[2]} {field[1]}")
+    return found
 
 
 def declared_metrics(tree: Path) -> set[str]:

@@ -1,7 +1,7 @@
 //! Bytes that this version wrote, kept in files: later versions must read them, and write the same as long as the layout is the same.
 //!
-//! With `QUORATE_WRITE_GOLDEN` set the files are written anew. A change of layout that old nodes cannot read is a new file beside the
-//! old one, which stays to be read.
+//! With `QUORATE_WRITE_GOLDEN` set, missing files are written. A new layout gets a new file: those of released formats never change,
+//! which `cluster-tests/compatibility` checks.
 
 #[path = "../../metadata/tests/behaviour/generate.rs"]
 mod generate;
@@ -41,7 +41,7 @@ fn golden(name: &str, parts: &[Bytes]) -> Vec<Bytes> {
         bytes.put_u32_le(u32::try_from(part.len()).expect("parts are small"));
         bytes.put_slice(part);
     }
-    if std::env::var_os("QUORATE_WRITE_GOLDEN").is_some() {
+    if std::env::var_os("QUORATE_WRITE_GOLDEN").is_some() && !place(name).exists() {
         fs::write(place(name), &bytes).expect("the file can be written");
     }
     let kept = read(name);

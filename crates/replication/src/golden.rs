@@ -1,6 +1,7 @@
 //! Bytes that this version wrote, kept in files: later versions must read them, and write the same as long as the layout is the same.
 //!
-//! With `QUORATE_WRITE_GOLDEN` set the files are written anew.
+//! With `QUORATE_WRITE_GOLDEN` set, missing files are written. A new layout gets a new file: those of released formats never change,
+//! which `cluster-tests/compatibility` checks.
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
@@ -20,7 +21,7 @@ use crate::{
 
 fn golden(name: &str, bytes: &[u8]) -> Bytes {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("golden").join(name);
-    if std::env::var_os("QUORATE_WRITE_GOLDEN").is_some() {
+    if std::env::var_os("QUORATE_WRITE_GOLDEN").is_some() && !path.exists() {
         fs::write(&path, bytes).unwrap();
     }
     let kept = fs::read(&path).unwrap();
