@@ -70,8 +70,21 @@ pub struct Scenario {
 pub enum Release {
     /// The first one, with data format 1: it has no streams, and does not record senders.
     First,
-    /// The last one.
+    /// The second one, with data format 2: it has streams, but no AMQP 1.0, MQTT or shovels.
+    Second,
+    /// The last one, with data format 3.
     Last,
+}
+
+impl Release {
+    /// Returns the format of the release's data directory.
+    pub const fn data_format(self) -> u64 {
+        match self {
+            Release::First => 1,
+            Release::Second => 2,
+            Release::Last => 3,
+        }
+    }
 }
 
 /// Gives stores little memory, so that they write files though little is published.
@@ -105,6 +118,13 @@ impl Scenario {
 
     const fn with_mqtt(mut self) -> Self {
         self.has_mqtt = true;
+        self
+    }
+
+    /// Starts the nodes with a release. They listen for MQTT if it has that.
+    const fn upgrading(mut self, release: Release) -> Self {
+        self.upgrades_from = Some(release);
+        self.has_mqtt = matches!(release, Release::Last);
         self
     }
 
@@ -177,6 +197,9 @@ pub const ALL: &[Scenario] = &[
     damage::REVERTED,
     restarts::ROLLING,
     upgrades::WITH_DOWNGRADE,
+    upgrades::HELD_AT_SECOND,
+    upgrades::HELD_BY_SENDERS,
+    upgrades::HELD_AT_FIRST,
     herd::HERD,
     clients::CLIENTS,
     letters::KILLS,
@@ -197,10 +220,12 @@ pub const ALL: &[Scenario] = &[
     fanout::WIDE,
     fanout::KILLS,
     upgrades::FROM_LAST,
+    upgrades::FROM_SECOND,
     upgrades::FROM_FIRST,
     growth::GROW,
     replicas::FIVE,
     upgrades::then_growth::FROM_LAST,
+    upgrades::then_growth::FROM_SECOND,
     upgrades::then_growth::FROM_FIRST,
     moves::BACKLOG,
     moves::KILLS,

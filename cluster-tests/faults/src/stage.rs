@@ -20,7 +20,7 @@ use crate::{
     },
     history::{Clock, Merged},
     plan::Plan,
-    scenario::Scenario,
+    scenario::{Release, Scenario},
     witness::Witness,
     workload::{DECLARED, Load},
     world::{Shape, World},
@@ -275,8 +275,8 @@ pub fn run(scenario: &'static Scenario, setting: &Setting) -> Result<Outcome> {
     let world = World::build(&setting.world, &setting.binary, shape, setting.seed)?;
     let clock = Clock::new();
     let mut plan = (scenario.plan)();
-    // No release from which a cluster is upgraded has AMQP 1.0.
-    plan.has_amqp10 &= scenario.upgrades_from.is_none();
+    // The earlier releases have no AMQP 1.0.
+    plan.has_amqp10 &= matches!(scenario.upgrades_from, None | Some(Release::Last));
     let plan = Arc::new(plan);
     let witness = Witness::start(&setting.world, clock)?;
     let load = Load::start(&plan, &world, &history, clock, setting.seed)?;

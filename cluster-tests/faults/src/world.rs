@@ -68,6 +68,15 @@ pub struct Shape {
     pub old_binary: Option<PathBuf>,
 }
 
+/// A setting with which upgraded nodes keep their data format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hold {
+    /// `cluster.hold_upgrade = true`
+    Upgrade,
+    /// `senders.record = false`, with which nodes also record no senders.
+    Senders,
+}
+
 /// One of two versions of the broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Version {
@@ -267,9 +276,9 @@ impl World {
         Ok(())
     }
 
-    /// Sets whether nodes, from their next start on, keep their data in the format that earlier versions read.
-    pub fn keep_format(&mut self, keeps_format: bool) {
-        self.nodes.iter_mut().for_each(|node| node.keeps_format = keeps_format);
+    /// Sets how nodes, from their next start on, keep their data in the format that earlier versions read.
+    pub fn hold_upgrade(&mut self, hold: Option<Hold>) {
+        self.nodes.iter_mut().for_each(|node| node.hold = hold);
     }
 
     /// Kills nodes, all at once.

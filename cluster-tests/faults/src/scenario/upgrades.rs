@@ -1,7 +1,9 @@
-//! S21-upgrade and S33: the cluster of a release is upgraded node by node under load, and switches its data format.
-//! Beside the usual clients it has definitions, a backlog, and a stream with clients of both protocols.
+//! S21 and S33: the cluster of a release is upgraded node by node under load, and switches to the newest data format.
+//! Beside the usual clients it has definitions, a backlog, and a stream with clients of both protocols. That of the last
+//! release also has MQTT clients and a shovel.
 
 mod backlog;
+mod shovel;
 pub(super) mod then_growth;
 
 use std::time::Duration;
@@ -9,37 +11,54 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
-use self::backlog::Backlog;
+use self::{backlog::Backlog, shovel::Shovel};
 use super::{Release, Scenario, bounds};
 use crate::{
     check::{definitions, signatures::Verifier},
     host::Need,
+    mqtt::Mqtt,
     stage::Stage,
     streams::{STREAM, Signed, Streams},
-    world::Version,
+    world::{Hold, Version},
 };
 
-pub(super) const WITH_DOWNGRADE: Scenario = Scenario {
-    upgrades_from: Some(Release::Last),
-    ..Scenario::new(
-        "S21-upgrade",
-        "a rolling upgrade, a downgrade of one node, and an upgrade again",
-        Need::Processes,
-        with_downgrade,
-    )
-};
-pub(super) const FROM_LAST: Scenario = Scenario {
-    upgrades_from: Some(Release::Last),
-    ..Scenario::new("S33-last", "an upgrade from the last release, and restarts", Need::Processes, |stage| {
+pub(super) const WITH_DOWNGRADE: Scenario = Scenario::new(
+    "S21-upgrade",
+    "a rolling upgrade, a downgrade of one node, and an upgrade again",
+    Need::Processes,
+    |stage| with_downgrade(stage, Release::Last, Hold::Upgrade),
+)
+.upgrading(Release::Last);
+pub(super) const HELD_AT_SECOND: Scenario =
+    Scenario::new("S21-second", "the same from the second release", Need::Processes, |stage| {
+        with_downgrade(stage, Release::Second, Hold::Upgrade)
+    })
+    .upgrading(Release::Second);
+pub(super) const HELD_BY_SENDERS: Scenario =
+    Scenario::new("S21-senders", "the same, held by senders.record", Need::Processes, |stage| {
+        with_downgrade(stage, Release::Second, Hold::Senders)
+    })
+    .upgrading(Release::Second);
+pub(super) const HELD_AT_FIRST: Scenario =
+    Scenario::new("S21-first", "the same from the first release", Need::Processes, |stage| {
+        with_downgrade(stage, Release::First, Hold::Upgrade)
+    })
+    .upgrading(Release::First);
+pub(super) const FROM_LAST: Scenario =
+    Scenario::new("S33-last", "an upgrade from the last release, and restarts", Need::Processes, |stage| {
         with_restarts(stage, Release::Last)
     })
-};
-pub(super) const FROM_FIRST: Scenario = Scenario {
-    upgrades_from: Some(Release::First),
-    ..Scenario::new("S33-first", "an upgrade from the first release, and restarts", Need::Processes, |stage| {
+    .upgrading(Release::Last);
+pub(super) const FROM_SECOND: Scenario =
+    Scenario::new("S33-second", "an upgrade from the second release, and restarts", Need::Processes, |stage| {
+        with_restarts(stage, Release::Second)
+    })
+    .upgrading(Release::Second);
+pub(super) const FROM_FIRST: Scenario =
+    Scenario::new("S33-first", "an upgrade from the first release, and restarts", Need::Processes, |stage| {
         with_restarts(stage, Release::First)
     })
-};
+    .upgrading(Release::First);
 
 /// The data format of the tested version.
 const DATA_FORMAT: u64 = 3;
@@ -51,17 +70,18 @@ const USER: &str = "app";
 const PASSWORD: &str = "s3cret";
 
 /// Upgrades all nodes while they keep their data format, and downgrades one. A second round switches the format.
-fn with_downgrade(stage: &mut Stage) -> Result<()> {
-    let (all, bound) = (stage.world.all(), Some(bounds::HAND_OVER));
-    // Nodes that keep their format do not record senders.
-    let mut upgrade = Upgrade::begin(stage, Release::Last, false)?;
-    stage.world.keep_format(true);
+fn with_downgrade(stage: &mut Stage, release: Release, hold: Hold) -> Result<()> {
+    let all = stage.world.all();
+    // Only the last release is built optimised.
+    let bound = (release == Release::Last).then_some(bounds::HAND_OVER);
+    let mut upgrade = Upgrade::begin(stage, release, hold != Hold::Senders)?;
+    stage.world.hold_upgrade(Some(hold));
     for node in &all {
         upgrade.restart(stage, *node, Version::New, bound)?;
     }
     upgrade.restart(stage, all[0], Version::Old, bound)?;
-    ensure_old_format(stage)?;
-    stage.world.keep_format(false);
+    ensure_format_of(release, stage)?;
+    stage.world.hold_upgrade(None);
     for node in &all {
         upgrade.restart(stage, *node, Version::New, bound)?;
     }
@@ -76,7 +96,7 @@ fn with_restarts(stage: &mut Stage, release: Release) -> Result<()> {
     let mut upgrade = Upgrade::begin(stage, release, true)?;
     for node in &all {
         stage.work_for(DWELL);
-        ensure_old_format(stage)?;
+        ensure_format_of(release, stage)?;
         upgrade.restart(stage, *node, Version::New, None)?;
     }
     upgrade.wait_for_switch(stage)?;
@@ -96,6 +116,8 @@ struct Upgrade {
     backlog: Backlog,
     /// The signing keys and the stream's clients. The first release has neither, so they come with the switch.
     senders: Option<(Verifier, Streams)>,
+    /// The MQTT clients and the shovel, which only the last release has.
+    newer_clients: Option<(Mqtt, Shovel)>,
     /// Set if nodes record senders whenever the cluster has a key.
     records_senders: bool,
     steps: u64,
@@ -111,8 +133,11 @@ impl Upgrade {
         let policy = json!({"pattern": "^kept$", "apply-to": "queues", "definition": {"message-ttl": 3_600_000}});
         api.put("/api/policies/%2F/ttl", &policy)?;
         let backlog = Backlog::declare(stage.world.amqp(1))?;
-        let senders = if release == Release::Last { Some(start_streams(stage, records_senders)?) } else { None };
-        let mut upgrade = Upgrade { definitions: api.definitions()?, backlog, senders, records_senders, steps: 0 };
+        let senders = if release == Release::First { None } else { Some(start_streams(stage, records_senders)?) };
+        let definitions = api.definitions()?;
+        let newer_clients =
+            if release == Release::Last { Some((Mqtt::start(&stage.world)?, Shovel::declare(stage)?)) } else { None };
+        let mut upgrade = Upgrade { definitions, backlog, senders, newer_clients, records_senders, steps: 0 };
         upgrade.step(stage)?;
         Ok(upgrade)
     }
@@ -137,6 +162,11 @@ impl Upgrade {
             streams.wait_for_progress(stage)?;
             streams.store_names(self.steps)?;
         }
+        if let Some((mqtt, shovel)) = &mut self.newer_clients {
+            mqtt.go_home();
+            mqtt.wait_for_progress(stage)?;
+            shovel.step(stage)?;
+        }
         let has_sender = self.senders.is_some() && (self.records_senders || self.steps == 0);
         for node in stage.world.all() {
             self.backlog.publish(stage.world.amqp(node), has_sender)?;
@@ -160,6 +190,10 @@ impl Upgrade {
     fn finish(self, stage: &mut Stage) -> Result<()> {
         let (verifier, streams) = self.senders.context("the cluster has not switched its format")?;
         streams.finish(stage)?;
+        if let Some((mqtt, shovel)) = self.newer_clients {
+            mqtt.finish(stage)?;
+            shovel.check(stage)?;
+        }
         for node in stage.world.all() {
             let api = stage.world.api(node);
             stage.findings.extend(definitions::compare(&self.definitions, node, &api.definitions()?));
@@ -183,10 +217,13 @@ fn start_streams(stage: &mut Stage, requires_sender: bool) -> Result<(Verifier, 
     Ok((verifier, streams))
 }
 
-fn ensure_old_format(stage: &Stage) -> Result<()> {
+fn ensure_format_of(release: Release, stage: &Stage) -> Result<()> {
     for node in stage.world.all() {
         let format = stage.world.api(node).data_format()?;
-        ensure!(format < DATA_FORMAT, "node{node} has data format {format} while another node has the old version");
+        ensure!(
+            format <= release.data_format(),
+            "node{node} has data format {format} while another node has the old version"
+        );
     }
     Ok(())
 }

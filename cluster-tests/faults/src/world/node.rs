@@ -15,6 +15,7 @@ use xtask::{process, shell};
 use crate::secure;
 
 use super::{
+    Hold,
     disk::Disk,
     net,
     shim::{self, Shim},
@@ -44,7 +45,7 @@ pub(super) struct Node {
     pub disk: Option<Disk>,
     pub shim: Option<Shim>,
     /// Keeps the node's data in the format that earlier versions read.
-    pub keeps_format: bool,
+    pub hold: Option<Hold>,
     /// The node's process. It is behind a lock since even asking whether it runs may change it: that reaps a process
     /// that has ended.
     process: Mutex<Option<Child>>,
@@ -70,7 +71,7 @@ impl Node {
             peer,
             disk: None,
             shim: None,
-            keeps_format: false,
+            hold: None,
             process: Mutex::new(None),
         }
     }
@@ -135,7 +136,10 @@ impl Node {
             command.env("LD_PRELOAD", &shim.library).env(shim::VARIABLE, &shim.orders);
         }
         // Variables, since earlier versions refuse these keys in a file.
-        command.envs(self.keeps_format.then_some(("QUORATE_SENDERS_RECORD", "false")));
+        command.envs(self.hold.map(|hold| match hold {
+            Hold::Upgrade => ("QUORATE_CLUSTER_HOLD_UPGRADE", "true"),
+            Hold::Senders => ("QUORATE_SENDERS_RECORD", "false"),
+        }));
         command.envs(self.stream.map(|address| ("QUORATE_LISTEN_STREAM", address.to_string())));
         let mqtt = if secure::folder().is_some() { "QUORATE_LISTEN_MQTTS" } else { "QUORATE_LISTEN_MQTT" };
         command.envs(self.mqtt.map(|address| (mqtt, address.to_string())));

@@ -1,4 +1,4 @@
-//! S34-last and S34-first: the cluster of a release is upgraded and grows from three nodes to five. Then its queues and
+//! S34-last, -second and -first: the cluster of a release is upgraded and grows from three nodes to five. Then its queues and
 //! its stream move to the new groups, with the messages that the release has written.
 
 use anyhow::Result;
@@ -14,26 +14,28 @@ use crate::{
     world::Version,
 };
 
-pub(in crate::scenario) const FROM_LAST: Scenario = Scenario {
-    nodes: NODES,
-    joiners: 2,
-    upgrades_from: Some(Release::Last),
-    ..Scenario::new("S34-last", "an upgrade from the last release, and growth", Need::Processes, |stage| {
-        upgrade_and_grow(stage, Release::Last)
+pub(in crate::scenario) const FROM_LAST: Scenario =
+    growing("S34-last", "an upgrade from the last release, and growth", |stage| upgrade_and_grow(stage, Release::Last))
+        .upgrading(Release::Last);
+pub(in crate::scenario) const FROM_SECOND: Scenario =
+    growing("S34-second", "an upgrade from the second release, and growth", |stage| {
+        upgrade_and_grow(stage, Release::Second)
     })
-};
-pub(in crate::scenario) const FROM_FIRST: Scenario = Scenario {
-    id: "S34-first",
-    title: "an upgrade from the first release, and growth",
-    upgrades_from: Some(Release::First),
-    run: |stage| upgrade_and_grow(stage, Release::First),
-    ..FROM_LAST
-};
+    .upgrading(Release::Second);
+pub(in crate::scenario) const FROM_FIRST: Scenario =
+    growing("S34-first", "an upgrade from the first release, and growth", |stage| {
+        upgrade_and_grow(stage, Release::First)
+    })
+    .upgrading(Release::First);
 
 const NODES: usize = 5;
 /// A queue to which only the release writes.
 const QUEUE: &str = "old";
 const MESSAGES: usize = 5000;
+
+const fn growing(id: &'static str, title: &'static str, run: fn(&mut Stage) -> Result<()>) -> Scenario {
+    Scenario { nodes: NODES, joiners: 2, ..Scenario::new(id, title, Need::Processes, run) }
+}
 
 fn upgrade_and_grow(stage: &mut Stage, release: Release) -> Result<()> {
     numbered::fill(stage.world.amqp(1), QUEUE, MESSAGES)?;
