@@ -1,4 +1,4 @@
-//! Senders and logins. Lints `clients/python` and runs its tests, which start nodes, Keystone and issuers of their
+//! Senders and logins. Runs the tests of `clients/python`, which start nodes, Keystone and issuers of their
 //! own; and alters a stored message, which `quorate ctl audit verify` has to find.
 
 use std::{fs, path::Path, process::Command, sync::Arc, time::Duration};
@@ -8,7 +8,7 @@ use storage::{LogStore, Options, RocksStore, damage};
 use types::GroupId;
 use xtask::{
     cluster::{Cluster, ClusterSpec},
-    paths, python, shell,
+    python, shell,
 };
 
 use crate::{
@@ -19,47 +19,20 @@ use crate::{
 /// The longest time for all tests of the package.
 const LIMIT: Duration = Duration::from_secs(1200);
 
-/// The Python programs that are linted and type-checked.
-const PYTHON_FOLDERS: [&str; 9] = [
-    "clients/python",
-    "cluster-tests/compatibility",
-    "cluster-tests/conformance/amqp10/python",
-    "cluster-tests/conformance/monitoring",
-    "cluster-tests/conformance/protocols",
-    "cluster-tests/conformance/python/conversions",
-    "cluster-tests/links",
-    "cluster-tests/manual",
-    "cluster-tests/openstack",
-];
-
 /// Runs all of these.
 ///
 /// # Errors
 /// When a package cannot be installed, or nodes cannot be stopped.
 pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) -> Result<()> {
     let (package, suites) = (root.join("clients/python"), root.join("cluster-tests/conformance/suites"));
-    let (requirements, own) = (fs::read_to_string(package.join("requirements-test.txt"))?, package.to_string_lossy());
-    let cache = paths::cache()?.join("conformance/senders");
-    let interpreter = python::environment(&cache, &requirements.lines().chain([&*own]).collect::<Vec<_>>())?;
-    let module = |words: &str| {
-        let mut command = Command::new(&interpreter);
-        command.args(["-B", "-m"]).args(words.split(' ')).current_dir(&package);
-        command.env("MYPY_CACHE_DIR", cache.join("mypy")).env("RUFF_NO_CACHE", "true");
-        command
-    };
+    let interpreter = python::client_environment(root)?;
     report.heading("senders");
-    for check in ["ruff check", "ruff format --check", "mypy"] {
-        for folder in PYTHON_FOLDERS {
-            report.record(
-                &format!("{folder} passes {check}"),
-                shell::quiet(module(check).current_dir(root.join(folder))),
-            );
-        }
-    }
     let cluster = Cluster::new(ClusterSpec::beside(root, "audit", port_offset));
     report.record("a stored message that was altered on one node is found", audit(&cluster, broker));
     cluster.down()?;
-    let mut command = module("pytest -p pytest_lines -p no:terminal -p no:cacheprovider --capture=sys tests");
+    let mut command = Command::new(interpreter);
+    let arguments = "-B -m pytest -p pytest_lines -p no:terminal -p no:cacheprovider --capture=sys tests";
+    command.args(arguments.split(' ')).current_dir(package);
     command.env("QUORATE_BINARY", fs::canonicalize(broker)?).env("PYTHONPATH", &suites);
     command.env("SUITE", "senders").env("SKIPPED", suites.join("skipped.txt"));
     command.envs(report.is_quick().then_some(("QUICK", "1")));

@@ -8,7 +8,7 @@ use std::{
 
 use anyhow::{Context, Result, bail};
 
-use crate::{paths, rocksdb, shell};
+use crate::{paths, rocksdb, shared_target, shell};
 
 /// Variables that `cargo run` sets for the package of this task. They are removed, so that a cargo that the task starts
 /// does not take them for its own.
@@ -23,13 +23,18 @@ pub const BROKER: &str = "quorate";
 pub(crate) const BROKER_PACKAGES: &[&str] = &["--locked", "--workspace", "--exclude", "fuzz"];
 /// The packages and features of the tests' build.
 pub(crate) const TEST_PACKAGES: &[&str] = &["--locked", "--workspace", "--features", "sim/injected-bugs"];
+/// The subcommands that compile nothing, and so leave the target folder to whichever checkout has it.
+const READ_ONLY: [&str; 4] = ["deny", "fmt", "metadata", "tree"];
+/// The variable with which `tikv-jemalloc-sys` links a library instead of compiling its own.
+const JEMALLOC: &str = "JEMALLOC_OVERRIDE";
 /// rustc with clippy's lints.
 const CLIPPY: &str = "clippy-driver";
 
-/// Prepares a cargo command in the checkout's top folder, with the shared target folder and RocksDB's library.
+/// Prepares a cargo command in the checkout's top folder, with the shared target folder and RocksDB's library. For a
+/// command that compiles, it first waits until no task of another checkout uses that folder.
 ///
 /// # Errors
-/// When the target folder cannot be named, or `Cargo.lock` cannot be read.
+/// When the target folder cannot be named or locked, or `Cargo.lock` cannot be read.
 pub fn command(root: &Path, args: &[&str]) -> Result<Command> {
     prepared(Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into())), root, args)
 }
@@ -45,6 +50,9 @@ pub fn nightly(root: &Path, args: &[&str]) -> Result<Command> {
 }
 
 fn prepared(mut command: Command, root: &Path, args: &[&str]) -> Result<Command> {
+    if args.first().is_none_or(|subcommand| !READ_ONLY.contains(subcommand)) {
+        shared_target::claim(root)?;
+    }
     command.args(args).current_dir(root).env("CARGO_TARGET_DIR", paths::target()?);
     for (name, _) in env::vars_os() {
         let text = name.to_string_lossy();
@@ -53,7 +61,20 @@ fn prepared(mut command: Command, root: &Path, args: &[&str]) -> Result<Command>
         }
     }
     rocksdb::link(root, &mut command)?;
+    // What users get has the allocator that Cargo.lock names.
+    let is_shipped = args.windows(2).any(|pair| pair == ["--profile", "dist"]);
+    if !is_shipped {
+        link_system_jemalloc(&mut command);
+    }
     Ok(command)
+}
+
+/// Links Debian's jemalloc where it is installed, as it is for RocksDB's headers. That saves compiling it.
+fn link_system_jemalloc(command: &mut Command) {
+    let library = PathBuf::from(format!("/usr/lib/{}-linux-gnu/libjemalloc_pic.a", env::consts::ARCH));
+    if env::var_os(JEMALLOC).is_none() && library.is_file() {
+        command.env(JEMALLOC, library);
+    }
 }
 
 /// Runs cargo and shows what it writes.

@@ -7,7 +7,11 @@ use std::{
 
 use anyhow::Result;
 
-use crate::{cargo, paths, released, shell};
+use crate::{
+    cargo, paths,
+    released::{self, Build},
+    shell,
+};
 
 /// The manifest of the library that is loaded into nodes to make system calls fail. It is a workspace of its own, since
 /// it is no Rust library for others.
@@ -34,14 +38,20 @@ pub struct FaultsArgs {
     /// Binary of the last release, from which nodes are upgraded; without it those scenarios are skipped
     #[arg(long, value_name = "FILE")]
     old_binary: Option<PathBuf>,
+    /// Binary of the second release, from which nodes are upgraded; without it those scenarios are skipped
+    #[arg(long, value_name = "FILE")]
+    second_binary: Option<PathBuf>,
     /// Binary of the first release, from which nodes are upgraded; without it those scenarios are skipped
     #[arg(long, value_name = "FILE")]
     first_binary: Option<PathBuf>,
+    /// Builds the releases for which no binary is given from git's history, unoptimised and once per machine
+    #[arg(long)]
+    releases: bool,
     /// Times without confirms are told, but not held against the bounds: others may use the machine meanwhile
     #[arg(long)]
     untimed: bool,
     /// TLS for clients and between nodes
-    #[arg(long, conflicts_with_all = ["old_binary", "first_binary"])]
+    #[arg(long, conflicts_with_all = ["old_binary", "second_binary", "first_binary", "releases"])]
     tls: bool,
 }
 
@@ -66,10 +76,10 @@ pub(crate) fn upgrade(root: &Path, old_binary: PathBuf) -> Result<()> {
     start(root, &FaultsArgs { scenario: Some("S21-upgrade".to_owned()), old_binary: Some(old_binary), ..untimed() })
 }
 
-/// Runs all scenarios with their time bounds, with the binaries that are built. It builds the first release on demand.
+/// Runs all scenarios with their time bounds, with the binaries that are built. It builds the earlier releases on demand.
 pub(crate) fn full(root: &Path, old_binary: PathBuf) -> Result<()> {
-    let (old_binary, first_binary) = (Some(old_binary), released::first_broker(root)?);
-    start(root, &FaultsArgs { seconds: FULL_SECONDS, untimed: false, old_binary, first_binary, ..untimed() })
+    let old_binary = Some(old_binary);
+    start(root, &FaultsArgs { seconds: FULL_SECONDS, untimed: false, old_binary, releases: true, ..untimed() })
 }
 
 fn untimed() -> FaultsArgs {
@@ -103,11 +113,18 @@ fn start(root: &Path, args: &FaultsArgs) -> Result<()> {
     if let Some(scenario) = &args.scenario {
         command.args(["--scenario", scenario]);
     }
-    if let Some(old) = &args.old_binary {
-        command.arg("--old-binary").arg(old);
-    }
-    if let Some(first) = &args.first_binary {
-        command.arg("--first-binary").arg(first);
+    for (flag, given, commit) in [
+        ("--old-binary", &args.old_binary, released::LAST),
+        ("--second-binary", &args.second_binary, released::SECOND),
+        ("--first-binary", &args.first_binary, released::FIRST),
+    ] {
+        let binary = match given {
+            None if args.releases => released::broker(root, commit, Build::Unoptimised)?,
+            _ => given.clone(),
+        };
+        if let Some(binary) = binary {
+            command.arg(flag).arg(binary);
+        }
     }
     for (flag, is_set) in
         [("--list", args.list), ("--quick", args.quick), ("--untimed", args.untimed), ("--tls", args.tls)]

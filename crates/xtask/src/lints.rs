@@ -10,12 +10,47 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 
-use crate::{cargo, faults, shell};
+use crate::{cargo, faults, paths, python, shell};
 
 /// The workspaces of the checkout.
-const MANIFESTS: [&str; 2] = ["Cargo.toml", faults::SHIM];
+pub(crate) const MANIFESTS: [&str; 2] = ["Cargo.toml", faults::SHIM];
 /// The benchmark's load generator for NATS, in Go.
 pub(crate) const NATS_LOAD: &str = "cluster-tests/nats";
+
+/// The Python programs that are linted and type-checked.
+const PYTHON_FOLDERS: [&str; 9] = [
+    "clients/python",
+    "cluster-tests/compatibility",
+    "cluster-tests/conformance/amqp10/python",
+    "cluster-tests/conformance/monitoring",
+    "cluster-tests/conformance/protocols",
+    "cluster-tests/conformance/python/conversions",
+    "cluster-tests/links",
+    "cluster-tests/manual",
+    "cluster-tests/openstack",
+];
+
+/// Checks the format, the lints and the types of [`PYTHON_FOLDERS`].
+pub(crate) fn check_python(root: &Path) -> Result<()> {
+    let interpreter = python::client_environment(root)?;
+    let mut has_failed = false;
+    for check in ["ruff check", "ruff format --check", "mypy"] {
+        for folder in PYTHON_FOLDERS {
+            let mut command = Command::new(&interpreter);
+            command.args(["-B", "-m"]).args(check.split(' ')).current_dir(root.join(folder));
+            command.env("MYPY_CACHE_DIR", paths::cache()?.join("mypy").join(folder)).env("RUFF_NO_CACHE", "true");
+            match shell::quiet(&mut command) {
+                Ok(()) => println!("ok - {folder} passes {check}"),
+                Err(error) => {
+                    println!("not ok - {folder} passes {check}: {error:#}");
+                    has_failed = true;
+                }
+            }
+        }
+    }
+    ensure!(!has_failed, "the Python code has findings; see above");
+    Ok(())
+}
 
 /// Checks the format and the lints of [`NATS_LOAD`].
 pub(crate) fn check_go(root: &Path) -> Result<()> {

@@ -1,13 +1,28 @@
 //! Python programs with their packages, in a virtual environment of their own.
 
 use std::{
+    fs,
     path::{Path, PathBuf},
     process::Command,
 };
 
 use anyhow::{Context, Result};
 
-use crate::{install, shell};
+use crate::{install, paths, shell};
+
+/// Returns the interpreter of an environment with the checkout's package `clients/python`, its tests' requirements and the
+/// linters.
+///
+/// # Errors
+/// As [`environment`].
+pub fn client_environment(root: &Path) -> Result<PathBuf> {
+    let package = root.join("clients/python");
+    let requirements =
+        fs::read_to_string(package.join("requirements-test.txt")).context("cannot read the requirements")?;
+    let own = package.to_string_lossy();
+    let packages: Vec<_> = requirements.lines().chain([&*own]).collect();
+    environment(&paths::cache()?.join("conformance/senders"), &packages)
+}
 
 /// Makes the virtual environment when it is not there, installs the packages, and returns its interpreter.
 ///

@@ -10,10 +10,12 @@ use anyhow::{Context, Result};
 
 use crate::{cargo, paths, shell, tools};
 
-/// The commit of the last release.
-const LAST: &str = "60261bd";
+/// The commit of the last release, which has data format 3.
+pub(crate) const LAST: &str = "97f88e88";
+/// The commit of the second release, which has data format 2.
+pub(crate) const SECOND: &str = "60261bd";
 /// The commit of the first release, which has data format 1.
-const FIRST: &str = "f244fda";
+pub(crate) const FIRST: &str = "f244fda";
 /// The crates whose Rust API is stable.
 const LIBRARIES: [&str; 6] = ["types", "amqp-codec", "amqp-connection", "stream-codec", "routing", "patterns"];
 
@@ -46,24 +48,15 @@ impl Build {
                 "--config=profile.test.overflow-checks=false",
             ],
             Build::Optimised => {
-                &["--workspace", "--features=tokio/full,tokio/test-util", "--config=profile.dev.codegen-units=16"]
+                &["--workspace", "--features=tokio/full,tokio/test-util", "--config=profile.dev.incremental=false"]
             }
         }
     }
 }
 
-/// Returns the last release's broker, which is built once per machine. Without the commit, as in a shallow clone, it
-/// reports a skip and returns `None`.
-pub(crate) fn broker(root: &Path, build: Build) -> Result<Option<PathBuf>> {
-    broker_of(root, LAST, build)
-}
-
-/// Returns the first release's broker, unoptimised, as [`broker`] does.
-pub(crate) fn first_broker(root: &Path) -> Result<Option<PathBuf>> {
-    broker_of(root, FIRST, Build::Unoptimised)
-}
-
-fn broker_of(root: &Path, commit: &str, build: Build) -> Result<Option<PathBuf>> {
+/// Returns a release's broker, which is built once per machine. Without the commit, as in a shallow clone, it reports a
+/// skip and returns `None`.
+pub(crate) fn broker(root: &Path, commit: &str, build: Build) -> Result<Option<PathBuf>> {
     let broker = folder(commit)?.join(build.file_name());
     if broker.is_file() {
         return Ok(Some(broker));
@@ -77,7 +70,7 @@ fn broker_of(root: &Path, commit: &str, build: Build) -> Result<Option<PathBuf>>
         fs::copy(root.join(file), sources.join(file)).with_context(|| format!("cannot copy {file}"))?;
     }
     let mut command = cargo::command(root, &["build", "--bin", cargo::BROKER])?;
-    // The release's crates have the same names, versions and relative paths as today's. Cargo keeps apart what each
+    // The release's crates have the same names and relative paths as today's, and some the same versions. Cargo keeps apart what each
     // wrapper builds, including the output of build scripts, which other settings of the profile would not.
     command.env("RUSTC_WORKSPACE_WRAPPER", "env");
     shell::run(command.args(build.arguments()).current_dir(&sources))?;

@@ -12,7 +12,7 @@ use cargo_metadata::MetadataCommand;
 use crate::{
     cargo,
     cluster::{Cluster, ClusterSpec},
-    install, package, paths, rocksdb, shell,
+    git, install, package, paths, rocksdb, shell,
 };
 
 /// The offset of the cluster's ports from the standard ones.
@@ -40,12 +40,14 @@ pub(crate) fn check_packages(root: &Path) -> Result<()> {
     run_cluster("the archive", &archive.join("usr/bin").join(cargo::BROKER))
 }
 
-/// Installs the checkout's last commit with `cargo install --git`, and runs a cluster from it.
+/// Installs the checkout's last commit with `cargo install --git`, and runs a cluster from it. The build is
+/// unoptimised, since the packages test the optimised one.
 pub(crate) fn check_cargo_install(root: &Path) -> Result<()> {
     let folder = folder()?;
     fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
     let mut install = Command::new("cargo");
     install.args(["install", "--force", "--locked", "--git", &format!("file://{}", root.display()), cargo::BROKER]);
+    install.args(["--debug", "--config=profile.dev.opt-level=0", "--config=profile.dev.incremental=false"]);
     // Its own target folder keeps the dependencies for the next run, and leaves `release/quorate` alone.
     let target = paths::target()?.join("installed");
     clean_workspace_crates(root, &target)?;
@@ -60,7 +62,7 @@ pub(crate) fn check_cargo_install(root: &Path) -> Result<()> {
 fn clean_workspace_crates(root: &Path, target: &Path) -> Result<()> {
     let metadata = MetadataCommand::new().manifest_path(root.join("Cargo.toml")).no_deps().exec()?;
     let mut clean = Command::new("cargo");
-    clean.current_dir(root).args(["clean", "--release", "--target-dir"]).arg(target);
+    clean.current_dir(root).args(["clean", "--profile=dev", "--target-dir"]).arg(target);
     shell::run(clean.args(metadata.packages.iter().map(|package| format!("--package={}", package.name))))
 }
 
@@ -97,9 +99,19 @@ fn find(folder: &Path, ending: &str) -> Result<PathBuf> {
     files.find(|file| file.to_string_lossy().ends_with(ending)).with_context(|| format!("no {ending} was built"))
 }
 
+/// Checks that a broker names the checkout's version and commit.
+fn check_version(broker: &Path) -> Result<()> {
+    let printed = shell::capture(Command::new(broker).arg("--version"))?;
+    let commit = git::resolve(&paths::root()?, "HEAD")?;
+    let expected = format!("{} {} ({commit:.8})", cargo::BROKER, env!("CARGO_PKG_VERSION"));
+    ensure!(printed.trim() == expected, "it prints {printed:?} instead of {expected:?}");
+    Ok(())
+}
+
 /// Starts three nodes, publishes with confirms, kills a node, and consumes the messages. The load generator fails if
 /// one is missing.
 fn run_cluster(source: &str, broker: &Path) -> Result<()> {
+    check_version(broker).with_context(|| format!("the broker from {source} is not this checkout's"))?;
     let cluster = Cluster::new(ClusterSpec::beside(&folder()?, "shipped", PORT_OFFSET));
     cluster.clean()?;
     let perf = |node: usize, what: &str| {

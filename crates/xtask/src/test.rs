@@ -1,31 +1,55 @@
 //! `cargo xtask test`: runs everything that a change must pass, and ends with a table of the steps.
 //!
-//! `plan` lists the steps. Each runs in a process of its own (`runner`), whose output is logged and counted (`tally`).
+//! `plan` lists the steps, and `changed` finds those that an edit can affect. Each runs in a process of its own (`runner`),
+//! which is measured (`cpu`) and whose output is logged and counted (`tally`). `passed` lets a full run resume.
 
+mod changed;
+mod cpu;
+mod passed;
 mod plan;
 mod runner;
 mod summary;
 mod tally;
 
-use std::{env, time::Instant};
+use std::{env, ffi::OsString, path::Path, time::Instant};
 
 use anyhow::{Context, Result, ensure};
 
-use self::runner::Runner;
-use crate::paths;
+use self::{
+    changed::Affected,
+    passed::Passed,
+    plan::{Stage, Step},
+    runner::{Outcome, Runner},
+};
+use crate::{paths, shared_target};
 
 /// Which tests to run.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct TestArgs {
-    /// Also run the slow tests that a release must pass, which takes hours
+    /// Also run the slow tests that a release must pass; steps that have passed for this tree are not run again
     #[arg(long)]
     full: bool,
-    /// Build, then run only the steps whose name contains this; may be given several times
+    /// With --full, also run the steps that have passed for this tree
+    #[arg(long, requires = "full")]
+    fresh: bool,
+    /// Run only the steps whose name contains this, and the builds that they need; may be given several times
     #[arg(long, value_name = "TEXT")]
     only: Vec<String>,
+    /// Run only what the differences from this commit can affect; without one, the uncommitted changes
+    #[arg(long, value_name = "REV", num_args = 0..=1, default_missing_value = "HEAD", conflicts_with_all = ["full", "only"])]
+    changed: Option<String>,
+    /// Print the steps that would run, and run nothing
+    #[arg(long)]
+    list: bool,
     /// Run this step in this process, without building first
     #[arg(long, hide = true)]
     step: Option<String>,
+    /// With --step, run only the unit tests of this crate; may be given several times
+    #[arg(long, hide = true, requires = "step")]
+    package: Vec<String>,
+    /// Run this command line, and print its CPU seconds
+    #[arg(long, hide = true, num_args = 1.., allow_hyphen_values = true)]
+    measure: Vec<OsString>,
 }
 
 /// Runs all steps that a change must pass.
@@ -37,24 +61,68 @@ pub fn run() -> Result<()> {
 }
 
 /// Runs the steps that the command line chooses. The run stops after a stage in which a step failed. A full
-/// run, which takes hours, goes on after the builds, so that it finds all failures at once.
+/// run goes on after the builds, so that it finds all failures at once.
 ///
 /// # Errors
 /// When a step fails, or with `CI=true` when a test is skipped because the machine lacks something.
 pub fn run_with(args: &TestArgs) -> Result<()> {
+    if let Some((program, arguments)) = args.measure.split_first() {
+        return cpu::measure(program, arguments);
+    }
     let root = paths::root()?;
-    let stages = plan::stages(args.full);
     if let Some(name) = &args.step {
-        let step = stages.into_iter().flatten().flatten().find(|step| step.name == *name);
+        let step =
+            plan::stages(args.full, &args.package).into_iter().flatten().flatten().find(|step| step.name == *name);
         return step.with_context(|| format!("there is no step \"{name}\""))?.run(&root);
     }
-    let stages = plan::select(stages, &args.only)?;
-    let runner = Runner::new(root.join("target/test-logs"), args.full)?;
-    let (begin, mut outcomes) = (Instant::now(), Vec::new());
-    let planned = stages.iter().flatten().flatten().count();
+    let affected = args.changed.as_ref().map(|revision| Affected::since(&root, revision)).transpose()?;
+    let passed = if args.full { Passed::open(&root)? } else { None };
+    let resumed = if args.fresh { None } else { passed.as_ref() };
+    let (stages, earlier) = choose(args, affected.as_ref(), resumed)?;
+    if args.list {
+        stages.iter().flatten().flatten().for_each(|step| println!("{}", step.name));
+        return Ok(());
+    }
+    let mut arguments = Vec::from_iter(args.full.then(|| "--full".to_owned()));
+    arguments.extend(affected.iter().flat_map(Affected::packages).map(|name| format!("--package={name}")));
+    let runner = Runner::new(root.join("target/test-logs"), arguments, passed)?;
+    run_stages(&root, &runner, &stages, earlier, args.full)
+}
+
+/// Returns the stages to run, and the outcomes of the chosen steps that need not run again.
+fn choose(args: &TestArgs, affected: Option<&Affected>, passed: Option<&Passed>) -> Result<(Vec<Stage>, Vec<Outcome>)> {
+    let stages = plan::stages(args.full, &[]);
+    for text in &args.only {
+        let is_known = stages.iter().flatten().flatten().any(|step| step.name.contains(text));
+        ensure!(is_known, "no step has \"{text}\" in its name; --list prints them");
+    }
+    let is_chosen = |step: &Step| match affected {
+        Some(affected) => affected.includes(&step.name),
+        None => args.only.is_empty() || args.only.iter().any(|text| step.name.contains(text)),
+    };
+    let mut earlier = Vec::new();
+    if let Some(passed) = passed {
+        for step in stages.iter().flatten().flatten().filter(|step| is_chosen(step)) {
+            earlier.extend(passed.get(step)?);
+        }
+    }
+    let stages = plan::select(stages, |step| is_chosen(step) && earlier.iter().all(|done| done.name != step.name));
+    // A build runs again if a step needs it, since another checkout may have replaced its output.
+    earlier.retain(|done| stages.iter().flatten().flatten().all(|step| step.name != done.name));
+    Ok((stages, earlier))
+}
+
+/// Runs the stages, and prints their outcomes after those of earlier runs.
+fn run_stages(root: &Path, runner: &Runner, stages: &[Stage], mut outcomes: Vec<Outcome>, is_full: bool) -> Result<()> {
+    if stages.iter().flatten().flatten().any(|step| step.is_build) {
+        // For the whole run, so that no other checkout replaces a binary between two steps.
+        shared_target::claim(root)?;
+    }
+    let begin = Instant::now();
+    let planned = outcomes.len() + stages.iter().flatten().flatten().count();
     for (at, stage) in stages.iter().enumerate() {
         outcomes.extend(runner.run_stage(stage));
-        let goes_on = args.full && !stages[at..].iter().flatten().flatten().any(|step| step.is_build);
+        let goes_on = is_full && !stages[at..].iter().flatten().flatten().any(|step| step.is_build);
         if !goes_on && outcomes.iter().any(|outcome| outcome.error.is_some()) {
             break;
         }

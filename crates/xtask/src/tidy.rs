@@ -11,6 +11,7 @@ mod modules;
 mod quotes;
 mod source;
 mod text;
+mod versions;
 
 use std::{fs, path::Path};
 
@@ -52,6 +53,7 @@ pub fn check(root: &Path) -> Result<()> {
     findings.extend(text::check_links(root, &sources));
     findings.extend(decisions::check(&sources));
     findings.extend(quotes::check(&sources));
+    findings.extend(versions::check(&sources, env!("CARGO_PKG_VERSION")));
     findings.extend(stale_generated_code(root)?);
     if findings.is_empty() {
         return Ok(());

@@ -15,6 +15,7 @@ pub fn run() -> Result<()> {
     step("format", || lints::check_format(&root))?;
     step("tidy", || tidy::check(&root))?;
     step("Go lints", || lints::check_go(&root))?;
+    step("Python lints", || lints::check_python(&root))?;
     step("dependencies", || dependencies(&root))?;
     step("RocksDB", || rocksdb::ensure(&root))?;
     step("lints", || lints::check(&root))?;

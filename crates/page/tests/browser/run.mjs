@@ -12,7 +12,8 @@ import { parseArgs } from "node:util";
 import { startVitest } from "vitest/node";
 
 const BROWSERS = ["chromium", "chromium-browser", "google-chrome-stable", "google-chrome"];
-const LIMIT_MS = 180_000;
+// Ends a run that hangs. Each test has its own timeout, and a slow machine may take several times as long as a fast one.
+const LIMIT_MS = 900_000;
 
 function isProgram(path) {
   try {

@@ -7,7 +7,7 @@ use std::{
     thread,
 };
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 
 use crate::{
     cargo, chart, faults, fuzz, lints, openstack, page,
@@ -28,13 +28,31 @@ const TOOL_PORTS: u16 = 1200;
 /// The minimum number of test threads. Tests with several nodes mostly wait, so two threads do not keep two cores busy.
 const TEST_THREADS_MIN: usize = 4;
 
+/// The variable that lists the crates whose unit tests run.
+const CHOSEN_PACKAGES: &str = "XTASK_PACKAGES";
+
+/// What the builds produce, in their order. Each needs those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Built {
+    Nothing,
+    RocksDb,
+    /// The unit tests, the simulation and the programs of `cluster-tests`.
+    Tests,
+    Broker,
+    Packages,
+}
+
 /// A row of the final table.
 pub(super) struct Step {
     pub(super) name: String,
-    /// Set for builds, which `--only` runs too because later steps use their output.
+    /// Set for builds, which also run whenever a chosen step needs their output.
     pub(super) is_build: bool,
     /// Set for steps without timeouts, which run at the lowest CPU priority.
     pub(super) is_background: bool,
+    /// Set for a step that does not see uncommitted changes.
+    pub(super) tests_last_commit: bool,
+    /// The last build that the step needs. For a build, that is itself.
+    needs: Built,
     work: Work,
 }
 
@@ -45,27 +63,40 @@ impl Step {
         (self.work)(root)
     }
 
+    /// Returns the name of a file that belongs to this step, such as its log.
+    pub(super) fn file_name(&self, extension: &str) -> String {
+        let words: Vec<_> = self.name.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
+        format!("{}.{extension}", words.join("-").to_lowercase())
+    }
+
     fn in_background(self) -> Self {
         Step { is_background: true, ..self }
     }
+
+    fn needing(self, needs: Built) -> Self {
+        Step { needs, ..self }
+    }
 }
 
-/// Returns the stages of a run, with `is_full` those of a release.
-pub(super) fn stages(is_full: bool) -> Vec<Stage> {
+/// Returns the stages of a run, with `is_full` those of a release. Unless `packages` is empty, only the unit tests of those
+/// crates run.
+pub(super) fn stages(is_full: bool, packages: &[String]) -> Vec<Stage> {
     let alone = |step| vec![vec![step]];
+    let checks = [step("format", lints::check_format), step("tidy", tidy::check), step("Go lints", lints::check_go)];
     let mut builds = vec![
         // First, so that the unit tests have started before the build takes cargo's lock.
-        step("management UI", page::check),
-        build("build the broker", |root| cargo::build_broker(root).map(drop)).in_background(),
+        step("management UI", page::check).needing(Built::Nothing),
+        build("build the broker", Built::Broker, |root| cargo::build_broker(root).map(drop)).in_background(),
     ];
-    builds.extend(is_full.then(|| build("packages", shipped::check_packages).in_background()));
+    builds.extend(is_full.then(|| build("packages", Built::Packages, shipped::check_packages).in_background()));
+    let packages = packages.to_vec();
     vec![
-        vec![vec![step("format", lints::check_format), step("tidy", tidy::check), step("Go lints", lints::check_go)]],
-        alone(build("RocksDB", rocksdb::ensure)),
-        alone(build("build and lint the tests", lints::check)),
+        vec![checks.into_iter().map(|step| step.needing(Built::Nothing)).collect()],
+        alone(build("RocksDB", Built::RocksDb, rocksdb::ensure)),
+        alone(build("build and lint the tests", Built::Tests, lints::check)),
         vec![
-            vec![step("unit and property tests", unit_tests)],
-            vec![step("simulation", |_| sim::ordinary_seeds()).in_background()],
+            vec![step("unit and property tests", move |root| unit_tests(root, &packages)).needing(Built::Tests)],
+            vec![step("simulation", |_| sim::ordinary_seeds()).needing(Built::Tests).in_background()],
             builds,
         ],
         cluster_tests(is_full),
@@ -73,17 +104,17 @@ pub(super) fn stages(is_full: bool) -> Vec<Stage> {
     ]
 }
 
-/// Keeps the builds and the steps whose name contains one of `texts`; all steps if there are no texts.
-pub(super) fn select(mut stages: Vec<Stage>, texts: &[String]) -> Result<Vec<Stage>> {
-    for text in texts {
-        let is_known = stages.iter().flatten().flatten().any(|step| step.name.contains(text));
-        ensure!(is_known, "no step has \"{text}\" in its name; docs/dev/TESTING.md lists them");
+/// Keeps the chosen steps, and the builds that they need.
+pub(super) fn select(mut stages: Vec<Stage>, is_chosen: impl Fn(&Step) -> bool) -> Vec<Stage> {
+    let chosen = stages.iter().flatten().flatten().filter(|step| is_chosen(step));
+    let needed = chosen.map(|step| step.needs).max().unwrap_or(Built::Nothing);
+    for stage in &mut stages {
+        for lane in stage.iter_mut() {
+            lane.retain(|step| is_chosen(step) || (step.is_build && step.needs <= needed));
+        }
+        stage.retain(|lane| !lane.is_empty());
     }
-    let is_chosen =
-        |step: &Step| texts.is_empty() || step.is_build || texts.iter().any(|text| step.name.contains(text));
-    stages.iter_mut().flatten().for_each(|lane| lane.retain(is_chosen));
-    stages.iter_mut().for_each(|stage| stage.retain(|lane| !lane.is_empty()));
-    Ok(stages)
+    stages
 }
 
 /// The tests against real nodes, which mostly wait, and beside them steps that only need the CPU. Parts of conformance
@@ -96,7 +127,8 @@ fn cluster_tests(is_full: bool) -> Stage {
     let demanding = ["ordinary", "adversarial", "life"];
     let mut clients: Lane =
         light.into_iter().chain(demanding).map(|name| part(name, CLIENT_PORTS)).chain([examples]).collect();
-    let mut senders = vec![part("senders", SENDER_PORTS)];
+    let mut senders =
+        vec![step("Python lints", lints::check_python).needing(Built::Nothing), part("senders", SENDER_PORTS)];
     // These four take their ports from one range.
     let protocols = ["links", "mqtt", "stomp", "zeromq"].map(|name| part(name, SENDER_PORTS));
     let tools = [
@@ -104,7 +136,8 @@ fn cluster_tests(is_full: bool) -> Stage {
         step("compatibility", |root| python(root, "compatibility", &["--port-offset", &TOOL_PORTS.to_string()])),
     ];
     let rendering = step("chart: rendering", |root| chart::with_helm(root, &["render"]));
-    let last_release = step("build the last release", move |root| with_release(root, is_full, |_| Ok(())));
+    let last_release =
+        step("build the last release", move |root| with_release(root, is_full, |_| Ok(()))).needing(Built::RocksDb);
     if !is_full {
         let faults = step("faults", |root| faults::test_shim(root).and_then(|()| faults::bounded()));
         return vec![
@@ -119,13 +152,14 @@ fn cluster_tests(is_full: bool) -> Stage {
     // The builds keep the CPU busy, so another lane would save no time.
     senders.extend(protocols);
     let openstack =
-        step("OpenStack", |_| openstack::run_on(&shipped::debian_broker()?, openstack::OpenStackArgs::default()));
+        step("OpenStack", |_| openstack::run_on(&shipped::debian_broker()?, openstack::OpenStackArgs::default()))
+            .needing(Built::Packages);
     let computing = [
         last_release,
-        step("build the first release", |root| released::first_broker(root).map(drop)),
-        step("dependencies", verify::dependencies),
-        step("rustdoc", verify::documentation),
-        step("Rust API", released::check_rust_api),
+        step("build the earlier releases", build_earlier_releases).needing(Built::RocksDb),
+        step("dependencies", verify::dependencies).needing(Built::Nothing),
+        step("rustdoc", verify::documentation).needing(Built::RocksDb),
+        step("Rust API", released::check_rust_api).needing(Built::Nothing),
     ];
     vec![
         clients,
@@ -156,9 +190,10 @@ fn release_tests() -> Stage {
     ];
     let computing = [
         special_seeds(),
-        step("optimised simulation", sim::full),
-        step("libFuzzer", fuzz::bounded),
-        step("cargo install --git", shipped::check_cargo_install),
+        step("optimised simulation", sim::full).needing(Built::RocksDb),
+        step("libFuzzer", fuzz::bounded).needing(Built::Tests),
+        Step { tests_last_commit: true, ..step("cargo install --git", shipped::check_cargo_install) }
+            .needing(Built::RocksDb),
     ];
     vec![timed, computing.into_iter().map(Step::in_background).collect()]
 }
@@ -167,41 +202,57 @@ fn rolling_upgrade(is_full: bool) -> Step {
     step("rolling upgrade", move |root| with_release(root, is_full, |old| faults::upgrade(root, old)))
 }
 
-/// These tests have a time limit, and Chromium needs most of a core, so only background steps may run beside them.
+/// These tests have timeouts, and Chromium needs most of a core, so only background steps may run beside them.
 fn browser() -> Step {
     step("management UI in a browser", page::browser)
 }
 
 fn special_seeds() -> Step {
-    step("simulation: special seeds", sim::special_seeds)
+    step("simulation: special seeds", sim::special_seeds).needing(Built::Tests)
 }
 
+/// Makes a step that needs the broker.
 fn step(name: &str, work: impl Fn(&Path) -> Result<()> + Sync + 'static) -> Step {
-    Step { name: name.to_owned(), is_build: false, is_background: false, work: Box::new(work) }
+    Step {
+        name: name.to_owned(),
+        is_build: false,
+        is_background: false,
+        tests_last_commit: false,
+        needs: Built::Broker,
+        work: Box::new(work),
+    }
 }
 
-fn build(name: &str, work: fn(&Path) -> Result<()>) -> Step {
-    Step { is_build: true, ..step(name, work) }
+fn build(name: &str, output: Built, work: fn(&Path) -> Result<()>) -> Step {
+    Step { is_build: true, ..step(name, work) }.needing(output)
 }
 
-fn unit_tests(root: &Path) -> Result<()> {
+fn unit_tests(root: &Path, packages: &[String]) -> Result<()> {
     let mut cargo = cargo::for_tests(root, "test")?;
     if env::var_os("RUST_TEST_THREADS").is_none() {
         let cores = thread::available_parallelism().map_or(1, usize::from);
         cargo.env("RUST_TEST_THREADS", cores.max(TEST_THREADS_MIN).to_string());
+    }
+    if !packages.is_empty() {
+        // With `--package`, third-party crates would get other features and be compiled again. So cargo starts the tests of
+        // all crates, through a runner that skips the others.
+        let script = format!(r#"case " ${CHOSEN_PACKAGES} " in *" $CARGO_PKG_NAME "*) exec "$0" "$@";; esac"#);
+        cargo.args(["--tests", "--config", &format!("target.'cfg(all())'.runner=['sh', '-c', '{script}']")]);
+        cargo.env(CHOSEN_PACKAGES, packages.join(" "));
     }
     shell::run(cargo.arg("--no-fail-fast"))
 }
 
 /// A release tests the static binary that users get.
 fn conformance_part(name: &'static str, port_offset: u16, is_full: bool) -> Step {
-    step(&format!("conformance: {name}"), move |root| {
+    let part = step(&format!("conformance: {name}"), move |root| {
         let broker = if is_full { shipped::debian_broker() } else { cargo::binary(cargo::BROKER) }?;
         let mut command = Command::new(cargo::binary("conformance")?);
         command.current_dir(root).arg("--broker").arg(broker);
         command.args(["--only", name, "--port-offset", &port_offset.to_string()]);
         shell::run(command.args((!is_full).then_some("--quick")))
-    })
+    });
+    part.needing(if is_full { Built::Packages } else { Built::Broker })
 }
 
 /// Runs a Python program of `cluster-tests` on the broker.
@@ -217,7 +268,14 @@ fn python(root: &Path, program: &str, args: &[&str]) -> Result<()> {
 
 fn with_release(root: &Path, is_full: bool, work: impl FnOnce(PathBuf) -> Result<()>) -> Result<()> {
     let build = if is_full { Build::Optimised } else { Build::Unoptimised };
-    released::broker(root, build)?.map_or(Ok(()), work)
+    released::broker(root, released::LAST, build)?.map_or(Ok(()), work)
+}
+
+fn build_earlier_releases(root: &Path) -> Result<()> {
+    for commit in [released::SECOND, released::FIRST] {
+        released::broker(root, commit, Build::Unoptimised)?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -232,7 +290,7 @@ mod tests {
 
     #[test]
     fn a_full_run_has_all_steps_of_a_usual_one_and_no_name_twice() {
-        let (usual, full) = (stages(false), stages(true));
+        let (usual, full) = (stages(false, &[]), stages(true, &[]));
         let all: BTreeSet<_> = names(&full).into_iter().collect();
         assert_eq!(all.len(), names(&full).len());
         assert!(names(&usual).iter().all(|name| all.contains(name)));
@@ -240,7 +298,7 @@ mod tests {
 
     #[test]
     fn only_background_steps_run_beside_those_with_time_bounds() {
-        for stage in [false, true].into_iter().flat_map(stages) {
+        for stage in [false, true].into_iter().flat_map(|is_full| stages(is_full, &[])) {
             let busy_lanes = stage.iter().filter(|lane| lane.iter().any(|step| !step.is_background)).count();
             for step in stage.iter().flatten() {
                 let has_time_bounds = step.name == browser().name || step.name == "chart: pods";
@@ -254,9 +312,12 @@ mod tests {
     }
 
     #[test]
-    fn chosen_steps_run_after_the_builds_and_an_unknown_name_is_refused() {
-        let chosen = select(stages(false), &["edges".to_owned()]).unwrap();
-        assert_eq!(names(&chosen), ["RocksDB", "build and lint the tests", "build the broker", "conformance: edges"]);
-        assert!(select(stages(false), &["libFuzzer".to_owned()]).is_err());
+    fn a_chosen_step_runs_after_the_builds_that_it_needs() {
+        let with = |is_full, name: &str| names(&select(stages(is_full, &[]), |step| step.name == name)).join(", ");
+        assert_eq!(with(false, "format"), "format");
+        assert_eq!(with(false, "simulation"), "RocksDB, build and lint the tests, simulation");
+        let builds = "RocksDB, build and lint the tests, build the broker";
+        assert_eq!(with(false, "conformance: edges"), format!("{builds}, conformance: edges"));
+        assert_eq!(with(true, "conformance: edges"), format!("{builds}, packages, conformance: edges"));
     }
 }

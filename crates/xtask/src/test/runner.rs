@@ -15,6 +15,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 
 use super::{
+    passed::Passed,
     plan::{Stage, Step},
     tally::Tally,
 };
@@ -35,26 +36,30 @@ pub(super) struct Outcome {
     /// The last lines of output, without those of passed tests.
     pub(super) tail: VecDeque<String>,
     pub(super) error: Option<String>,
+    /// Set if the step did not run, because it had passed for this tree.
+    pub(super) is_from_earlier_run: bool,
 }
 
-/// Starts steps, each as this program with `--step`.
+/// Starts steps, each as this program with `--step`, below one with `--measure`.
 #[derive(Debug)]
 pub(super) struct Runner {
     logs: PathBuf,
     /// A copy of this program, which a build may replace meanwhile.
     program: PathBuf,
-    is_full: bool,
+    /// The arguments with which a step finds the same plan.
+    arguments: Vec<String>,
+    passed: Option<Passed>,
 }
 
 impl Runner {
     /// Empties the folder for the logs.
-    pub(super) fn new(logs: PathBuf, is_full: bool) -> Result<Self> {
+    pub(super) fn new(logs: PathBuf, arguments: Vec<String>, passed: Option<Passed>) -> Result<Self> {
         if logs.exists() {
             fs::remove_dir_all(&logs).with_context(|| format!("cannot remove {}", logs.display()))?;
         }
         let program = logs.join(".xtask");
         cargo::copy_executable(&env::current_exe()?, &program)?;
-        Ok(Runner { logs, program, is_full })
+        Ok(Runner { logs, program, arguments, passed })
     }
 
     /// Runs all steps of a stage. The output of a single lane is shown as it comes; that of several is only logged.
@@ -69,18 +74,22 @@ impl Runner {
 
     fn run_step(&self, step: &Step, is_shown: bool) -> Outcome {
         let name = &*step.name;
-        let words: Vec<_> = name.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).collect();
-        let log = self.logs.join(format!("{}.log", words.join("-").to_lowercase()));
+        let log = self.logs.join(step.file_name("log"));
         let mut outcome = Outcome { name: name.to_owned(), log, ..Outcome::default() };
         println!("== {name}: started");
         let begin = Instant::now();
         let mut command =
             if step.is_background { shell::low_priority(&self.program) } else { Command::new(&self.program) };
-        command.args(["test", "--step", name]).args(self.is_full.then_some("--full"));
+        command.args(["test", "--measure"]).arg(&self.program).args(["test", "--step", name]).args(&self.arguments);
         // Colours would hide the results from the tally.
         command.env("NO_COLOR", "1");
         outcome.error = follow(&mut command, &mut outcome, is_shown).err().map(|error| format!("{error:#}"));
         outcome.elapsed = begin.elapsed();
+        if let Some(passed) = &self.passed
+            && let Err(error) = passed.set(step, &outcome)
+        {
+            outcome.error.get_or_insert_with(|| format!("its result cannot be recorded: {error:#}"));
+        }
         let verdict = if outcome.error.is_some() { "FAILED" } else { "finished" };
         println!("== {name}: {verdict} after {:.0} s", outcome.elapsed.as_secs_f64());
         outcome

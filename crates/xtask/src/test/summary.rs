@@ -8,6 +8,8 @@ use super::runner::Outcome;
 
 /// Number of failed tests that are named for one step.
 const FAILURES_SHOWN: usize = 20;
+/// Marks the steps that did not run again.
+const EARLIER: &str = "*";
 
 /// Returns the summary of a run of `planned` steps, of which `outcomes` ran.
 pub(super) fn render(outcomes: &[Outcome], planned: usize, elapsed: Duration) -> String {
@@ -28,20 +30,29 @@ pub(super) fn render(outcomes: &[Outcome], planned: usize, elapsed: Duration) ->
         lines.extend(failures.take(FAILURES_SHOWN).chain(&outcome.tail).map(|line| format!("  {line}")));
     }
     lines.push(format!("\n{}\n", table(outcomes)));
-    lines.push(format!("{} in {:.0} s", verdict(outcomes, planned), elapsed.as_secs_f64()));
+    let earlier = outcomes.iter().filter(|outcome| outcome.is_from_earlier_run).count();
+    if earlier > 0 {
+        lines.push(format!("{EARLIER} passed for this tree in an earlier run: {earlier}; --fresh runs them again"));
+    }
+    let now = outcomes.iter().filter(|outcome| !outcome.is_from_earlier_run);
+    let cpu_seconds = now.filter_map(|outcome| outcome.tally.cpu_seconds).reduce(|sum, seconds| sum + seconds);
+    let cpu = cpu_seconds.map(|seconds| format!(", with {seconds:.0} CPU seconds")).unwrap_or_default();
+    lines.push(format!("{} in {:.0} s{cpu}", verdict(outcomes, planned), elapsed.as_secs_f64()));
     lines.join("\n")
 }
 
 fn table(outcomes: &[Outcome]) -> Table {
     let mut table = Table::new();
-    table.load_preset(ASCII_MARKDOWN).set_header(["step", "passed", "failed", "skipped", "seconds"]);
-    for Outcome { name, tally, elapsed, error, .. } in outcomes {
+    table.load_preset(ASCII_MARKDOWN).set_header(["step", "passed", "failed", "skipped", "seconds", "CPU seconds"]);
+    for Outcome { name, tally, elapsed, error, is_from_earlier_run, .. } in outcomes {
+        let name = if *is_from_earlier_run { format!("{name} {EARLIER}") } else { name.clone() };
         let failed = tally.failed.len().max(error.is_some().into());
         let skipped = tally.excluded.len() + tally.missing.len();
         // A step that counts no tests, such as a build, is one test.
         let passed = tally.passed.max((failed + skipped == 0).into());
         let seconds = format!("{:.0}", elapsed.as_secs_f64());
-        table.add_row([name.clone(), passed.to_string(), failed.to_string(), skipped.to_string(), seconds]);
+        let cpu = tally.cpu_seconds.map(|seconds| format!("{seconds:.0}")).unwrap_or_default();
+        table.add_row([name, passed.to_string(), failed.to_string(), skipped.to_string(), seconds, cpu]);
     }
     table.column_iter_mut().skip(1).for_each(|column| column.set_cell_alignment(CellAlignment::Right));
     table
@@ -77,6 +88,15 @@ mod tests {
         assert!(text.contains("| format |      1 |      0 |       0 |       0 |"), "{text}");
         assert!(text.contains("| chart  |      0 |      0 |       1 |       0 |"), "{text}");
         assert!(!text.contains("steps passed"), "{text}");
+    }
+
+    #[test]
+    fn the_cpu_seconds_of_each_step_are_shown_and_those_of_this_run_are_added_up() {
+        let earlier = Outcome { is_from_earlier_run: true, ..outcome("a", &["CPU seconds: 100.0"], None) };
+        let outcomes = [earlier, outcome("b", &["CPU seconds: 2.4"], None), outcome("c", &["CPU seconds: 1.4"], None)];
+        let text = render(&outcomes, 3, Duration::ZERO);
+        assert!(text.contains("| a *  |      1 |      0 |       0 |       0 |         100 |"), "{text}");
+        assert!(text.ends_with("all 3 steps passed in 0 s, with 4 CPU seconds"), "{text}");
     }
 
     #[test]

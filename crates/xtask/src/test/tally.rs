@@ -1,8 +1,11 @@
-//! Counts passed, failed and skipped tests in the output of a step.
+//! Counts passed, failed and skipped tests in the output of a step, and reads its CPU time.
 
 use std::sync::LazyLock;
 
 use regex::Regex;
+use serde::{Deserialize, Serialize};
+
+use super::cpu;
 
 /// The lines in which cargo test, vitest, the simulation and the chart's rendering report how many tests they ran.
 static TOTALS: LazyLock<Regex> = LazyLock::new(|| {
@@ -11,7 +14,7 @@ static TOTALS: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// The tests of a step, by result.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub(super) struct Tally {
     pub(super) passed: u64,
     /// The lines that report a failure.
@@ -21,6 +24,8 @@ pub(super) struct Tally {
     /// The lines that report a test for which this machine lacks something: `skipped: REASON` or
     /// `TEST: skipped, REASON`.
     pub(super) missing: Vec<String>,
+    /// The time of all the step's processes, where the system reports it.
+    pub(super) cpu_seconds: Option<f64>,
 }
 
 impl Tally {
@@ -35,6 +40,8 @@ impl Tally {
             self.excluded.push(line.to_owned());
         } else if line.starts_with("skipped: ") || line.contains(": skipped, ") {
             self.missing.push(line.to_owned());
+        } else if let Some(seconds) = line.strip_prefix(cpu::REPORT) {
+            self.cpu_seconds = seconds.parse().ok();
         } else if let Some(totals) = TOTALS.captures(line) {
             self.passed += totals[1].parse::<u64>().unwrap_or_default();
         }

@@ -1,0 +1,162 @@
+//! Records the steps of `--full` that have passed for a tree, so that a later run resumes after them.
+
+use std::{
+    env, fs,
+    io::ErrorKind,
+    path::{Path, PathBuf},
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
+
+use anyhow::{Context, Result};
+use serde::{Deserialize, Serialize};
+
+use super::{plan::Step, runner::Outcome, tally::Tally};
+use crate::{git, paths};
+
+/// The prefixes of the variables that choose or shrink a step's tests. A pass with one of them is not a whole one.
+const NARROWING: [&str; 5] = ["AMQP10_", "CONFORMANCE_", "FAULTS_", "PROPTEST_CASES", "PYTEST_ADDOPTS"];
+
+/// The steps that have passed for the checkout's tree, in any clone on this machine.
+#[derive(Debug)]
+pub(super) struct Passed {
+    root: PathBuf,
+    tree: String,
+    /// Has a file for each step.
+    folder: PathBuf,
+    /// Set once the files differed from `tree`. Later steps may use what was built meanwhile, so none is recorded.
+    has_changed: AtomicBool,
+}
+
+/// What the table shows of a step that has passed.
+#[derive(Debug, Deserialize, Serialize)]
+struct Record {
+    tally: Tally,
+    elapsed: Duration,
+}
+
+impl Passed {
+    /// Opens the records of the checkout's tree. Prints the reason and returns `None` if this run cannot have any.
+    pub(super) fn open(root: &Path) -> Result<Option<Self>> {
+        let mut variables = env::vars_os().map(|(name, _)| name.to_string_lossy().into_owned());
+        if let Some(name) = variables.find(|name| NARROWING.iter().any(|prefix| name.starts_with(prefix))) {
+            println!("{name} changes what is tested, so this run neither resumes nor records its steps");
+            return Ok(None);
+        }
+        if !root.join(".git").exists() {
+            println!("this is not a git checkout, so this run neither resumes nor records its steps");
+            return Ok(None);
+        }
+        Self::open_in(root, &paths::cache()?.join("passed")).map(Some)
+    }
+
+    fn open_in(root: &Path, records: &Path) -> Result<Self> {
+        let tree = git::working_tree(root)?;
+        let folder = records.join(&tree);
+        fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
+        Ok(Passed { root: root.to_owned(), tree, folder, has_changed: AtomicBool::new(false) })
+    }
+
+    /// Returns the outcome with which a step has passed earlier.
+    pub(super) fn get(&self, step: &Step) -> Result<Option<Outcome>> {
+        let file = self.file(step);
+        let text = match fs::read_to_string(&file) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            read => read.with_context(|| format!("cannot read {}", file.display()))?,
+        };
+        // A run that was killed may have left half a record. The step then runs again.
+        let Ok(Record { tally, elapsed }) = serde_json::from_str(&text) else { return Ok(None) };
+        Ok(Some(Outcome { name: step.name.clone(), tally, elapsed, is_from_earlier_run: true, ..Outcome::default() }))
+    }
+
+    /// Records a step that has passed without skipping a test for lack of a tool. Any other outcome withdraws its record.
+    pub(super) fn set(&self, step: &Step, outcome: &Outcome) -> Result<()> {
+        if git::working_tree(&self.root)? != self.tree && !self.has_changed.swap(true, Ordering::Relaxed) {
+            println!("files have changed during the run, so no more steps are recorded as passed");
+        }
+        if self.has_changed.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        if step.tests_last_commit && git::resolve(&self.root, "HEAD^{tree}")? != self.tree {
+            return Ok(());
+        }
+        let file = self.file(step);
+        let written = if outcome.error.is_none() && outcome.tally.missing.is_empty() {
+            let record = Record { tally: outcome.tally.clone(), elapsed: outcome.elapsed };
+            fs::write(&file, serde_json::to_vec(&record)?)
+        } else if file.exists() {
+            fs::remove_file(&file)
+        } else {
+            Ok(())
+        };
+        written.with_context(|| format!("cannot write {}", file.display()))
+    }
+
+    fn file(&self, step: &Step) -> PathBuf {
+        self.folder.join(step.file_name("json"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{git::Sample, test::plan};
+
+    fn step(name: &str) -> Step {
+        plan::stages(true, &[]).into_iter().flatten().flatten().find(|step| step.name == name).unwrap()
+    }
+
+    fn outcome(line: &str, error: Option<&str>) -> Outcome {
+        let mut outcome = Outcome { error: error.map(str::to_owned), ..Outcome::default() };
+        outcome.tally.add(line);
+        outcome
+    }
+
+    #[test]
+    fn a_pass_holds_for_its_tree_whether_that_is_committed_or_not() {
+        let (sample, records) = (Sample::new(), tempfile::tempdir().unwrap());
+        let open = || Passed::open_in(sample.root(), records.path()).unwrap();
+        sample.write("edited", "one");
+        open().set(&step("faults"), &outcome("ok - a", None)).unwrap();
+        sample.commit();
+        assert_eq!(open().get(&step("faults")).unwrap().unwrap().tally.passed, 1);
+        assert!(open().get(&step("tidy")).unwrap().is_none());
+        sample.write("edited", "two");
+        assert!(open().get(&step("faults")).unwrap().is_none());
+    }
+
+    #[test]
+    fn a_failure_or_a_missing_tool_withdraws_a_pass() {
+        let (sample, records) = (Sample::new(), tempfile::tempdir().unwrap());
+        let passed = Passed::open_in(sample.root(), records.path()).unwrap();
+        for later in [outcome("ok - a", Some("exit 1")), outcome("skipped: no helm", None)] {
+            passed.set(&step("faults"), &outcome("ok - a", None)).unwrap();
+            passed.set(&step("faults"), &later).unwrap();
+            assert!(passed.get(&step("faults")).unwrap().is_none());
+        }
+    }
+
+    #[test]
+    fn nothing_is_recorded_after_an_edit_during_the_run_even_if_that_is_undone() {
+        let (sample, records) = (Sample::new(), tempfile::tempdir().unwrap());
+        let passed = Passed::open_in(sample.root(), records.path()).unwrap();
+        for (text, name) in [("other", "build the broker"), ("edited", "faults")] {
+            sample.write("edited", text);
+            passed.set(&step(name), &outcome("ok - a", None)).unwrap();
+            assert!(passed.get(&step(name)).unwrap().is_none());
+        }
+    }
+
+    #[test]
+    fn a_step_that_tests_the_last_commit_does_not_vouch_for_uncommitted_changes() {
+        let (sample, records) = (Sample::new(), tempfile::tempdir().unwrap());
+        let install = step("cargo install --git");
+        sample.write("edited", "one");
+        let passed = Passed::open_in(sample.root(), records.path()).unwrap();
+        passed.set(&install, &outcome("ok - a", None)).unwrap();
+        assert!(passed.get(&install).unwrap().is_none());
+        sample.commit();
+        passed.set(&install, &outcome("ok - a", None)).unwrap();
+        assert!(passed.get(&install).unwrap().is_some());
+    }
+}
