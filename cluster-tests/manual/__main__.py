@@ -39,6 +39,8 @@ def prepare(example: examples.Example, work: Path) -> list[str]:
     found = [block for block in blocks.read(example.page) if block.language == example.language]
     if len(found) != 1:
         raise Failure(f"docs/{example.page} has {len(found)} blocks in this language instead of one")
+    if example.language == "python":
+        examples.check_pika_version(example.page)
     (work / example.file).write_text(found[0].text)
     return example.prepare(work / example.file)
 
@@ -47,15 +49,15 @@ def check_examples(broker: Path) -> bool:
     with tempfile.TemporaryDirectory(prefix="quorate-manual-") as folder:
         work = Path(folder) / "work"
         work.mkdir()
-        commands: dict[str, list[str]] = {}
+        commands: dict[str, dict[str, list[str]]] = {}
         prepared = True
         for example in examples.ALL:
-            title = f"{example.language} example"
+            title = f"{example.language} example of docs/{example.page}"
             if missing := [tool for tool in example.tools if shutil.which(tool) is None]:
                 skip(title, f"{missing[0]} is not installed")
                 continue
             try:
-                commands[title] = prepare(example, work)
+                commands.setdefault(example.page, {})[title] = prepare(example, work)
             except Failure as failure:
                 prepared = fail(title, str(failure))
         (work / jobs.EXAMPLES).write_text(json.dumps(commands))

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import signal
 import subprocess
 from pathlib import Path
 
@@ -53,6 +54,11 @@ class Server:
         retry(probe)
         if self.process.poll() is not None:
             raise Failure(f"the node exited: {tail(self.log.read_text())}")
+
+    def pause(self) -> None:
+        """Stops the process, and returns when none of its threads runs."""
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitpid(self.process.pid, os.WUNTRACED)
 
     def kill(self) -> None:
         self.process.kill()

@@ -10,8 +10,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from blocks import ROOT
-from pages import CLIENTS, TUTORIAL
+from blocks import DOCS, ROOT
+from pages import CLIENTS, FAILOVER, TUTORIAL
 from report import Failure, run
 
 DEPENDENCIES = ROOT / "cluster-tests/conformance/clients"
@@ -38,6 +38,14 @@ def install(language: str, file: str, product: str, command: list[str]) -> Path:
     return folder / product
 
 
+def check_pika_version(page: str) -> None:
+    """Checks that a page names the tested version of pika. Later ones print a warning for its blocking connection."""
+    pinned = (DEPENDENCIES / "python/requirements.txt").read_text().split()
+    pika = next(requirement for requirement in pinned if requirement.startswith("pika=="))
+    if pika not in (DOCS / page).read_text():
+        raise Failure(f"docs/{page} does not name {pika}")
+
+
 def python(source: Path) -> list[str]:
     interpreter = CACHE / "venv/bin/python3"
     try:
@@ -61,13 +69,15 @@ def go(source: Path) -> list[str]:
     shared = CACHE / "conformance/go"
     modules = shared if shared.is_dir() else OWN_CACHE / "go"
     environment = {**os.environ, "GOPATH": str(modules), "GOFLAGS": "-modcacherw -buildvcs=false"}
-    run(["go", "build", "-o", "hello", source], source.parent, environment, INSTALL_TIMEOUT_S)
-    return [str(source.with_name("hello"))]
+    run(["go", "build", "-o", source.stem, source], source.parent, environment, INSTALL_TIMEOUT_S)
+    return [str(source.with_suffix(""))]
 
 
 def javascript(source: Path) -> list[str]:
     modules = install("node", "package.json", "node_modules", ["npm", "install", "--no-package-lock", "--no-audit"])
-    source.with_name("node_modules").symlink_to(modules)
+    link = source.with_name("node_modules")
+    if not link.is_symlink():
+        link.symlink_to(modules)
     return ["node", str(source)]
 
 
@@ -87,4 +97,9 @@ ALL = [
     Example("java", CLIENTS, "Hello.java", ["java", "mvn"], java),
     Example("go", CLIENTS, "hello.go", ["go"], go),
     Example("javascript", CLIENTS, "hello.mjs", ["node", "npm"], javascript),
+    Example("java", FAILOVER, "Failover.java", ["java", "mvn"], java),
+    Example("go", FAILOVER, "failover.go", ["go"], go),
+    Example("javascript", FAILOVER, "failover.mjs", ["node", "npm"], javascript),
+    # This starts last: its idle sender sends no heartbeats, and must stay connected until the kill.
+    Example("python", FAILOVER, "failover.py", [], python),
 ]

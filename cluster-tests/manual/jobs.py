@@ -6,12 +6,13 @@ from functools import partial
 from pathlib import Path
 
 import blocks
+import failover
 import pages
 import sandbox
 from cluster import Cluster
 from report import Failure, check, fail, retry, run, skip
 
-# The file in the working directory that maps the title of each example to its command.
+# The file in the working directory that has the command of each example, by page and title.
 EXAMPLES = "examples.json"
 
 
@@ -62,10 +63,13 @@ def expect_hello(command: list[str]) -> None:
 
 
 def run_examples() -> bool:
-    Cluster(1).found()
-    commands: dict[str, list[str]] = json.loads(Path(EXAMPLES).read_text())
-    results = [check(title, partial(expect_hello, command)) for title, command in commands.items()]
-    return all(results)
+    cluster = Cluster(3)
+    cluster.found()
+    commands: dict[str, dict[str, list[str]]] = json.loads(Path(EXAMPLES).read_text())
+    survivors = commands.pop(pages.FAILOVER, {})
+    greeters = [example for page in commands.values() for example in page.items()]
+    results = [check(title, partial(expect_hello, command)) for title, command in greeters]
+    return failover.check(cluster, survivors) and all(results)
 
 
 def main(job: str) -> bool:

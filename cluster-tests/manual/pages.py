@@ -10,6 +10,7 @@ from report import Failure, retry, run
 FOLDERS = ["tutorials", "how-to"]
 TUTORIAL = "tutorials/first-cluster.md"
 CLIENTS = "how-to/connect-a-client.md"
+FAILOVER = "how-to/survive-a-failover.md"
 
 SKIPPED_PAGES = {
     "how-to/move-to-our-chart.md": "needs Kubernetes",
@@ -64,6 +65,7 @@ ADD_ORDERS = PUT + """/exchanges/%2F/orders -d '{"type": "topic"}'"""
 PAGES: dict[str, dict[str, Step]] = {
     TUTORIAL: {"/greetings": shell(ADD_GREETINGS)},
     CLIENTS: {},
+    FAILOVER: {},
     "how-to/administer.md": {"QUORATE_CTL_USER=admin": shell(ADD_ADMIN)},
     "how-to/back-up-and-restore.md": {"create today.backup": shell(ADD_GREETINGS)},
     "how-to/change-the-cluster.md": {
@@ -82,5 +84,6 @@ PAGES: dict[str, dict[str, Step]] = {
     "how-to/run-openstack.md": {},
     "how-to/secure-a-cluster.md": {},
     "how-to/troubleshoot.md": {},
+    "how-to/troubleshoot-by-symptom.md": {},
     "how-to/use-the-management-page.md": {"/trace": shell(f"quorate ctl users add ann s3cret; {ADD_ORDERS}")},
 }

@@ -64,6 +64,11 @@ def check(title: str, action: Callable[[], object]) -> bool:
         action()
     except Failure as failure:
         return fail(title, str(failure))
+    return succeed(title)
+
+
+def succeed(title: str) -> bool:
+    """Prints a success, and returns True."""
     print(f"ok - {title}", flush=True)
     return True
 

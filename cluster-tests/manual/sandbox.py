@@ -17,7 +17,7 @@ NODE_MOUNTS = "mount -t tmpfs tmpfs /var/lib && mount -t tmpfs tmpfs /etc/quorat
 
 def obstacle() -> str | None:
     """Returns why this machine cannot create the sandbox, if it cannot."""
-    for tool in "unshare", "ip", "curl":
+    for tool in "unshare", "ip", "ss", "curl":
         if shutil.which(tool) is None:
             return f"{tool} is not installed"
     try:
