@@ -1,4 +1,4 @@
-//! A node from start to stop: storage, cluster, broker, listeners; and the other way round.
+//! Starts a node in the order storage, cluster, broker, listeners, and shuts it down in reverse order.
 
 use std::{
     fs,
@@ -41,12 +41,12 @@ use crate::{
     stall, supervisor, threads, token, version,
 };
 
-/// How long stopping may take after the store has failed: each of its steps has a shorter limit.
+/// The deadline for shutdown after a storage failure. Each step of the shutdown has a shorter timeout.
 const LAST_RESORT: Duration = Duration::from_secs(20);
-/// How long what was queued for the disk may take to get there at shutdown.
+/// The timeout for flushing queued writes at shutdown.
 const FLUSH: Duration = Duration::from_secs(10);
 
-/// Runs a node until it is told to stop.
+/// Runs a node until it gets a stop signal or fails.
 pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
     let mut config = Config::load(flags)?;
     let has_data = damage::store(&config.node.data_dir).exists();
@@ -56,7 +56,7 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
     tracing::info!(version = version::NUMBER, commit = version::COMMIT, "starting quorate");
     config.tell_notes();
     memory::return_freed_memory();
-    // HTTP ends first: its requests use the other runtime.
+    // The HTTP runtime is dropped first, because its requests use the other one.
     let messages = threads::for_messages(config.node.threads)?;
     let http = threads::for_http()?;
     let data_dir = config.node.data_dir.clone();
@@ -70,7 +70,7 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
 async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCode> {
     let definitions = config.definitions.to_import().map(Definitions::read).transpose()?;
     let security = config.security()?;
-    // An unusable key ends the start before the node joins its cluster.
+    // An invalid CURVE key must fail the startup before the node joins its cluster.
     config.zeromq_settings()?;
     let turn = Arc::new(ImportProgress::new(definitions.is_some()));
     let root = Shutdown::new();
@@ -152,7 +152,7 @@ fn links(config: &Config, broker: &Arc<Broker>, peers: &Replication, cluster_id:
     Ok(Links::new(Arc::clone(broker), Arc::new(peers.clone()), config.for_links(release::hex(cluster_id))?))
 }
 
-/// Gives the broker its groups, its metadata and what is counted over all nodes.
+/// Connects the broker to the Raft groups, the metadata and the cluster-wide counts.
 fn attach(broker: &Broker, replication: &Replication) {
     let groups: Arc<dyn Groups> = Arc::new(replication.clone());
     let metadata: Arc<dyn Metadata> = Arc::new(replication.clone());
@@ -160,7 +160,7 @@ fn attach(broker: &Broker, replication: &Replication) {
     broker.attach(groups, metadata, counts);
 }
 
-/// Waits until no other process has the node's data and addresses. Returns the address for other nodes.
+/// Waits until no other process holds the node's data directory or ports. Returns the peer listener's address.
 fn wait_for_predecessor(config: &Config, front: &Server) -> anyhow::Result<SocketAddr> {
     let amqp = addresses::needed("listen.amqp", &config.listen.amqp)?;
     let amqps = addresses::needed("listen.amqps", &config.listen.amqps)?;
@@ -176,7 +176,7 @@ fn wait_for_predecessor(config: &Config, front: &Server) -> anyhow::Result<Socke
     Ok(peer)
 }
 
-/// Finds this node's cluster, and calls `waits_for` with the nodes that are missing meanwhile.
+/// Founds or joins the cluster. While it waits, it calls `waits_for` with the missing nodes.
 async fn join(
     config: &Config,
     certificates: &Certificates,
@@ -200,13 +200,14 @@ fn report_waiting(front: &Server, why_new: Option<&str>, missing: &[String]) {
     front.waits_for(whom);
 }
 
-/// Makes the data directory, and in it the token of who administers the node: from the first moment on somebody may ask for it.
+/// Creates the data directory and returns its admin token. This happens early, because tools may read the token at once.
 fn make_data_dir(dir: &Path) -> anyhow::Result<String> {
     fs::create_dir_all(dir).with_context(|| format!("cannot create the data directory {}", dir.display()))?;
     token::read_or_make(dir)
 }
 
-/// Starts what goes on beside the clients: a new cluster gets its first user, and memory and disk are looked at.
+/// Starts the background tasks: one creates a new cluster's first user, and the others watch for resource alarms, a
+/// stalled disk and an old copy of the data.
 fn watch(
     config: &Config,
     broker: &Arc<Broker>,
@@ -229,7 +230,7 @@ fn watch(
     Ok(())
 }
 
-/// What the node tells of its process.
+/// Describes the process and its listeners for the HTTP API.
 fn process(
     config: &Config,
     http: &[SocketAddr],
@@ -299,7 +300,7 @@ fn exit_code(root: &Shutdown) -> ExitCode {
     }
 }
 
-/// Opens the store; a store that fails later stops the process at once (ADR 0005).
+/// Opens the store. A later storage failure stops the node (ADR 0005).
 fn open_store(config: &Config, open_files: usize, root: &Shutdown) -> anyhow::Result<Arc<RocksStore>> {
     let dir = &config.node.data_dir;
     damage::refuse_known(dir)?;
@@ -324,8 +325,8 @@ fn open_store(config: &Config, open_files: usize, root: &Shutdown) -> anyhow::Re
     store.with_context(|| format!("cannot open the store in {}", dir.display()))
 }
 
-/// The store's write buffers get what is set, but no more than half of the memory limit: with more, steady publishing
-/// alone would raise the memory alarm.
+/// Returns the size of the store's write buffers: `storage.memory_mb`, but at most half of the high watermark. With more,
+/// steady publishing alone would raise the memory alarm.
 pub(crate) fn store_memory_bytes(config: &Config) -> usize {
     let wanted_bytes = config.storage.memory_mb * 1024 * 1024;
     let limit = Resources::new(config.resource_limits(), memory::limit_bytes(), memory::resident_bytes).limits().memory;
@@ -341,7 +342,7 @@ pub(crate) fn store_memory_bytes(config: &Config) -> usize {
     memory_bytes
 }
 
-/// The process ends, whatever else still waits for a disk that has failed.
+/// Exits the process after [`LAST_RESORT`], even if tasks are still blocked on the failed disk.
 fn end_soon() {
     let end = || {
         std::thread::sleep(LAST_RESORT);
@@ -385,7 +386,7 @@ pub(crate) fn replication_config(config: &Config, certificates: &Certificates) -
     }
 }
 
-/// SIGTERM and SIGINT. One that comes while nobody waits is found by the next who does.
+/// A listener for SIGTERM and SIGINT. A signal that arrives between two waits is not lost.
 pub(crate) struct StopSignal {
     terminate: Signal,
     interrupt: Signal,
@@ -397,7 +398,7 @@ impl StopSignal {
         Ok(StopSignal { terminate: listen(SignalKind::terminate())?, interrupt: listen(SignalKind::interrupt())? })
     }
 
-    /// Waits for one of them, or the end of something that the node cannot live without.
+    /// Waits for either signal, or for a shutdown that a critical task has triggered.
     ///
     /// Cancel safety: may be dropped and called again.
     pub(crate) async fn come(&mut self, root: &Shutdown) {
@@ -409,7 +410,7 @@ impl StopSignal {
     }
 }
 
-/// Waits until what was queued for the disk is there, then ends all that is left.
+/// Flushes the queued writes, then stops the remaining tasks.
 async fn stop(store: &Arc<RocksStore>, replication: &Replication, root: &Shutdown) {
     let (sender, done) = tokio::sync::oneshot::channel();
     store.barrier(Box::new(move |result| drop(sender.send(result))));

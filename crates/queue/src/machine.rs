@@ -1,8 +1,7 @@
-//! The machine of one group: its queues with their consumers, the producers that it knows, and the log entries whose
-//! blobs its queues need.
+//! The state machine of one Raft group: its queues and their consumers, the nodes that submit chunks to it, and the log
+//! entries whose blobs (message bodies) are still referenced.
 //!
-//! Entries come in through [`Machine::apply_entry`]; each command of an entry has a file under `commands`. Clones share
-//! what is large, so a clone for a checkpoint is cheap while the original goes on.
+//! Committed entries enter through [`Machine::apply_entry`]. Each command has a file under `commands`.
 
 pub(crate) mod deadlines;
 mod from_backup;
@@ -30,30 +29,30 @@ use crate::{
 use deadlines::Deadlines;
 pub use reissue::HeldPart;
 
-/// A time that never comes: stands for no deadline.
+/// The deadline of a queue that has no timer.
 pub(crate) const NEVER: Timestamp = Timestamp(u64::MAX);
 
-/// The most work that one tick does, in messages moved and queues looked at. It takes a few milliseconds.
+/// The work limit of one tick, in messages moved and queues visited. That much takes a few milliseconds.
 const TICK_WORK_MAX: u64 = 10_000;
 
-/// Where in the log an entry is, and when it was proposed.
+/// The position and timestamp of a log entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct At {
-    /// The entry's log index. Grows from entry to entry, not always by one.
+    /// The entry's log index. It increases with each entry, not always by one.
     pub index: u64,
-    /// When the group's leader proposed the entry. An earlier time than that of the entry before does not turn the
-    /// machine's time back.
+    /// When the group's leader proposed the entry. The machine's time never decreases, even if this is earlier than
+    /// in the previous entry.
     pub proposed_at: Timestamp,
 }
 
-/// The state of all queues and streams of one group. Where it speaks of queues by their ids, streams are among them.
+/// The state of all queues and streams of one group. A `QueueId` may also identify a stream.
 ///
-/// It depends on the applied entries alone, never on the clock or on chance. It is cheap to clone (about a pointer for
-/// each queue), so a checkpoint is taken of a clone while the original goes on.
+/// It is deterministic: it depends only on the applied entries. Cloning costs about a pointer for each queue, so a
+/// checkpoint is written from a clone while the original keeps applying entries.
 #[derive(Clone, Debug, Default)]
 pub struct Machine {
     pub(crate) time: Timestamp,
-    /// The least log index that the next entry may have.
+    /// The lowest log index that the next entry may have.
     pub(crate) next_index: u64,
     pub(crate) queues: BTreeMap<QueueId, Arc<Queue>>,
     /// Empty until the group adopts data format 3.
@@ -62,33 +61,31 @@ pub struct Machine {
     pub(crate) sessions: Sessions,
     pub(crate) producers: Producers,
     pub(crate) live: LiveCounts,
-    /// Tombstones: queues that the machine has ended, until metadata has forgotten them. Their ids are never used
-    /// again.
+    /// Tombstones: the ids of deleted queues, kept until the metadata has removed them too. Ids are never reused.
     pub(crate) ended: BTreeSet<QueueId>,
-    /// The queues whose dead letters this group has taken in, and how far.
+    /// The queues that have sent dead letters to this group, with the numbers received, for deduplication.
     pub(crate) sources: Sources,
     pub(crate) receipts: Receipts,
     pub(crate) moves: Moves,
     pub(crate) deadlines: Deadlines,
-    /// Queues that get attention at the end of the entry.
+    /// Queues with pending work, such as deliveries, which is done at the end of the current entry.
     pub(crate) waiting: Vec<QueueId>,
 }
 
 impl Machine {
-    /// A machine without queues.
+    /// Creates a machine without queues.
     pub fn new() -> Self {
         Machine::default()
     }
 
-    /// Applies one log entry: its chunks in order, each with a reply; then gives messages to consumers. Adds the
-    /// results to `out`.
+    /// Applies one log entry: executes its chunks in order, then assigns messages to consumers. Adds a reply for each
+    /// chunk, and all other results, to `out`.
     ///
-    /// A chunk's slots begin in the entry's blob where those of the chunk before end, even if that chunk was refused.
-    /// An entry whose blob no queue needs any more is reported dead once, which can be in the same outcome that
-    /// delivers messages from it.
+    /// The chunks' slots are consecutive in the entry's blob, including those of refused chunks. An entry is reported as
+    /// dead once, when no queue references its blob any more. The same outcome may still deliver messages from it.
     ///
     /// # Panics
-    /// When `at.index` is not greater than that of the entry before.
+    /// When `at.index` is not greater than that of the previous entry.
     pub fn apply_entry(&mut self, at: At, chunks: &[Chunk], out: &mut Outcome) {
         assert!(at.index >= self.next_index, "entry {} comes again: {} is expected", at.index, self.next_index);
         self.next_index = at.index.saturating_add(1);
@@ -106,50 +103,50 @@ impl Machine {
         self.live.close(slots > 0, &mut out.dead);
     }
 
-    /// When the next [`Command::Tick`](crate::Command::Tick) is due; `None` when nothing waits for time. The answer can
-    /// be too early, which a tick then corrects; it is never too late.
+    /// Returns when the next [`Command::Tick`](crate::Command::Tick) is due, or `None` if no timer is set. The deadline
+    /// may be too early, which that tick corrects, but never too late.
     pub fn next_deadline(&self) -> Option<Timestamp> {
         self.deadlines.first().map(|(deadline, _)| deadline).into_iter().chain(self.streams.next_deadline()).min()
     }
 
-    /// The ids of queues that the machine has ended, ascending. [`Command::Forget`](crate::Command::Forget) removes
+    /// Returns the ids that have a tombstone, ascending. [`Command::Forget`](crate::Command::Forget) removes
     /// them.
     pub fn ended(&self) -> impl Iterator<Item = QueueId> + '_ {
         self.ended.iter().copied()
     }
 
-    /// Whether the machine has ended this queue, and metadata has not forgotten it yet.
+    /// Returns whether this queue has a tombstone.
     pub fn has_ended(&self, queue: QueueId) -> bool {
         self.ended.contains(&queue)
     }
 
-    /// The machine's time: the greatest `proposed_at` of all entries.
+    /// Returns the machine's time: the greatest `proposed_at` of all entries.
     pub fn time(&self) -> Timestamp {
         self.time
     }
 
-    /// The least log index that the next entry may have.
+    /// Returns the lowest log index that the next entry may have.
     pub fn next_index(&self) -> u64 {
         self.next_index
     }
 
-    /// The log indexes of entries whose blobs queues still need, ascending.
+    /// Returns the log indexes of the entries whose blobs are still referenced, ascending.
     pub fn live_indexes(&self) -> Vec<u64> {
         self.live.iter().map(|(index, _)| index).collect()
     }
 
-    /// Number of entries whose blobs queues still need.
+    /// Returns the number of entries whose blobs are still referenced.
     pub fn live_entries(&self) -> u64 {
         self.live.entries()
     }
 
-    /// Number of messages in all queues: ready, held, delayed, and waiting dead letters. A message in several queues
-    /// counts in each.
+    /// Returns the number of ready, unacknowledged and delayed messages and pending dead letters. A message in several
+    /// queues counts in each.
     pub fn live_messages(&self) -> u64 {
         self.live.messages()
     }
 
-    /// The ids of all queues, ascending.
+    /// Returns the ids of all queues, ascending.
     pub fn queues(&self) -> impl Iterator<Item = QueueId> + '_ {
         self.queues_after(None)
     }
@@ -159,18 +156,18 @@ impl Machine {
         self.queues.len() + self.streams.iter().len()
     }
 
-    /// A queue's depth and counters; `None` when it does not exist.
+    /// Returns a queue's depth and counters, or `None` if it does not exist.
     pub fn stats(&self, queue: QueueId) -> Option<QueueStats> {
         self.queues.get(&queue).map(|state| state.stats()).or_else(|| self.streams.get(queue).map(streams::stats))
     }
 
-    /// The queues, of this group or others, whose dead letters the group has taken in, ascending.
+    /// Returns the queues of any group that have sent dead letters to this one, ascending.
     /// [`Command::Forget`](crate::Command::Forget) removes them.
     pub fn sources(&self) -> impl Iterator<Item = QueueId> + '_ {
         self.sources.iter().map(|(queue, _)| queue)
     }
 
-    /// The consumers of a queue that are attached or hold messages, and sessions that used `basic.get`, by key.
+    /// Returns a queue's consumers that are attached or hold messages, and the sessions that used `basic.get`, by key.
     pub fn consumers(&self, queue: QueueId) -> impl Iterator<Item = ConsumerInfo> + '_ {
         let state = self.queues.get(&queue).into_iter();
         let of_queue = state.flat_map(|state| {
@@ -186,7 +183,7 @@ impl Machine {
         of_queue.chain(self.streams.get(queue).into_iter().flat_map(streams::consumers))
     }
 
-    /// The node incarnations whose chunks the machine accepts, at most one for each node, ascending.
+    /// Returns the node incarnations whose chunks the machine accepts, at most one for each node, ascending.
     pub fn producers(&self) -> Vec<Producer> {
         let accepted = |(node, known): (NodeId, crate::producers::NodeProducer)| {
             known.current.map(|current| Producer { node, boot: current.boot })
@@ -194,7 +191,7 @@ impl Machine {
         self.producers.iter().filter_map(accepted).collect()
     }
 
-    /// The nodes that have sessions or number chunks in this group, ascending.
+    /// Returns the nodes that have sessions in this group or submit chunks to it, ascending.
     pub fn nodes(&self) -> Vec<NodePresence> {
         let mut nodes: BTreeMap<NodeId, NodePresence> = BTreeMap::new();
         for Producer { node, boot } in self.producers() {
@@ -208,7 +205,7 @@ impl Machine {
         nodes.into_values().collect()
     }
 
-    /// The sessions of a node, paired with each queue in which they have consumers or have fetched messages, ascending.
+    /// Returns a node's sessions, each with every queue in which it has consumers or fetched messages, ascending.
     pub fn sessions_of(&self, node: NodeId) -> impl Iterator<Item = (SessionId, QueueId)> + '_ {
         self.sessions.of_node(node)
     }
@@ -218,15 +215,15 @@ impl Machine {
         self.sessions.contains(session)
     }
 
-    /// Does what is due in a queue, then calls `work` with it. Releases what the queue gives up, and marks the queue
-    /// for attention at the end of the entry if it needs any. `None` when the queue does not exist, or has just ended.
+    /// Runs a queue's expired timers, then calls `work` with it. Releases the messages that the queue drops, and adds it
+    /// to `waiting` if it has pending work. Returns `None` if the queue does not exist, or a timer has just deleted it.
     pub(crate) fn with_queue<R>(
         &mut self,
         id: QueueId,
         out: &mut Outcome,
         work: impl FnOnce(&mut Queue, &mut Work<'_>) -> R,
     ) -> Option<R> {
-        // What is due must not be seen by anybody any more, however much it is.
+        // The budget is unlimited, because no command may see an expired message.
         self.with_queue_within(&mut u64::MAX.clone(), id, out, work)
     }
 
@@ -286,7 +283,7 @@ impl Machine {
         queue.depth()
     }
 
-    /// Does what is due because time has passed, up to [`TICK_WORK_MAX`].
+    /// Runs expired timers, up to [`TICK_WORK_MAX`].
     pub(crate) fn tick(&mut self, out: &mut Outcome) {
         let mut budget = TICK_WORK_MAX;
         while budget > 0
@@ -320,8 +317,8 @@ impl Machine {
         }
     }
 
-    /// Gives a queue's messages to its consumers now, before a command that looks at ready messages: what the command
-    /// finds must not depend on which commands happened to share its entry.
+    /// Assigns a queue's messages to its consumers before a command that reads its ready messages. Otherwise the
+    /// command's result would depend on which other commands share its entry.
     pub(crate) fn serve_first(&mut self, id: QueueId, out: &mut Outcome) {
         self.with_queue(id, out, |queue, work| {
             if queue.wants_service() {
@@ -346,7 +343,7 @@ impl Machine {
     fn serve_waiting(&mut self, out: &mut Outcome) {
         let mut waiting = std::mem::take(&mut self.waiting);
         for id in waiting.drain(..) {
-            // A queue that was deleted meanwhile is passed over.
+            // A queue that was deleted meanwhile is skipped.
             self.with_queue(id, out, |queue, work| queue.attend(work));
         }
         self.waiting = waiting;

@@ -1,4 +1,4 @@
-//! One session: the order of its requests, and what it waits for.
+//! Executes the requests of one session in order, and keeps those that must wait in a backlog.
 
 use std::collections::VecDeque;
 
@@ -24,41 +24,42 @@ use crate::{
     statistics::{Activity, Count},
 };
 
-/// Most questions to a login back end for one request. A message needs two, and one more for each key in `CC` and `BCC`.
+/// The maximum number of login back end queries for one request. A publish needs two, plus one for each key in `CC` and
+/// `BCC`.
 const QUESTIONS_MAX: u8 = 64;
 
-/// A session, from the broker's side.
+/// A client's ordered requests, such as those of an AMQP 0-9-1 channel or an AMQP 1.0 link.
 ///
-/// Its requests are acted on strictly in order. A call that needs others (a group, a majority) makes an
-/// [operation](super::declaring); until that is done, later requests wait in `backlog`, but for declarations behind
-/// declarations, which are [begun ahead](super::declaring::pipeline). Publishes and settlements need nobody: they are
-/// submitted and answered later.
+/// A call that needs a reply from a Raft group starts an [operation](super::declaring), and later requests wait in
+/// `backlog` until it completes. The exception is consecutive declarations, which are
+/// [pipelined](super::declaring::pipeline). Publishes and settlements do not wait for their results: they are submitted,
+/// and the results arrive later.
 #[derive(Debug)]
 pub(crate) struct Session {
-    /// Its client, and the groups that do what the client asks.
+    /// The connection to the client on one side, and to the Raft groups on the other.
     pub(crate) endpoint: Endpoint,
-    /// What it knows of the messages that its client publishes.
+    /// Publishes in flight, confirms and the open transaction.
     pub(crate) publishing: Publishing,
-    /// What it knows of the messages that its client takes.
+    /// Consumers and their deliveries.
     pub(crate) consuming: Consuming,
-    /// What it knows of what its client declares, and of what it waits for.
+    /// Declarations and other operations in flight.
     pub(crate) declaring: Declaring,
-    /// The state queue in which it has claimed a client id.
+    /// The state queue in which the session has claimed a client id.
     pub(super) state_queue: Option<super::declaring::Place>,
-    /// What its client has done.
+    /// Counters of the client's requests, for statistics.
     pub(crate) activity: Activity,
-    /// Whether it is noted for operators after this batch.
+    /// Whether the session's entry in the management listings must be updated after this batch.
     pub(super) is_touched: bool,
-    /// Set while the backlog waits for the next time slice, for room in flight, or for a login back end.
+    /// Set while the backlog waits for the next time slice, for in-flight capacity, or for a login back end.
     is_paused: bool,
-    /// The number of questions that a login back end was asked for the current request.
+    /// The number of login back end queries for the current request.
     questions: u8,
     backlog: VecDeque<Request>,
     backlog_bytes: usize,
 }
 
 impl Session {
-    /// Makes a channel that has just been opened.
+    /// Creates a newly opened session.
     pub(crate) fn new(number: u16, session: SessionId) -> Self {
         Session {
             endpoint: Endpoint::new(number, session),
@@ -75,12 +76,12 @@ impl Session {
         }
     }
 
-    /// Returns whether its client has published.
+    /// Returns whether the client has published on this session.
     pub(crate) fn has_published(&self) -> bool {
         self.activity.get(Count::Publish) > 0
     }
 
-    /// Acts on a request, now or when what the channel waits for is done.
+    /// Executes a request, or adds it to the backlog if earlier ones are unfinished.
     pub(crate) fn accept(&mut self, cx: &mut Context<'_, impl Protocol>, request: Request) {
         if self.endpoint.has_failed {
             return;
@@ -96,7 +97,7 @@ impl Session {
         }
     }
 
-    /// Acts on the requests that have waited, as far as possible, until the connection's time slice is over.
+    /// Executes requests from the backlog until one must wait, or the connection's time slice is over.
     pub(crate) fn resume(&mut self, cx: &mut Context<'_, impl Protocol>) {
         if self.is_paused || self.backlog.is_empty() {
             return;
@@ -129,7 +130,7 @@ impl Session {
         }
     }
 
-    /// Puts a message back that was not taken, until the reason for that is gone.
+    /// Returns an unfinished publish to the front of the backlog, and pauses the session until it can continue.
     pub(super) fn go_on_later(&mut self, shared: &mut Shared, publish: Publish, until: Until) {
         self.wait_with(shared, retry::publish_bytes(&publish));
         self.backlog.push_front(Request::Publish(publish));
@@ -146,12 +147,12 @@ impl Session {
         self.resume(cx);
     }
 
-    /// Returns whether nothing that the client sent is left to be done.
+    /// Returns whether the session has no operation in flight and no backlog.
     pub(crate) fn is_idle(&self) -> bool {
         self.declaring.operations.is_empty() && self.backlog.is_empty()
     }
 
-    /// Answers the operations that are done, in order, then acts on the requests that have waited for them.
+    /// Replies to completed operations in order, then continues with the backlog.
     pub(crate) fn advance(&mut self, cx: &mut Context<'_, impl Protocol>) {
         if let Err((caller, failure)) = self.declaring.answer_in_order(cx, &mut self.endpoint) {
             self.fail(cx, &failure, caller);
@@ -159,7 +160,7 @@ impl Session {
         self.resume(cx);
     }
 
-    /// Sends consumers what has waited for the client to read, and grants them credit.
+    /// Sends the deliveries that were held back for a slow client, and grants its consumers credit.
     pub(crate) fn serve_consumers(&mut self, cx: &mut Context<'_, impl Protocol>) {
         if let Err(failure) = self.consuming.send_all_waiting(cx, &self.endpoint) {
             self.fail(cx, &failure, Caller::default());
@@ -171,13 +172,14 @@ impl Session {
         self.endpoint.rest(cx.shared, self.consuming.has_waiting());
     }
 
-    /// Ends the consumers of queues that the user may not read any more.
+    /// Cancels the consumers of queues that the user may no longer read.
     pub(crate) fn recheck_consumers(&mut self, cx: &mut Context<'_, impl Protocol>) {
         let is_deleting = self.declaring.is_deleting();
         self.consuming.recheck_consumers(cx, &mut self.endpoint, is_deleting);
     }
 
-    /// Tells the client of an error, which ends the session unless that is tolerant.
+    /// Reports an error to the client and ends the session. A tolerant session survives a failed call, unless the error
+    /// is internal.
     pub(crate) fn fail(&mut self, cx: &mut Context<'_, impl Protocol>, failure: &Failure, caller: Caller) {
         debug!(session = %self.endpoint.session, code = failure.kind.code(), text = failure.text, "client error");
         note_failure(cx.shared, failure);
@@ -193,19 +195,19 @@ impl Session {
         }
     }
 
-    /// Counts something that waits. Unit: bytes.
+    /// Adds a request's bytes to the size of the backlog.
     pub(crate) fn wait_with(&mut self, shared: &mut Shared, bytes: usize) {
         self.backlog_bytes += bytes;
         shared.client.backlog_bytes += bytes;
     }
 
-    /// Counts something no more that has waited. Unit: bytes.
+    /// Subtracts a request's bytes from the size of the backlog.
     pub(crate) fn waits_no_more(&mut self, shared: &mut Shared, bytes: usize) {
         self.backlog_bytes -= bytes;
         shared.client.backlog_bytes -= bytes;
     }
 
-    /// Drops what has waited.
+    /// Discards the backlog.
     pub(crate) fn forget_backlog(&mut self, shared: &mut Shared) {
         self.backlog = VecDeque::new();
         shared.client.backlog_bytes -= std::mem::take(&mut self.backlog_bytes);
@@ -232,10 +234,10 @@ impl Session {
         }
     }
 
-    /// Puts a request back that has failed for want of a login back end's answer, until that is there.
+    /// Queries the login back end for a permission that is not cached, and retries the request after its answer.
     ///
     /// # Errors
-    /// The failure, if it has another reason and ends the session.
+    /// Returns `failure` if no query can resolve it, and it ends the session.
     pub(super) fn ask_backend(
         &mut self,
         cx: &mut Context<'_, impl Protocol>,

@@ -1,8 +1,8 @@
-//! Publisher confirms: a message is confirmed when every group that it went to has answered, and refused when a queue
-//! of one of them did not take it.
+//! Publisher confirms: a message is confirmed when every Raft group that it was routed to has committed it. It is nacked
+//! if a queue rejected it, or if its result is unknown.
 //!
-//! The usual message goes to one group; its number is kept with the chunk, as part of a range. Messages that go to
-//! several groups share records here, one per run of messages with the same route in a batch.
+//! Most messages go to one group, and their sequence numbers are kept as ranges in the pending chunk. Messages for
+//! several groups are tracked here, with one record for each run of messages in a batch that have the same route.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -18,12 +18,12 @@ use crate::{
     statistics::Count,
 };
 
-/// Publishes of one channel that several groups were given.
+/// A session's unconfirmed publishes that were routed to several groups.
 #[derive(Debug, Default)]
 pub(crate) struct SharedConfirms {
     next_id: u64,
     waiting: BTreeMap<u64, SharedConfirm>,
-    /// The record of the last message of this batch, which the next with the same route joins.
+    /// The record of this batch's last message. The next message joins it if it has the same route.
     open: Option<(Arc<Route>, u64)>,
 }
 
@@ -32,30 +32,30 @@ struct SharedConfirm {
     numbers: Vec<SeqRange>,
     answers_due: usize,
     failed: bool,
-    /// Those that a queue did not take, in no order.
+    /// The numbers that a queue has rejected, unsorted.
     rejected: Vec<SeqRange>,
 }
 
-/// What became of a chunk's messages.
+/// The outcome of a chunk's messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fate<'a> {
-    /// They are in their queues, but for these slots (ascending, not overlapping).
+    /// They are enqueued, except for these rejected slots (ascending, not overlapping).
     Applied(&'a [SlotRange]),
-    /// It is not known.
+    /// They may or may not be enqueued.
     Unknown,
 }
 
-/// What is to be told to a publisher.
+/// The acks and nacks to send to a publisher.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Verdicts {
     /// Confirmed.
     pub(crate) done: Vec<SeqRange>,
-    /// Refused: they are not in all of their queues, or it is not known.
+    /// Nacked: a queue has rejected them, or their outcome is unknown.
     pub(crate) failed: Vec<SeqRange>,
 }
 
 impl SharedConfirms {
-    /// Adds a message with that route; returns the record's id, to be noted with the chunk of each part of the route.
+    /// Tracks a message, and returns its record's id. The caller stores the id in the chunk for each group of the route.
     pub(crate) fn add(&mut self, number: u64, route: &Arc<Route>) -> u64 {
         if let Some((open, id)) = &self.open
             && Arc::ptr_eq(open, route)
@@ -77,12 +77,12 @@ impl SharedConfirms {
         id
     }
 
-    /// Completes the records of a batch that is submitted.
+    /// Closes the last record when its batch is submitted, so that no later message joins it.
     pub(crate) fn seal(&mut self) {
         self.open = None;
     }
 
-    /// Takes the answer to a chunk, and returns what follows for the publisher.
+    /// Records a chunk's outcome, and returns the acks and nacks that are now due.
     pub(crate) fn answered(&mut self, chunk: &PendingChunk, fate: Fate<'_>) -> Verdicts {
         let mut verdicts = Verdicts::default();
         let own = chunk.confirms.iter().map(|entry| entry.numbers);
@@ -119,7 +119,7 @@ impl SharedConfirms {
 }
 
 impl Publishing {
-    /// Tells a publisher what became of a chunk's messages, which are in flight no more.
+    /// Releases a chunk's in-flight bytes, and sends the publisher the acks and nacks that are due.
     pub(crate) fn settle_chunk(
         &mut self,
         cx: &mut Context<'_, impl Protocol>,
@@ -146,7 +146,7 @@ impl Publishing {
 }
 
 impl Verdicts {
-    /// Adds messages of which some were rejected.
+    /// Adds `rejected` to the nacks, and the rest of `numbers` to the acks.
     fn split(&mut self, numbers: Vec<SeqRange>, mut rejected: Vec<SeqRange>) {
         if rejected.is_empty() {
             self.done.extend(numbers);
