@@ -1,24 +1,25 @@
-//! Checks that the messages that the page about troubleshooting quotes are in the code.
+//! Checks that the messages that the pages about troubleshooting quote are in the code.
 
 use regex::Regex;
 
 use super::Source;
 
-const PAGE: &str = "docs/how-to/troubleshoot.md";
+const PAGES: [&str; 2] = ["docs/how-to/troubleshoot.md", "docs/how-to/troubleshoot-by-symptom.md"];
 /// Stands on the page for the parts of a message that the code fills in.
 const FILLED_IN: &str = "...";
 
 /// Checks that the first cell of each row, where it is quoted text, is a string in the code.
 pub(super) fn check(sources: &[Source]) -> Vec<String> {
-    let Some(page) = sources.iter().find(|source| source.path == PAGE) else { return Vec::new() };
     let code: Vec<&str> = sources.iter().filter(|source| is_product(source)).map(before_tests).collect();
     // A string may go on in the next line.
     let code = Regex::new(r"\\\n\s*").expect("the pattern is right").replace_all(&code.concat(), "").into_owned();
     let mut findings = Vec::new();
-    for (number, line) in (1..).zip(page.text.lines()) {
-        let cell = line.strip_prefix("| `").and_then(|rest| rest.split_once("` |"));
-        if let Some((quote, _)) = cell.filter(|(quote, _)| !pattern(quote).is_match(&code)) {
-            findings.push(format!("{PAGE}:{number}: the code does not say {quote:?}"));
+    for page in sources.iter().filter(|source| PAGES.contains(&source.path.as_str())) {
+        for (number, line) in (1..).zip(page.text.lines()) {
+            let cell = line.strip_prefix("| `").and_then(|rest| rest.split_once("` |"));
+            if let Some((quote, _)) = cell.filter(|(quote, _)| !pattern(quote).is_match(&code)) {
+                findings.push(format!("{}:{number}: the code does not say {quote:?}", page.path));
+            }
         }
     }
     findings
@@ -41,6 +42,8 @@ fn pattern(quote: &str) -> Regex {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const PAGE: &str = PAGES[1];
 
     fn findings(page: &str) -> Vec<String> {
         let source = |path: &str, text: &str| Source { path: path.to_owned(), text: text.to_owned() };
