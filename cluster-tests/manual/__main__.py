@@ -16,7 +16,7 @@ import examples
 import jobs
 import pages
 import sandbox
-from report import Failure, fail, skip
+from report import Failure, fail, skip, skip_here
 
 
 def check_page(page: str, broker: Path) -> bool:
@@ -54,7 +54,7 @@ def check_examples(broker: Path) -> bool:
         for example in examples.ALL:
             title = f"{example.language} example of docs/{example.page}"
             if missing := [tool for tool in example.tools if shutil.which(tool) is None]:
-                skip(title, f"{missing[0]} is not installed")
+                skip_here(title, f"{missing[0]} is not installed")
                 continue
             try:
                 commands.setdefault(example.page, {})[title] = prepare(example, work)
@@ -73,7 +73,7 @@ def main() -> int:
     if not broker.is_file():
         parser.error(f"{broker} is not a file")
     if why := sandbox.obstacle():
-        skip("the manual", why)
+        skip_here("the manual", why)
         return 0
     passed = check_examples(broker) if arguments.examples else check_pages(broker)
     return 0 if passed else 1

@@ -80,5 +80,10 @@ def fail(title: str, why: str) -> bool:
 
 
 def skip(title: str, why: str) -> None:
-    """Prints that something was not run."""
+    """Prints that something is not run on any machine."""
     print(f"skipped - {title}: {why}", flush=True)
+
+
+def skip_here(title: str, why: str) -> None:
+    """Prints that this machine lacks something for a test, which then does not count as passed."""
+    print(f"skipped: {title}: {why}", flush=True)

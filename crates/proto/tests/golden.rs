@@ -3,6 +3,7 @@
 //! With `QUORATE_WRITE_GOLDEN` set, missing files are written. A new layout gets a new file: those of released formats never change,
 //! which `cluster-tests/compatibility` checks.
 
+#[expect(dead_code, reason = "only single commands are generated here")]
 #[path = "../../metadata/tests/behaviour/generate.rs"]
 mod generate;
 #[path = "golden/moves.rs"]
@@ -146,16 +147,6 @@ fn checkpoints_of_queues_are_written_and_read_as_ever() {
 
 #[test]
 fn metadata_is_written_and_read_as_ever() {
-    let mut runner = TestRunner::deterministic();
-    // The first is the bootstrap, without which all others are refused.
-    let mut commands = generate::commands(1).new_tree(&mut runner).unwrap().current();
-    while commands.len() < COMMANDS {
-        commands.push(generate::command().new_tree(&mut runner).unwrap().current());
-    }
-    // The generator may change; what it made once is in the file.
-    if std::env::var_os("QUORATE_WRITE_GOLDEN").is_some() {
-        golden("metadata-commands.bin", &commands.iter().map(meta::encode_command).collect::<Vec<_>>());
-    }
     let mut machine = metadata::Machine::new();
     let mut count = 0;
     for bytes in read("metadata-commands.bin") {

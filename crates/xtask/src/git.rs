@@ -1,7 +1,9 @@
 //! Asks git about the checkout: what has changed, and which tree its files make.
 
 use std::{
+    collections::BTreeMap,
     env, fs,
+    os::unix::fs::MetadataExt,
     path::Path,
     process::{self, Command},
     sync::atomic::{AtomicUsize, Ordering},
@@ -19,6 +21,20 @@ pub(crate) fn changed_paths(root: &Path, revision: &str) -> Result<Vec<String>> 
     let changed = shell::capture(git(root).args(["diff", "--name-only", "--no-renames", "-z", &commit, "--"]))?;
     let new = shell::capture(git(root).args(["ls-files", "--others", "--exclude-standard", "-z"]))?;
     Ok(changed.split_terminator('\0').chain(new.split_terminator('\0')).map(str::to_owned).collect())
+}
+
+/// Returns all files that are not ignored, with the time of each one's last change. No edit can keep that time, so the
+/// result differs after an edit that was undone, as by `git stash` and `git stash pop`.
+pub(crate) fn change_times(root: &Path) -> Result<BTreeMap<String, (i64, i64)>> {
+    let files = shell::capture(git(root).args(["ls-files", "--cached", "--others", "--exclude-standard", "-z"]))?;
+    let mut times = BTreeMap::new();
+    for path in files.split_terminator('\0') {
+        // The index also lists deleted files.
+        if let Ok(file) = fs::symlink_metadata(root.join(path)) {
+            times.insert(path.to_owned(), (file.ctime(), file.ctime_nsec()));
+        }
+    }
+    Ok(times)
 }
 
 /// Returns the Rust files that match an extended regular expression.

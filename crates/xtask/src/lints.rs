@@ -32,7 +32,7 @@ const PYTHON_FOLDERS: [&str; 9] = [
 
 /// Checks the format, the lints and the types of [`PYTHON_FOLDERS`].
 pub(crate) fn check_python(root: &Path) -> Result<()> {
-    let interpreter = python::client_environment(root)?;
+    let (interpreter, _lock) = python::client_environment(root)?;
     let mut has_failed = false;
     for check in ["ruff check", "ruff format --check", "mypy"] {
         for folder in PYTHON_FOLDERS {

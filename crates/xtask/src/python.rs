@@ -1,7 +1,7 @@
 //! Python programs with their packages, in a virtual environment of their own.
 
 use std::{
-    fs,
+    fs::{self, File},
     path::{Path, PathBuf},
     process::Command,
 };
@@ -11,17 +11,21 @@ use anyhow::{Context, Result};
 use crate::{install, paths, shell};
 
 /// Returns the interpreter of an environment with the checkout's package `clients/python`, its tests' requirements and the
-/// linters.
+/// linters. All checkouts install their package there, so it comes with a lock that the caller keeps while it uses it.
 ///
 /// # Errors
 /// As [`environment`].
-pub fn client_environment(root: &Path) -> Result<PathBuf> {
+pub fn client_environment(root: &Path) -> Result<(PathBuf, File)> {
+    let cache = paths::cache()?.join("conformance");
+    fs::create_dir_all(&cache).with_context(|| format!("cannot make {}", cache.display()))?;
+    let lock = File::create(cache.join("senders.lock")).context("cannot create the lock of the Python environment")?;
+    lock.lock().context("cannot wait for another user of the Python environment")?;
     let package = root.join("clients/python");
     let requirements =
         fs::read_to_string(package.join("requirements-test.txt")).context("cannot read the requirements")?;
     let own = package.to_string_lossy();
     let packages: Vec<_> = requirements.lines().chain([&*own]).collect();
-    environment(&paths::cache()?.join("conformance/senders"), &packages)
+    Ok((environment(&cache.join("senders"), &packages)?, lock))
 }
 
 /// Makes the virtual environment when it is not there, installs the packages, and returns its interpreter.

@@ -90,8 +90,9 @@ pub(crate) fn debian_broker() -> Result<PathBuf> {
     Ok(folder()?.join("deb/usr/bin").join(cargo::BROKER))
 }
 
+/// In the target folder, which no other checkout uses during a run.
 fn folder() -> Result<PathBuf> {
-    Ok(paths::cache()?.join("shipped"))
+    Ok(paths::target()?.join("shipped"))
 }
 
 fn find(folder: &Path, ending: &str) -> Result<PathBuf> {

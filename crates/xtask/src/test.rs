@@ -80,7 +80,8 @@ pub fn run_with(args: &TestArgs) -> Result<()> {
     let resumed = if args.fresh { None } else { passed.as_ref() };
     let (stages, earlier) = choose(args, affected.as_ref(), resumed)?;
     if args.list {
-        stages.iter().flatten().flatten().for_each(|step| println!("{}", step.name));
+        let names: String = stages.iter().flatten().flatten().map(|step| format!("{}\n", step.name)).collect();
+        print!("{names}");
         return Ok(());
     }
     let mut arguments = Vec::from_iter(args.full.then(|| "--full".to_owned()));

@@ -7,6 +7,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -98,6 +99,8 @@ def unpacked() -> Path:
     if root.exists():
         return root
     if not shutil.which("apt-get"):
+        # The test runner counts this line as a missing tool.
+        print("skipped: no apt-get", file=sys.__stdout__, flush=True)
         pytest.skip("slapd is downloaded with apt-get, which this system does not have")
     root.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=root.parent) as folder:

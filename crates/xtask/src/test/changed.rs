@@ -29,6 +29,10 @@ const PATHS: &[(&str, &[&str])] = &[
     ("cluster-tests/faults/", &["faults", "rolling upgrade"]),
     ("cluster-tests/fuzz/", &[]),
     ("cluster-tests/links/format-1.backup", &["conformance: links", "compatibility", "chart: pods"]),
+    (
+        "cluster-tests/links/brokers.py",
+        &["Python lints", "conformance: links", "conformance: mqtt", "conformance: stomp", "conformance: zeromq"],
+    ),
     ("cluster-tests/links/", &["Python lints", "conformance: links"]),
     ("cluster-tests/manual/", &["Python lints", "manual: "]),
     ("cluster-tests/nats/", &["Go lints"]),
@@ -48,9 +52,11 @@ const PATHS: &[(&str, &[&str])] = &[
         &[
             "conformance: life",
             "conformance: links",
+            "conformance: mqtt",
             "conformance: secure",
             "conformance: senders",
             "conformance: tools",
+            "conformance: zeromq",
             "compatibility",
             "manual: ",
             "chart: pods",
@@ -112,7 +118,7 @@ impl Affected {
                 }
                 if paths.iter().any(|path| path.starts_with(DOCS)) {
                     println!(
-                        "an edit in {DOCS} compiles nothing, so the pages' examples and tables are left to a whole run"
+                        "an edit in {DOCS} compiles nothing, so its examples, tables and alerts are left to a whole run"
                     );
                 }
             }

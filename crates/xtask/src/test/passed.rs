@@ -1,10 +1,10 @@
 //! Records the steps of `--full` that have passed for a tree, so that a later run resumes after them.
 
 use std::{
+    collections::BTreeMap,
     env, fs,
     io::ErrorKind,
     path::{Path, PathBuf},
-    sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
 
@@ -24,8 +24,8 @@ pub(super) struct Passed {
     tree: String,
     /// Has a file for each step.
     folder: PathBuf,
-    /// Set once the files differed from `tree`. Later steps may use what was built meanwhile, so none is recorded.
-    has_changed: AtomicBool,
+    /// The files as they were when `tree` was computed. After any edit, a step may have used other files or their build.
+    change_times: BTreeMap<String, (i64, i64)>,
 }
 
 /// What the table shows of a step that has passed.
@@ -51,10 +51,11 @@ impl Passed {
     }
 
     fn open_in(root: &Path, records: &Path) -> Result<Self> {
+        let change_times = git::change_times(root)?;
         let tree = git::working_tree(root)?;
         let folder = records.join(&tree);
         fs::create_dir_all(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
-        Ok(Passed { root: root.to_owned(), tree, folder, has_changed: AtomicBool::new(false) })
+        Ok(Passed { root: root.to_owned(), tree, folder, change_times })
     }
 
     /// Returns the outcome with which a step has passed earlier.
@@ -71,10 +72,8 @@ impl Passed {
 
     /// Records a step that has passed without skipping a test for lack of a tool. Any other outcome withdraws its record.
     pub(super) fn set(&self, step: &Step, outcome: &Outcome) -> Result<()> {
-        if git::working_tree(&self.root)? != self.tree && !self.has_changed.swap(true, Ordering::Relaxed) {
-            println!("files have changed during the run, so no more steps are recorded as passed");
-        }
-        if self.has_changed.load(Ordering::Relaxed) {
+        if git::change_times(&self.root)? != self.change_times {
+            println!("== {}: not recorded, since files have changed during the run", step.name);
             return Ok(());
         }
         if step.tests_last_commit && git::resolve(&self.root, "HEAD^{tree}")? != self.tree {
@@ -140,11 +139,13 @@ mod tests {
     fn nothing_is_recorded_after_an_edit_during_the_run_even_if_that_is_undone() {
         let (sample, records) = (Sample::new(), tempfile::tempdir().unwrap());
         let passed = Passed::open_in(sample.root(), records.path()).unwrap();
-        for (text, name) in [("other", "build the broker"), ("edited", "faults")] {
-            sample.write("edited", text);
-            passed.set(&step(name), &outcome("ok - a", None)).unwrap();
-            assert!(passed.get(&step(name)).unwrap().is_none());
+        // File times advance in ticks of some milliseconds.
+        while git::change_times(sample.root()).unwrap() == passed.change_times {
+            sample.write("edited", "other");
         }
+        sample.write("edited", "edited");
+        passed.set(&step("faults"), &outcome("ok - a", None)).unwrap();
+        assert!(passed.get(&step("faults")).unwrap().is_none());
     }
 
     #[test]

@@ -52,11 +52,8 @@ pub(super) struct Runner {
 }
 
 impl Runner {
-    /// Empties the folder for the logs.
+    /// Creates the folder for the logs. Those of steps that do not run again stay in it.
     pub(super) fn new(logs: PathBuf, arguments: Vec<String>, passed: Option<Passed>) -> Result<Self> {
-        if logs.exists() {
-            fs::remove_dir_all(&logs).with_context(|| format!("cannot remove {}", logs.display()))?;
-        }
         let program = logs.join(".xtask");
         cargo::copy_executable(&env::current_exe()?, &program)?;
         Ok(Runner { logs, program, arguments, passed })
@@ -99,7 +96,7 @@ impl Runner {
 /// Runs a program with its output in the outcome's log, and reads that as it grows. A pipe would stay open as long as
 /// any process that the program leaves behind.
 fn follow(command: &mut Command, outcome: &mut Outcome, is_shown: bool) -> Result<()> {
-    let log = File::options().create(true).append(true).open(&outcome.log);
+    let log = fs::write(&outcome.log, "").and_then(|()| File::options().append(true).open(&outcome.log));
     let log = log.with_context(|| format!("cannot write {}", outcome.log.display()))?;
     let mut reader = BufReader::new(File::open(&outcome.log)?);
     let mut child = command.stdin(Stdio::null()).stderr(log.try_clone()?).stdout(log).spawn()?;
