@@ -5,7 +5,9 @@ pub(crate) mod legacy;
 use types::{FieldTable, FieldValue};
 
 use crate::{
-    ClusterCommand, Command, DeclareQueue, InvalidArg, Machine, Queue, QueueType, Refusal, Resource, policy::Subject,
+    ClusterCommand, Command, DeclareQueue, InvalidArg, Machine, Queue, QueueType, Refusal, Resource,
+    commands::declare_queue::{self, Action},
+    policy::Subject,
 };
 
 /// The feature level at which a cluster has data format 3, with the commands and the state of streams (ADR 0012).
@@ -100,6 +102,12 @@ impl Machine {
     /// Returns whether the cluster has adopted data format 3. That is never undone, and all members understand it.
     pub fn has_stream_format(&self) -> bool {
         self.feature_level() >= FORMAT_LEVEL
+    }
+
+    /// Returns whether the command would create a stream if the cluster took streams.
+    pub fn would_create_stream(&self, command: &Command) -> bool {
+        let Command::DeclareQueue(declare) = command else { return false };
+        matches!(declare_queue::check(self, declare, true), Ok(Action::Create(_, QueueType::Stream)))
     }
 
     /// Returns whether a stream can be declared. Earlier in the log streams were refused, and are so when it is replayed.

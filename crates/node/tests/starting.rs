@@ -244,15 +244,16 @@ fn the_command_line_the_log_the_api_and_the_metrics_name_the_build_whatever_the_
         let fields = ["product_version", "quorate_version", "quorate_commit"].map(|name| document[name].clone());
         assert_eq!(fields, ["7.0", version, commit], "{request}");
     }
+    let (_, status) = cluster.ctl(0, &["--format", "table", "status"]);
+    assert!(status.contains(&format!("{version} ({commit})")), "{status}");
     let metric = format!("\nquorate_build_info{{version=\"{version}\",commit=\"{commit}\"}} 1\n");
     assert!(cluster.api(0, "GET /metrics").contains(&metric));
 }
 
 #[test]
 fn either_setting_holds_the_data_format_until_either_flag_is_enabled() {
-    for (setting, flag) in
-        [("--cluster-hold-upgrade=true", "data_format_3"), ("--senders-record=false", "named_stream_state")]
-    {
+    let hold = "--cluster-hold-upgrade=true";
+    for (setting, flag) in [(hold, "data_format_3"), (hold, "all"), ("--senders-record=false", "named_stream_state")] {
         let cluster = Cluster::new(1);
         let node = cluster.run(0, Command::new(BINARY).args(["server", setting]));
         cluster.wait_until_ready(0);
@@ -260,9 +261,14 @@ fn either_setting_holds_the_data_format_until_either_flag_is_enabled() {
             |format: u32| cluster.api(0, "GET /metrics").contains(&format!("\nquorate_storage_data_format {format}\n"));
         assert!(has_format(1), "{setting}");
         assert!(node.logged().contains("holds the upgrade"), "{}", node.logged());
-        cluster.api(0, &format!("PUT /api/feature-flags/{flag}/enable"));
+        let mut enable = Command::new(BINARY);
+        enable.args(["rabbitmqctl", "enable_feature_flag", flag]);
+        enable.env("QUORATE_CTL_NODE", format!("http://127.0.0.1:{}", cluster.ports[0][1]));
+        enable.envs([("QUORATE_CTL_USER", "guest"), ("QUORATE_CTL_PASSWORD", "guest")]);
+        let output = enable.output().unwrap();
+        assert!(output.status.success(), "{output:?}");
         wait(|| has_format(3), |has| *has);
-        if flag == "data_format_3" {
+        if setting == hold {
             // The key prevents no downgrade any more.
             wait(|| cluster.api(0, "GET /.well-known/jwks.json"), |keys| keys.contains("kid"));
         }

@@ -32,8 +32,9 @@ fn summary(overview: &Value, node: &Value) -> String {
         ("Cluster", field("cluster_name")),
         ("Version", format!("{} {}", field("product_name"), field("product_version"))),
     ];
-    if let Some(commit) = overview["quorate_commit"].as_str() {
-        rows.push(("Commit", commit.to_owned()));
+    if let Some(version) = overview["quorate_version"].as_str() {
+        let commit = overview["quorate_commit"].as_str().map(|commit| format!(" ({commit})"));
+        rows.push(("Build", format!("{version}{}", commit.unwrap_or_default())));
     }
     if let Some(uptime_ms) = node["uptime"].as_u64() {
         let amount = |key: &str| bytes::shown(&node[key]);

@@ -3,6 +3,7 @@
 //! RabbitMQ's flags say what all nodes of a cluster understand. Tools look for those of which they need something.
 
 use axum::extract::{Path, State};
+use broker_core::Feature;
 use metadata::Queue;
 use serde_json::{Value, json};
 
@@ -53,9 +54,9 @@ pub(super) fn routes() -> Routes {
 }
 
 async fn flags(State(app): State<App>, query: ListQuery) -> Outcome {
-    let always = ALWAYS.iter().map(|(name, what)| flag(name, what, true, "RabbitMQ"));
+    let always = ALWAYS.iter().map(|(name, what)| flag(name, what, "enabled", "RabbitMQ"));
     let own = app.broker.feature_flags().into_iter();
-    let own = own.map(|one| flag(one.name, one.description, one.is_enabled, "Quorate"));
+    let own = own.map(|one| flag(one.name, one.description, state(&one), "Quorate"));
     query.answer_whole(always.chain(own).collect())
 }
 
@@ -94,9 +95,19 @@ fn deprecated_view(name: &str, what: &str) -> Value {
     })
 }
 
-fn flag(name: &str, what: &str, is_enabled: bool, provided_by: &str) -> Value {
+fn state(feature: &Feature) -> &'static str {
+    if feature.is_enabled {
+        "enabled"
+    } else if feature.awaits.is_none() {
+        "disabled"
+    } else {
+        "unavailable"
+    }
+}
+
+fn flag(name: &str, what: &str, state: &str, provided_by: &str) -> Value {
     json!({
-        "name": name, "desc": what, "doc_url": "", "state": if is_enabled { "enabled" } else { "unavailable" },
+        "name": name, "desc": what, "doc_url": "", "state": state,
         "stability": if provided_by == "RabbitMQ" { "required" } else { "stable" }, "require_level": "hard",
         "experiment_level": "unsupported", "callbacks": [], "provided_by": provided_by,
     })

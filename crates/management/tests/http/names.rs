@@ -384,7 +384,7 @@ async fn tools_learn_what_they_ask_first() {
     for flag in flags.as_array().unwrap() {
         // Only a node's own start switches the data format by itself.
         let is_format = flag["name"] == "data_format_3" || flag["name"] == "named_stream_state";
-        assert_eq!(flag["state"] == "enabled", !is_format, "{flag}");
+        assert_eq!(flag["state"], if is_format { "disabled" } else { "enabled" }, "{flag}");
         let route = format!("PUT /api/feature-flags/{}/enable", flag["name"].as_str().unwrap());
         check(&server, &[(&route, "{}", 204)]).await;
     }

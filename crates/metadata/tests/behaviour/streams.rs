@@ -28,6 +28,17 @@ fn streams_are_refused_in_format_1_and_need_no_signing_key_in_format_3() {
 }
 
 #[test]
+fn only_a_valid_declaration_of_a_new_stream_would_create_one() {
+    let mut world = World::new();
+    let creates = |world: &World, declare| world.machine.would_create_stream(&Command::DeclareQueue(declare));
+    assert!(creates(&world, stream()));
+    assert!(!creates(&world, queue("s")));
+    assert!(!creates(&world, DeclareQueue { auto_delete: true, ..stream() }));
+    world.declare(queue("s"));
+    assert!(!creates(&world, stream()));
+}
+
+#[test]
 fn a_stream_is_stored_as_a_quorum_queue_until_the_switch() {
     let mut world = World::new();
     let name = ShortStr::from_bytes([KEY_PREFIX, b"1".as_slice()].concat().into()).expect("the name is short");

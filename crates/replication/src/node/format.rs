@@ -35,12 +35,14 @@ impl Inner {
         Some(format!("node {old} ({})", self.members.name(old)))
     }
 
-    /// Returns whether the cluster has to switch before this command, and can: it declares a stream in data format 1.
+    /// Returns whether the cluster has to switch before this command, and can: it creates a stream in data format 1.
+    /// A declaration that is refused anyway must not end the possibility of a downgrade.
     pub(super) fn is_switch_due_before(&self, command: &metadata::Command) -> bool {
         if !command.declares_stream() || self.meta.read().takes_streams() {
             return false;
         }
-        self.without_stream_format().is_none()
+        let creates_stream = self.meta.read().would_create_stream(command);
+        creates_stream && self.without_stream_format().is_none()
     }
 
     /// Raises the format of the data directory once the cluster has switched. What fails is tried again by the next call.

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::{Context, Failure, Output, Result};
 use crate::{client::part, output::text, terminal::complain};
 
-/// `enable_feature_flag`: a flag is enabled as soon as all nodes support it, so this fails only while one does not.
+/// `enable_feature_flag`: finishes an upgrade that is held. It fails while a node does not support the flag.
 pub(crate) fn enable_flag(context: &Context<'_>) -> Result<Output> {
     let name = context.call.argument(0);
     let mut flags = context.items("feature-flags")?;
@@ -14,7 +14,10 @@ pub(crate) fn enable_flag(context: &Context<'_>) -> Result<Output> {
         complain(&format!("Warning: this broker has no feature flag \"{name}\"; 'list_feature_flags' shows its flags"));
     }
     // `all` means the flags that can be enabled.
-    for flag in flags.iter().filter(|flag| flag["state"] != "enabled" && name != "all") {
+    if name == "all" {
+        flags.retain(|flag| flag["state"] == "disabled");
+    }
+    for flag in flags.iter().filter(|flag| flag["state"] != "enabled") {
         context.client.put(&format!("feature-flags/{}/enable", part(&text(&flag["name"]))), &json!({}))?;
     }
     Ok(Output::Nothing)
