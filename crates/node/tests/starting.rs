@@ -3,11 +3,13 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::{
+    collections::BTreeSet,
     fs::{self, File},
     io::{Read, Write},
     net::{TcpListener, TcpStream},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
+    sync::Mutex,
     thread,
     time::{Duration, Instant},
 };
@@ -34,13 +36,8 @@ struct Running {
 
 impl Cluster {
     fn new(nodes: usize) -> Self {
-        // All are held until all are known, so that no two are the same.
-        let held: Vec<TcpListener> = (0..nodes * 3).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        let ports: Vec<u16> = held.iter().map(|port| port.local_addr().unwrap().port()).collect();
-        Cluster {
-            folder: tempfile::tempdir().unwrap(),
-            ports: ports.chunks(3).map(|ports| ports.try_into().unwrap()).collect(),
-        }
+        let ports = (0..nodes).map(|_| [(); 3].map(|()| free_port())).collect();
+        Cluster { folder: tempfile::tempdir().unwrap(), ports }
     }
 
     fn data_dir(&self, node: usize) -> PathBuf {
@@ -126,6 +123,17 @@ impl Drop for Running {
     fn drop(&mut self) {
         self.process.kill().ok();
         self.process.wait().ok();
+    }
+}
+
+/// Returns a port that is free and that no other test has got. The system may offer a port again until a node has bound it.
+fn free_port() -> u16 {
+    static TAKEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+    loop {
+        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        if TAKEN.lock().unwrap().insert(port) {
+            return port;
+        }
     }
 }
 
