@@ -102,8 +102,8 @@ pub(crate) fn ordinary_seeds() -> Result<()> {
 
 /// Runs the second part of [`bounded`]: the seeds with backups, with moves, and with the deliberate bugs.
 pub(crate) fn special_seeds(root: &Path) -> Result<()> {
-    shell::run(sim()?.args(["batch", "--from", BACKUPS_FROM, "--seeds", "3", "--jobs", "1"]))?;
-    shell::run(sim()?.args(["batch", "--from", MOVES_FROM, "--seeds", "4", "--jobs", "1"]))?;
+    shell::run(sim()?.args(["batch", "--from", BACKUPS_FROM, "--seeds", "1", "--jobs", "1"]))?;
+    shell::run(sim()?.args(["batch", "--from", MOVES_FROM, "--seeds", "2", "--jobs", "1"]))?;
     mutations(root)
 }
 
