@@ -95,7 +95,7 @@ const DOCS: &str = "docs/";
 /// The chart, and the crate whose tests compare its alerts and dashboard with the manual.
 const CHART_READER: (&str, &str) = ("helm/", "quorate");
 
-/// What a change can affect.
+/// The steps and crates that a change can affect.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Affected {
     /// All steps and all crates, because of this path.

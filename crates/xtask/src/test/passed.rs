@@ -28,7 +28,7 @@ pub(super) struct Passed {
     change_times: BTreeMap<String, (i64, i64)>,
 }
 
-/// What the table shows of a step that has passed.
+/// The counts and duration of a step that has passed.
 #[derive(Debug, Deserialize, Serialize)]
 struct Record {
     tally: Tally,

@@ -31,7 +31,7 @@ const TEST_THREADS_MIN: usize = 4;
 /// The variable that lists the crates whose unit tests run.
 const CHOSEN_PACKAGES: &str = "XTASK_PACKAGES";
 
-/// What the builds produce, in their order. Each needs those before it.
+/// The outputs of the builds, in their order. Each needs those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Built {
     Nothing,
