@@ -69,10 +69,19 @@ pub struct GroupState {
     pub last_purged: Option<Bytes>,
     /// Index of the first entry in the log; `None` when the log is empty.
     pub first_index: Option<u64>,
-    /// The last entry in the log.
+    /// The last entry in the log. Its blob is empty if it cannot be read.
     pub last: Option<LogRecord>,
     /// [`Checkpoint::meta`] of the current checkpoint.
     pub checkpoint: Option<Bytes>,
+}
+
+/// The result of one step of [`LogStore::verify`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Verified {
+    /// The size of what was read. Unit: bytes.
+    pub bytes: usize,
+    /// The position from which the next step goes on; `None` after the last.
+    pub next: Option<Bytes>,
 }
 
 /// Stores logs, message bodies, votes and checkpoints of all groups of a node.
@@ -124,7 +133,7 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
         self.queue_change(Change::of::<Self>(Op::DeleteBlobs { group, indexes }));
     }
 
-    /// Replaces blobs of committed entries with smaller ones. Not synced. The caller makes sure that none of them was
+    /// Replaces blobs of committed entries with smaller or repaired ones. Not synced. The caller makes sure that none of them was
     /// given to [`LogStore::delete_blobs`] before. `freed_bytes` is by how much they have shrunk together, which tells
     /// the store when a compaction pays.
     fn replace_blobs(&self, group: GroupId, blobs: Vec<(u64, Bytes)>, freed_bytes: u64) {
@@ -177,7 +186,7 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
     /// [`LogStore::append`] completes.
     ///
     /// # Errors
-    /// When an entry of the range is missing, or the disk fails.
+    /// When an entry of the range is missing, or the disk fails. After [`Error::Body`], the heads can still be read.
     fn read_log(&self, group: GroupId, range: Range<u64>, max_bytes: usize) -> Result<Vec<LogRecord>, Error>;
 
     /// Reads entries as [`LogStore::read_log`] does, but leaves their blobs empty: a machine that is restored needs
@@ -193,7 +202,7 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
     /// Reads one entry's blob; `None` when the entry has none, or when it was deleted.
     ///
     /// # Errors
-    /// When the disk fails.
+    /// When the blob cannot be read. That does not stop the store.
     fn read_blob(&self, group: GroupId, index: u64) -> Result<Option<Bytes>, Error>;
 
     /// Opens a view of the blobs that are written by now, without waiting for the disk. Their space is not freed while
@@ -229,6 +238,34 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
     fn mark_target_sets(&self) -> Result<(), Error> {
         Ok(())
     }
+
+    /// Raises the store's format to 4, as [`LogStore::mark_target_sets`] does to 3.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    fn mark_format_4(&self) -> Result<(), Error> {
+        Ok(())
+    }
+
+    /// Reads about `max_bytes` of the logs, votes, checkpoints and node values, and checks their checksums. `from` is
+    /// [`Verified::next`] of the step before, or empty.
+    ///
+    /// # Errors
+    /// When something cannot be read. Damage stops the store.
+    fn verify(&self, _from: &[u8], _max_bytes: usize) -> Result<Verified, Error> {
+        Ok(Verified::default())
+    }
+
+    /// Drops cached copies of the store's files, so that the next reads come from the disk.
+    fn evict_caches(&self) {}
+
+    /// Returns whether a file with blobs is known to be missing or cut short. Reads no blob.
+    fn lacks_blob_files(&self) -> bool {
+        false
+    }
+
+    /// Stops the store because of damage that its user has found, and cannot repair.
+    fn fail(&self, _error: Error) {}
 
     /// Whether the store is in memory, so that no call ever waits for a disk.
     fn is_in_memory(&self) -> bool {

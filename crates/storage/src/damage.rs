@@ -1,5 +1,5 @@
-//! What becomes of a store that is damaged: the node does not serve with it, says what to do, and `quorate set-aside`
-//! moves it aside.
+//! What becomes of a store that is damaged: the node does not serve with it. It is rebuilt, or moved aside so that the node
+//! starts with an empty one. Nothing here deletes a store.
 //!
 //! A note in the data directory keeps a node that stopped for damage from starting again with it: what is damaged may be
 //! found only when it is read.
@@ -11,12 +11,23 @@ use std::{
     time::UNIX_EPOCH,
 };
 
-use crate::{Error, Options, RocksStore};
+pub use crate::rocks::rebuild::References;
+use crate::{
+    Error, Options, RocksStore,
+    rocks::{folder_bytes, rebuild},
+};
 
 /// The store, in the data directory.
 const STORE: &str = "store";
 /// The note, beside it.
 const NOTE: &str = "DAMAGED";
+/// Ends the note if the damage is that of a file, and may be confined to message bodies.
+const MAY_BE_REBUILT: &str = "\nThe store may be rebuilt.\n";
+/// The copy of the store while it is made, and when it is complete.
+const REBUILDING: &str = "store.rebuilding";
+const REBUILT: &str = "store.rebuilt";
+/// The beginning of the name of a store that was moved aside.
+const SET_ASIDE: &str = "store.damaged-";
 
 /// The store in a data directory was found damaged before, and has not been moved aside since.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -24,6 +35,19 @@ const NOTE: &str = "DAMAGED";
 pub struct KnownDamage {
     what: String,
     data_dir: PathBuf,
+    may_be_rebuilt: bool,
+}
+
+impl KnownDamage {
+    /// Returns whether [`rebuild`] is worth trying.
+    pub fn may_be_rebuilt(&self) -> bool {
+        self.may_be_rebuilt
+    }
+
+    /// Returns the damage that was found.
+    pub fn what(&self) -> &str {
+        &self.what
+    }
 }
 
 /// The reason why a store was not moved aside.
@@ -59,20 +83,77 @@ pub fn store(data_dir: &Path) -> PathBuf {
 /// # Errors
 /// When it was; the text says what is damaged, and what to do.
 pub fn refuse_known(data_dir: &Path) -> Result<(), KnownDamage> {
-    match fs::read_to_string(data_dir.join(NOTE)) {
-        Ok(what) => Err(KnownDamage { what: what.trim_end().to_owned(), data_dir: data_dir.to_owned() }),
-        Err(_) => Ok(()),
-    }
+    let note = match fs::read_to_string(data_dir.join(NOTE)) {
+        Ok(note) => note,
+        Err(error) if data_dir.join(NOTE).exists() => format!("the file {NOTE} cannot be read: {error}"),
+        Err(_) => return Ok(()),
+    };
+    let may_be_rebuilt = note.ends_with(MAY_BE_REBUILT);
+    let what = note.strip_suffix(MAY_BE_REBUILT).unwrap_or(&note).trim_end();
+    Err(KnownDamage { what: what.to_owned(), data_dir: data_dir.to_owned(), may_be_rebuilt })
 }
 
-/// Notes in the data directory what is wrong with its store, and logs what to do.
+/// Notes in the data directory what is wrong with its store, and logs it.
 pub fn note(data_dir: &Path, error: &Error) {
-    let what =
-        std::error::Error::source(error).map_or_else(|| error.to_string(), |source| format!("{error}: {source}"));
-    if let Err(failed) = fs::write(data_dir.join(NOTE), format!("{what}\n")) {
+    let what = error.with_cause();
+    let end = if matches!(error, Error::Unreadable { .. }) { MAY_BE_REBUILT } else { "\n" };
+    if let Err(failed) = fs::write(data_dir.join(NOTE), format!("{what}{end}")) {
         tracing::error!(error = %failed, "cannot write the file DAMAGED");
     }
-    tracing::error!(what, advice = advice(data_dir), "the store is damaged, the node cannot run with it");
+    tracing::error!(what, "the store is damaged, the node cannot run with it");
+}
+
+/// Returns the size of the store in a data directory, and the free space beside it. Unit: bytes.
+///
+/// # Errors
+/// When the directory cannot be read.
+pub fn size_and_free(data_dir: &Path) -> io::Result<(u64, u64)> {
+    let space = rustix::fs::statvfs(data_dir)?;
+    Ok((folder_bytes(&store(data_dir))?, space.f_bavail.saturating_mul(space.f_frsize)))
+}
+
+/// Returns the number of stores in a data directory that were moved aside.
+pub fn stores_set_aside(data_dir: &Path) -> usize {
+    let entries = fs::read_dir(data_dir).into_iter().flatten().flatten();
+    entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(SET_ASIDE)).count()
+}
+
+/// Replaces a store with a copy that leaves out the message bodies that cannot be read, and moves the old one aside.
+/// Returns the number of log entries whose bodies are left out. Reading one of those gives [`Error::Body`].
+///
+/// # Errors
+/// When anything else is damaged, or the copy cannot be written. The store is unchanged then.
+pub fn rebuild(data_dir: &Path, options: &Options, references: References<'_>) -> Result<u64, Error> {
+    let failed = |error: io::Error| Error::disk("replacing the store with its copy", error);
+    let copy = data_dir.join(REBUILDING);
+    let discard = || if copy.exists() { fs::remove_dir_all(&copy).map_err(failed) } else { Ok(()) };
+    discard()?;
+    let left_out =
+        rebuild::copy(&store(data_dir), &copy, options, references).or_else(|error| discard().and(Err(error)))?;
+    fs::rename(&copy, data_dir.join(REBUILT)).map_err(failed)?;
+    finish_replacement(data_dir).map_err(failed)?;
+    Ok(left_out)
+}
+
+/// Completes a [`rebuild`] or [`set_aside`] that a crash has interrupted. Changes nothing otherwise.
+///
+/// # Errors
+/// When a folder cannot be renamed, or the note cannot be removed.
+pub fn finish_replacement(data_dir: &Path) -> io::Result<()> {
+    let (store, rebuilt, note) = (store(data_dir), data_dir.join(REBUILT), data_dir.join(NOTE));
+    let sync = || fs::File::open(data_dir)?.sync_all();
+    if rebuilt.exists() && store.exists() {
+        sync()?;
+        fs::rename(&store, free_name(data_dir, &store)?)?;
+    }
+    if note.exists() && !store.exists() {
+        fs::remove_file(note)?;
+    }
+    if rebuilt.exists() {
+        fs::rename(rebuilt, store)?;
+        sync()?;
+    }
+    Ok(())
 }
 
 /// What an operator does about it.
@@ -113,7 +194,7 @@ fn free_name(data_dir: &Path, store: &Path) -> io::Result<PathBuf> {
     let modified = fs::metadata(store)?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
     let mut number = modified.as_secs();
     loop {
-        let name = data_dir.join(format!("{STORE}.damaged-{number}"));
+        let name = data_dir.join(format!("{SET_ASIDE}{number}"));
         if !name.exists() {
             return Ok(name);
         }

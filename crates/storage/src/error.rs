@@ -31,7 +31,27 @@ pub enum Error {
         /// The damage that was found.
         what: String,
     },
-    /// The disk or RocksDB reported an error. When it came from a write or a sync, the store has failed for good.
+    /// A file of the store cannot be read, or does not hold what was written to it.
+    #[error("{operation} failed, a file of the store is damaged")]
+    Unreadable {
+        /// The operation that failed, such as "reading a log".
+        operation: &'static str,
+        /// The error that the disk or RocksDB reported.
+        source: Arc<DiskError>,
+    },
+    /// The message bodies of one log entry cannot be read. The store goes on, and they can be
+    /// [replaced](crate::LogStore::replace_blobs).
+    #[error("the message bodies of entry {index} of group {group} cannot be read")]
+    Body {
+        /// The group.
+        group: GroupId,
+        /// Index of the entry.
+        index: u64,
+        /// The error that the disk or RocksDB reported.
+        source: Arc<DiskError>,
+    },
+    /// A write or a sync failed, and with it the store. Or a read failed for a reason that says nothing about the data,
+    /// such as a lack of file descriptors.
     #[error("{operation} failed")]
     Disk {
         /// The operation that failed, such as "reading a log".
@@ -80,6 +100,18 @@ impl Error {
         Error::Disk { operation, source: Arc::new(DiskError(cause.to_string())) }
     }
 
+    pub(crate) fn body(group: GroupId, index: u64, cause: impl ToString) -> Self {
+        Error::Body { group, index, source: Arc::new(DiskError(cause.to_string())) }
+    }
+
+    /// Returns the text of the error together with its cause.
+    pub fn with_cause(&self) -> String {
+        match std::error::Error::source(self) {
+            Some(cause) => format!("{self}: {cause}"),
+            None => self.to_string(),
+        }
+    }
+
     /// Whether the operation failed because the disk was full.
     pub fn is_disk_full(&self) -> bool {
         match self {
@@ -87,6 +119,8 @@ impl Error {
             Error::Locked { .. }
             | Error::Format { .. }
             | Error::StoreDamaged { .. }
+            | Error::Unreadable { .. }
+            | Error::Body { .. }
             | Error::Closed
             | Error::Missing { .. }
             | Error::OutOfOrder { .. }
@@ -97,10 +131,11 @@ impl Error {
     /// Whether the store holds something else than was written to it: then it must not be used any more.
     pub fn is_damage(&self) -> bool {
         match self {
-            Error::StoreDamaged { .. } | Error::Damaged { .. } => true,
+            Error::StoreDamaged { .. } | Error::Unreadable { .. } | Error::Damaged { .. } => true,
             Error::Disk { source, .. } => source.0.starts_with("Corruption"),
             // A range that is purged while it is read is missing, too; at start it is damage, which `recover` says.
             Error::Missing { .. }
+            | Error::Body { .. }
             | Error::Locked { .. }
             | Error::Format { .. }
             | Error::Closed

@@ -2,7 +2,7 @@
 //!
 //! | Family | Key | Value |
 //! |---|---|---|
-//! | `default` | `format`; `node/` name | decimal format version; bytes |
+//! | `default` | `format`; `node/` name; `written/` u64 | decimal format version; bytes; empty: the key numbers the last batch, and older versions ignore it |
 //! | `rlog` | group u32, index u64 | head |
 //! | `rbody` | group u32, index u64 | blob; from format 3 on a replaced one may be [packed](crate::packed) |
 //! | `rmeta` | group u32, [`Tag`] u8 | vote; committed; purged index u64 + last purged; epoch u32, segment count u64, checkpoint meta |
@@ -20,6 +20,10 @@ pub(crate) const FORMAT: u32 = 1;
 pub(crate) const FORMAT_STAMPED: u32 = 2;
 /// The same layouts, with log entries that may have target sets.
 pub(crate) const FORMAT_TARGET_SETS: u32 = 3;
+/// The same layouts, with log entries that may have the commands for lost messages.
+pub(crate) const FORMAT_LOST_MESSAGES: u32 = 4;
+/// The highest format that this version reads.
+pub(crate) const FORMAT_LATEST: u32 = FORMAT_LOST_MESSAGES;
 /// Key of [`FORMAT`] in the default family.
 pub(crate) const FORMAT_KEY: &[u8] = b"format";
 
@@ -92,6 +96,26 @@ pub(crate) fn segment_number(key: &[u8]) -> Option<u64> {
 
 pub(crate) fn node_value(name: &str) -> Vec<u8> {
     [b"node/", name.as_bytes()].concat()
+}
+
+const BATCH_PREFIX: &[u8; 8] = b"written/";
+
+/// Key that says that the batch with this number was written.
+pub(crate) fn batch(number: u64) -> [u8; 16] {
+    let mut key = [0; 16];
+    key[..8].copy_from_slice(BATCH_PREFIX);
+    key[8..].copy_from_slice(&number.to_be_bytes());
+    key
+}
+
+/// The number in the key of a batch; `None` for any other key.
+pub(crate) fn batch_number(key: &[u8]) -> Option<u64> {
+    Some(u64::from_be_bytes(key.strip_prefix(BATCH_PREFIX)?.try_into().ok()?))
+}
+
+/// The group in a key of any family but the default one.
+pub(crate) fn group_of(key: &[u8]) -> Option<GroupId> {
+    Some(GroupId(u32::from_be_bytes(*key.first_chunk()?)))
 }
 
 /// The value of [`Tag::Purged`].

@@ -40,7 +40,7 @@ mod watch;
 #[cfg(feature = "rocks")]
 mod writer;
 
-pub use api::{BlobView, Checkpoint, Completion, GroupState, InstalledSnapshot, LogRecord, LogStore};
+pub use api::{BlobView, Checkpoint, Completion, GroupState, InstalledSnapshot, LogRecord, LogStore, Verified};
 pub use change::Change;
 pub use error::{DiskError, Error};
 #[cfg(feature = "rocks")]

@@ -25,6 +25,7 @@ const TABLE_FILES: &str = "quorate_storage_table_files_bytes";
 const MEMTABLES: &str = "quorate_storage_memtable_bytes";
 const FREE: &str = "quorate_storage_disk_free_bytes";
 const NEEDED: &str = "quorate_storage_disk_needed_bytes";
+const SET_ASIDE: &str = "quorate_storage_stores_set_aside";
 const DATA_FORMAT: &str = "quorate_storage_data_format";
 
 /// All metrics of this crate.
@@ -59,6 +60,11 @@ pub const METRICS: &[Metric] = &[
     ),
     Metric::gauge(FREE, Unit::Bytes, "Free space of the file system that holds the data directory"),
     Metric::gauge(NEEDED, Unit::Bytes, "Disk space that the store needs to write out the data it has already accepted"),
+    Metric::gauge(
+        SET_ASIDE,
+        Unit::Count,
+        "Damaged or outdated stores that were set aside and are still in the data directory",
+    ),
     Metric::gauge(DATA_FORMAT, Unit::Count, "Format of the data directory; versions that predate it cannot open it"),
 ];
 
@@ -122,6 +128,11 @@ pub(crate) fn publish(statistics: &StorageStatistics, space: Option<Space>, data
         gauge!(FREE).set(float(space.free));
         gauge!(NEEDED).set(float(space.needed));
     }
+}
+
+/// Publishes the number of stores that were set aside.
+pub(crate) fn set_aside(stores: usize) {
+    gauge!(SET_ASIDE).set(float(wide(stores)));
 }
 
 fn wide(value: usize) -> u64 {

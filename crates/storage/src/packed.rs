@@ -10,6 +10,11 @@
 use bytes::{Buf, BufMut, Bytes};
 
 const MAGIC: &[u8; 16] = b"quorate-rle1\0\0\0\0";
+/// Takes the place of a blob that could not be copied, so that it is not mistaken for one that was deleted. It is a packed
+/// value that is cut short.
+pub(crate) const UNREADABLE: &[u8] = b"\0quorate-rle1\0\0\0\0";
+/// The cause that is reported for a value that cannot be unpacked.
+pub(crate) const UNREADABLE_CAUSE: &str = "the stored value is damaged";
 const WORD: usize = 4;
 /// Fewer repetitions than this save less than a further part costs.
 const REPEATS_MIN: usize = 3;
@@ -88,6 +93,7 @@ mod tests {
         let cut_short = b"\x09\0\0\0abc".as_slice();
         let nothing_to_repeat = b"\0\0\0\0\x01\0\0\0";
         let too_long = b"\x04\0\0\0abcd\xff\xff\xff\xff";
+        assert_eq!(unpack(Bytes::from_static(UNREADABLE)), None);
         for parts in [cut_short, nothing_to_repeat, too_long] {
             assert_eq!(unpack([parts, MAGIC].concat().into()), None);
         }

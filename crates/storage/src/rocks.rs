@@ -2,6 +2,8 @@
 //!
 //! Calls that change something queue an operation for the [writer](crate::writer); reads go straight to RocksDB.
 
+mod chain;
+mod classify;
 mod collector;
 mod compactor;
 mod disk;
@@ -9,10 +11,12 @@ mod flush_size;
 mod mark;
 mod open;
 mod reads;
+pub(crate) mod rebuild;
 mod space;
 mod statistics;
 mod store;
 mod tuning;
+mod verify;
 mod view;
 
 use std::{
@@ -28,6 +32,7 @@ use rocksdb::Cache;
 
 use self::{compactor::Compactor, space::Pace};
 pub(crate) use self::{
+    compactor::folder_bytes,
     disk::{Disk, Families},
     flush_size::FlushSize,
 };
@@ -52,6 +57,8 @@ pub struct RocksStore {
     /// Blocks of table files.
     cache: Cache,
     cache_bytes_max: usize,
+    /// The limit that the cache has now. Unit: bytes.
+    cache_capacity: Mutex<usize>,
     /// The way to the writer. Present until the store is dropped.
     operations: Option<Sender<Queued>>,
     /// Ends the compactor when it is dropped.
@@ -82,6 +89,7 @@ impl RocksStore {
             format: Mutex::new(format),
             cache,
             cache_bytes_max: options.cache_bytes,
+            cache_capacity: Mutex::new(options.cache_bytes),
             operations: Some(operations),
             compacting: None,
             threads: Vec::with_capacity(3),
@@ -108,7 +116,9 @@ impl RocksStore {
 
     /// Sets how much memory the blocks of table files may take, at most [`Options::cache_bytes`]. Unit: bytes.
     pub fn limit_cache(&self, bytes: usize) {
-        self.cache.clone().set_capacity(bytes.min(self.cache_bytes_max));
+        let mut capacity = self.cache_capacity.lock();
+        *capacity = bytes.min(self.cache_bytes_max);
+        self.cache.clone().set_capacity(*capacity);
     }
 
     /// Returns how much memory the blocks of table files take. Unit: bytes.

@@ -32,6 +32,15 @@ pub enum SyncMode {
     Manual,
 }
 
+/// A way in which a disk loses a blob.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BlobDamage {
+    /// Reading it fails.
+    Unreadable,
+    /// It is gone, as if it had been deleted.
+    Missing,
+}
+
 /// A [`LogStore`] in memory, with crashes and failing syncs on demand.
 pub struct SimStore {
     mode: SyncMode,
@@ -110,6 +119,19 @@ impl SimStore {
     /// [`SimStore::crash`].
     pub fn fail_next_sync(&self) {
         self.disk.lock().fail_next_sync = true;
+    }
+
+    /// Damages a blob until it is written again. Returns false, and changes nothing, if no such blob is durable.
+    pub fn damage_blob(&self, group: GroupId, index: u64, damage: BlobDamage) -> bool {
+        let mut disk = self.disk.lock();
+        let is_damaged = disk.durable.damage_blob(group, index, damage);
+        if is_damaged {
+            // A pending write of the blob replaces the damaged one.
+            let SimDisk { durable, written, pending, .. } = &mut *disk;
+            *written = durable.clone();
+            pending.iter().for_each(|op| drop(written.apply(op)));
+        }
+        is_damaged
     }
 
     /// Sets what [`LogStore::stalled_ms`] answers from now on.
@@ -206,13 +228,17 @@ impl LogStore for SimStore {
         self.read(|state| state.read_log(group, range, max_bytes))
     }
 
+    fn read_heads(&self, group: GroupId, range: Range<u64>, max_bytes: usize) -> Result<Vec<LogRecord>, Error> {
+        self.read(|state| state.read(group, range, max_bytes, |_| Ok(None)))
+    }
+
     fn read_blob(&self, group: GroupId, index: u64) -> Result<Option<Bytes>, Error> {
-        Ok(self.read(|state| state.blob(group, index)))
+        self.read(|state| state.blob(group, index))
     }
 
     fn view_blobs(&self) -> Option<crate::BlobView> {
         let state = self.read(State::clone);
-        Some(std::sync::Arc::new(move |group, index| Ok(state.blob(group, index))))
+        Some(std::sync::Arc::new(move |group, index| state.blob(group, index)))
     }
 
     fn read_checkpoint(&self, group: GroupId) -> Result<Option<Checkpoint>, Error> {
@@ -228,6 +254,10 @@ impl LogStore for SimStore {
         // Whoever writes it waits for it, in any mode.
         self.sync();
         self.disk.lock().failure.clone().map_or(Ok(()), Err)
+    }
+
+    fn fail(&self, error: Error) {
+        self.disk.lock().failure.get_or_insert(error);
     }
 
     fn is_in_memory(&self) -> bool {

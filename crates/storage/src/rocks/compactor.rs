@@ -16,7 +16,7 @@ use std::{
 
 use rocksdb::{ColumnFamily, CompactOptions, FlushOptions};
 
-use super::{Disk, collector::Collector};
+use super::{Disk, classify, collector::Collector};
 use crate::{
     Error,
     handoff::{Nothing, Receiver},
@@ -104,6 +104,9 @@ impl Compactor {
             if (is_quiet(since, round) || self.watch.is_short_of_space())
                 && let Err(error) = self.tidy(written)
             {
+                if error.is_damage() {
+                    return self.watch.fail(error);
+                }
                 // What cannot be flushed is in the log; writes will meet the same error.
                 tracing::warn!(%error, "cannot free disk space");
             }
@@ -217,7 +220,7 @@ impl Disk {
         options.set_wait(true);
         self.db
             .flush_cfs_opt(&self.families().all().each_ref(), &options)
-            .map_err(|e| Error::disk("flushing memory to table files", e))
+            .map_err(|e| classify::of_write("flushing memory to table files", &e))
     }
 
     fn compact(&self, name: &str, family: &ColumnFamily, tables: Tables) {
@@ -267,7 +270,7 @@ fn field(text: &str, name: &str) -> Option<u64> {
 }
 
 /// Size of all files in a folder. Unit: bytes.
-pub(super) fn folder_bytes(folder: &Path) -> std::io::Result<u64> {
+pub(crate) fn folder_bytes(folder: &Path) -> std::io::Result<u64> {
     let mut sum = 0;
     for entry in std::fs::read_dir(folder)? {
         // A file may go while this looks.

@@ -2,13 +2,16 @@
 
 use std::{
     ffi::CStr,
-    sync::{Arc, atomic::AtomicUsize},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, AtomicUsize, Ordering},
+    },
 };
 
 use rocksdb::{ColumnFamily, DB, Options as RocksOptions, ReadOptions, WriteBatch, WriteOptions, statistics::Ticker};
 use types::GroupId;
 
-use super::{mark::SyncMark, space::Sizes};
+use super::{chain, classify, mark::SyncMark, space::Sizes};
 use crate::{
     Error, Fault,
     keys::{self, CurrentCheckpoint, Tag},
@@ -25,6 +28,8 @@ pub(crate) struct Disk {
     pub(super) views: AtomicUsize,
     unsynced: WriteOptions,
     mark: SyncMark,
+    /// The number of the last batch that was written. Only one thread writes.
+    batches: AtomicU64,
     pub(super) fault: Option<Arc<dyn Fault>>,
 }
 
@@ -51,6 +56,7 @@ impl Disk {
         options: RocksOptions,
         mark: SyncMark,
         sizes: Sizes,
+        batches: u64,
         fault: Option<Arc<dyn Fault>>,
     ) -> Self {
         let mut unsynced = WriteOptions::default();
@@ -58,7 +64,8 @@ impl Disk {
         // Keys of a group ascend within a batch, so that each insert can start where the last one ended.
         unsynced.set_memtable_insert_hint_per_batch(true);
         let compaction_bytes = u64::try_from(sizes.compaction).expect("a size fits 64 bits");
-        Disk { db, options, compaction_bytes, views: AtomicUsize::new(0), unsynced, mark, fault }
+        let batches = AtomicU64::new(batches);
+        Disk { db, options, compaction_bytes, views: AtomicUsize::new(0), unsynced, mark, batches, fault }
     }
 
     pub(crate) fn families(&self) -> Families<'_> {
@@ -73,7 +80,7 @@ impl Disk {
     }
 
     /// Writes the batch to the log and the memtables, without a sync.
-    pub(crate) fn write(&self, batch: WriteBatch) -> Result<(), Error> {
+    pub(crate) fn write(&self, mut batch: WriteBatch) -> Result<(), Error> {
         const WRITE: &str = "writing to the log of the store";
         if let Some(fault) = &self.fault {
             fault.before_write().map_err(|e| Error::disk(WRITE, e))?;
@@ -81,7 +88,11 @@ impl Disk {
         if batch.is_empty() {
             return Ok(());
         }
-        self.db.write_opt(batch, &self.unsynced).map_err(|e| Error::disk(WRITE, e))
+        let number = self.batches.load(Ordering::Relaxed) + 1;
+        chain::link(&mut batch, number);
+        self.db.write_opt(batch, &self.unsynced).map_err(|e| classify::of_write(WRITE, &e))?;
+        self.batches.store(number, Ordering::Release);
+        Ok(())
     }
 
     /// Makes everything that was written durable.
@@ -92,8 +103,9 @@ impl Disk {
         }
         // What is written while this syncs is not noted.
         let written = self.db.latest_sequence_number();
-        self.db.flush_wal(true).map_err(|e| Error::disk(SYNC, e))?;
-        self.mark.note(written).map_err(|e| Error::disk("recording a sync", e))
+        let batch = self.batches.load(Ordering::Acquire);
+        self.db.flush_wal(true).map_err(|e| classify::of_write(SYNC, &e))?;
+        self.mark.note(written, batch).map_err(|e| Error::disk("recording a sync", e))
     }
 
     /// Size of what was written to the write-ahead log since the store was opened. Unit: bytes.
@@ -133,7 +145,7 @@ impl Disk {
     pub(super) fn meta(&self, group: GroupId, tag: Tag) -> Result<Option<Vec<u8>>, Error> {
         self.db
             .get_cf(self.families().meta, keys::meta(group, tag))
-            .map_err(|e| Error::disk("reading a group's record", e))
+            .map_err(|e| classify::of_read("reading a group's record", &e))
     }
 
     /// The last head of the group's log. Looks no further back than `first`, below which there may be many tombstones.
@@ -149,7 +161,7 @@ impl Disk {
     ) -> Result<Option<(u64, Vec<u8>)>, Error> {
         let mut iterator = self.db.raw_iterator_cf_opt(family, scan(group, first, u64::MAX));
         iterator.seek_to_last();
-        iterator.status().map_err(|e| Error::disk("reading the end of a log", e))?;
+        iterator.status().map_err(|e| classify::of_read("reading the end of a log", &e))?;
         let Some((key, value)) = iterator.item() else { return Ok(None) };
         let index = keys::entry_index(key).ok_or(Error::Damaged { group, what: "key of an entry is cut short" })?;
         Ok(Some((index, value.to_vec())))

@@ -18,6 +18,18 @@ const NAME: &str = "SYNCED";
 /// Goes into the second half of the note, so that a note that was only partly written is recognised.
 const CHECK: u64 = 0x5175_6f72_6174_6501;
 
+/// The size of one number with its check. Unit: bytes.
+const RECORD_BYTES: usize = 16;
+
+/// The last write that was synced. A number is `None` when it was not noted, or cannot be read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Synced {
+    /// RocksDB's sequence number.
+    pub(super) sequence: Option<u64>,
+    /// The number in the [chain](super::chain) of batches. It comes second, where older versions leave it alone.
+    pub(super) batch: Option<u64>,
+}
+
 /// The file that says up to which write the store was synced.
 #[derive(Debug)]
 pub(crate) struct SyncMark(File);
@@ -29,24 +41,27 @@ impl SyncMark {
         Ok(SyncMark(file))
     }
 
-    /// The number of the last write that was synced; `None` when none was noted.
-    pub(super) fn read(&self) -> io::Result<Option<u64>> {
-        let mut note = [0; 16];
-        match self.0.read_exact_at(&mut note, 0) {
-            Ok(()) => {}
-            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
-            Err(error) => return Err(error),
-        }
-        let number = |at: usize| u64::from_le_bytes(note[at..at + 8].try_into().expect("it has eight bytes"));
-        Ok((number(0) ^ CHECK == number(8)).then(|| number(0)))
+    /// Reads the note. One that cannot be read proves nothing, and the next sync replaces it.
+    pub(super) fn read(&self) -> Synced {
+        Synced { sequence: self.record(0), batch: self.record(16) }
     }
 
-    /// Notes that everything up to this write is synced.
-    pub(super) fn note(&self, sequence: u64) -> io::Result<()> {
-        let mut note = [0; 16];
-        note[..8].copy_from_slice(&sequence.to_le_bytes());
-        note[8..].copy_from_slice(&(sequence ^ CHECK).to_le_bytes());
-        self.0.write_all_at(&note, 0)
+    fn record(&self, offset: u64) -> Option<u64> {
+        let mut record = [0; RECORD_BYTES];
+        if let Err(error) = self.0.read_exact_at(&mut record, offset) {
+            if error.kind() != io::ErrorKind::UnexpectedEof {
+                tracing::warn!(%error, "cannot read the file SYNCED, lost writes may pass for a torn end of the log");
+            }
+            return None;
+        }
+        let number = |at: usize| u64::from_le_bytes(record[at..at + 8].try_into().expect("it has eight bytes"));
+        (number(0) ^ CHECK == number(8)).then(|| number(0))
+    }
+
+    /// Notes that everything up to this write, and this batch, is synced.
+    pub(super) fn note(&self, sequence: u64, batch: u64) -> io::Result<()> {
+        let note = [sequence, sequence ^ CHECK, batch, batch ^ CHECK].map(u64::to_le_bytes);
+        self.0.write_all_at(note.as_flattened(), 0)
     }
 }
 
@@ -58,10 +73,12 @@ mod tests {
     fn a_note_is_read_back_and_half_a_note_says_nothing() {
         let folder = tempfile::tempdir().unwrap();
         let mark = SyncMark::open(folder.path()).unwrap();
-        assert_eq!(mark.read().unwrap(), None);
-        mark.note(77).unwrap();
-        assert_eq!(SyncMark::open(folder.path()).unwrap().read().unwrap(), Some(77));
+        assert_eq!(mark.read(), Synced::default());
+        mark.note(77, 5).unwrap();
+        let golden = b"M\0\0\0\0\0\0\0LetarouQ\x05\0\0\0\0\0\0\0\x04etarouQ";
+        assert_eq!(std::fs::read(folder.path().join(NAME)).unwrap(), golden);
+        assert_eq!(SyncMark::open(folder.path()).unwrap().read(), Synced { sequence: Some(77), batch: Some(5) });
         mark.0.write_all_at(&[9], 3).unwrap();
-        assert_eq!(mark.read().unwrap(), None);
+        assert_eq!(mark.read(), Synced { sequence: None, batch: Some(5) });
     }
 }

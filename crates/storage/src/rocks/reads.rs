@@ -8,7 +8,10 @@ use bytes::Bytes;
 use rocksdb::{DBRawIterator, ReadOptions};
 use types::GroupId;
 
-use super::disk::{Disk, scan};
+use super::{
+    classify,
+    disk::{Disk, scan},
+};
 use crate::{
     Checkpoint, Error, GroupState, LogRecord,
     keys::{self, CurrentCheckpoint, Tag},
@@ -17,7 +20,6 @@ use crate::{
 };
 
 const READ_LOG: &str = "reading a log";
-pub(super) const READ_BLOB: &str = "reading a message body";
 const READ_CHECKPOINT: &str = "reading a checkpoint";
 
 /// Number of newest entries that are checked at start to follow each other. Older ones are checked when read.
@@ -37,11 +39,15 @@ impl Disk {
             self.check_gapless(group, first.max(last.saturating_sub(CHECKED_ENTRIES)), last)?;
         }
         let last = match last_index {
-            Some(last) => self.read_log(group, last..last + 1, usize::MAX)?.pop(),
+            Some(last) => match self.read_log(group, last..last + 1, usize::MAX) {
+                Err(Error::Body { .. }) => self.read_heads(group, last..last + 1, usize::MAX)?.pop(),
+                read => read?.pop(),
+            },
             None => None,
         };
         let end = last_index.map_or(first_possible, |last| last + 1);
-        let orphans = self.last_entry(self.families().body, group, end)?.is_some();
+        // Bodies that cannot be read may be orphans, and deleting none does no harm.
+        let orphans = !matches!(self.last_entry(self.families().body, group, end), Ok(None));
         let checkpoint = match self.meta(group, Tag::Checkpoint)? {
             Some(value) => Some(Bytes::copy_from_slice(CurrentCheckpoint::decode(group, &value)?.meta)),
             None => None,
@@ -143,7 +149,7 @@ impl Disk {
 
     pub(super) fn read_blob(&self, group: GroupId, index: u64) -> Result<Option<Bytes>, Error> {
         let blob = self.db.get_pinned_cf(self.families().body, keys::entry(group, index));
-        blob.map_err(|e| Error::disk(READ_BLOB, e))?.map(|blob| unpacked(group, &blob)).transpose()
+        blob.map_err(|e| classify::of_body(group, index, &e))?.map(|blob| unpacked(group, index, &blob)).transpose()
     }
 
     pub(super) fn read_checkpoint(&self, group: GroupId) -> Result<Option<Checkpoint>, Error> {
@@ -152,7 +158,7 @@ impl Disk {
         let mut options = ReadOptions::default();
         options.set_snapshot(&snapshot);
         let value = self.db.get_cf_opt(self.families().meta, keys::meta(group, Tag::Checkpoint), &options);
-        let Some(value) = value.map_err(|e| Error::disk(READ_CHECKPOINT, e))? else { return Ok(None) };
+        let Some(value) = value.map_err(|e| classify::of_read(READ_CHECKPOINT, &e))? else { return Ok(None) };
         let current = CurrentCheckpoint::decode(group, &value)?;
         options.set_iterate_lower_bound(keys::segment(group, current.epoch, 0));
         options.set_iterate_upper_bound([&keys::segment(group, current.epoch, u64::MAX)[..], &[0]].concat());
@@ -168,7 +174,7 @@ impl Disk {
             segments.push((number, Bytes::copy_from_slice(value)));
             iterator.next();
         }
-        iterator.status().map_err(|e| Error::disk(READ_CHECKPOINT, e))?;
+        iterator.status().map_err(|e| classify::of_read(READ_CHECKPOINT, &e))?;
         if u64::try_from(segments.len()) != Ok(current.segments) {
             return Err(Error::Damaged { group, what: "a segment of the checkpoint is missing" });
         }
@@ -177,7 +183,7 @@ impl Disk {
 
     pub(super) fn read_node_value(&self, name: &str) -> Result<Option<Bytes>, Error> {
         let value = self.db.get_cf(self.families().default, keys::node_value(name));
-        Ok(value.map_err(|e| Error::disk("reading a value of the node", e))?.map(Bytes::from))
+        Ok(value.map_err(|e| classify::of_read("reading a value of the node", &e))?.map(Bytes::from))
     }
 }
 
@@ -185,17 +191,18 @@ impl Disk {
 /// not be wanted.
 fn blob_at(blobs: &mut DBRawIterator<'_>, group: GroupId, index: u64) -> Result<Bytes, Error> {
     loop {
-        match item(blobs, group, READ_BLOB)? {
+        blobs.status().map_err(|e| classify::of_body(group, index, &e))?;
+        match item(blobs, group, READ_LOG)? {
             Some((found, _)) if found < index => blobs.next(),
-            Some((found, blob)) if found == index => return unpacked(group, blob),
+            Some((found, blob)) if found == index => return unpacked(group, index, blob),
             Some(_) | None => return Ok(Bytes::new()),
         }
     }
 }
 
 /// The blob that a stored value stands for.
-pub(super) fn unpacked(group: GroupId, value: &[u8]) -> Result<Bytes, Error> {
-    packed::unpack(Bytes::copy_from_slice(value)).ok_or(Error::Damaged { group, what: "a packed blob is cut short" })
+pub(super) fn unpacked(group: GroupId, index: u64, value: &[u8]) -> Result<Bytes, Error> {
+    packed::unpack(Bytes::copy_from_slice(value)).ok_or_else(|| Error::body(group, index, packed::UNREADABLE_CAUSE))
 }
 
 /// The entry under the iterator, `None` at its end.
@@ -205,7 +212,7 @@ fn item<'i>(
     operation: &'static str,
 ) -> Result<Option<(u64, &'i [u8])>, Error> {
     let Some((key, value)) = iterator.item() else {
-        iterator.status().map_err(|e| Error::disk(operation, e))?;
+        iterator.status().map_err(|e| classify::of_read(operation, &e))?;
         return Ok(None);
     };
     let index = keys::entry_index(key).ok_or(Error::Damaged { group, what: "key of an entry is cut short" })?;

@@ -48,6 +48,7 @@ impl RocksStore {
     /// Publishes the metrics that RocksDB and the file system keep. Called before a scrape.
     pub fn publish_metrics(&self) {
         metrics::publish(&self.statistics(), self.space().ok(), self.data_format());
+        metrics::set_aside(self.path.parent().map_or(0, crate::damage::stores_set_aside));
     }
 
     /// Size of everything that the store has on the disk, log files that wait to be used again included. Unit: bytes.

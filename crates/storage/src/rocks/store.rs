@@ -7,7 +7,8 @@ use types::GroupId;
 
 use super::{RocksStore, view};
 use crate::{
-    BlobView, Change, Checkpoint, Completion, Error, GroupState, LogRecord, LogStore, handoff::bounded, keys, op::Op,
+    BlobView, Change, Checkpoint, Completion, Error, GroupState, LogRecord, LogStore, Verified, handoff::bounded, keys,
+    op::Op,
 };
 
 impl LogStore for RocksStore {
@@ -37,11 +38,11 @@ impl LogStore for RocksStore {
     }
 
     fn read_blob(&self, group: GroupId, index: u64) -> Result<Option<Bytes>, Error> {
-        self.checked(self.disk.read_blob(group, index))
+        self.disk.read_blob(group, index)
     }
 
     fn view_blobs(&self) -> Option<BlobView> {
-        Some(view::open(&self.disk, &self.watch))
+        Some(view::open(&self.disk))
     }
 
     fn read_checkpoint(&self, group: GroupId) -> Result<Option<Checkpoint>, Error> {
@@ -61,6 +62,29 @@ impl LogStore for RocksStore {
 
     fn mark_target_sets(&self) -> Result<(), Error> {
         self.raise_format(keys::FORMAT_TARGET_SETS)
+    }
+
+    fn mark_format_4(&self) -> Result<(), Error> {
+        self.raise_format(keys::FORMAT_LOST_MESSAGES)
+    }
+
+    fn evict_caches(&self) {
+        self.evict();
+    }
+
+    fn lacks_blob_files(&self) -> bool {
+        self.disk.lacks_blob_files(&self.path)
+    }
+
+    fn verify(&self, from: &[u8], max_bytes: usize) -> Result<Verified, Error> {
+        if from.is_empty() {
+            self.checked(self.disk.verify_files(&self.path))?;
+        }
+        self.checked(self.disk.verify(from, max_bytes))
+    }
+
+    fn fail(&self, error: Error) {
+        self.watch.fail(error);
     }
 
     fn queued_bytes(&self) -> usize {

@@ -70,11 +70,13 @@ fn a_folder_of_another_format_is_refused_with_both_versions() {
         let store = open(folder.path()).unwrap();
         store.mark_stamped().unwrap();
         assert_eq!(store.disk.db.get(keys::FORMAT_KEY).unwrap().unwrap(), b"3", "the format never falls");
-        store.disk.db.put(keys::FORMAT_KEY, b"4").unwrap();
+        store.mark_format_4().unwrap();
+        assert_eq!(store.disk.db.get(keys::FORMAT_KEY).unwrap().unwrap(), b"4");
+        store.disk.db.put(keys::FORMAT_KEY, b"5").unwrap();
     }
     let error = open(folder.path()).unwrap_err();
-    assert!(matches!(&error, Error::Format { found, known: 3, .. } if found == "4"));
-    assert!(error.to_string().contains("format 3") && error.to_string().contains("format 4"), "{error}");
+    assert!(matches!(&error, Error::Format { found, known: 4, .. } if found == "5"));
+    assert!(error.to_string().contains("format 4") && error.to_string().contains("format 5"), "{error}");
 }
 
 #[test]

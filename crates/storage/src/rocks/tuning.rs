@@ -63,7 +63,8 @@ pub(super) fn database(options: &Options, sizes: &Sizes, memtables: &WriteBuffer
 pub(super) fn families(cache: &Cache, sizes: &Sizes) -> Vec<ColumnFamilyDescriptor> {
     let share = sizes.memory / usize::from(MEMTABLES) / SHARES;
     vec![
-        ColumnFamilyDescriptor::new(keys::CF_DEFAULT, family(cache, MIB)),
+        // Each batch adds some 100 bytes here, and a full memtable has all families flushed.
+        ColumnFamilyDescriptor::new(keys::CF_DEFAULT, family(cache, 2 * share)),
         ColumnFamilyDescriptor::new(keys::CF_LOG, queue_family(cache, 4 * share, sizes)),
         ColumnFamilyDescriptor::new(keys::CF_BODY, body_family(cache, 24 * share, sizes)),
         ColumnFamilyDescriptor::new(keys::CF_META, family(cache, share)),
@@ -71,12 +72,16 @@ pub(super) fn families(cache: &Cache, sizes: &Sizes) -> Vec<ColumnFamilyDescript
     ]
 }
 
-fn family(cache: &Cache, write_buffer_bytes: usize) -> RocksOptions {
+fn table(cache: &Cache) -> BlockBasedOptions {
     let mut table = BlockBasedOptions::default();
     table.set_block_size(32 * KIB);
     table.set_block_cache(cache);
+    table
+}
+
+fn family(cache: &Cache, write_buffer_bytes: usize) -> RocksOptions {
     let mut family = RocksOptions::default();
-    family.set_block_based_table_factory(&table);
+    family.set_block_based_table_factory(&table(cache));
     family.set_write_buffer_size(write_buffer_bytes);
     family.set_max_write_buffer_number(MEMTABLES.into());
     family.set_level_zero_file_num_compaction_trigger(SMALL_FILES);
@@ -112,6 +117,10 @@ fn queue_family(cache: &Cache, write_buffer_bytes: usize, sizes: &Sizes) -> Rock
 
 fn body_family(cache: &Cache, write_buffer_bytes: usize, sizes: &Sizes) -> RocksOptions {
     let mut family = queue_family(cache, write_buffer_bytes, sizes);
+    // Without a filter, a damaged block also fails the reads of all older bodies whose keys lie in its range.
+    let mut table = table(cache);
+    table.set_bloom_filter(10.0, false);
+    family.set_block_based_table_factory(&table);
     family.set_enable_blob_files(true);
     family.set_min_blob_size(as_u64(4 * KIB));
     family.set_blob_file_size(as_u64(sizes.compaction / 2));

@@ -6,11 +6,8 @@ use bytes::Bytes;
 use rocksdb::{ReadOptions, Snapshot};
 use types::GroupId;
 
-use super::{
-    Disk,
-    reads::{READ_BLOB, unpacked},
-};
-use crate::{BlobView, Error, keys, watch::Watch};
+use super::{Disk, classify, reads::unpacked};
+use crate::{BlobView, Error, keys};
 
 /// Counts as an open view.
 struct Viewed(Arc<Disk>);
@@ -23,16 +20,10 @@ self_cell::self_cell!(
     }
 );
 
-pub(super) fn open(disk: &Arc<Disk>, watch: &Arc<Watch>) -> BlobView {
+pub(super) fn open(disk: &Arc<Disk>) -> BlobView {
     disk.views.fetch_add(1, Ordering::Relaxed);
-    let (view, watch) = (View::new(Viewed(Arc::clone(disk)), |disk| disk.0.db.snapshot()), Arc::clone(watch));
-    Arc::new(move |group, index| {
-        view.read(group, index).inspect_err(|error| {
-            if error.is_damage() {
-                watch.fail(error.clone());
-            }
-        })
-    })
+    let view = View::new(Viewed(Arc::clone(disk)), |disk| disk.0.db.snapshot());
+    Arc::new(move |group, index| view.read(group, index))
 }
 
 impl View {
@@ -41,7 +32,7 @@ impl View {
         options.set_snapshot(self.borrow_dependent());
         options.fill_cache(false);
         let blob = disk.db.get_pinned_cf_opt(disk.families().body, keys::entry(group, index), &options);
-        blob.map_err(|e| Error::disk(READ_BLOB, e))?.map(|blob| unpacked(group, &blob)).transpose()
+        blob.map_err(|e| classify::of_body(group, index, &e))?.map(|blob| unpacked(group, index, &blob)).transpose()
     }
 }
 

@@ -8,10 +8,12 @@ use std::{
 use bytes::Bytes;
 use types::GroupId;
 
+use super::BlobDamage;
 use crate::{
     Checkpoint, Error, GroupState, LogRecord,
     keys::Tag,
     op::{InstallOp, Op},
+    packed,
 };
 
 #[derive(Clone, Default)]
@@ -79,7 +81,10 @@ impl State {
     pub(super) fn recover(&self, id: GroupId) -> Result<(GroupState, bool), Error> {
         let Some(group) = self.groups.get(&id) else { return Ok((GroupState::default(), false)) };
         let last = match group.heads.last_key_value() {
-            Some((last, _)) => self.read_log(id, *last..last + 1, usize::MAX)?.pop(),
+            Some((last, _)) => {
+                let readable = |index| Ok(self.blob(id, index).unwrap_or_default());
+                self.read(id, *last..last + 1, usize::MAX, readable)?.pop()
+            }
             None => None,
         };
         let end = group.next().unwrap_or(0);
@@ -100,6 +105,17 @@ impl State {
     }
 
     pub(super) fn read_log(&self, id: GroupId, range: Range<u64>, max_bytes: usize) -> Result<Vec<LogRecord>, Error> {
+        self.read(id, range, max_bytes, |index| self.blob(id, index))
+    }
+
+    /// Reads entries with the blobs that `blob_of` returns.
+    pub(super) fn read(
+        &self,
+        id: GroupId,
+        range: Range<u64>,
+        max_bytes: usize,
+        blob_of: impl Fn(u64) -> Result<Option<Bytes>, Error>,
+    ) -> Result<Vec<LogRecord>, Error> {
         let mut records = Vec::new();
         let mut bytes = 0;
         for index in range {
@@ -107,7 +123,7 @@ impl State {
             let Some(head) = group.and_then(|group| group.heads.get(&index)) else {
                 return Err(Error::Missing { group: id, index });
             };
-            let blob = self.blob(id, index).unwrap_or_default();
+            let blob = blob_of(index)?.unwrap_or_default();
             bytes += head.len() + blob.len();
             records.push(LogRecord { index, head: head.clone(), blob });
             if bytes >= max_bytes {
@@ -117,8 +133,21 @@ impl State {
         Ok(records)
     }
 
-    pub(super) fn blob(&self, id: GroupId, index: u64) -> Option<Bytes> {
-        self.groups.get(&id)?.blobs.get(&index).cloned()
+    pub(super) fn blob(&self, id: GroupId, index: u64) -> Result<Option<Bytes>, Error> {
+        match self.groups.get(&id).and_then(|group| group.blobs.get(&index)) {
+            Some(blob) if blob == packed::UNREADABLE => Err(Error::body(id, index, packed::UNREADABLE_CAUSE)),
+            blob => Ok(blob.cloned()),
+        }
+    }
+
+    /// Damages a blob. Returns false if there is none.
+    pub(super) fn damage_blob(&mut self, id: GroupId, index: u64, damage: BlobDamage) -> bool {
+        let Some(group) = self.groups.get_mut(&id) else { return false };
+        let is_there = group.blobs.remove(&index).is_some();
+        if is_there && damage == BlobDamage::Unreadable {
+            group.blobs.insert(index, Bytes::from_static(packed::UNREADABLE));
+        }
+        is_there
     }
 
     pub(super) fn checkpoint(&self, id: GroupId) -> Option<Checkpoint> {

@@ -10,10 +10,10 @@ use std::{
     },
 };
 
-use storage::{Error, LogStore, RocksStore};
+use storage::{Checkpoint, Error, LogStore, RocksStore, damage};
 use types::GroupId;
 
-use crate::support::{append, open, options, record, records, wait};
+use crate::support::{append, barrier, open, options, record, records, wait};
 
 const A: GroupId = GroupId(1);
 
@@ -33,9 +33,28 @@ fn flip(path: &Path, numerator: u64, denominator: u64) {
     file.write_all_at(&[byte[0] ^ 0x10], at).unwrap();
 }
 
+/// Returns the names and contents of all files.
+fn contents(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    let mut paths: Vec<PathBuf> = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+    paths.sort();
+    paths.into_iter().map(|path| (path.clone(), fs::read(path).unwrap())).collect()
+}
+
+fn manifest(folder: &Path) -> PathBuf {
+    folder.join(fs::read_to_string(folder.join("CURRENT")).unwrap().trim())
+}
+
+/// Returns the table file of a column family, which names it in its properties.
+fn table_of(folder: &Path, family: &str) -> PathBuf {
+    let names = |table: &PathBuf| fs::read(table).unwrap().windows(family.len()).any(|part| part == family.as_bytes());
+    files(folder, "sst").into_iter().find(names).unwrap()
+}
+
 fn refused(folder: &Path) -> Error {
+    let before = contents(folder);
     let error = RocksStore::open(folder, options()).expect_err("a damaged store was opened");
     assert!(error.is_damage(), "{error:?}");
+    assert!(contents(folder) == before, "a damaged store was changed");
     error
 }
 
@@ -84,9 +103,7 @@ fn a_database_that_lost_its_head_is_not_made_anew() {
     let folder = tempfile::tempdir().unwrap();
     filled(folder.path());
     fs::remove_file(folder.path().join("CURRENT")).unwrap();
-    let before = files(folder.path(), "log");
     refused(folder.path());
-    assert_eq!(files(folder.path(), "log"), before, "nothing was touched");
 }
 
 #[test]
@@ -126,4 +143,150 @@ fn a_flipped_bit_in_a_table_stops_the_store_when_it_is_read() {
             assert!(wait(|done| store.append(A, records(50..51, 10), done)).is_err(), "it must not go on");
         }
     }
+}
+
+#[test]
+fn a_manifest_that_is_cut_anywhere_is_refused_or_loses_nothing() {
+    const BLOB_BYTES: usize = 512 * 1024;
+    let folder = tempfile::tempdir().unwrap();
+    let store = open(folder.path());
+    let (first_log, mut end) = (files(folder.path(), "log").remove(0), 1);
+    // Until then, the write-ahead logs have everything that the MANIFEST may lose.
+    while first_log.exists() {
+        append(&*store, A, vec![record(end, BLOB_BYTES)]);
+        end += 1;
+    }
+    drop(store);
+    let manifest = manifest(folder.path());
+    let whole = fs::read(&manifest).unwrap();
+    let mut has_gap = false;
+    for length in (0..whole.len()).step_by(whole.len() / 16) {
+        fs::write(&manifest, &whole[..length]).unwrap();
+        match RocksStore::open(folder.path(), options()) {
+            Err(error) if error.is_damage() => has_gap |= error.to_string().contains("later ones are there"),
+            opened => {
+                drop(opened.unwrap());
+                break;
+            }
+        }
+        fs::write(&manifest, &whole).unwrap();
+    }
+    assert!(has_gap, "no cut has left the newest log on an old state");
+    let store = open(folder.path());
+    assert!(store.read_log(A, 1..end, usize::MAX).unwrap() == records(1..end, BLOB_BYTES));
+}
+
+/// A store with the entries 1 to 49 in its files.
+fn flushed(folder: &Path, blob_bytes: usize) {
+    append(&*open(folder), A, records(1..50, blob_bytes));
+    drop(open(folder));
+}
+
+#[test]
+fn a_store_that_is_opened_again_and_again_without_a_write_is_not_taken_for_damaged() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = open(folder.path());
+    (1..4).for_each(|index| append(&*store, A, vec![record(index, 10)]));
+    drop(store);
+    for _ in 0..3 {
+        assert_eq!(open(folder.path()).recover(A).unwrap().last.unwrap().index, 3);
+    }
+}
+
+fn unreadable(store: &RocksStore) -> Vec<u64> {
+    (1..50).filter(|index| matches!(store.read_blob(A, *index), Err(Error::Body { .. }))).collect()
+}
+
+#[test]
+fn a_body_that_cannot_be_read_stops_nothing_and_can_be_replaced() {
+    for is_deleted in [false, true] {
+        let folder = tempfile::tempdir().unwrap();
+        flushed(folder.path(), 10_000);
+        let file = files(folder.path(), "blob").pop().unwrap();
+        if is_deleted {
+            fs::remove_file(file).unwrap()
+        } else {
+            flip(&file, 1, 2)
+        }
+        let store = open(folder.path());
+        assert_eq!(store.lacks_blob_files(), is_deleted);
+        assert_eq!(store.recover(A).unwrap().last.unwrap().index, 49);
+        assert!(matches!(store.read_log(A, 1..50, usize::MAX), Err(Error::Body { .. })));
+        let damaged = unreadable(&store);
+        assert_eq!(damaged.len(), if is_deleted { 49 } else { 1 });
+        store.replace_blobs(A, damaged.iter().map(|index| (*index, record(*index, 10_000).blob)).collect(), 0);
+        barrier(&*store);
+        assert!(store.read_log(A, 1..50, usize::MAX).unwrap() == records(1..50, 10_000));
+    }
+}
+
+#[test]
+fn verifying_reads_all_records_in_steps_and_finds_damage_that_nothing_else_reads() {
+    let verify = |store: &RocksStore| {
+        let (mut from, mut steps) = (Some(bytes::Bytes::new()), 0);
+        while let Some(position) = from {
+            from = store.verify(&position, 1024)?.next;
+            steps += 1;
+        }
+        Ok::<_, Error>(steps)
+    };
+    for file in ["rlog", "CURRENT", "MANIFEST"] {
+        let folder = tempfile::tempdir().unwrap();
+        flushed(folder.path(), 10);
+        let store = open(folder.path());
+        assert_eq!(verify(&store).unwrap(), 13, "51 records, four at a time");
+        match file {
+            "rlog" => flip(&table_of(folder.path(), "rlog"), 1, 100),
+            "CURRENT" => fs::remove_file(folder.path().join(file)).unwrap(),
+            _ => flip(&manifest(folder.path()), 1, 2),
+        }
+        store.evict_caches();
+        assert!(verify(&store).unwrap_err().is_damage(), "{file}");
+        assert!(wait(|done| store.append(A, records(50..51, 10), done)).is_err(), "it must not go on");
+    }
+}
+
+#[test]
+fn a_rebuilt_store_has_everything_but_the_bodies_that_cannot_be_read() {
+    let data = tempfile::tempdir().unwrap();
+    let folder = damage::store(data.path());
+    let store = open(&folder);
+    append(&*store, A, records(1..50, 3000));
+    let checkpoint = Checkpoint { meta: "meta".into(), segments: vec![(1, "state".into())] };
+    wait(|done| store.write_checkpoint(A, checkpoint.clone(), done)).unwrap();
+    wait(|done| store.save_vote(A, "vote".into(), done)).unwrap();
+    store.purge(A, 5, "purged".into());
+    store.mark_format_4().unwrap();
+    store.write_node_value("uuid", "1234".into()).unwrap();
+    let state = store.recover(A).unwrap();
+    drop(store);
+    drop(open(&folder));
+    flip(&table_of(&folder, "rbody"), 1, 2);
+
+    let left_out = damage::rebuild(data.path(), &options(), &|_, _| Some(vec![2, 4])).unwrap();
+    let store = open(&folder);
+    let damaged = unreadable(&store);
+    assert!(
+        (1..=11).contains(&left_out) && damaged.len() == usize::try_from(left_out).unwrap(),
+        "one block: {damaged:?}"
+    );
+    for index in (1..50).filter(|index| !damaged.contains(index)) {
+        let expected = (![1, 3, 5].contains(&index)).then(|| record(index, 3000).blob);
+        assert_eq!(store.read_blob(A, index).unwrap(), expected, "{index}");
+    }
+    assert_eq!((store.recover(A).unwrap(), store.read_checkpoint(A).unwrap()), (state, Some(checkpoint)));
+    assert_eq!((store.read_node_value("uuid").unwrap().unwrap(), store.data_format()), ("1234".into(), 4));
+    assert_eq!(damage::stores_set_aside(data.path()), 1);
+}
+
+#[test]
+fn a_store_with_a_damaged_log_is_not_rebuilt() {
+    let data = tempfile::tempdir().unwrap();
+    let folder = damage::store(data.path());
+    flushed(&folder, 10);
+    flip(&table_of(&folder, "rlog"), 1, 100);
+    let before = contents(&folder);
+    assert!(damage::rebuild(data.path(), &options(), &|_, _| None).unwrap_err().is_damage());
+    assert!(contents(&folder) == before);
+    assert_eq!(fs::read_dir(data.path()).unwrap().count(), 1);
 }
