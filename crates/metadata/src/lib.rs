@@ -23,6 +23,7 @@ mod equivalence;
 mod event;
 mod exchange;
 mod exchange_arguments;
+mod format;
 mod history;
 mod limits;
 mod look_around;
@@ -58,6 +59,7 @@ pub use effective::{
 };
 pub use event::Event;
 pub use exchange::{Exchange, ExchangeKind};
+pub use format::FORMAT_4_LEVEL;
 pub use limits::{ClusterLimit, UserLimit, UserLimits, VhostLimit, VhostLimits};
 pub use machine::{
     ChangedPolicy, Counts, InvariantBroken, Machine, ParameterRef, PolicyPreview, Previewed, Record, RestoreError,

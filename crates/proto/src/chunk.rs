@@ -122,6 +122,10 @@ fn command_to_wire(command: &Command) -> wire::Command {
         Command::Move(step) => W::Move(moves::to_wire(step)),
         Command::Keyed { queue, number, command } => W::Keyed(keyed::to_wire(*queue, *number, command)),
         &Command::Lease { queue, number, ms, evicts } => W::Lease(wire::Lease { queue: queue.0, number, ms, evicts }),
+        Command::Withhold { queue, number, ranges } => W::Withhold(held_to_wire(*queue, *number, ranges)),
+        Command::ReleaseWithheld { queue, entries } => W::ReleaseWithheld(entries_to_wire(*queue, entries)),
+        Command::DropLost { queue, entries } => W::DropLost(entries_to_wire(*queue, entries)),
+        Command::NodeLoss => W::NodeLoss(wire::Nothing {}),
         Command::Tick => W::Tick(wire::Nothing {}),
         Command::Touch { queue } => W::Touch(wire::Queue { queue: queue.0 }),
         Command::SettleDead { queue, ranges } => W::SettleDead(held_to_wire(*queue, 0, ranges)),
@@ -185,6 +189,17 @@ fn run_to_wire(run: &EnqueueRun) -> wire::EnqueueRun {
     }
 }
 
+fn entries_to_wire(queue: QueueId, entries: &[u64]) -> wire::Entries {
+    wire::Entries { queue: queue.0, indexes: entries.to_vec() }
+}
+
+fn entries_from_wire(entries: wire::Entries) -> Result<(QueueId, Vec<u64>), DecodeError> {
+    if !entries.indexes.is_sorted() {
+        return Err(DecodeError::new("indexes of log entries"));
+    }
+    Ok((QueueId(entries.queue), entries.indexes))
+}
+
 fn held_to_wire(queue: QueueId, number: u32, ranges: &[SeqRange]) -> wire::Held {
     wire::Held { queue: queue.0, number, ranges: ranges_to_wire(ranges) }
 }
@@ -246,6 +261,14 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
         W::Move(c) => Command::Move(moves::from_wire(c).ok_or(missing)?),
         W::Keyed(c) => keyed::from_wire(c).ok_or(missing)?,
         W::Lease(c) => Command::Lease { queue: QueueId(c.queue), number: c.number, ms: c.ms, evicts: c.evicts },
+        W::Withhold(c) => {
+            held_from_wire(&c).map(|(queue, number, ranges)| Command::Withhold { queue, number, ranges })?
+        }
+        W::ReleaseWithheld(c) => {
+            entries_from_wire(c).map(|(queue, entries)| Command::ReleaseWithheld { queue, entries })?
+        }
+        W::DropLost(c) => entries_from_wire(c).map(|(queue, entries)| Command::DropLost { queue, entries })?,
+        W::NodeLoss(_) => Command::NodeLoss,
         W::Tick(_) => Command::Tick,
         W::Touch(c) => Command::Touch { queue: QueueId(c.queue) },
         W::SettleDead(c) => held_from_wire(&c).map(|(queue, _, ranges)| Command::SettleDead { queue, ranges })?,

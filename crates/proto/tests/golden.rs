@@ -385,3 +385,41 @@ fn dead_letters_in_flight_and_the_state_after_them_are_written_and_read_as_ever(
     parts.extend(machine.snapshot().into_iter().map(|(_, segment)| segment));
     assert_eq!(golden("format-3-letters.bin", &parts), parts);
 }
+
+#[test]
+fn commands_for_lost_messages_and_the_state_after_them_are_written_and_read_as_ever() {
+    let (queue, stream, mut machine) = (QueueId(5), QueueId(6), Machine::new());
+    let retention = queue::Retention { age_ms: None, bytes: None, segment_bytes: 1000 };
+    let runs = [queue, stream].map(|queue| EnqueueRun { queue, count: 1, ..EnqueueRun::default() }).to_vec();
+    let publish = Command::Enqueue(Enqueue { sizes: vec![7], runs, ..Enqueue::default() });
+    let options = ConsumerOptions { prefetch: 3, ..ConsumerOptions::default() };
+    let entries = [
+        vec![
+            Command::AdoptStreamFormat,
+            Command::CreateQueue { queue, config: QueueConfig::default() },
+            Command::CreateQueue { queue: stream, config: QueueConfig::of_stream(retention) },
+            publish.clone(),
+        ],
+        vec![publish.clone()],
+        vec![publish, Command::Attach { queue, number: 1, options }],
+        vec![
+            Command::Withhold { queue, number: 1, ranges: vec![SeqRange { first: 1, last: 2 }] },
+            Command::ReleaseWithheld { queue, entries: vec![1] },
+            Command::DropLost { queue: stream, entries: vec![2] },
+            Command::NodeLoss,
+        ],
+    ];
+    let written = entries.map(|commands| Chunk { slots: 1, commands, ..Chunk::default() });
+    for (index, chunk) in (1..).zip(&written) {
+        let at = At { index, proposed_at: Timestamp(1000) };
+        machine.apply_entry(at, std::slice::from_ref(chunk), &mut Outcome::default());
+    }
+    let mut parts = vec![chunk::encode(&written[3]), meta::encode_command(&metadata::Command::adopt_format_4())];
+    parts.extend(machine.snapshot().into_iter().map(|(_, segment)| segment));
+    let kept = golden("format-4-lost.bin", &parts);
+    assert_eq!(chunk::decode(kept[0].clone()).as_ref(), Ok(&written[3]));
+    let restored = Machine::restore((0..).zip(kept[2..].to_vec())).unwrap();
+    assert_eq!(Vec::from_iter(restored.withheld()), [(queue, 2)]);
+    let offsets = restored.read_stream(stream, queue::StreamStart::Offset(0)).map(|part| part.offset);
+    assert_eq!(Vec::from_iter(offsets), [0, 2]);
+}

@@ -271,6 +271,34 @@ pub enum Command {
         /// Set to close all other sessions in the queue, and to forget their leases.
         evicts: bool,
     },
+    /// Takes messages from a consumer because no replica has their bodies. They are delayed without a due time, and their
+    /// deliveries do not count as failed. It needs data format 4, as all further commands do. Reply: `Done`.
+    Withhold {
+        /// The queue.
+        queue: QueueId,
+        /// The consumer's number in the session.
+        number: u32,
+        /// Delivery numbers of the messages.
+        ranges: Vec<SeqRange>,
+    },
+    /// Returns withheld messages to their places in the queue. Proposed by the group's leader. Reply: `Done`.
+    ReleaseWithheld {
+        /// The queue.
+        queue: QueueId,
+        /// The indexes of the log entries with these messages, ascending.
+        entries: Vec<u64>,
+    },
+    /// Drops all that a queue or stream has of some log entries, except what consumers hold. It makes no dead letters. Reply:
+    /// `Purged`, or a refusal `NoSuchQueue`.
+    DropLost {
+        /// The queue or stream.
+        queue: QueueId,
+        /// The indexes of the log entries, ascending.
+        entries: Vec<u64>,
+    },
+    /// Says that the rest of this chunk ends consumers because their node is lost. It is not known which of their messages
+    /// were sent, so none of them dies of the delivery limit. Proposed by the group's leader. Reply: `Done`.
+    NodeLoss,
 }
 
 /// Identifies the messages of a [`Command::EnqueueOnce`].
@@ -391,6 +419,9 @@ impl Command {
             | Command::Locate { queue, .. }
             | Command::Keyed { queue, .. }
             | Command::Lease { queue, .. }
+            | Command::Withhold { queue, .. }
+            | Command::ReleaseWithheld { queue, .. }
+            | Command::DropLost { queue, .. }
             | Command::Purge { queue }
             | Command::Inspect { queue }
             | Command::Touch { queue } => (Some(*queue), &[]),
@@ -398,6 +429,7 @@ impl Command {
             Command::Move(step) => (step.queue_of_session(), &[]),
             Command::CloseSession
             | Command::NodeDown { .. }
+            | Command::NodeLoss
             | Command::Tick
             | Command::Forget { .. }
             | Command::AdoptStreamFormat => (None, &[]),

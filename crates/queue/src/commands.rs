@@ -17,6 +17,7 @@ mod inspect;
 mod keyed;
 mod lease;
 mod locate;
+mod lost;
 mod node_down;
 mod peek;
 mod peek_held;
@@ -113,6 +114,15 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         Command::Move(step) => moves::apply(machine, scope, step, out).unwrap_or_else(Reply::Refused),
         Command::Replace { queue, number, seq, slot } => {
             replace::apply(machine, scope, (*queue, *number), *seq, *slot, out)
+        }
+        Command::Withhold { queue, number, ranges } => {
+            give_up(machine, &scope.consumer(*number), *queue, ranges, Verdict::Withhold, out)
+        }
+        Command::ReleaseWithheld { queue, entries } => lost::release(machine, *queue, entries, out),
+        Command::DropLost { queue, entries } => lost::drop(machine, scope, *queue, entries, out),
+        Command::NodeLoss => {
+            machine.is_node_loss = true;
+            Reply::Done
         }
     }
 }

@@ -33,8 +33,10 @@ impl Command {
             Command::Settle { ranges, .. }
             | Command::Return { ranges, .. }
             | Command::Discard { ranges, .. }
+            | Command::Withhold { ranges, .. }
             | Command::SettleDead { ranges, .. }
             | Command::RetryDead { ranges, .. } => ranges.len() * RANGE_COST,
+            Command::ReleaseWithheld { entries, .. } | Command::DropLost { entries, .. } => entries.len() * RANGE_COST,
             Command::Stream(stream::Command::Append(append)) => append.messages.ids.len().saturating_mul(MESSAGE_COST),
             Command::Keyed { command, .. } => match &**command {
                 KeyedCommand::Update { notes, retained } => (notes.len() + retained.len()) * KEY_COST,

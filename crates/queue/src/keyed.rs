@@ -5,7 +5,7 @@ mod clients;
 mod command;
 mod retained;
 
-use types::{ConsumerKey, MessageRef, Timestamp};
+use types::{ConsumerKey, MessageRef, ShortStr, Timestamp};
 
 pub use self::command::{Claim, Earlier, KeyedCommand, NewRetained, NewWill, Quota};
 pub(crate) use self::{
@@ -18,6 +18,7 @@ use crate::{
     lanes::Portion,
     letters::Letters,
     machine::NEVER,
+    number,
     queue::{Queue, Work},
 };
 
@@ -51,6 +52,26 @@ impl Keyed {
         let wills = self.clients.iter().flat_map(|(_, client)| &client.will).flat_map(|will| will.records());
         let records = self.retention.iter().map(|(_, retained)| retained.record).chain(wills);
         records.map(|Record { at, size }| Reference::one(at.index, at.slot, size)).for_each(on_reference);
+    }
+
+    /// Drops the retained messages and wills of the log entries for which `is_dropped` holds. Returns their number.
+    pub(crate) fn drop_entries(&mut self, is_dropped: impl Fn(u64) -> bool, work: &mut Work<'_>) -> u64 {
+        let is_hit = |record: Record| is_dropped(record.at.index);
+        let retained = self.retention.iter().filter(|(_, retained)| is_hit(retained.record));
+        let keys: Vec<ShortStr> = retained.map(|(key, _)| key.clone()).collect();
+        let clients =
+            self.clients.iter().filter(|(_, client)| client.will.iter().any(|will| will.records().any(is_hit)));
+        let ids: Vec<ShortStr> = clients.map(|(id, _)| id.clone()).collect();
+        let dropped = number::count(keys.len() + ids.len());
+        for key in keys {
+            self.retention.apply(RetainedChange { key, record: None, ttl_ms: None }, work);
+        }
+        for id in ids {
+            let Some(mut client) = self.clients.remove(id.as_bytes()) else { continue };
+            client.will.take().iter().flat_map(|will| will.records()).for_each(|record| record.release(work));
+            self.clients.insert(id, client);
+        }
+        dropped
     }
 
     /// Makes a will a dead letter, which the leader routes.

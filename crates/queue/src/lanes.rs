@@ -213,6 +213,25 @@ impl Lanes {
         *self = Lanes::default();
     }
 
+    /// Drops the messages of the log entries for which `is_dropped` holds, and calls `release` with index and count of each
+    /// run. Returns their number.
+    pub(crate) fn drop_entries(&mut self, is_dropped: impl Fn(u64) -> bool, mut release: impl FnMut(u64, u32)) -> u64 {
+        let before = std::mem::take(self);
+        for lane in before.iter() {
+            for piece in lane.backlog.runs() {
+                if is_dropped(piece.index) { release(piece.index, piece.count) } else { self.push(piece) }
+            }
+            for message in lane.loose.iter() {
+                if is_dropped(message.index) {
+                    release(message.index, 1);
+                } else {
+                    self.insert(message);
+                }
+            }
+        }
+        before.messages - self.messages
+    }
+
     /// Calls `on_reference` with the slots that messages refer to.
     pub(crate) fn for_each_reference(&self, mut on_reference: impl FnMut(Reference)) {
         for lane in self.iter() {

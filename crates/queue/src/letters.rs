@@ -196,6 +196,22 @@ impl Letters {
         self.told_up_to = self.next_number - 1;
     }
 
+    /// Drops the letters of the log entries for which `is_dropped` holds, and calls `release` with the index of each. Returns
+    /// their number.
+    pub(crate) fn drop_entries(&mut self, is_dropped: impl Fn(u64) -> bool, release: impl FnMut(u64)) -> u64 {
+        let before = self.count();
+        self.all().map(|letter| letter.index).filter(|index| is_dropped(*index)).for_each(release);
+        let pending: Vec<(u64, Letter)> = self.pending().filter(|(_, letter)| is_dropped(letter.index)).collect();
+        for (number, letter) in pending {
+            self.pending.remove((number, letter.index));
+        }
+        self.retries.retain(|(_, letter)| !is_dropped(letter.index));
+        (self.bytes, self.outstanding, self.outstanding_bytes) = self.sums();
+        let dropped = before - self.count();
+        self.counters.dropped += dropped;
+        dropped
+    }
+
     /// Calls `on_reference` with the slot of each letter.
     pub(crate) fn for_each_reference(&self, mut on_reference: impl FnMut(Reference)) {
         self.all().for_each(|letter| on_reference(Reference::one(letter.index, letter.slot, letter.size)));

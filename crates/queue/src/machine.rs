@@ -70,6 +70,8 @@ pub struct Machine {
     pub(crate) deadlines: Deadlines,
     /// Queues with pending work, such as deliveries, which is done at the end of the current entry.
     pub(crate) waiting: Vec<QueueId>,
+    /// Set from [`Command::NodeLoss`](crate::Command::NodeLoss) to the end of its chunk.
+    pub(crate) is_node_loss: bool,
 }
 
 impl Machine {
@@ -96,6 +98,7 @@ impl Machine {
             let scope = Scope { index: at.index, session: chunk.session, slots_before: slots, slots: chunk.slots };
             slots += u64::from(chunk.slots);
             let result = self.apply_chunk(&scope, chunk, out);
+            self.is_node_loss = false;
             let Chunk { producer, seq, session, .. } = *chunk;
             out.replies.push(ChunkReply { producer, seq, session, result });
         }
@@ -244,6 +247,7 @@ impl Machine {
             cancelled: &mut out.cancelled,
             dead_letters: &mut out.dead_letters,
             dropped: &mut out.dropped,
+            is_node_loss: self.is_node_loss,
         };
         if queue.due_at <= self.time {
             queue.due(&mut context, budget);

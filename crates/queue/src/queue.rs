@@ -8,6 +8,7 @@ mod due;
 mod enqueue;
 mod legacy_stream;
 mod limits;
+mod lost;
 mod serve;
 
 pub(crate) use enqueue::PRIORITY_DEFAULT;
@@ -122,6 +123,8 @@ pub(crate) struct Work<'a> {
     pub(crate) dead_letters: &'a mut Vec<DeadLetters>,
     /// Counts messages that die without a dead letter exchange.
     pub(crate) dropped: &'a mut BTreeMap<(QueueId, DeathReason), u64>,
+    /// Set after [`Command::NodeLoss`](crate::Command::NodeLoss).
+    pub(crate) is_node_loss: bool,
 }
 
 /// Tells a queue what to do with messages that a consumer has given up.
@@ -139,6 +142,8 @@ pub(crate) enum Verdict {
     /// The messages return to their positions without a retry delay, since no client has seen them. They are still marked
     /// redelivered: another consumer may have got later ones.
     Withdraw,
+    /// The messages wait without a due time, since their bodies are lost. They are marked redelivered for the same reason.
+    Withhold,
 }
 
 impl Queue {
@@ -425,11 +430,14 @@ impl Queue {
                     return;
                 }
                 Verdict::Return { failed } => failed,
-                Verdict::Withdraw => false,
+                Verdict::Withdraw | Verdict::Withhold => false,
             };
             let delivery_count = message.delivery_count.saturating_add(u32::from(failed));
             let message = Taken { redelivered: true, delivery_count, ..*message };
-            if failed && config.delivery_limit.is_some_and(|limit| delivery_count > limit) {
+            let is_over_limit = config.delivery_limit.is_some_and(|limit| delivery_count > limit);
+            if verdict == Verdict::Withhold {
+                delayed.get_or_insert_default().park(NEVER, message, false);
+            } else if failed && is_over_limit && !work.is_node_loss {
                 counters.given_up += 1;
                 bury(letters, config, &Portion::One(&message), DeathReason::DeliveryLimit, work);
             } else if message.expires_at <= work.now {
@@ -450,7 +458,7 @@ impl Queue {
         match verdict {
             Verdict::Settle => self.counters.settled += messages,
             Verdict::Discard => self.counters.discarded += messages,
-            Verdict::Return { .. } | Verdict::Withdraw => self.counters.returned += messages,
+            Verdict::Return { .. } | Verdict::Withdraw | Verdict::Withhold => self.counters.returned += messages,
         }
         self.lower_due(next_due);
     }

@@ -1,5 +1,7 @@
 //! Which message records the queues of a machine still refer to. A replica frees the space of all others.
 
+use types::QueueId;
+
 use crate::{Machine, backlog::Piece, held::Taken, live::LiveCounts};
 
 /// Consecutive slots of one log entry that one queue refers to.
@@ -71,7 +73,21 @@ impl Machine {
     /// It walks the whole state; called on a clone of the machine, it holds up nothing.
     pub fn for_each_reference(&self, mut on_reference: impl FnMut(Reference)) {
         self.moves.transit.iter().for_each(|transit| transit.for_each_reference(&mut on_reference));
-        self.queues.values().for_each(|queue| queue.for_each_reference(&mut on_reference));
-        self.streams.iter().flat_map(|(_, stream)| stream.index().runs()).map(Reference::of_run).for_each(on_reference);
+        self.for_each_reference_by_queue(|_, reference| on_reference(reference));
+    }
+
+    /// Does as [`Machine::for_each_reference`], with the id of the queue or stream. It leaves out a queue that is moving.
+    pub fn for_each_reference_by_queue(&self, mut on_reference: impl FnMut(QueueId, Reference)) {
+        for (id, queue) in &self.queues {
+            queue.for_each_reference(|reference| on_reference(*id, reference));
+        }
+        for (id, stream) in self.streams.iter() {
+            stream.index().runs().for_each(|run| on_reference(id, Reference::of_run(run)));
+        }
+    }
+
+    /// Returns the queue and the log index of each message that is [withheld](crate::Command::Withhold).
+    pub fn withheld(&self) -> impl Iterator<Item = (QueueId, u64)> + '_ {
+        self.queues.iter().flat_map(|(id, queue)| queue.withheld().map(|message| (*id, message.index)))
     }
 }

@@ -93,7 +93,7 @@ impl Index {
         self.open_weight >= retention.segment_bytes
     }
 
-    /// Adds a run, which must begin where the last one ends.
+    /// Adds a run behind the last one. Only messages that were dropped as lost leave a gap between two runs.
     pub fn push(&mut self, run: Run) {
         self.messages += u64::from(run.count);
         self.bytes += run.bytes;
@@ -111,6 +111,17 @@ impl Index {
             self.pop().into_iter().for_each(&mut dropped);
             while self.runs().next().is_some_and(|run| !run.begins_segment) {
                 self.pop().into_iter().for_each(&mut dropped);
+            }
+        }
+    }
+
+    /// Drops the runs for which `is_dropped` holds. The others keep their offsets and segments.
+    pub(crate) fn drop_runs(&mut self, mut is_dropped: impl FnMut(&Run) -> bool) {
+        let mut begins_segment = false;
+        for run in std::mem::take(self).runs() {
+            begins_segment |= run.begins_segment;
+            if !is_dropped(run) {
+                self.push(Run { begins_segment: std::mem::take(&mut begins_segment), ..*run });
             }
         }
     }

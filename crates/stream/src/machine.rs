@@ -57,6 +57,22 @@ impl Machine {
         self.get(id)
     }
 
+    /// Drops a stream's messages in the log entries for which `is_lost` holds, and leaves a gap in its offsets. Returns
+    /// their number; `None` when there is no such stream. It needs data format 4.
+    pub fn drop_lost(&mut self, id: QueueId, is_lost: impl Fn(u64) -> bool, cx: &mut Context<'_>) -> Option<u64> {
+        self.change(id, cx, |stream, cx| {
+            let before = stream.index.messages();
+            stream.index.drop_runs(|run| {
+                let is_dropped = is_lost(run.index);
+                if is_dropped {
+                    cx.references.release(run.index, run.count);
+                }
+                is_dropped
+            });
+            before - stream.index.messages()
+        })
+    }
+
     /// Deletes a stream with its entries, and releases its messages. Returns it as it was.
     pub fn delete(&mut self, id: QueueId, references: &mut dyn References) -> Option<Arc<Stream>> {
         let stream = self.remove(id)?;

@@ -155,10 +155,10 @@ impl Stream {
     pub(crate) fn check(&self) -> Result<(), InvariantBroken> {
         let mut next = self.state().first_offset;
         for run in self.index.runs() {
-            hold(run.offset == next, "its offsets have a gap")?;
+            hold(run.offset >= next, "its offsets do not ascend")?;
             next = run.end();
         }
-        hold(next == self.next_offset, "its messages do not end at the next offset")?;
+        hold(next <= self.next_offset, "its messages end behind the next offset")?;
         self.consumers.check()
     }
 }

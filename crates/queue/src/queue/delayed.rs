@@ -1,4 +1,5 @@
-//! Messages that may not be delivered yet: published with a delay, or returned and to be tried again later.
+//! Messages that may not be delivered yet: published with a delay, returned and to be tried again later, or
+//! [withheld](super::lost), which is a return without a due time.
 
 use types::Timestamp;
 
@@ -52,6 +53,12 @@ impl Delayed {
     /// never ready before.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Timestamp, Taken, bool)> + '_ {
         self.parked.iter().map(from_row).map(|(due, message)| (due, message, message.position == TAIL))
+    }
+
+    /// Returns the messages that were returned without a due time.
+    pub(super) fn withheld(&self) -> impl Iterator<Item = Taken> + '_ {
+        let undue = self.parked.iter_from(NEVER.0).map(|row| from_row(row).1);
+        undue.filter(|message| message.position != TAIL)
     }
 
     /// Adds a message that is due at that time, after others that are due then too.

@@ -758,6 +758,12 @@ impl Model {
             }
             Command::Move(_) => unreachable!("tests/moves.rs tests these"),
             Command::Keyed { .. } | Command::Lease { .. } => unreachable!("tests/keyed.rs tests these"),
+            Command::Withhold { .. }
+            | Command::ReleaseWithheld { .. }
+            | Command::DropLost { .. }
+            | Command::NodeLoss => {
+                unreachable!("tests/lost.rs tests these")
+            }
             Command::Locate { .. } | Command::EnqueueOnce(..) => unreachable!("tests/receipts.rs tests these"),
             Command::CloseSession => {
                 self.close(|session| session == chunk.session, effects);

@@ -125,8 +125,8 @@ fn read_run(reader: &mut Reader<'_>, stream: &Stream, now: Timestamp) -> Parsed<
     if run.count == 0 || run.first_slot.checked_add(run.count - 1).is_none() || stream.index.bytes() > COUNTER_MAX {
         return Err("a run does not fit its blob");
     }
-    if (before.is_some() && run.offset != offset) || run.time > now {
-        return Err("a stream has a gap, or messages from the future");
+    if run.time > now || run.offset > stream.next_offset {
+        return Err("a stream has messages from the future");
     }
     Ok(run)
 }

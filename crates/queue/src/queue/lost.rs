@@ -1,0 +1,46 @@
+//! Messages whose bodies no replica has: they are withheld until a copy turns up, or an operator drops them.
+
+use super::{Queue, Work};
+use crate::{held::Taken, machine::NEVER};
+
+impl Queue {
+    /// Returns the withheld messages.
+    pub(crate) fn withheld(&self) -> impl Iterator<Item = Taken> + '_ {
+        self.delayed.iter().flat_map(|delayed| delayed.withheld())
+    }
+
+    /// Makes the withheld messages of the log entries for which `is_found` holds ready again.
+    pub(crate) fn release_withheld(&mut self, is_found: impl Fn(u64) -> bool, work: &mut Work<'_>) {
+        let Some(before) = self.delayed.take() else { return };
+        let delayed = self.delayed.get_or_insert_default();
+        for (due, message, is_new) in before.iter() {
+            let is_released = due == NEVER && !is_new && is_found(message.index);
+            delayed.park(if is_released { work.now } else { due }, message, is_new);
+        }
+        self.unpark(&mut u64::MAX.clone(), work);
+        self.lower_due(self.lanes.next_expiry());
+    }
+
+    /// Drops the messages of the log entries for which `is_lost` holds, except those that consumers hold. Returns their number.
+    pub(crate) fn drop_lost(&mut self, is_lost: impl Fn(u64) -> bool, work: &mut Work<'_>) -> u64 {
+        let mut queued = self.lanes.drop_entries(&is_lost, |index, count| work.releaser.release(index, count));
+        for (due, message, is_new) in self.delayed.take().iter().flat_map(|delayed| delayed.iter()) {
+            if is_lost(message.index) {
+                work.releaser.release(message.index, 1);
+                queued += 1;
+            } else {
+                self.delayed.get_or_insert_default().park(due, message, is_new);
+            }
+        }
+        self.counters.purged += queued;
+        let mut dropped = queued;
+        if let Some(letters) = &mut self.letters {
+            dropped += letters.drop_entries(&is_lost, |index| work.releaser.release(index, 1));
+        }
+        if let Some(keyed) = &mut self.keyed {
+            dropped += keyed.drop_entries(&is_lost, work);
+        }
+        self.lower_due(self.next_due());
+        dropped
+    }
+}
