@@ -3,6 +3,7 @@
 mod admin;
 mod alarms;
 mod connections;
+mod dropped;
 mod features;
 mod keys;
 mod local_client;
@@ -52,6 +53,7 @@ pub struct Broker {
     /// Queues that are on their way out of metadata.
     ended: Arc<EndedQueues>,
     dead_letters: Arc<Inbox>,
+    drop_log: dropped::DropLog,
     events: Events,
     metadata_changes: watch::Sender<()>,
     queue_warnings: queue_warnings::QueueWarnings,
@@ -75,6 +77,7 @@ impl Broker {
             services: Arc::new(Services::new(config, security)),
             ended: Arc::default(),
             dead_letters: Arc::default(),
+            drop_log: dropped::DropLog::default(),
             events: Events::default(),
             metadata_changes: watch::Sender::new(()),
             queue_warnings: queue_warnings::QueueWarnings::default(),
@@ -210,6 +213,18 @@ impl Sessions for Broker {
     fn messages_dropped(&self, queue: QueueId, reason: DeathReason, count: u64) {
         let is_quorum = self.services.attached().is_some_and(|backend| backend.is_quorum(queue));
         metrics::messages_dropped(reason, is_quorum, count);
+        if reason == DeathReason::DeliveryLimit
+            && let Some(backend) = self.services.attached()
+            && self.drop_log.is_due(queue)
+            && let Some(queue) = backend.metadata.read().queue_by_id(queue)
+        {
+            tracing::warn!(
+                vhost = %queue.vhost,
+                queue = %queue.name,
+                count,
+                "dropped messages that reached the delivery limit, set a dead letter exchange to keep them"
+            );
+        }
     }
 
     fn queues_ended(&self, group: GroupId, queues: Vec<QueueEnded>) {

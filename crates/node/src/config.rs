@@ -209,6 +209,12 @@ pub(crate) struct StorageSection {
     pub checkpoint_entries: u64,
     /// So many entries are kept for a follower that is behind.
     pub lag_entries_max: u64,
+    /// A damaged store is rebuilt or replaced without an operator.
+    pub recover_from_damage: bool,
+    /// The time between the starts of two scrubs. Zero: only after a start, and on request.
+    pub scrub_interval_hours: u32,
+    /// The rate of a scrub. Unit: MiB per second.
+    pub scrub_mb_per_second: u32,
 }
 
 /// `[memory]`
@@ -473,6 +479,9 @@ impl Config {
         }
         if self.storage.checkpoint_entries == 0 {
             bail!("storage.checkpoint_entries must be at least 1");
+        }
+        if self.storage.scrub_mb_per_second == 0 {
+            bail!("storage.scrub_mb_per_second must be at least 1");
         }
         if !(self.memory.high_watermark > 0.0 && self.memory.high_watermark <= 1.0) {
             bail!(

@@ -156,6 +156,15 @@ pub(crate) const KEYS: &[Key] = &[
         "Log entries that a leader keeps for a lagging follower; a follower that is further behind receives a snapshot",
     ),
     key(
+        "storage.recover_from_damage",
+        "A node whose store is damaged keeps it aside and restores its data from the other nodes; false: it stops",
+    ),
+    key(
+        "storage.scrub_interval_hours",
+        "Hours between two checks of all stored data; 0: only after a start and on request",
+    ),
+    key("storage.scrub_mb_per_second", "Rate at which a check of stored data reads, in MiB per second"),
+    key(
         "memory.high_watermark",
         "The node blocks publishers when it uses more than this fraction of its available memory, 0 to 1",
     ),

@@ -17,6 +17,7 @@ mod metrics;
 mod open_files;
 mod predecessor;
 mod recover;
+mod recovery;
 #[cfg(test)]
 mod reference;
 mod rejoin;

@@ -47,7 +47,7 @@ fn move_aside(data_dir: &Path, note: &Path, reason: &str) -> anyhow::Result<()> 
     fs::remove_file(note).with_context(|| format!("cannot remove {}", note.display()))
 }
 
-/// Stops the node when it finds that it runs on an old copy of its data, and notes that for [`restart_if_reverted`].
+/// Stops the node when it finds that it runs on an old copy of its data, and notes that for [`restart_if_needed`].
 pub(crate) async fn watch(data_dir: PathBuf, replication: Replication, root: Shutdown) {
     let evidence = tokio::select! {
         evidence = replication.reverted() => evidence,
@@ -66,12 +66,13 @@ pub(crate) async fn watch(data_dir: PathBuf, replication: Replication, root: Shu
     }
 }
 
-/// Replaces the process with a new start of the same command, if the node has stopped because its store is an old copy.
+/// Replaces the process with a new start of the same command, if the node has stopped because its store is an old copy, or
+/// is damaged and is to be recovered.
 ///
 /// # Errors
 /// When the program cannot be started again.
-pub(crate) fn restart_if_reverted(data_dir: &Path) -> anyhow::Result<()> {
-    if !data_dir.join(REVERTED).exists() {
+pub(crate) fn restart_if_needed(data_dir: &Path) -> anyhow::Result<()> {
+    if !data_dir.join(REVERTED).exists() && !crate::recovery::wants_restart() {
         return Ok(());
     }
     let error = match env::current_exe() {
@@ -81,7 +82,7 @@ pub(crate) fn restart_if_reverted(data_dir: &Path) -> anyhow::Result<()> {
         }
         Err(error) => error,
     };
-    Err(error).context("cannot restart this node, whose store is an old copy: start it again")
+    Err(error).context("cannot restart this node, whose store has to be replaced: start it again")
 }
 
 /// Waits until this node learns that it is no member any more.

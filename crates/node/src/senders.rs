@@ -1,5 +1,5 @@
 //! Turns on the recording of senders once all nodes can read them, and replaces the signing key when it is old (ADR 0048).
-//! It also switches the cluster to data format 3. `cluster.hold_upgrade` holds back whichever of the two would prevent a
+//! It also switches the cluster to the latest data format. `cluster.hold_upgrade` holds back whichever of the two would prevent a
 //! downgrade, and `senders.record = false` holds back both.
 
 use std::{sync::Arc, time::Duration};
@@ -55,9 +55,9 @@ impl Keeper {
         let (broker, replication, begin) = (Arc::clone(&self.broker), self.replication.clone(), Instant::now());
         let wants_key = self.wants_key();
         let holds_upgrade = self.holds_upgrade;
-        if holds_upgrade && !broker.read_metadata().has_stream_format() {
+        if holds_upgrade && !broker.read_metadata().has_format_4() {
             tracing::warn!(
-                "cluster.hold_upgrade or senders.record holds the upgrade; enable the feature flag data_format_3 to finish it"
+                "cluster.hold_upgrade or senders.record holds the upgrade; enable the feature flag data_format_4 to finish it"
             );
         }
         let root = root.clone();
@@ -74,7 +74,7 @@ impl Keeper {
             sleep(AT_START).await;
         }
         if !holds_upgrade && is_new {
-            timeout(FOR_KEY.saturating_sub(begin.elapsed()), replication.adopt_stream_format()).await.ok();
+            timeout(FOR_KEY.saturating_sub(begin.elapsed()), adopt_formats(&replication)).await.ok();
         }
     }
 
@@ -101,10 +101,19 @@ impl Keeper {
                 let store = Arc::clone(&self.store);
                 is_marked = matches!(tokio::task::spawn_blocking(move || store.mark_stamped()).await, Ok(Ok(())));
             }
-            let is_format_settled = self.holds_upgrade || self.replication.adopt_stream_format().await;
+            let is_format_settled = self.holds_upgrade || adopt_formats(&self.replication).await;
             let pause = if begin.elapsed() < FOR_KEY { AT_START } else { UNTIL_FIRST };
             sleep(if is_marked && is_format_settled && !self.broker.signing_keys().is_empty() { LATER } else { pause })
                 .await;
         }
     }
+}
+
+/// Switches the cluster to the highest data format that all members understand. Returns whether that is the latest.
+async fn adopt_formats(replication: &Replication) -> bool {
+    if replication.adopt_format_4().await {
+        return true;
+    }
+    replication.adopt_stream_format().await;
+    false
 }

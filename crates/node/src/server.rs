@@ -3,7 +3,7 @@
 use std::{
     fs,
     net::SocketAddr,
-    path::Path,
+    path::{Path, PathBuf},
     process::ExitCode,
     sync::{Arc, atomic::AtomicBool},
     time::{Duration, Instant},
@@ -16,7 +16,7 @@ use links::Links;
 use management::{Answers, Definitions, ImportProgress, Informed, Node, Process, ProductView, Server, Statistics};
 use replication::{
     Checkpoints, Counts, Environment, Founder, Groups, Hints, Joined, Metadata, OwnState, PeerTls, Replication,
-    Resources, StartError, Tcp, Timers,
+    Resources, Scrub, StartError, Tcp, Timers,
 };
 use storage::{LogStore, RocksStore, damage};
 use telemetry::{Cause, Shutdown, task::TaskKind};
@@ -35,7 +35,7 @@ use crate::{
     logging, memory, metrics,
     open_files::OpenFiles,
     predecessor::{self, Held},
-    rejoin, release, scraping,
+    recovery, rejoin, release, scraping,
     senders::Keeper,
     serving::{self, Clients},
     stall, supervisor, threads, token, version,
@@ -60,11 +60,13 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
     let messages = threads::for_messages(config.node.threads)?;
     let http = threads::for_http()?;
     let data_dir = config.node.data_dir.clone();
-    let code = messages.block_on(run(config, http.handle()))?;
+    let code = messages.block_on(run(config, http.handle()));
     drop(http);
     drop(messages);
-    rejoin::restart_if_reverted(&data_dir)?;
-    Ok(code)
+    if code.is_ok() || recovery::wants_restart() {
+        rejoin::restart_if_needed(&data_dir)?;
+    }
+    code
 }
 
 async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCode> {
@@ -87,10 +89,12 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     drop(on_http_threads);
     certificates.clone().watch(&root)?;
     let peer = wait_for_predecessor(&config, &front)?;
-    front.waits_for("opening the store");
-    let why_new = rejoin::begin(&config.node.data_dir, config.cluster.rejoin)?;
-    let store = open_store(&config, files.store, &root)?;
     let mut stop_signal = StopSignal::listen()?;
+    let why_new = tokio::select! {
+        why_new = prepare_store(&config, &certificates, &front) => why_new?,
+        () = stop_signal.come(&root) => return Ok(ExitCode::SUCCESS),
+    };
+    let store = open_store(&config, files.store, &root)?;
     let waits_for = |missing: &[String]| report_waiting(&front, why_new, missing);
     front.waits_for("joining the cluster");
     let joined = tokio::select! {
@@ -122,12 +126,7 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     };
     let front = front.of_cluster(links.cluster_id()).with_links(&links).with_backups(&replication);
     front.open_node(Arc::new(node), Arc::clone(&broker), admin_token);
-    let ready = async {
-        replication.caught_up().await;
-        Keeper::new(&config, &broker, &replication, &store).start(&root).await;
-        let Some(definitions) = definitions else { return Ok(()) };
-        definitions.import(&broker, &replication, &turn).await
-    };
+    let ready = become_ready(&config, &broker, &replication, &store, definitions.map(|it| (it, &turn)), &root);
     tokio::select! {
         ready = ready => ready?,
         () = rejoin::is_removed(&replication), if config.cluster.rejoin => return rejoin::stop(&config.node.data_dir),
@@ -138,6 +137,39 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     prepare_rejoin(&config, &replication)?;
     stop(&store, &replication, &root).await;
     Ok(exit_code(&root))
+}
+
+/// Waits until the node has caught up, then does what must be done before it serves clients.
+async fn become_ready(
+    config: &Config,
+    broker: &Arc<Broker>,
+    replication: &Replication,
+    store: &Arc<RocksStore>,
+    import: Option<(Definitions, &Arc<ImportProgress>)>,
+    root: &Shutdown,
+) -> anyhow::Result<()> {
+    replication.caught_up().await;
+    Keeper::new(config, broker, replication, store).start(root).await;
+    let Some((definitions, turn)) = import else { return Ok(()) };
+    Ok(definitions.import(broker, replication, turn).await?)
+}
+
+/// Replaces a store that is of no use any more. Returns the reason if the node joins as a new member.
+async fn prepare_store(
+    config: &Config,
+    certificates: &Certificates,
+    front: &Server,
+) -> anyhow::Result<Option<&'static str>> {
+    let outdated = rejoin::begin(&config.node.data_dir, config.cluster.rejoin)?;
+    let waits_for = |what: String| {
+        supervisor::status(&what);
+        // A recovery may take longer than systemd waits for a start.
+        supervisor::started();
+        front.waits_for(what);
+    };
+    let damaged = recovery::recover(config, certificates, &waits_for).await?;
+    front.waits_for("opening the store");
+    Ok(outdated.or(damaged))
 }
 
 /// Lets a node that was removed from the cluster join it again at its next start, if it is configured to.
@@ -303,16 +335,15 @@ fn exit_code(root: &Shutdown) -> ExitCode {
 /// Opens the store. A later storage failure stops the node (ADR 0005).
 fn open_store(config: &Config, open_files: usize, root: &Shutdown) -> anyhow::Result<Arc<RocksStore>> {
     let dir = &config.node.data_dir;
-    damage::refuse_known(dir)?;
-    let (root, data_dir) = (root.clone(), dir.clone());
+    let (root, data_dir, recovers) = (root.clone(), dir.clone(), config.storage.recover_from_damage);
     let mut options = storage::Options::new(Arc::new(move |error: &storage::Error| {
         if error.is_damage() {
-            damage::note(&data_dir, error);
+            recovery::note_damage(&data_dir, error, recovers);
         } else {
             tracing::error!(%error, "storage failed, the node stops: check the disk, then start the node again; no confirmed message is lost");
         }
         root.fail(format!("storage failed: {error}"));
-        end_soon();
+        end_soon(data_dir.clone());
     }));
     options.memory_bytes = store_memory_bytes(config);
     options.open_files = open_files;
@@ -320,7 +351,7 @@ fn open_store(config: &Config, open_files: usize, root: &Shutdown) -> anyhow::Re
     if let Err(error) = &store
         && error.is_damage()
     {
-        damage::note(dir, error);
+        recovery::note_damage(dir, error, recovers);
     }
     store.with_context(|| format!("cannot open the store in {}", dir.display()))
 }
@@ -342,11 +373,14 @@ pub(crate) fn store_memory_bytes(config: &Config) -> usize {
     memory_bytes
 }
 
-/// Exits the process after [`LAST_RESORT`], even if tasks are still blocked on the failed disk.
-fn end_soon() {
-    let end = || {
+/// Exits or restarts the process after [`LAST_RESORT`], even if tasks are still blocked on the failed disk.
+fn end_soon(data_dir: PathBuf) {
+    let end = move || {
         std::thread::sleep(LAST_RESORT);
         tracing::error!("the node did not stop in time, the process exits now");
+        if let Err(error) = rejoin::restart_if_needed(&data_dir) {
+            tracing::error!("{error:#}");
+        }
         std::process::exit(1);
     };
     if telemetry::spawn_thread("last-resort", end).is_err() {
@@ -381,6 +415,10 @@ pub(crate) fn replication_config(config: &Config, certificates: &Certificates) -
             entries: config.storage.checkpoint_entries,
             lag_entries_max: config.storage.lag_entries_max,
             ..Checkpoints::default()
+        },
+        scrub: Scrub {
+            interval: Duration::from_secs(u64::from(config.storage.scrub_interval_hours) * 3600),
+            bytes_per_second: u64::from(config.storage.scrub_mb_per_second) << 20,
         },
         environment,
     }

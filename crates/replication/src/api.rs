@@ -222,7 +222,7 @@ pub enum Answer {
 /// Messages that were read without being taken from their queue.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PeekedRecords {
-    /// The message records, in the order of the reply.
+    /// The message records, in the order of the reply. That of a message whose body cannot be read is empty.
     pub records: Vec<Bytes>,
     /// The position from which the next [`Command::Peek`] goes on; `None` when there are no more messages.
     pub next: Option<u64>,
@@ -246,7 +246,7 @@ pub struct SessionDelivery {
 }
 
 /// One message of a delivery.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct DeliveredRecord {
     /// The message record ([`types::MessageRecord`]).
     pub record: Bytes,
@@ -254,6 +254,8 @@ pub struct DeliveredRecord {
     pub redelivered: bool,
     /// Number of deliveries that failed before this one.
     pub delivery_count: u32,
+    /// Set if no replica has the record. The session answers with [`Command::Withhold`]. Never set before data format 4.
+    pub is_lost: bool,
 }
 
 /// Messages of one queue for its dead letter exchange, with their records.
@@ -391,6 +393,11 @@ pub trait Metadata: Send + Sync + 'static {
     /// Returns a description of a member that may be unable to read data format 3; `None` when there is none. Until then
     /// [`metadata::Command::adopt_stream_format`] must not be proposed.
     fn without_stream_format(&self) -> Option<String> {
+        None
+    }
+
+    /// Does as [`Metadata::without_stream_format`], for data format 4 and [`metadata::Command::adopt_format_4`].
+    fn without_format_4(&self) -> Option<String> {
         None
     }
 }

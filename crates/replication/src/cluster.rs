@@ -8,5 +8,6 @@ pub(crate) mod chores;
 pub(crate) mod founding;
 pub(crate) mod majority;
 pub(crate) mod moves;
+pub(crate) mod rebuild;
 pub(crate) mod recover;
 pub mod restore;

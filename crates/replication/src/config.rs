@@ -37,6 +37,8 @@ pub struct Config {
     pub timers: Timers,
     /// When checkpoints are taken, and how much log is kept.
     pub checkpoints: Checkpoints,
+    /// How often and how fast the node reads all its data to find damage.
+    pub scrub: Scrub,
     /// The network and the clock that the node uses.
     pub environment: Environment,
 }
@@ -119,6 +121,21 @@ impl Default for Checkpoints {
             lag_entries_max: 500_000,
             lag_bytes_max: 256 << 20,
         }
+    }
+}
+
+/// How often and how fast a node reads all its data to find damage. It always does so after a start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Scrub {
+    /// The time from the start of one scrub to that of the next. Zero: only on request.
+    pub interval: Duration,
+    /// The rate while no damage is found. Unit: bytes per second.
+    pub bytes_per_second: u64,
+}
+
+impl Default for Scrub {
+    fn default() -> Self {
+        Scrub { interval: Duration::from_secs(7 * 24 * 3600), bytes_per_second: 4 << 20 }
     }
 }
 

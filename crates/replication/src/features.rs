@@ -29,7 +29,11 @@ impl Features {
     pub(crate) const TARGET_SETS: Features = Features(8);
     /// Streams have their own commands and state. The metadata says when the cluster uses this level.
     pub(crate) const STREAM_FORMAT: Features = Features(metadata::STREAM_FORMAT_LEVEL);
+    /// Queues withhold and drop messages whose bodies are lost. The metadata says when the cluster uses this level.
+    pub(crate) const FORMAT_4: Features = Features(metadata::FORMAT_4_LEVEL);
+    /// Nodes supply message bodies to each other, and report on their disks. This came with the level of format 4.
+    pub(crate) const REPAIR: Features = Features::FORMAT_4;
     /// The level of this version. The levels up to 9 are released and final. Whatever is new in a log belongs to level 10
-    /// and data format 4, and is proposed only when all nodes have reached that level.
-    pub(crate) const OWN: Features = Features::STREAM_FORMAT;
+    /// and data format 4, and is proposed only when the cluster uses that level.
+    pub(crate) const OWN: Features = Features::FORMAT_4;
 }

@@ -50,3 +50,19 @@ pub(crate) fn hand_over_stale_state() -> bool {
 pub(crate) const fn hand_over_stale_state() -> bool {
     false
 }
+
+/// Switches on a bug for the whole process: a replica takes message bodies that it lacks for consumed ones.
+#[cfg(feature = "injected-bugs")]
+pub static MISSING_IS_CONSUMED: std::sync::atomic::AtomicBool = std::sync::atomic::AtomicBool::new(false);
+
+/// Returns whether [`MISSING_IS_CONSUMED`] is switched on.
+#[cfg(feature = "injected-bugs")]
+pub(crate) fn missing_is_consumed() -> bool {
+    MISSING_IS_CONSUMED.load(std::sync::atomic::Ordering::Relaxed)
+}
+
+/// Returns `false`: this build does not contain the bug.
+#[cfg(not(feature = "injected-bugs"))]
+pub(crate) const fn missing_is_consumed() -> bool {
+    false
+}

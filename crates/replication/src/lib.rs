@@ -14,7 +14,7 @@
 //!
 //! | Module | What it contains |
 //! |---|---|
-//! | files directly in `src/` | what all share: the API, settings, clocks, Raft's types, the layout of log entries |
+//! | files directly in `src/` | what all share: the API, settings, clocks, Raft's types, the layout of log entries, message bodies |
 //! | `peers` | the streams to the other nodes, and what is known of those nodes |
 //! | `raft` | the replica of one group |
 //! | `meta` | this node's copy of the metadata, which every node follows |
@@ -24,6 +24,7 @@
 
 pub mod api;
 mod blocking;
+mod bodies;
 pub mod clock;
 mod cluster;
 mod config;
@@ -55,18 +56,19 @@ pub use clock::Clock;
 pub use cluster::{
     founding::{FoundingError, Identity},
     majority::LostMajority,
+    rebuild::{Replaceable, is_replaceable, references_of},
     recover::{RecoverError, Recovered, members_up, members_up_in, recover_lost_majority},
     restore::{self},
 };
-pub use config::{Checkpoints, Config, Founder, Hints, Timers};
+pub use config::{Checkpoints, Config, Founder, Hints, Scrub, Timers};
 pub use environment::{Environment, Listening, Network, PeerTls, Tcp};
 #[doc(no_inline)]
 pub use injected_bugs as mutation;
 pub use meta::members::OwnState;
 pub use node::{
-    Amount, Backup, BackupError, ClusterError, ClusterStatus, CriticalGroup, GroupStatus, Joined, LimitBytes,
-    LogFigures, MoveTarget, NodeStatus, ReplicaState, ReplicaView, Replication, ResourceLimits, Resources, StartError,
-    StuckReplicas,
+    Amount, Backup, BackupError, ClusterError, ClusterStatus, CriticalGroup, DiskReport, Disks, GroupStatus,
+    IncompleteReplicas, Joined, LimitBytes, LogFigures, LostMessages, MoveTarget, NodeStatus, ReplicaState,
+    ReplicaView, Replication, ResourceLimits, Resources, ScrubProgress, ScrubStatus, StartError, StuckReplicas,
 };
 pub use peers::history::Reverted;
 pub use queues::settings::{create_command, queue_config};

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tokio::sync::Notify;
 use types::NodeId;
 
-use crate::raft_types::Batch;
+use crate::{bodies::BodyStore, raft_types::Batch};
 
 /// Where an entry stands in the log, and whether this node's leadership proposed it.
 #[derive(Clone, Copy, Debug)]
@@ -66,6 +66,16 @@ pub(crate) trait Machine: Send + 'static {
 
     /// Returns the indexes of the log entries whose blobs are still needed, ascending.
     fn live(&self) -> Vec<u64>;
+
+    /// Returns whether the blob of a log entry is still needed; `None` when the entry is not applied yet.
+    fn is_referenced(&self, _index: u64) -> Option<bool> {
+        Some(false)
+    }
+
+    /// Returns the message bodies, if the machine has any.
+    fn bodies(&self) -> Option<Arc<BodyStore>> {
+        None
+    }
 
     /// Returns `None` when all effects were acted on, else a notification after which to ask again. A checkpoint is
     /// taken only when all were.

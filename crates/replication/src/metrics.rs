@@ -10,6 +10,13 @@ const APPLIED_MESSAGES: &str = "quorate_replication_applied_messages_total";
 const DELIVERED: &str = "quorate_replication_delivered_messages_total";
 const ELECTIONS: &str = "quorate_replication_leaderships_total";
 const SNAPSHOTS: &str = "quorate_replication_snapshots_installed_total";
+const DAMAGED: &str = "quorate_replication_damaged_entries_total";
+const REPAIRED: &str = "quorate_replication_repaired_entries_total";
+const UNREPAIRED: &str = "quorate_replication_unrepaired_entries";
+const LOST: &str = "quorate_replication_lost_messages";
+const SCRUBBED: &str = "quorate_replication_scrubbed_bytes_total";
+const SCRUB_PROGRESS: &str = "quorate_replication_scrub_progress_ratio";
+const SCRUB_FINISHED: &str = "quorate_replication_scrub_finished_timestamp_seconds";
 const TRIMMED: &str = "quorate_replication_trimmed_bytes_total";
 const REPLAYED: &str = "quorate_replication_replayed_messages_total";
 const REPLAY_PAUSED: &str = "quorate_replication_replay_paused_ms_total";
@@ -40,6 +47,21 @@ pub const METRICS: &[Metric] = &[
         Unit::Count,
         "Snapshots installed by replicas on this node because the log entries they needed had been purged",
     ),
+    Metric::counter(DAMAGED, Unit::Count, "Log entries whose message bodies this node found unreadable or missing"),
+    Metric::counter(REPAIRED, Unit::Count, "Log entries whose message bodies this node has repaired"),
+    Metric::gauge(
+        UNREPAIRED,
+        Unit::Count,
+        "Log entries on this node whose message bodies are damaged and not repaired yet",
+    ),
+    Metric::gauge(LOST, Unit::Count, "Messages whose bodies this node lacks and no other replica has supplied"),
+    Metric::counter(SCRUBBED, Unit::Bytes, "Bytes that scrubs have read on this node"),
+    Metric::gauge(
+        SCRUB_PROGRESS,
+        Unit::Count,
+        "Share of the log entries that the running scrub has checked; 1 when none runs",
+    ),
+    Metric::gauge(SCRUB_FINISHED, Unit::Seconds, "Time at which the last scrub finished, since the Unix epoch"),
     Metric::counter(
         TRIMMED,
         Unit::Bytes,
@@ -173,4 +195,35 @@ pub(crate) fn node_left(node: &str) {
 
 pub(crate) fn groups_led(count: u32) {
     gauge!(LED).set(f64::from(count));
+}
+
+pub(crate) fn entry_damaged() {
+    counter!(DAMAGED).increment(1);
+}
+
+pub(crate) fn entry_repaired() {
+    counter!(REPAIRED).increment(1);
+}
+
+pub(crate) fn faults(unrepaired: u64, lost_messages: u64) {
+    // A counter that first appears with its finding has no increase to alert on.
+    counter!(DAMAGED).increment(0);
+    counter!(REPAIRED).increment(0);
+    gauge!(UNREPAIRED).set(float(unrepaired));
+    gauge!(LOST).set(float(lost_messages));
+}
+
+pub(crate) fn scrubbed(bytes: u64, entries_checked: u64, entries: u64) {
+    counter!(SCRUBBED).increment(bytes);
+    gauge!(SCRUB_PROGRESS).set(float(entries_checked) / float(entries.max(entries_checked).max(1)));
+}
+
+pub(crate) fn scrub_finished(at: types::Timestamp) {
+    gauge!(SCRUB_PROGRESS).set(1.0);
+    gauge!(SCRUB_FINISHED).set(float(at.0 / 1000));
+}
+
+#[expect(clippy::as_conversions, reason = "a gauge is a float; counts stay below 2^53")]
+fn float(value: u64) -> f64 {
+    value as f64
 }

@@ -3,6 +3,7 @@
 mod admin;
 mod answers;
 mod backup;
+mod disks;
 mod figures;
 mod format;
 mod growth;
@@ -19,9 +20,11 @@ mod peer_service;
 mod progress;
 mod quorum;
 mod reconciler;
+mod replaceable;
 mod replicas;
 mod resources;
 mod routes;
+mod scrub;
 mod stall;
 mod start;
 mod stored;
@@ -45,6 +48,7 @@ use types::{Blob, ConsumerKey, GroupId, NodeId, QueueId, SessionId, ShortStr};
 pub use self::{
     admin::{ClusterError, ClusterStatus, GroupStatus, NodeStatus},
     backup::{Backup, BackupError},
+    disks::{DiskReport, Disks, IncompleteReplicas, LostMessages},
     figures::LogFigures,
     growth::MoveTarget,
     inspect::ReplicaView,
@@ -53,6 +57,7 @@ pub use self::{
     quorum::CriticalGroup,
     replicas::ReplicaState,
     resources::{Amount, LimitBytes, ResourceLimits, Resources},
+    scrub::{ScrubProgress, ScrubStatus},
 };
 use self::{
     looks::{Looks, Request},
@@ -138,6 +143,9 @@ struct Inner {
     looks: Looks,
     backups: backup::Tasks,
     streams: streams::Streams,
+    scrubber: scrub::Scrubber,
+    /// Whether the data directory is marked as of format 4.
+    has_format_4: AtomicBool,
 
     caches: Arc<CacheBudget>,
     rounds: Rounds,
@@ -420,6 +428,10 @@ impl Metadata for Replication {
 
     fn without_stream_format(&self) -> Option<String> {
         self.0.without_stream_format()
+    }
+
+    fn without_format_4(&self) -> Option<String> {
+        self.0.without_level(Features::FORMAT_4)
     }
 
     fn without_argon2id(&self) -> Option<String> {

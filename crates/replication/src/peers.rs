@@ -20,7 +20,9 @@ pub(crate) mod server;
 pub(crate) mod snapshot;
 pub(crate) mod wire;
 
-pub(crate) use link::{Down, LinkEvents, LinkKind, ask_endpoint, client as ask_client, found_at, hello, join_at};
+pub(crate) use link::{
+    Down, LinkEvents, LinkKind, ask_endpoint, client as ask_client, found_at, hello, join_at, replaceable_at,
+};
 pub(crate) use links::{PeerAddress, Peers};
 #[cfg(feature = "fuzzing")]
 pub(crate) use server::append_again;

@@ -12,6 +12,7 @@ pub(crate) mod disconnected;
 pub(crate) mod effects;
 pub(crate) mod local;
 pub(crate) mod reconcile;
+pub(crate) mod repair;
 mod reply_cache;
 pub(crate) mod request;
 pub(crate) mod router;

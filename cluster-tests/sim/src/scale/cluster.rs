@@ -165,6 +165,7 @@ fn config(network: MeteredNetwork, shards: u32, checkpoints: Checkpoints) -> Con
         address: None,
         shards,
         timers: Timers::default(),
+        scrub: replication::Scrub::default(),
         checkpoints,
         environment: Environment {
             network: Arc::new(network),

@@ -4,6 +4,8 @@ use super::{AdminError, Broker};
 
 /// The name of the feature that stands for data format 3.
 const DATA_FORMAT_3: &str = "data_format_3";
+/// The name of the feature that stands for data format 4.
+const DATA_FORMAT_4: &str = "data_format_4";
 /// Another name of [`DATA_FORMAT_3`], which scripts may use.
 const STREAM_FORMAT: &str = "named_stream_state";
 
@@ -30,6 +32,12 @@ impl Broker {
                 "Data format 3, which AMQP 1.0, MQTT, shovels, federation and queue moves need",
             ),
         );
+        flags.push(Feature {
+            name: DATA_FORMAT_4,
+            description: "Data format 4, which queues need to deliver past lost messages, and to drop them",
+            awaits: self.services.metadata().without_format_4(),
+            is_enabled: self.read_metadata().has_format_4(),
+        });
         flags
     }
 
@@ -67,6 +75,10 @@ impl Broker {
         let is_held_back = [DATA_FORMAT_3, STREAM_FORMAT].contains(&feature.name) && !self.has_stream_format();
         if is_held_back && self.services.metadata().without_stream_format().is_none() {
             self.change(metadata::Command::adopt_stream_format()).await?;
+        }
+        let is_held_back = feature.name == DATA_FORMAT_4 && !self.read_metadata().has_format_4();
+        if is_held_back && self.services.metadata().without_format_4().is_none() {
+            self.change(metadata::Command::adopt_format_4()).await?;
         }
         Ok(())
     }

@@ -311,7 +311,11 @@ impl Mover {
 impl Drop for Mover {
     fn drop(&mut self) {
         self.backend.registry.close(self.session);
-        self.backend.groups.submit(self.source.0, self.session, 0, vec![Command::CloseSession], Blob::default());
+        let (group, queue) = self.source;
+        // No client was sent what is still held, so it does not count as a failed delivery.
+        let ranges = vec![types::SeqRange { first: 0, last: u64::MAX }];
+        let give_back = Command::Return { queue, number: ConsumerKey::GET, ranges, failed: false };
+        self.backend.groups.submit(group, self.session, 0, vec![give_back, Command::CloseSession], Blob::default());
     }
 }
 

@@ -106,6 +106,7 @@ async fn replay(
         let PeekedRecords { mut records, next, .. } = peek(backend, group, queue, position).await?;
         records.truncate(usize::try_from(left).unwrap_or(usize::MAX));
         left -= u64::try_from(records.len()).unwrap_or(left);
+        records.retain(|record| !record.is_empty());
         give(backend, vhost, destination, records).await?;
         from = next;
     }

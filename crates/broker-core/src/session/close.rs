@@ -44,6 +44,7 @@ impl Session {
     pub(crate) fn end(&mut self, shared: &mut Shared) {
         self.forget_backlog(shared);
         self.publishing.transaction.forget(shared);
+        self.consuming.abandon_get(shared, &mut self.endpoint, self.declaring.operations.first());
         self.declaring.operations.clear();
         self.consuming.end_all(shared, &mut self.endpoint);
         self.leave_state_queue(shared);

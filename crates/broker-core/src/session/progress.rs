@@ -172,6 +172,11 @@ impl Session {
                 return Ok(());
             }
             (Answer::Reply(reply), _) => reply,
+            (Answer::Got(got, record), Step::Get { place, .. }) if record.is_empty() => {
+                consuming.got_lost(cx, endpoint, *place, got.seq)?;
+                declaring.begin(cx, endpoint, caller, step);
+                return Ok(());
+            }
             (Answer::Got(got, record), Step::Get { place, no_ack, .. }) => {
                 return consuming.got(cx, endpoint, *place, *no_ack, (&got, record));
             }
@@ -209,21 +214,11 @@ impl Session {
             }
             Step::Get { name, place, .. } => self.got_none(cx, place.queue, &name, &reply),
             Step::Browse(_, browse) => Err(Failure::of_queue(&reply, &browse.queue, &cx.shared.client.vhost)),
-            Step::Purge { name, no_wait, is_again, .. } => match reply {
-                Reply::Refused(Refusal::NoSuchQueue) if is_again => {
-                    Err(Failure::outcome_unknown("purging", &name, &cx.shared.client.vhost))
-                }
-                // The count is lost, and the protocols cannot leave it out.
-                Reply::Depth { .. } if is_again => {
-                    endpoint.answer(cx, no_wait, Response::Purged(0));
-                    Ok(())
-                }
-                Reply::Purged { messages } => {
-                    endpoint.answer(cx, no_wait, Response::Purged(messages));
-                    Ok(())
-                }
-                other => Err(Failure::of_queue(&other, &name, &cx.shared.client.vhost)),
-            },
+            Step::Purge { name, no_wait, is_again, .. } => {
+                let count = purged_count(&reply, is_again, &name, &cx.shared.client.vhost)?;
+                endpoint.answer(cx, no_wait, Response::Purged(count));
+                Ok(())
+            }
             Step::Change { .. }
             | Step::Declare(_)
             | Step::State(_)
@@ -292,4 +287,15 @@ fn get_is_refused(cx: &Context<'_, impl Protocol>, name: &ShortStr) -> Failure {
          consumer",
         failure::queue(name, vhost)
     ))
+}
+
+/// Returns the number of messages that a purge reports. `is_again` says that the answer to the first attempt was lost.
+fn purged_count(reply: &Reply, is_again: bool, name: &ShortStr, vhost: &ShortStr) -> Result<u64, Failure> {
+    match reply {
+        Reply::Refused(Refusal::NoSuchQueue) if is_again => Err(Failure::outcome_unknown("purging", name, vhost)),
+        // The count is lost, and the protocols cannot leave it out.
+        Reply::Depth { .. } if is_again => Ok(0),
+        Reply::Purged { messages } => Ok(*messages),
+        other => Err(Failure::of_queue(other, name, vhost)),
+    }
 }

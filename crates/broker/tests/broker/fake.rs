@@ -62,6 +62,8 @@ struct State {
     behind: BTreeSet<ConsumerKey>,
     /// Whether nobody listens when they do.
     is_deaf: bool,
+    /// The body of the messages that no replica has.
+    lost_body: Option<&'static str>,
     /// Beyond the first millisecond. Unit: milliseconds.
     time: u64,
 }
@@ -405,6 +407,7 @@ impl Fake {
                 continue;
             }
             let messages = delivery.messages.iter().take(part).map(|message| DeliveredRecord {
+                is_lost: self.record(group, message.message).is_empty(),
                 record: self.record(group, message.message),
                 redelivered: message.redelivered,
                 delivery_count: message.delivery_count,
@@ -419,8 +422,17 @@ impl Fake {
         }
     }
 
+    /// From now on no replica has the messages with this body.
+    pub(crate) fn lose_bodies(&self, body: &'static str) {
+        self.state.lock().lost_body = Some(body);
+    }
+
+    /// Returns an empty record for a lost message.
     fn record(&self, group: GroupId, message: MessageRef) -> Bytes {
-        self.state.lock().groups[&group].blobs[&message.index].record(message.slot).unwrap()
+        let state = self.state.lock();
+        let record = state.groups[&group].blobs[&message.index].record(message.slot).unwrap();
+        let is_lost = state.lost_body.is_some_and(|body| record.ends_with(body.as_bytes()));
+        if is_lost { Bytes::new() } else { record }
     }
 
     fn broker(&self) -> Arc<Broker> {

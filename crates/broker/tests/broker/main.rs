@@ -28,6 +28,7 @@ mod limits;
 mod listing;
 mod log;
 mod logins;
+mod lost;
 mod message_options;
 mod messages;
 mod missing_resources;

@@ -110,7 +110,9 @@ fn build(
     let mut options = storage::Options::new(Arc::new(|_: &storage::Error| {}));
     options.memory_bytes = server::store_memory_bytes(config);
     let store = RocksStore::open(path, options).with_context(|| format!("cannot create {}", path.display()))?;
-    if contents.metadata.has_stream_format() {
+    if contents.metadata.has_format_4() {
+        store.mark_format_4()?;
+    } else if contents.metadata.has_stream_format() {
         store.mark_target_sets()?;
     } else if contents.metadata.uses_senders() {
         store.mark_stamped()?;

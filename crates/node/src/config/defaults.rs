@@ -82,7 +82,15 @@ impl Default for ClusterSection {
 impl Default for StorageSection {
     fn default() -> Self {
         let Checkpoints { entries: checkpoint_entries, lag_entries_max, .. } = Checkpoints::default();
-        StorageSection { memory_mb: 256, disk_free_limit_mb: 50, checkpoint_entries, lag_entries_max }
+        StorageSection {
+            memory_mb: 256,
+            disk_free_limit_mb: 50,
+            checkpoint_entries,
+            lag_entries_max,
+            recover_from_damage: true,
+            scrub_interval_hours: 7 * 24,
+            scrub_mb_per_second: 4,
+        }
     }
 }
 

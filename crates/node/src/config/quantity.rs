@@ -11,6 +11,7 @@ enum Unit {
     Count,
     Milliseconds,
     Seconds,
+    Hours,
     Bytes,
     Mebibytes,
 }
@@ -22,7 +23,8 @@ impl Unit {
             _ if name.ends_with("_bytes_max") => Unit::Bytes,
             _ if name.ends_with("_ms") => Unit::Milliseconds,
             _ if name.ends_with("_s") || name.ends_with("_s_max") => Unit::Seconds,
-            _ if name.ends_with("_mb") => Unit::Mebibytes,
+            _ if name.ends_with("_hours") => Unit::Hours,
+            _ if name.ends_with("_mb") || name.ends_with("_mb_per_second") => Unit::Mebibytes,
             _ => Unit::Count,
         }
     }
@@ -32,13 +34,14 @@ impl Unit {
         match self {
             Unit::Count | Unit::Milliseconds | Unit::Bytes => 1,
             Unit::Seconds => 1000,
+            Unit::Hours => 3600 * 1000,
             Unit::Mebibytes => KIB * KIB,
         }
     }
 
     /// How many milliseconds or bytes a suffix stands for.
     fn suffix(self, suffix: &str) -> Option<i128> {
-        let is_time = matches!(self, Unit::Milliseconds | Unit::Seconds);
+        let is_time = matches!(self, Unit::Milliseconds | Unit::Seconds | Unit::Hours);
         let is_size = matches!(self, Unit::Bytes | Unit::Mebibytes);
         Some(match suffix {
             "" => self.size(),
@@ -61,6 +64,7 @@ impl Unit {
             Unit::Count => "a whole number",
             Unit::Milliseconds => "a whole number of milliseconds, or one with a unit such as 10s",
             Unit::Seconds => "a whole number of seconds, or one with a unit such as 5min",
+            Unit::Hours => "a whole number of hours, or one with a unit such as 7d",
             Unit::Bytes => "a whole number of bytes, or one with a unit such as 16MiB",
             Unit::Mebibytes => "a whole number of MiB, or one with a unit such as 2GiB",
         }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use types::NodeId;
 
-use super::{Inner, backup, figures, quorum};
+use super::{Inner, backup, disks, figures, quorum};
 use crate::api::{BoxFuture, PeerAnswer};
 
 /// Answers the questions of other nodes.
@@ -20,6 +20,11 @@ impl PeerAnswer for Answers {
             && let Some(inner) = self.inner.upgrade()
         {
             return Box::pin(backup::answer(inner, question));
+        }
+        if question.starts_with(disks::QUESTION)
+            && let Some(inner) = self.inner.upgrade()
+        {
+            return Box::pin(disks::answer(inner, question));
         }
         let answer: fn(&Inner, &[u8]) -> Bytes = if question == quorum::QUESTION {
             |inner, _| inner.tell_caught_up()

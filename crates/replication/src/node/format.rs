@@ -1,9 +1,14 @@
-//! Switches the cluster to data format 3, and follows the switch on this node (ADR 0012).
+//! Switches the cluster to data format 3 or 4, and follows the switch on this node (ADR 0012).
 //!
-//! Older versions cannot read that format, so the switch ends the possibility of a downgrade. It brings the commands of
-//! streams, and target sets, the compact encoding of wide fan-out.
+//! Older versions cannot read these formats, so a switch ends the possibility of a downgrade. Format 3 brings the commands of
+//! streams, and target sets, the compact encoding of wide fan-out. Format 4 brings the commands for lost messages.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+
+use storage::LogStore;
 
 use super::{Inner, Replication};
 use crate::{blocking, features::Features};
@@ -13,25 +18,41 @@ impl Replication {
     ///
     /// Any node may call it, any number of times. Each shard group follows at an index of its own log.
     pub async fn adopt_stream_format(&self) -> bool {
-        let inner = &self.0;
-        let has_format = || inner.meta.read().has_stream_format();
-        if !has_format() && inner.without_stream_format().is_none() {
-            // Without an answer the caller tries again.
-            inner.meta.propose(&metadata::Command::adopt_stream_format()).await.ok();
-        }
-        inner.mark_data_format().await;
-        has_format()
+        self.0.adopt(Features::STREAM_FORMAT, metadata::Command::adopt_stream_format()).await
+    }
+
+    /// Switches the cluster to data format 4, which includes format 3, as [`Replication::adopt_stream_format`] does.
+    pub async fn adopt_format_4(&self) -> bool {
+        self.0.adopt(Features::FORMAT_4, metadata::Command::adopt_format_4()).await
     }
 }
 
 impl Inner {
-    /// Describes a member that has not reported the level of format 3. A silent one counts as old.
+    async fn adopt(&self, level: Features, command: metadata::Command) -> bool {
+        if !self.uses(level) && self.without_level(level).is_none() {
+            // Without an answer the caller tries again.
+            self.meta.propose(&command).await.ok();
+        }
+        self.mark_data_format().await;
+        self.uses(level)
+    }
+
+    fn uses(&self, level: Features) -> bool {
+        Features(self.meta.read().feature_level()) >= level
+    }
+
+    /// Describes a member that has not reported the level of format 3.
     pub(super) fn without_stream_format(&self) -> Option<String> {
-        if self.meta.read().has_stream_format() {
+        self.without_level(Features::STREAM_FORMAT)
+    }
+
+    /// Describes a member that has not reported a level that the cluster does not use yet. A silent one counts as old.
+    pub(super) fn without_level(&self, level: Features) -> Option<String> {
+        if self.uses(level) {
             return None;
         }
         let mut others = self.members.nodes().into_iter().filter(|node| *node != self.identity.node);
-        let old = others.find(|node| !self.liveness.understands(*node, Features::STREAM_FORMAT))?;
+        let old = others.find(|node| !self.liveness.understands(*node, level))?;
         Some(format!("node {old} ({})", self.members.name(old)))
     }
 
@@ -47,14 +68,23 @@ impl Inner {
 
     /// Raises the format of the data directory once the cluster has switched. What fails is tried again by the next call.
     pub(super) async fn mark_data_format(&self) {
-        let level = Features(self.meta.read().feature_level());
-        if level < Features::TARGET_SETS || self.router.is_format_marked.load(Ordering::Relaxed) {
+        if self.uses(Features::TARGET_SETS) {
+            self.mark(3, &self.router.is_format_marked, |store| store.mark_target_sets()).await;
+        }
+        if self.uses(Features::FORMAT_4) {
+            self.mark(4, &self.has_format_4, |store| store.mark_format_4()).await;
+        }
+    }
+
+    async fn mark(&self, format: u32, is_marked: &AtomicBool, raise: fn(&dyn LogStore) -> Result<(), storage::Error>) {
+        if is_marked.load(Ordering::Relaxed) {
             return;
         }
         let store = Arc::clone(&self.store);
-        let marked = blocking::read(store.is_in_memory(), move || store.mark_target_sets()).await;
-        if matches!(marked, Ok(Ok(()))) && !self.router.is_format_marked.swap(true, Ordering::Relaxed) {
-            tracing::info!("the data directory has format 3, older versions cannot open it");
+        let marked = blocking::read(store.is_in_memory(), move || raise(&*store)).await;
+        let is_current = format == 4 || !self.uses(Features::FORMAT_4);
+        if matches!(marked, Ok(Ok(()))) && !is_marked.swap(true, Ordering::Relaxed) && is_current {
+            tracing::info!(format, "the data directory has a format that older versions cannot open");
         }
     }
 }

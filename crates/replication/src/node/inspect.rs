@@ -30,6 +30,11 @@ impl Replication {
         let (meta, shards) = self.groups();
         meta.iter().map(|group| view(group)).chain(shards.iter().map(|group| view(group))).collect()
     }
+
+    /// Limits the entry caches of a node whose resources are not watched, so that its readers reach the store.
+    pub fn limit_entry_caches(&self, bytes: usize) {
+        self.0.caches.set_limit(bytes);
+    }
 }
 
 fn view<M: Machine>(group: &Group<M>) -> ReplicaView {

@@ -5,15 +5,20 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use parking_lot::RwLock;
-use proto::generated::peer::{Alarms, Counts, FoundReply, FoundRequest, Health, JoinReply, JoinRequest, Message};
+use proto::generated::peer::{
+    Alarms, BodiesReply, Counts, FoundReply, FoundRequest, Health, JoinReply, JoinRequest, Message, ReplaceableReply,
+    ReplaceableRequest,
+};
 use types::{GroupId, NodeId};
 
 use super::Inner;
 use crate::{
     api::{AskError, BoxFuture},
+    blocking,
     cluster::founding::Founding,
     features::Features,
     peers::{Local, Node, PortBox, history::History},
+    queues::repair::supply,
 };
 
 /// Answers the requests of other nodes. `inner` and `local` are set while the node starts.
@@ -82,6 +87,27 @@ impl Node for PeerService {
             Some(inner) => Arc::clone(&inner.asking).answering(from, question),
             None => Box::pin(async { Err(AskError::Refused("it is starting".to_owned())) }),
         }
+    }
+
+    fn bodies(&self, group: GroupId, indexes: Vec<u64>) -> BoxFuture<Option<BodiesReply>> {
+        let replica = self.inner.get().and_then(|inner| inner.shards.read().get(&group).cloned());
+        Box::pin(async move {
+            let replica = replica?;
+            blocking::read(replica.bodies.store.is_in_memory(), move || supply::read(&replica, &indexes)).await.ok()
+        })
+    }
+
+    fn replaceable(&self, request: ReplaceableRequest) -> BoxFuture<ReplaceableReply> {
+        let inner = self.inner.get().cloned();
+        Box::pin(async move {
+            match inner {
+                Some(inner) => inner.judge_replaceable(&request).await,
+                None => ReplaceableReply {
+                    reason: "the other nodes are starting".to_owned(),
+                    ..ReplaceableReply::default()
+                },
+            }
+        })
     }
 
     fn seen(&self, peer: NodeId, boot: u64, features: Features) {

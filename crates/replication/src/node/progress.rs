@@ -3,7 +3,12 @@
 //! Each node compares its own replicas with what the other nodes report of theirs, and reports those that are stuck. A replica
 //! that applies entries or receives a snapshot is not stuck, however far behind it is.
 
-use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    sync::Arc,
+    time::Duration,
+};
 
 use tokio::time::Instant;
 use types::{GroupId, NodeId};
@@ -110,6 +115,8 @@ impl Inner {
         let mut waiting = Waiting::default();
         loop {
             self.rounds.next(ROUND).await;
+            self.note_need_of_peers();
+            self.report_faults();
             let meta = self.meta_group.get().map(|group| Sample::of(group));
             let shards: Vec<_> = self.shards.read().values().cloned().collect();
             let samples: BTreeMap<_, _> = shards.iter().map(|group| Sample::of(group)).chain(meta).collect();
@@ -123,6 +130,15 @@ impl Inner {
             let sync = self.health.sync_of(self.identity.node, self.identity.node).max(self.sync_of_cluster());
             let limit = STUCK_AFTER.max(self.config.timers.election_max * 4) + sync * STUCK_AFTER_SYNCS;
             self.set_stuck(waiting.stuck(&behind.collect::<Vec<_>>(), Instant::now(), limit));
+        }
+    }
+
+    /// Notes whether the metadata group has other voters, without which this node serves nobody.
+    pub(super) fn note_need_of_peers(&self) {
+        let has_others = |voters: BTreeSet<NodeId>| voters.iter().any(|voter| *voter != self.identity.node);
+        // A node that has just joined knows no voters yet.
+        if let Some(voters) = self.meta_group.get().map(|group| group.voters()).filter(|voters| !voters.is_empty()) {
+            self.health.set_needs_peers(has_others(voters));
         }
     }
 

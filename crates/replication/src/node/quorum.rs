@@ -44,7 +44,7 @@ struct Standing {
 
 /// What a leader says of the groups that it leads.
 #[derive(Clone, Debug)]
-enum Told {
+pub(super) enum Told {
     CaughtUp(CaughtUp),
     /// The leader is of a version that does not know the question.
     Unknown,
@@ -84,7 +84,7 @@ impl Replication {
 
 impl Told {
     /// Returns whether a voter has caught up with its group, as far as that is known.
-    fn has(&self, group: GroupId, node: NodeId) -> bool {
+    pub(super) fn has(&self, group: GroupId, node: NodeId) -> bool {
         match self {
             Told::CaughtUp(groups) => groups.get(&group).is_some_and(|voters| voters.contains(&node)),
             Told::Unknown => true,
@@ -111,7 +111,7 @@ impl Inner {
         meta.into_iter().chain(shards.values().map(|group| standing(group))).collect()
     }
 
-    async fn ask_leader(&self, leader: NodeId) -> Told {
+    pub(super) async fn ask_leader(&self, leader: NodeId) -> Told {
         if leader == self.identity.node {
             return Told::CaughtUp(self.caught_up());
         }

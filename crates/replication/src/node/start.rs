@@ -1,7 +1,7 @@
 //! The second half of starting a node: it opens its groups, then its links to other nodes.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     io,
     sync::{
         Arc, OnceLock,
@@ -39,8 +39,9 @@ use crate::{
     queues::{
         client,
         deadlines::{Deadlines, Ticker},
-        effects::{self, Blobs, EffectQueue, Effects, StoredBlobs},
+        effects::{self, Blobs, EffectQueue, Effects},
         local::{Bodies, LocalGroup, LocalSupervisor},
+        repair::Repairer,
         router::Router,
         shard::ShardMachine,
         trim::{self, Ledger, Replica, Trimmer},
@@ -79,6 +80,7 @@ impl Replication {
     ) -> Result<Self, StartError> {
         let inner = Arc::new(Inner::new(&joined, sessions, observer));
         inner.restore_positions()?;
+        inner.health.set_needs_peers(inner.identity.members.len() > 1);
         drop(joined.peer_service.inner.set(Arc::clone(&inner)));
         let context = Context {
             node: joined.identity.node,
@@ -111,6 +113,7 @@ impl Replication {
             .open_meta(&context, founding(GroupId::META))
             .await
             .map_err(|source| StartError::Group { group: GroupId::META, source })?;
+        inner.note_need_of_peers();
         let known = inner.shard_count();
         for group in (1..=with_store(&context, move |store| added::shard_count(store, known)).await?).map(GroupId) {
             let founding = founding(group).filter(|voters| voters.contains(&inner.identity.node));
@@ -212,6 +215,8 @@ impl Inner {
             looks: Looks::default(),
             backups: super::backup::Tasks::default(),
             streams: super::streams::Streams::default(),
+            scrubber: super::scrub::Scrubber::default(),
+            has_format_4: AtomicBool::new(false),
 
             caches: Arc::default(),
             rounds: Rounds::begin(),
@@ -223,6 +228,7 @@ impl Inner {
     fn start_watches(self: &Arc<Self>, shutdown: &Shutdown) {
         let kind = || TaskKind::Critical(shutdown.clone());
         telemetry::task::spawn(kind(), "router", until(Arc::clone(&self.router).run(), shutdown.clone()));
+        telemetry::task::spawn(kind(), "scrubber", until(Arc::clone(self).scrub(), shutdown.clone()));
         telemetry::task::spawn(kind(), "mover of queues", until(Arc::clone(self).move_queues(), shutdown.clone()));
         telemetry::task::spawn(
             kind(),
@@ -303,7 +309,10 @@ impl Inner {
             client: self.client(group),
             peers: Arc::clone(&self.peers),
             liveness: Arc::clone(&self.liveness),
+            meta: Arc::clone(&self.meta),
+            batcher: self.routes.batchers.read().get(&group).cloned(),
             behind: effects::Behind::default(),
+            stalled: BTreeMap::new(),
             term: 0,
         }
     }
@@ -344,13 +353,25 @@ impl Inner {
             Arc::clone(&context.store),
             Arc::clone(&cache),
         );
-        let blobs = Arc::new(StoredBlobs { group: id, store: Arc::clone(&context.store) });
+        let blobs = Arc::clone(machine.body_store());
         let effects = self.effects(id, Arc::clone(&queue), blobs, Arc::clone(&cache));
         let kind = || TaskKind::Critical(context.shutdown.clone());
         let run = until(effects.run(), context.shutdown.clone());
         telemetry::task::spawn(kind(), format!("effects of group {id}"), run);
         let group = Group::open(context, id, machine, batcher, cache, founding).await?;
         self.shards.write().insert(id, Arc::clone(&group));
+        let repairer = Repairer {
+            group: Arc::clone(&group),
+            effects: Arc::clone(&queue),
+            asking: Arc::clone(&self.asking),
+            liveness: Arc::clone(&self.liveness),
+            meta: Arc::clone(&self.meta),
+        };
+        telemetry::task::spawn(
+            kind(),
+            format!("repairer of group {id}"),
+            until(repairer.run(), context.shutdown.clone()),
+        );
         let replica = Replica::Stored { machine: Arc::clone(&group.machine), store: Arc::clone(&context.store) };
         // A node that is set to give back the space of its log sooner does the same with that of its blobs.
         start_trimmer(context, id, replica, queue, trim::DISK_ROUND.min(context.config.checkpoints.age));

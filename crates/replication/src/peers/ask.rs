@@ -9,10 +9,10 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use proto::generated::peer::{AskRequest, Hello};
+use proto::generated::peer::{AskRequest, BodiesReply, BodiesRequest, Hello};
 use tokio::sync::Semaphore;
 use tonic::{Code, Request, transport::Channel};
-use types::NodeId;
+use types::{GroupId, NodeId};
 
 use crate::{
     api::{ASK_BYTES_MAX, AskError, BoxFuture, PeerAnswer},
@@ -69,6 +69,23 @@ impl Asking {
                 Code::DeadlineExceeded | Code::Cancelled => AskError::Timeout,
                 _ => AskError::Refused(status.message().to_owned()),
             }),
+        }
+    }
+
+    /// Asks a peer for the message bodies of committed entries, and waits for at most `limit`.
+    pub(crate) async fn bodies(
+        &self,
+        node: NodeId,
+        group: GroupId,
+        indexes: Vec<u64>,
+        limit: Duration,
+    ) -> Result<BodiesReply, AskError> {
+        let mut client = ask_client(self.channel(node)?);
+        let request = BodiesRequest { hello: Some(hello(self.peers.local(), node)), group: group.0, indexes };
+        match tokio::time::timeout(limit, client.bodies(request)).await {
+            Ok(Ok(reply)) => Ok(reply.into_inner()),
+            Ok(Err(status)) => Err(AskError::Refused(status.message().to_owned())),
+            Err(_) => Err(AskError::Timeout),
         }
     }
 

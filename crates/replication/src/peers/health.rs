@@ -9,7 +9,10 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::atomic::{AtomicBool, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -19,6 +22,7 @@ use tokio::time::Instant;
 use types::{GroupId, NodeId, Timestamp};
 
 use crate::{
+    bodies::Findings,
     clock::{Clock, millis},
     metrics,
     peers::{
@@ -98,6 +102,12 @@ pub(crate) struct Health {
     has_no_clients: AtomicBool,
     /// Whether the log says that this node's clock is off.
     is_off: AtomicBool,
+    /// Whether the cluster needs other nodes than this one. Then this node's clock alone is not trusted.
+    needs_peers: AtomicBool,
+    /// The damage that this node's replicas have found.
+    pub findings: Arc<Findings>,
+    /// This node's replicas that lack message bodies which no other replica has supplied.
+    incomplete: Mutex<Vec<GroupId>>,
 }
 
 #[derive(Clone, Debug)]
@@ -110,6 +120,7 @@ struct Heard {
     sync: Duration,
     replicas: BTreeMap<GroupId, ReplicaReport>,
     stuck: Vec<GroupId>,
+    incomplete: Vec<GroupId>,
 }
 
 impl Heard {
@@ -183,6 +194,18 @@ impl Health {
         all
     }
 
+    /// Notes which replicas of this node lack message bodies that no other replica has supplied.
+    pub(crate) fn set_incomplete(&self, groups: Vec<GroupId>) {
+        *self.incomplete.lock() = groups;
+    }
+
+    /// Returns the peers that have recently reported such replicas, with their groups.
+    pub(crate) fn incomplete_peers(&self) -> BTreeMap<NodeId, Vec<GroupId>> {
+        let heard = self.heard.lock();
+        let incomplete = heard.iter().filter(|(_, heard)| heard.is_fresh() && !heard.incomplete.is_empty());
+        incomplete.map(|(node, heard)| (*node, heard.incomplete.clone())).collect()
+    }
+
     fn is_peer_stuck(&self, node: NodeId, group: GroupId) -> bool {
         self.heard.lock().get(&node).is_some_and(|heard| heard.is_fresh() && heard.stuck.contains(&group))
     }
@@ -206,6 +229,7 @@ impl Health {
             sync: Duration::from_millis(told.sync_ms).min(SYNC_MAX),
             replicas: told.replicas.iter().filter_map(ReplicaReport::from_wire).collect(),
             stuck: told.stuck_groups.iter().map(|group| GroupId(*group)).collect(),
+            incomplete: told.incomplete_groups.iter().map(|group| GroupId(*group)).collect(),
         };
         self.heard.lock().insert(node, heard);
     }
@@ -280,10 +304,23 @@ impl Health {
         near(self.clock.now(), &self.other_clocks())
     }
 
+    /// Notes whether the cluster needs other nodes than this one.
+    pub(crate) fn set_needs_peers(&self, needs_peers: bool) {
+        self.needs_peers.store(needs_peers, Ordering::Relaxed);
+    }
+
+    /// Returns whether [`Health::time`] can be trusted: this node has heard another clock, or there is none to hear.
+    pub(crate) fn knows_time(&self) -> bool {
+        !self.needs_peers.load(Ordering::Relaxed) || !self.heard.lock().is_empty()
+    }
+
     fn other_clocks(&self) -> Vec<Timestamp> {
         let heard = self.heard.lock();
-        let fresh = heard.values().map(|heard| (heard, heard.at.elapsed())).filter(|(_, age)| *age < HEARD_FOR);
-        fresh.map(|(heard, age)| heard.clock.plus_ms(millis(age))).collect()
+        let aged = || heard.values().map(|heard| (heard, heard.at.elapsed()));
+        // A node that is cut off still leads its groups of one replica, and goes by the clocks that it heard last.
+        let cut_off_for = aged().map(|(_, age)| age).min().filter(|_| self.needs_peers.load(Ordering::Relaxed));
+        let limit = HEARD_FOR + cut_off_for.unwrap_or_default();
+        aged().filter(|(_, age)| *age < limit).map(|(heard, age)| heard.clock.plus_ms(millis(age))).collect()
     }
 
     fn message(&self) -> p::Message {
@@ -297,6 +334,7 @@ impl Health {
             sync_ms: millis(self.delays.sync.read()),
             replicas,
             stuck_groups: self.stuck().into_keys().map(|group| group.0).collect(),
+            incomplete_groups: self.incomplete.lock().iter().map(|group| group.0).collect(),
         };
         wire::message(p::message::Kind::Health(health))
     }
@@ -380,6 +418,19 @@ mod tests {
     fn of_two_clocks_the_earlier_counts() {
         assert_eq!(at(NOW + HOUR, &[NOW]), NOW + 1000);
         assert_eq!(at(NOW, &[NOW + HOUR]), NOW);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_node_with_peers_never_goes_by_its_own_clock_alone() {
+        let health = Health::new(Clock::of(|| Timestamp(NOW + 24 * HOUR)));
+        health.set_needs_peers(true);
+        assert!(!health.knows_time());
+        health.heard(NodeId(2), &p::Health { clock_ms: NOW, ..p::Health::default() });
+        tokio::time::advance(Duration::from_millis(HOUR)).await;
+        assert!(health.knows_time());
+        assert_eq!(health.time().0, NOW + HOUR + 1000);
+        health.set_needs_peers(false);
+        assert_eq!(health.time().0, NOW + 24 * HOUR);
     }
 
     #[test]

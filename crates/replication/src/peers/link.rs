@@ -223,6 +223,20 @@ pub(crate) async fn found_at(network: &dyn Network, address: &str, request: Foun
     tokio::time::timeout(CONNECT_TIMEOUT, asking).await.ok().flatten()
 }
 
+/// Asks a node whether its cluster can do without the store of this one; `None` when it does not answer in time, or does not
+/// know the question.
+pub(crate) async fn replaceable_at(
+    network: &dyn Network,
+    address: &str,
+    request: proto::generated::peer::ReplaceableRequest,
+) -> Option<proto::generated::peer::ReplaceableReply> {
+    let asking = async {
+        let channel = network.connect(endpoint(address).ok()?).await.ok()?;
+        Some(client(channel).replaceable(request).await.ok()?.into_inner())
+    };
+    tokio::time::timeout(JOIN_TIMEOUT, asking).await.ok().flatten()
+}
+
 /// Asks a node to let this one join its cluster; `None` when it does not answer in time. The node may have to wait for
 /// a majority.
 pub(crate) async fn join_at(network: &dyn Network, address: &str, request: JoinRequest) -> Option<JoinReply> {

@@ -57,6 +57,8 @@ pub(crate) trait Port: Send + Sync + 'static {
     fn install(self: Arc<Self>, vote: Vote, snapshot: SnapshotOf<C, SnapshotData>) -> BoxFuture<Result<Vote, String>>;
     /// Stores blobs of a snapshot ahead of its installation; waits while too many bytes wait for the disk.
     fn put_blobs(&self, blobs: Vec<(u64, Bytes)>) -> BoxFuture<()>;
+    /// Has the blobs of an installed snapshot checked. `unsent` are those that the sender named, and then left out.
+    fn check_blobs(&self, unsent: Vec<u64>);
 }
 
 /// A group's port.
@@ -75,6 +77,10 @@ pub(crate) trait Node: Send + Sync + 'static {
     /// Notes what a peer reports of its clock, disk, replicas and clients.
     fn health(&self, from: NodeId, health: p::Health);
     fn ask(&self, from: NodeId, question: Bytes) -> BoxFuture<Result<Bytes, AskError>>;
+    /// Reads message bodies for a peer that lacks them; `None` when this node has no replica of the group.
+    fn bodies(&self, group: GroupId, indexes: Vec<u64>) -> BoxFuture<Option<p::BodiesReply>>;
+    /// Says whether the cluster can do without the store of a member.
+    fn replaceable(&self, request: p::ReplaceableRequest) -> BoxFuture<p::ReplaceableReply>;
     /// Notes that this incarnation of a peer has dialled this node.
     fn seen(&self, peer: NodeId, boot: u64, features: Features);
     /// Notes that this incarnation of a peer has opened a stream to this node, or that such a stream has ended.
@@ -230,6 +236,25 @@ impl Peer for Service {
             return Ok(Response::new(p::JoinReply { refused, ..p::JoinReply::default() }));
         }
         Ok(Response::new(self.node.join(request).await))
+    }
+
+    async fn bodies(&self, request: Request<p::BodiesRequest>) -> Result<Response<p::BodiesReply>, Status> {
+        let (local, certificate) = (self.local()?, certificate(&request));
+        let p::BodiesRequest { hello, group, indexes } = request.into_inner();
+        self.check(&local, &hello.unwrap_or_default(), &certificate)?;
+        let reply = self.node.bodies(GroupId(group), indexes).await;
+        reply.map(Response::new).ok_or_else(|| Status::not_found(format!("this node has no replica of group {group}")))
+    }
+
+    async fn replaceable(
+        &self,
+        request: Request<p::ReplaceableRequest>,
+    ) -> Result<Response<p::ReplaceableReply>, Status> {
+        self.local()?;
+        let certificate = certificate(&request);
+        let request = request.into_inner();
+        certificate.speaks_for(&request.name, &request.address).map_err(not_itself)?;
+        Ok(Response::new(self.node.replaceable(request).await))
     }
 
     async fn ask(&self, request: Request<p::AskRequest>) -> Result<Response<p::AskReply>, Status> {

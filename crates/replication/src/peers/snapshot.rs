@@ -3,9 +3,9 @@
 //!
 //! The end of the stream does not show that the snapshot is whole: a sender that gives up, because it no longer leads
 //! or cannot read on, ends the stream in the same way. So the start says how many segments will come, and nothing is
-//! installed before they are all there.
+//! installed before they are all there. A sender that lacks bodies which its machine needs gives up in this way.
 
-use std::{fmt, sync::Arc};
+use std::{collections::BTreeSet, fmt, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
@@ -22,7 +22,8 @@ use crate::peers::{
     wire,
 };
 use crate::{
-    blocking, log_codec,
+    bodies::{Body, BodyStore},
+    log_codec,
     raft_types::{C, SnapshotData, Vote},
 };
 
@@ -35,18 +36,24 @@ const PART_BYTES: usize = 1024 * 1024;
 /// do not know such parts use only what fits in the start.
 const PART_INDEXES: usize = 1_000_000;
 
+/// How long a transfer waits for the repair of one entry.
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// Access to the blobs that a group's machine still needs, for sending a snapshot.
 #[derive(Clone)]
 pub(crate) struct Live {
     pub indexes: Arc<dyn Fn() -> Vec<u64> + Send + Sync>,
-    pub is_in_memory: bool,
-    pub blob: Arc<dyn Fn(u64) -> Result<Option<Bytes>, storage::Error> + Send + Sync>,
+    pub bodies: Arc<BodyStore>,
 }
 
 impl Live {
     pub(crate) fn indexes(&self) -> Vec<u64> {
         (self.indexes)()
     }
+}
+
+fn incomplete(index: u64) -> String {
+    format!("this replica lacks the message bodies of entry {index}, see `quorate ctl disks status`")
 }
 
 impl fmt::Debug for Live {
@@ -85,7 +92,7 @@ pub(crate) async fn receive(
     let vote = wire::vote_from(start.vote).map_err(invalid)?;
     let meta = log_codec::snapshot_meta(start.meta).map_err(invalid)?;
     let mut live = start.live;
-    let (mut segments, mut number) = (Vec::new(), 0);
+    let (mut segments, mut received, mut number) = (Vec::new(), BTreeSet::<u64>::new(), 0);
     while let Some(part) = parts.next().await.transpose()? {
         if is_short_of_disk() {
             // What has come stays, and is written again by the next try.
@@ -95,7 +102,10 @@ pub(crate) async fn receive(
         number += 1;
         port.snapshot_part(number);
         match part.part {
-            Some(Part::Blobs(blobs)) => port.put_blobs(blobs.indexes.into_iter().zip(blobs.blobs).collect()).await,
+            Some(Part::Blobs(blobs)) => {
+                received.extend(&blobs.indexes);
+                port.put_blobs(blobs.indexes.into_iter().zip(blobs.blobs).collect()).await;
+            }
             Some(Part::Live(more)) => live.extend(more.indexes),
             Some(Part::Segments(s)) => segments.extend(s.keys.into_iter().zip(s.values)),
             Some(Part::Start(_)) | None => {
@@ -108,8 +118,12 @@ pub(crate) async fn receive(
         tracing::info!(group_id = %group, came, expected = start.segments, "the sender aborted a snapshot");
         return Err(Status::aborted("the snapshot transfer was interrupted"));
     }
-    let snapshot = SnapshotData { segments: Arc::new(segments), live };
-    port.install(vote, SnapshotOf::<C, SnapshotData> { meta, snapshot }).await.map_err(Status::internal)
+    let unsent = live.iter().copied().filter(|index| !received.contains(index)).collect();
+    let snapshot =
+        SnapshotOf::<C, SnapshotData> { meta, snapshot: SnapshotData { segments: Arc::new(segments), live } };
+    let vote = Arc::clone(&port).install(vote, snapshot).await.map_err(Status::internal)?;
+    port.check_blobs(unsent);
+    Ok(vote)
 }
 
 fn count(segments: &[(u64, Bytes)]) -> u64 {
@@ -128,6 +142,10 @@ pub(crate) async fn send(
     snapshot: SnapshotOf<C, SnapshotData>,
     source: &Live,
 ) -> Result<Vote, String> {
+    let lost = source.bodies.faults().lost();
+    if let Some(index) = lost.first() {
+        return Err(incomplete(*index));
+    }
     let address = peers.address(to).ok_or_else(|| format!("node {to} has no address"))?;
     let endpoint = link::endpoint(&address).map_err(|e| e.to_string())?;
     let channel = peers.network().connect(endpoint).await.map_err(|e| e.to_string())?;
@@ -165,10 +183,12 @@ async fn feed(
     let mut blobs = p::SnapshotBlobs::default();
     let mut bytes = 0;
     for index in live {
-        let read = Arc::clone(&source.blob);
-        let blob = blocking::read(source.is_in_memory, move || read(index)).await.map_err(|e| e.to_string())?;
-        // A blob that went since the list was made is needed by nobody.
-        let Some(blob) = blob.map_err(|e| e.to_string())? else { continue };
+        let blob = match source.bodies.read_repaired(index, REPAIR_TIMEOUT).await {
+            Body::Found(blob) => blob.as_bytes().clone(),
+            // It was consumed after the list was made, by an entry that the receiver applies later.
+            Body::Consumed => continue,
+            Body::Awaited | Body::Lost => return Err(incomplete(index)),
+        };
         bytes += blob.len();
         blobs.indexes.push(index);
         blobs.blobs.push(blob);

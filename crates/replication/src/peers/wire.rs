@@ -97,6 +97,7 @@ pub(crate) fn deliver(delivery: &SessionDelivery) -> p::Message {
         records: delivery.messages.iter().map(|m| m.record.clone()).collect(),
         marks: if marks.iter().all(|mark| *mark == 0) { Vec::new() } else { marks },
         has_more: delivery.has_more,
+        lost: (0..).zip(&delivery.messages).filter(|(_, m)| m.is_lost).map(|(position, _)| position).collect(),
     }))
 }
 
@@ -125,9 +126,9 @@ pub(crate) fn anew() -> p::Message {
 
 pub(crate) fn deliver_from(delivery: p::Deliver, node: NodeId) -> SessionDelivery {
     let mut marks = delivery.marks.into_iter();
-    let messages = delivery.records.into_iter().map(|record| {
-        let mark = marks.next().unwrap_or(0);
-        DeliveredRecord { record, redelivered: mark & 1 == 1, delivery_count: mark / 2 }
+    let messages = (0..).zip(delivery.records).map(|(position, record)| {
+        let (mark, is_lost) = (marks.next().unwrap_or(0), delivery.lost.binary_search(&position).is_ok());
+        DeliveredRecord { record, redelivered: mark & 1 == 1, delivery_count: mark / 2, is_lost }
     });
     SessionDelivery {
         consumer: consumer(node, delivery.session_serial, delivery.number),

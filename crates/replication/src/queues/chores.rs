@@ -34,9 +34,13 @@ impl Chores for Supervisor<ShardMachine, Reconcile> {
     async fn lead(&mut self) {
         // First what others wait for: a change of the voters may take seconds.
         let Proposals { of_group, of_sessions } = self.nodes_over();
-        self.push(&of_group);
+        let has_format_4 = self.meta.read().has_format_4();
+        let lost = || has_format_4.then_some(Command::NodeLoss).into_iter();
+        for commands in of_group.chunks(COMMANDS_MAX) {
+            self.group.batcher.push(system_chunk(lost().chain(commands.iter().cloned()).collect()));
+        }
         for (session, command) in of_sessions {
-            self.group.batcher.push(chunk_for(session, vec![command]));
+            self.group.batcher.push(chunk_for(session, lost().chain([command]).collect()));
         }
         // Before metadata says otherwise, the group has no learners.
         self.reconfigure(BTreeSet::clone).await;

@@ -3,26 +3,29 @@
 //!
 //! Each group has one task for this, which works in the order of the log. When too much waits for it, no further
 //! entries are applied. However many messages the machine gives a consumer, its session gets a bounded number of bytes
-//! at once, and [asks](behind) for the rest.
+//! at once, and [asks](behind) for the rest. A consumer whose next message is being repaired waits in the same way, while
+//! the task goes on with the others.
 
 mod behind;
 mod bodies;
 mod waiting;
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use queue::{ChunkReply, ChunkResult, DeadLetters, Delivery, HeldPart, Outcome, Reply};
-use types::{ConsumerKey, GroupId, NodeId, QueueId};
+use queue::{ChunkReply, ChunkResult, Command, DeadLetters, Delivery, HeldPart, Outcome, Reply};
+use types::{ConsumerKey, GroupId, NodeId, QueueId, SeqRange};
 
+use self::bodies::Unavailable;
 pub(crate) use self::{
     behind::{Behind, MESSAGE_OVERHEAD, PART_BYTES},
-    bodies::{Blobs, Bodies, StoredBlobs},
+    bodies::{Blobs, Bodies},
     waiting::{Effect, EffectQueue},
 };
 use crate::{
     api::{Answer, DeadLetterBatch, DeliveredRecord, PeekedRecords, SessionDelivery, Sessions},
     features::Features,
+    meta::machine::MetaState,
     metrics,
     peers::{
         Peers,
@@ -30,7 +33,8 @@ use crate::{
         liveness::Liveness,
         wire,
     },
-    queues::client::GroupClient,
+    queues::{chores::system_chunk, client::GroupClient},
+    raft::batcher::Batcher,
 };
 
 /// The task that carries out the decisions of one group.
@@ -43,7 +47,12 @@ pub(crate) struct Effects {
     pub client: Arc<GroupClient>,
     pub peers: Arc<Peers>,
     pub liveness: Arc<Liveness>,
+    pub meta: Arc<MetaState>,
+    /// `None` for the group in memory.
+    pub batcher: Option<Arc<Batcher>>,
     pub behind: Behind,
+    /// The consumers that wait for a repair, each with the delivery number of its next message.
+    pub stalled: BTreeMap<(ConsumerKey, QueueId), u64>,
     /// The term that was announced last.
     pub term: u64,
 }
@@ -66,6 +75,7 @@ impl Effects {
                     Effect::Resume(session, queue) => self.behind.forget_in(session, queue),
                     Effect::Pause(consumer, queue) => self.behind.insert(consumer, queue),
                     Effect::More(consumer, queue, part) => self.go_on(consumer, queue, part).await,
+                    Effect::Repaired => self.resume_stalled(),
                     Effect::Barrier(done) => done.send(()).unwrap_or_default(),
                 }
             }
@@ -75,6 +85,7 @@ impl Effects {
     fn announce(&mut self, term: u64) {
         self.term = term;
         self.behind.clear();
+        self.stalled.clear();
         self.client.leader(self.node, term);
         self.peers.broadcast(&wire::leader(self.group, term));
     }
@@ -84,7 +95,7 @@ impl Effects {
         self.bodies.expect(wanted(&outcome));
         self.answer(outcome.replies).await;
         for delivery in outcome.deliveries {
-            self.deliver(delivery).await;
+            self.deliver(delivery, false).await;
         }
         for cancelled in outcome.cancelled {
             let consumer = cancelled.consumer;
@@ -150,7 +161,14 @@ impl Effects {
             self.behind.insert(consumer, queue);
         }
         self.bodies.expect(delivery.messages.iter().map(|delivered| delivered.message.index));
-        self.deliver(delivery).await;
+        self.deliver(delivery, true).await;
+    }
+
+    /// Has the sessions of the consumers that wait for a repair ask for their next messages.
+    fn resume_stalled(&mut self) {
+        for ((consumer, queue), first_seq) in std::mem::take(&mut self.stalled) {
+            self.hand_over(SessionDelivery { consumer, queue, first_seq, messages: Vec::new(), has_more: true });
+        }
     }
 
     async fn answer(&mut self, replies: Vec<ChunkReply>) {
@@ -195,15 +213,14 @@ impl Effects {
         for reply in replies {
             answers.push(match reply {
                 Reply::Got(got) => {
-                    let record = self.bodies.record(&got.message).await.unwrap_or_default();
+                    let record = self.bodies.record_repaired(&got.message).await.unwrap_or_default();
                     bytes += record.len();
                     Answer::Got(got, record)
                 }
                 Reply::Peeked(peeked) => {
                     let mut records = Vec::with_capacity(peeked.messages.len());
                     for message in &peeked.messages {
-                        // One that is dropped at this moment was not there any more.
-                        records.extend(self.bodies.record(message).await);
+                        records.push(self.bodies.record_repaired(message).await.unwrap_or_default());
                     }
                     bytes += records.iter().map(Bytes::len).sum::<usize>();
                     Answer::Peeked(PeekedRecords { records, next: peeked.next, next_key: peeked.next_key })
@@ -216,14 +233,16 @@ impl Effects {
 
     /// Hands dead letters to the broker of this node, which forwards them because this node leads their queue.
     async fn bury(&mut self, dead: DeadLetters) {
-        let mut letters = Vec::with_capacity(dead.messages.len());
+        let (mut letters, mut ranges) = (Vec::with_capacity(dead.messages.len()), Vec::new());
         for letter in dead.messages {
-            match self.bodies.record(&letter.message).await {
+            match self.bodies.record_repaired(&letter.message).await {
                 Some(record) => letters.push((letter, record)),
-                None => {
-                    tracing::error!(group_id = %self.group, index = letter.message.index, "cannot forward a dead letter, its message body is missing");
-                }
+                None => ranges.push(SeqRange::one(letter.number)),
             }
+        }
+        // Letters without bodies wait in their queue, and make room for the others.
+        if let Some(batcher) = self.batcher.as_ref().filter(|_| !ranges.is_empty()) {
+            batcher.push_in_term(self.term, system_chunk(vec![Command::RetryDead { queue: dead.queue, ranges }]));
         }
         if !letters.is_empty() {
             let batch = DeadLetterBatch { queue: dead.queue, letters, term: self.term, in_flight: dead.in_flight };
@@ -231,17 +250,23 @@ impl Effects {
         }
     }
 
-    async fn deliver(&mut self, delivery: Delivery) {
+    /// Sends a delivery, up to the first message that is being repaired. `is_asked` says that it answers the session.
+    async fn deliver(&mut self, delivery: Delivery, is_asked: bool) {
         let Delivery { consumer, queue, first_seq, messages, .. } = delivery;
         let mut out = SessionDelivery { consumer, queue, first_seq, messages: Vec::new(), has_more: false };
         out.messages.reserve(messages.len());
         let mut bytes = 0;
-        for delivered in messages {
-            let Some(record) = self.bodies.record(&delivered.message).await else {
-                // A gap here would shift every later number, so the rest of this delivery waits for a repeat.
-                tracing::error!(group_id = %self.group, index = delivered.message.index, "cannot deliver a message, its body is missing");
-                self.hand_over(out);
-                return;
+        for (seq, delivered) in (first_seq..).zip(messages) {
+            let (record, is_lost) = match self.bodies.record(&delivered.message).await {
+                Ok(record) => (record, false),
+                Err(Unavailable::Lost) if self.meta.read().has_format_4() => (Bytes::new(), true),
+                Err(Unavailable::Lost | Unavailable::Awaited) => {
+                    self.behind.insert(consumer, queue);
+                    self.stalled.insert((consumer, queue), seq);
+                    // The session may have that message from an earlier leader, so it is to ask once.
+                    out.has_more = !is_asked;
+                    return self.hand_over(out);
+                }
             };
             if bytes > 0 && bytes + record.len() > PART_BYTES {
                 // Its messages have large headers, or it goes to a node that cannot ask.
@@ -252,7 +277,7 @@ impl Effects {
             }
             bytes += record.len();
             let (redelivered, delivery_count) = (delivered.redelivered, delivered.delivery_count);
-            out.messages.push(DeliveredRecord { record, redelivered, delivery_count });
+            out.messages.push(DeliveredRecord { record, redelivered, delivery_count, is_lost });
         }
         out.has_more = self.behind.contains(consumer, queue);
         self.hand_over(out);

@@ -11,6 +11,7 @@ use types::{ConsumerKey, GroupId, NodeId, QueueId, Timestamp};
 
 use crate::{
     api::Pace,
+    bodies::BodyStore,
     machine::{Encoded, EntryAt, Frozen, Machine},
     metrics,
     queues::{
@@ -34,7 +35,7 @@ pub(crate) struct ShardMachine {
     batcher: Arc<Batcher>,
     effects: Arc<EffectQueue>,
     deadlines: Arc<Deadlines>,
-    store: Arc<dyn LogStore>,
+    bodies: Arc<BodyStore>,
     cache: Arc<EntryCache>,
     /// The entries whose blobs may need trimming.
     ledger: Arc<Ledger>,
@@ -79,7 +80,7 @@ impl ShardMachine {
             batcher,
             effects,
             deadlines,
-            store,
+            bodies: Arc::new(BodyStore::new(group, store)),
             cache,
             ledger: Arc::default(),
             awaited: BTreeMap::new(),
@@ -162,6 +163,11 @@ impl ShardMachine {
         (&mut self.disconnected, &self.queues)
     }
 
+    /// Returns the message bodies.
+    pub(crate) fn body_store(&self) -> &Arc<BodyStore> {
+        &self.bodies
+    }
+
     /// Returns what is known about the entries whose blobs may need trimming.
     pub(crate) fn ledger(&self) -> &Arc<Ledger> {
         &self.ledger
@@ -228,6 +234,12 @@ impl Machine for ShardMachine {
         self.cost = costs.fold(self.cost, usize::saturating_add);
         let slots = chunks.iter().fold(0, |slots, chunk| chunk.slots.saturating_add(slots));
         self.ledger.applied(at.index, slots, &batch.blob);
+        if slots > 0 && batch.blob.slot_count() == 0 {
+            self.bodies.applied_without_blob(at.index);
+        }
+        if chunks.iter().flat_map(|chunk| &chunk.commands).any(concerns_lost_messages) {
+            self.bodies.review();
+        }
         metrics::applied(slots);
         self.messages += u64::from(slots);
         if at.leading {
@@ -241,7 +253,7 @@ impl Machine for ShardMachine {
             self.deadlines.applied(deadlines::due(&self.queues), chunks.iter().any(deadlines::is_tick));
         } else if !outcome.dead.is_empty() {
             self.cache.delete_blobs(&outcome.dead);
-            self.store.delete_blobs(self.group, outcome.dead);
+            self.bodies.store.delete_blobs(self.group, outcome.dead);
         }
     }
 
@@ -258,6 +270,8 @@ impl Machine for ShardMachine {
         self.effects.push(Effect::Lead(term));
         self.effects.push(Effect::Outcome(outcome));
         self.deadlines.lead(deadlines::due(&self.queues));
+        // This replica may have the bodies of messages that were withheld under the last leader.
+        self.bodies.review();
     }
 
     fn follow(&mut self) {
@@ -299,6 +313,14 @@ impl Machine for ShardMachine {
         self.queues.live_indexes()
     }
 
+    fn is_referenced(&self, index: u64) -> Option<bool> {
+        (index < self.queues.next_index()).then(|| self.queues.reference_count(index) > 0)
+    }
+
+    fn bodies(&self) -> Option<Arc<BodyStore>> {
+        Some(Arc::clone(&self.bodies))
+    }
+
     fn unsettled(&self) -> Option<Arc<Notify>> {
         self.effects.unsettled()
     }
@@ -314,6 +336,11 @@ impl Machine for ShardMachine {
     fn congested(&self) -> Option<Arc<Notify>> {
         self.effects.congested()
     }
+}
+
+/// Returns whether a command may add withheld messages to the group, or remove lost ones.
+fn concerns_lost_messages(command: &Command) -> bool {
+    matches!(command, Command::Withhold { .. } | Command::DropLost { .. } | Command::Move(Move::End { .. }))
 }
 
 fn decode(batch: &Batch) -> Result<(Timestamp, Vec<Chunk>), proto::DecodeError> {

@@ -19,7 +19,9 @@ use types::{Blob, GroupId};
 use self::ledger::Entry;
 pub(crate) use self::{ledger::Ledger, live_slots::LiveSlots};
 use crate::{
-    blocking, metrics,
+    blocking,
+    bodies::Body,
+    metrics,
     queues::{
         effects::{Blobs, Effect, EffectQueue},
         local::Bodies,
@@ -155,8 +157,7 @@ impl Trimmer {
             if *allowance == 0 {
                 continue;
             }
-            // Whoever needs a blob that is missing or damaged reports it.
-            let blob = self.replica.read(self.group, entry.index).unwrap_or_default();
+            let blob = self.replica.read(entry.index).unwrap_or_default();
             let (checked, trimmed) = entry.examine(&blob, &live);
             let size = |blob: &Blob| u64::try_from(blob.as_bytes().len()).unwrap_or(u64::MAX);
             let cost = size(&blob).max(READ_BYTES_MIN);
@@ -207,12 +208,14 @@ impl Replica {
         }
     }
 
-    fn read(&self, group: GroupId, index: u64) -> Option<Blob> {
-        let bytes = match self {
-            Replica::Stored { store, .. } => store.read_blob(group, index),
-            Replica::Memory { bodies, .. } => bodies.read(index),
-        };
-        Blob::from_bytes(bytes.ok()??).ok()
+    fn read(&self, index: u64) -> Option<Blob> {
+        match self {
+            Replica::Stored { machine, .. } => {
+                let bodies = Arc::clone(machine.lock().body_store());
+                if let Body::Found(blob) = bodies.read(index) { Some(blob) } else { None }
+            }
+            Replica::Memory { bodies, .. } => Blob::from_bytes(bodies.read(index).ok()??).ok(),
+        }
     }
 
     /// Returns the bytes to keep for a trimmed blob. The store packs them itself, when its format allows it.

@@ -65,7 +65,6 @@ impl CacheBudget {
     }
 
     /// Sets the limit, and evicts what exceeds it. Unit: bytes.
-    #[cfg(any(test, feature = "rocks"))]
     pub(crate) fn set_limit(&self, bytes: usize) {
         self.limit.store(bytes, Relaxed);
         self.enforce();
@@ -210,7 +209,7 @@ mod tests {
         let budget = budget(1000 * KIB);
         let cache = budget.new_cache();
         fill(&cache, 10);
-        cache.keep_loaded([(7, None)].into());
+        cache.keep_loaded([(7, Blob::default())].into());
         budget.expire();
         append(&cache, 11..16);
         cache.durable(13);
@@ -237,7 +236,7 @@ mod tests {
     fn blobs_that_were_read_ahead_count_and_are_evicted() {
         let mut blob = BlobBuilder::default();
         blob.push(&RecordParts { exchange: b"", routing_key: b"", properties: b"", body: &[vec![0; KIB].into()] });
-        let blobs = std::collections::BTreeMap::from([(7, Some(blob.finish()))]);
+        let blobs = std::collections::BTreeMap::from([(7, blob.finish())]);
         let budget = budget(1000 * KIB);
         let cache = budget.new_cache();
         cache.keep_loaded(blobs.clone());

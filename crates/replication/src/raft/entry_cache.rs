@@ -23,8 +23,8 @@ pub(crate) const CACHE_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// The list of entries keeps memory for this many, however few it has.
 const CAPACITY_MIN: usize = 64;
 
-/// Blobs by the index of their entry; `None` for one that is missing or damaged.
-pub(crate) type LoadedBlobs = BTreeMap<u64, Option<Blob>>;
+/// Blobs by the index of their entry.
+pub(crate) type LoadedBlobs = BTreeMap<u64, Blob>;
 
 #[derive(Debug, Default)]
 pub(crate) struct EntryCache {
@@ -150,7 +150,7 @@ impl EntryCache {
 
     /// Keeps blobs that the next delivery may need, in place of those that were kept before.
     pub(crate) fn keep_loaded(&self, blobs: LoadedBlobs) {
-        let bytes = blobs.values().flatten().map(|blob| blob.as_bytes().len()).sum();
+        let bytes = blobs.values().map(|blob| blob.as_bytes().len()).sum();
         let mut inner = self.inner.lock();
         inner.take_loaded(&self.budget);
         inner.loaded = Some(Loaded { blobs, addition: self.budget.add_blobs(bytes), bytes });

@@ -35,6 +35,7 @@ use types::{GroupId, NodeId};
 use self::{progress::SnapshotProgress, voter::Voter};
 use crate::{
     blocking,
+    bodies::BodyStore,
     config::{Config, Timers},
     machine::Machine,
     peers::{
@@ -91,6 +92,7 @@ pub(crate) struct Group<M: Machine> {
     pub machine: Arc<Mutex<M>>,
     pub batcher: Arc<Batcher>,
     pub log: GroupLog,
+    pub bodies: Arc<BodyStore>,
     pub health: Arc<Health>,
     store: Arc<dyn LogStore>,
     /// The promises of earlier replicas of the group on this node.
@@ -136,6 +138,8 @@ impl<M: Machine> Group<M> {
         context.health.forget_failure(id);
         let (log, promise) = Self::open_log(context, id, cache).await?;
         let machine = Arc::new(Mutex::new(machine));
+        let bodies = Self::open_bodies(context, id, &machine, &log);
+        let log = log.with_bodies(Arc::clone(&bodies));
         let witness = context.config.environment.witness.clone();
         let state_machine = {
             let (node, store, log) = (context.node, Arc::clone(&context.store), log.clone());
@@ -144,14 +148,8 @@ impl<M: Machine> Group<M> {
             blocking::read(context.store.is_in_memory(), restore).await??
         };
         let panicked = state_machine.panicked();
-        let live = {
-            let (machine, store) = (Arc::clone(&machine), Arc::clone(&context.store));
-            Live {
-                indexes: Arc::new(move || machine.lock().live()),
-                is_in_memory: store.is_in_memory(),
-                blob: Arc::new(move |index| store.read_blob(id, index)),
-            }
-        };
+        let of_machine = Arc::clone(&machine);
+        let live = Live { indexes: Arc::new(move || of_machine.lock().live()), bodies: Arc::clone(&bodies) };
         let (peers, asked, health) = (&context.peers, &context.asked, &context.health);
         let network = Factory {
             group: id,
@@ -174,6 +172,7 @@ impl<M: Machine> Group<M> {
             machine,
             batcher,
             log,
+            bodies,
             health: Arc::clone(health),
             store: Arc::clone(&context.store),
             promise,
@@ -210,6 +209,15 @@ impl<M: Machine> Group<M> {
         telemetry::task::spawn(TaskKind::Critical(shutdown()), format!("batcher of group {id}"), proposing);
         let pulse = Arc::clone(self).pulse(context.rounds);
         telemetry::task::spawn(TaskKind::Critical(shutdown()), format!("pulse of group {id}"), pulse);
+    }
+
+    fn open_bodies(context: &Context, id: GroupId, machine: &Arc<Mutex<M>>, log: &GroupLog) -> Arc<BodyStore> {
+        let bodies =
+            machine.lock().bodies().unwrap_or_else(|| Arc::new(BodyStore::new(id, Arc::clone(&context.store))));
+        let machine = Arc::downgrade(machine);
+        let is_referenced = Box::new(move |index| machine.upgrade()?.lock().is_referenced(index));
+        bodies.attach(is_referenced, Arc::clone(&context.health.findings), log.last_log_id().map_or(0, |id| id.index));
+        bodies
     }
 
     /// Reads the group's log and the promises of its earlier replicas, and compares them with what the peers remember.
@@ -320,6 +328,13 @@ impl<M: Machine> Group<M> {
     /// Its voters, as this node's replica knows them.
     pub(crate) fn voters(&self) -> BTreeSet<NodeId> {
         self.raft.voter_ids().map(NodeId).collect()
+    }
+
+    /// Returns the other nodes that have a replica, with or without a vote, as this replica knows them.
+    pub(crate) fn other_replicas(&self) -> Vec<NodeId> {
+        use openraft::async_runtime::WatchReceiver;
+        let membership = Arc::clone(&self.raft.metrics().borrow_watched().membership_config);
+        membership.nodes().map(|(node, _)| NodeId(*node)).filter(|node| *node != self.node).collect()
     }
 
     /// Ends the replica and deletes its data.

@@ -11,6 +11,7 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
+    time::Duration,
 };
 
 use openraft::{
@@ -26,7 +27,9 @@ use tokio::{
 use types::GroupId;
 
 use crate::{
-    blocking, log_codec,
+    blocking,
+    bodies::BodyStore,
+    log_codec,
     peers::delays::{Estimate, SYNC_MAX},
     raft::{entry_cache::EntryCache, log_size::LogSize},
     raft_types::{C, Entry, LogId, Vote},
@@ -35,11 +38,15 @@ use crate::{
 /// Most bytes of one read: what one append message to a follower may carry. One entry larger than that travels alone.
 const READ_BYTES_MAX: usize = 1024 * 1024;
 
+/// How long a read for a follower waits for the repair of its first entry. It holds up the end of a leadership.
+const REPAIR_TIMEOUT: Duration = Duration::from_millis(500);
+
 /// The log of one group; clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct GroupLog {
     group: GroupId,
     store: Arc<dyn LogStore>,
+    bodies: Arc<BodyStore>,
     cache: Arc<EntryCache>,
     state: Arc<Mutex<State>>,
     size: Arc<Mutex<LogSize>>,
@@ -101,7 +108,13 @@ impl GroupLog {
         cache.reset(last.map_or(0, |id| id.index));
         let state = Arc::new(Mutex::new(state));
         let (size, state_bytes, sync, vote_write) = Default::default();
-        Ok(GroupLog { group, store, cache, state, size, state_bytes, sync, vote_write })
+        let bodies = Arc::new(BodyStore::new(group, Arc::clone(&store)));
+        Ok(GroupLog { group, store, bodies, cache, state, size, state_bytes, sync, vote_write })
+    }
+
+    /// Reads message bodies through those of the replica, which know its machine.
+    pub(crate) fn with_bodies(self, bodies: Arc<BodyStore>) -> Self {
+        GroupLog { bodies, ..self }
     }
 
     /// Reports the time that each write takes to an estimate.
@@ -135,6 +148,11 @@ impl GroupLog {
         self.state.lock().last
     }
 
+    /// The log id of the last entry that was purged, or covered by a snapshot.
+    pub(crate) fn last_purged(&self) -> Option<LogId> {
+        self.state.lock().last_purged
+    }
+
     /// Sizes of what was appended since the start.
     pub(crate) fn size(&self) -> MutexGuard<'_, LogSize> {
         self.size.lock()
@@ -165,7 +183,7 @@ impl GroupLog {
     }
 
     /// Reads entries of the range: at most about `bytes_max` bytes, but at least one entry. Without `blobs`, entries
-    /// may lack their message bodies.
+    /// may lack their message bodies. With `blobs`, there is none while the bodies of the first cannot be read.
     async fn read(&self, range: Range<u64>, bytes_max: usize, blobs: bool) -> Result<Vec<Entry>, io::Error> {
         let range = self.clamp(range);
         if range.is_empty() {
@@ -176,10 +194,10 @@ impl GroupLog {
             return Ok(cached);
         }
         let missing = range.start..cached_from;
-        let (store, group, wanted) = (Arc::clone(&self.store), self.group, missing.clone());
+        let bodies = Arc::clone(&self.bodies);
         let read = move || match blobs {
-            true => store.read_log(group, wanted, bytes_max),
-            false => store.read_heads(group, wanted, bytes_max),
+            true => bodies.read_log(missing, bytes_max),
+            false => bodies.store.read_heads(bodies.group, missing, bytes_max),
         };
         let records = blocking::read(self.store.is_in_memory(), read).await?.map_err(io::Error::other)?;
         let mut entries = Vec::with_capacity(records.len() + cached.len());
@@ -240,6 +258,13 @@ impl RaftLogReader<C> for GroupLog {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
+        let entries = self.read(start..end, READ_BYTES_MAX, true).await?;
+        if !entries.is_empty() || self.clamp(start..end).is_empty() {
+            return Ok(entries);
+        }
+        // openraft takes an empty answer for a heartbeat, and asks again.
+        let was_lacking = self.bodies.faults().lacks(start);
+        self.bodies.wait_for(REPAIR_TIMEOUT, |faults| was_lacking && !faults.lacks(start)).await;
         self.read(start..end, READ_BYTES_MAX, true).await
     }
 }

@@ -206,6 +206,7 @@ impl Cluster {
             address: Some(self.addresses[at].address.clone()),
             shards: SHARDS,
             timers,
+            scrub: replication::Scrub::default(),
             checkpoints: self.checkpoints,
             environment: Environment::default(),
         };

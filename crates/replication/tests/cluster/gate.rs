@@ -9,7 +9,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use storage::{
     Change, Checkpoint, Completion, Error, GroupState, InstalledSnapshot, LogRecord, LogStore,
-    sim::{SimStore, SyncMode},
+    sim::{BlobDamage, SimStore, SyncMode},
 };
 use types::GroupId;
 
@@ -46,6 +46,11 @@ impl std::fmt::Debug for Gate {
 }
 
 impl Gate {
+    /// Damages a blob that the disk has.
+    pub(crate) fn damage(&self, group: GroupId, index: u64, damage: BlobDamage) {
+        assert!(self.store.damage_blob(group, index, damage));
+    }
+
     /// The process is gone, with what it waited for.
     pub(crate) fn restart(&self) {
         drop(self.held.lock().take());

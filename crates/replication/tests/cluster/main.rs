@@ -18,6 +18,7 @@ mod metadata;
 mod moves;
 mod quorum;
 mod recorder;
+mod repair;
 mod snapshots;
 mod stalls;
 mod streams;

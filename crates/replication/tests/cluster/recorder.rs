@@ -38,6 +38,8 @@ pub(crate) struct Told {
     pub(crate) largest: usize,
     /// Deliveries that left sequence numbers out.
     pub(crate) gaps: Vec<(ConsumerKey, u64)>,
+    /// Deliveries that were marked as lost. Their bodies are recorded as empty.
+    pub(crate) lost_messages: Vec<(ConsumerKey, u64)>,
     pub(crate) cancelled: Vec<(ConsumerKey, QueueId)>,
     pub(crate) dead_letters: Vec<(GroupId, DeadLetterBatch)>,
     pub(crate) ended: Vec<(GroupId, QueueEnded)>,
@@ -95,7 +97,10 @@ impl Sessions for Recorder {
             let received = told.received.entry(delivery.consumer).or_default();
             for (seq, message) in (delivery.first_seq..).zip(delivery.messages) {
                 let next = u64::try_from(received.len()).unwrap() + 1;
-                if seq == next {
+                if seq == next && message.is_lost {
+                    received.push(Bytes::new());
+                    told.lost_messages.push((delivery.consumer, seq));
+                } else if seq == next {
                     received.push(MessageRecord::decode(message.record).unwrap().body);
                 } else if seq > next {
                     told.gaps.push((delivery.consumer, seq));

@@ -57,7 +57,7 @@ fn a_queue_in_a_nodes_memory_expires() {
     wait_for_end(owner, group, EXPIRED);
 }
 
-fn declare(node: &Node, group: GroupId) -> QueueId {
+pub(crate) fn declare(node: &Node, group: GroupId) -> QueueId {
     node.propose(Change::PutVhost(PutVhost { vhost: name("/"), ..PutVhost::default() }));
     let declare = DeclareQueue {
         vhost: name("/"),

@@ -35,6 +35,9 @@ impl Consuming {
 
     /// Stores the annotated copy, unless the consumer has lost the message meanwhile. Later commands of the session
     /// follow it in the same group, so the response need not wait.
+    ///
+    /// # Errors
+    /// When the queue cannot read the message, so that the outcome is not settled without its annotations.
     pub(crate) fn replace_held(
         &self,
         cx: &mut Context<'_, impl Protocol>,

@@ -36,7 +36,7 @@ pub(crate) fn is_settled_here(shared: &Shared, consume: &Subscribe, place: Place
 pub(crate) struct Sent(Option<SeqRange>);
 
 impl Sent {
-    /// Notes that a message was sent. They come in order, without gap.
+    /// Notes that a message was sent. They come in order, and the queue holds none that is skipped.
     pub(crate) fn add(&mut self, seq: u64) {
         let first = self.0.map_or(seq, |sent| sent.first);
         self.0 = Some(SeqRange { first, last: seq });

@@ -32,6 +32,7 @@ pub(crate) fn browsed<P: Protocol>(
     browse: &Browse,
     PeekedRecords { mut records, next, .. }: PeekedRecords,
 ) -> Result<(), Failure> {
+    records.retain(|record| !record.is_empty());
     if let Some(selector) = &browse.selector {
         records.retain(|record| selector.wants(&cx.shared.client, record));
     }

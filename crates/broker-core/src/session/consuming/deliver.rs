@@ -60,6 +60,14 @@ impl Consuming {
                     break;
                 }
                 consumer.last_seq = seq;
+                if message.is_lost {
+                    consumer.withhold(cx.shared, endpoint, number, seq);
+                    // It has used up credit, and no ack will come for it.
+                    if self.credit_due.last() != Some(&number) {
+                        self.credit_due.push(number);
+                    }
+                    continue;
+                }
                 if consumer
                     .selector
                     .as_ref()
@@ -213,7 +221,7 @@ impl Consuming {
         if let Some(sent) = consumer.sent.range() {
             endpoint.chunk(shared, consumer.group).settle(Disposition::Ack, consumer.queue, number, sent);
         }
-        give_back_unsent(shared, endpoint, number, &consumer);
+        give_back_unsent(shared, endpoint, consumer.place(), number, consumer.last_seq);
         for waiting in consumer.waiting {
             let (disposition, range) = (Disposition::Requeue { failed: false }, SeqRange::one(waiting.seq));
             endpoint.chunk(shared, consumer.group).settle(disposition, consumer.queue, number, range);

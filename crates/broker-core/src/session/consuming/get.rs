@@ -20,9 +20,10 @@ use super::{
         declaring::{LastQueue, Place, Step},
         endpoint::Endpoint,
         request::{Disposition, Get, Purge},
-        shared::Context,
+        shared::{Context, Shared},
     },
     Consuming,
+    supply::{give_back_unsent, withhold},
     view::SenderView,
 };
 use crate::{
@@ -74,6 +75,43 @@ impl Consuming {
         }
     }
 
+    /// Gives up a fetched message whose body its queue could not read. The get is to be repeated.
+    ///
+    /// # Errors
+    /// Before data format 4, in which the next get would find the same message.
+    pub(crate) fn got_lost(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        endpoint: &mut Endpoint,
+        place: Place,
+        seq: u64,
+    ) -> Result<(), Failure> {
+        self.note_got(cx, endpoint, place, seq);
+        if !cx.shared.client.services.metadata().read().has_format_4() {
+            give_back(cx, endpoint, place, SeqRange::one(seq));
+            return Err(Failure::unreadable());
+        }
+        withhold(cx.shared, endpoint, place, ConsumerKey::GET, seq);
+        Ok(())
+    }
+
+    /// Gives back what a get that is not answered yet may have fetched, when its channel ends.
+    pub(crate) fn abandon_get(&self, shared: &mut Shared, endpoint: &mut Endpoint, step: Option<&Step>) {
+        if let Some(Step::Get { place, .. }) = step {
+            let last_seq = self.gets.last.get(&place.queue).map_or(0, |last| *last);
+            give_back_unsent(shared, endpoint, *place, ConsumerKey::GET, last_seq);
+        }
+    }
+
+    /// Notes the number of a fetched message, and gives back those before it whose answers were lost.
+    fn note_got(&mut self, cx: &mut Context<'_, impl Protocol>, endpoint: &mut Endpoint, place: Place, seq: u64) {
+        self.gets.early = None;
+        let last = self.gets.last.insert(place.queue, seq).unwrap_or(0);
+        if seq > last + 1 {
+            give_back(cx, endpoint, place, SeqRange { first: last + 1, last: seq - 1 });
+        }
+    }
+
     /// Sends the client a message that was fetched.
     pub(crate) fn got<P: Protocol>(
         &mut self,
@@ -83,12 +121,7 @@ impl Consuming {
         no_ack: bool,
         (got, record): (&Got, Bytes),
     ) -> Result<(), Failure> {
-        self.gets.early = None;
-        let last = self.gets.last.insert(place.queue, got.seq).unwrap_or(0);
-        if got.seq > last + 1 {
-            let lost = SeqRange { first: last + 1, last: got.seq - 1 };
-            give_back(cx, endpoint, place, lost);
-        }
+        self.note_got(cx, endpoint, place, got.seq);
         let mut view = SenderView::default();
         view.refresh(cx.shared, place.queue);
         let format = view.input_format(P::FORMAT);
@@ -151,8 +184,8 @@ impl Consuming {
                 cx.shared.client.tally.repeated += 1;
                 continue;
             }
-            if is_getting_from(step, place.queue) {
-                let DeliveredRecord { record, redelivered, delivery_count } = message;
+            if is_getting_from(step, place.queue) && !message.is_lost {
+                let DeliveredRecord { record, redelivered, delivery_count, .. } = message;
                 let at = MessageRef::default();
                 let got = Got { seq, message: at, redelivered, delivery_count, remaining: 0 };
                 self.gets.early = Some((place.queue, got, record));

@@ -96,7 +96,7 @@ impl Consuming {
             reader.next = StreamStart::Offset(seq);
             let selector = consumer.selector.as_ref();
             if reader.filter.wants(record) && selector.is_none_or(|selector| selector.wants(&shared.client, record)) {
-                let message = DeliveredRecord { record: record.clone(), redelivered: false, delivery_count: 0 };
+                let message = DeliveredRecord { record: record.clone(), ..DeliveredRecord::default() };
                 consumer.supply.add(record.len());
                 consumer.waiting.push_back(Waiting { seq, message });
                 reader.last_page += 1;

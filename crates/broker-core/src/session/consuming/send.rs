@@ -62,7 +62,7 @@ impl Sending {
         consumer: &Consumer,
         waiting: Waiting,
     ) -> Result<(), Failure> {
-        let Waiting { seq, message: DeliveredRecord { record, redelivered, delivery_count } } = waiting;
+        let Waiting { seq, message: DeliveredRecord { record, redelivered, delivery_count, .. } } = waiting;
         let is_kept = P::ALSO_TAKES_AMQP10 && !self.has_view && Format::of(&record) == Ok(Format::Amqp10);
         let format = if is_kept { Format::Amqp10 } else { P::FORMAT };
         let envelope = Envelope { seq, redelivered, delivery_count, format };

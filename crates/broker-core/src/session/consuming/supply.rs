@@ -4,11 +4,12 @@
 //! A prefetch says how many messages a client may hold, not how large they are. The queue's leader keeps them until
 //! they are asked for, so that a slow client costs this node a few megabytes, and never all that its prefetch allows.
 
+use queue::Command;
 use replication::Pace;
 use types::SeqRange;
 
 use super::{
-    super::{endpoint::Endpoint, request::Disposition, shared::Shared},
+    super::{declaring::Place, endpoint::Endpoint, request::Disposition, shared::Shared},
     Consuming,
     consumer::Consumer,
 };
@@ -74,13 +75,33 @@ impl Consuming {
     }
 }
 
-/// Gives back to its queue what a consumer that ends was given, and has not come.
-pub(crate) fn give_back_unsent(shared: &mut Shared, endpoint: &mut Endpoint, number: u32, consumer: &Consumer) {
-    if consumer.supply.has_more {
-        let range = SeqRange { first: consumer.last_seq + 1, last: LAST };
-        let disposition = Disposition::Requeue { failed: false };
-        endpoint.chunk(shared, consumer.group).settle(disposition, consumer.queue, number, range);
+impl Consumer {
+    /// Returns its queue.
+    pub(crate) fn place(&self) -> Place {
+        Place { queue: self.queue, group: self.group }
     }
+
+    /// Has the queue keep a message whose body is lost, so that the next one takes its place.
+    pub(crate) fn withhold(&mut self, shared: &mut Shared, endpoint: &mut Endpoint, number: u32, seq: u64) {
+        withhold(shared, endpoint, self.place(), number, seq);
+        if let Some(credit) = &mut self.credit {
+            credit.passed(seq);
+        }
+    }
+}
+
+/// Has a queue keep a message whose body is lost. The cluster must have data format 4.
+pub(crate) fn withhold(shared: &mut Shared, endpoint: &mut Endpoint, place: Place, number: u32, seq: u64) {
+    let command = Command::Withhold { queue: place.queue, number, ranges: vec![SeqRange::one(seq)] };
+    endpoint.chunk(shared, place.group).push(command);
+}
+
+/// Gives back to its queue what a consumer that ends was given after `last_seq`, the last delivery that has come. The session
+/// cannot know whether there is anything, and what is left at its end would count as failed deliveries.
+pub(crate) fn give_back_unsent(shared: &mut Shared, endpoint: &mut Endpoint, place: Place, number: u32, last_seq: u64) {
+    let range = SeqRange { first: last_seq + 1, last: LAST };
+    let disposition = Disposition::Requeue { failed: false };
+    endpoint.chunk(shared, place.group).settle(disposition, place.queue, number, range);
 }
 
 /// Returns the messages from one on that come too late for their consumer: those of a delivery, or all.

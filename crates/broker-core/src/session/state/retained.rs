@@ -121,7 +121,7 @@ pub(super) fn scanned(
     let queue = machine.queue(vhost.as_bytes(), scan.queue.as_bytes());
     let queue = queue.ok_or_else(|| Failure::not_found(failure::queue(&scan.queue, vhost)))?.id;
     page.records.retain(|record| {
-        let Ok(Stored { message, stamp, .. }) = Stored::decode(record.clone()) else { return true };
+        let Ok(Stored { message, stamp, .. }) = Stored::decode(record.clone()) else { return !record.is_empty() };
         let keys = [message.routing_key.as_bytes()];
         let guard = services.senders().guard_of_stored(&machine, vhost.as_bytes(), &stamp, &keys).direct();
         message.exchange == scan.exchange && guard.check_queue(queue).is_ok()

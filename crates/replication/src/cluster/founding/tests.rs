@@ -16,6 +16,7 @@ pub(super) fn config(name: &str) -> Config {
         address: None,
         shards: 4,
         timers: crate::Timers::default(),
+        scrub: crate::Scrub::default(),
         checkpoints: crate::Checkpoints::default(),
         environment: crate::Environment::default(),
     }

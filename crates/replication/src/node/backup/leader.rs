@@ -18,10 +18,14 @@ use tokio::{
 };
 use types::GroupId;
 
-use super::{QUESTION, pages::Pages};
+use super::{
+    QUESTION,
+    pages::{Pages, Unreadable},
+};
 use crate::{
     api::AlarmKind,
     blocking,
+    bodies::Body,
     machine::Machine,
     meta::machine::MetaMachine,
     node::Inner,
@@ -33,6 +37,7 @@ const BACKUPS_MAX: usize = 4;
 /// The time without a request after which a backup is given up.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 const LEADERSHIP_TIMEOUT: Duration = Duration::from_secs(5);
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(5);
 const NOT_LEADER: &str = "the leader of a group has changed";
 
 type Reply = Result<BackupReply, String>;
@@ -105,14 +110,35 @@ impl Task {
         let mut groups = self.cut(request).await?;
         while let Some(mut pages) = groups.pop_front() {
             self.expect(Step::Read).await?;
-            let (page, pages) = self.blocking(move || (pages.next_page(), pages)).await?;
-            let page = page?;
+            let page = loop {
+                let page;
+                (page, pages) = self.blocking(move || (pages.next_page(), pages)).await?;
+                match page {
+                    Ok(page) => break page,
+                    Err(unreadable) => pages.repaired = Some(self.repaired(unreadable).await?),
+                }
+            };
             if !page.ends_group {
                 groups.push_front(pages);
             }
             self.reply(Ok(page));
         }
         Ok(())
+    }
+
+    /// Returns the bodies of an entry once they are repaired, if none of its messages was consumed since the cut.
+    async fn repaired(&self, Unreadable { group, index, references }: Unreadable) -> Result<Bytes, String> {
+        let shard = self.inner.shards.read().get(&group).cloned().ok_or(NOT_LEADER)?;
+        let body = shard.bodies.read_repaired(index, REPAIR_TIMEOUT).await;
+        let is_unchanged = Some(shard.machine.lock().queues().reference_count(index)) == references;
+        let lacks = format!("its store lacks the messages of entry {index} of group {group}");
+        match body {
+            Body::Found(blob) if is_unchanged => Ok(blob.as_bytes().clone()),
+            Body::Found(_) | Body::Consumed | Body::Awaited => {
+                Err(format!("{lacks}, try again when they are repaired"))
+            }
+            Body::Lost => Err(format!("{lacks}, see `quorate ctl disks status`")),
+        }
     }
 
     async fn cut(&mut self, request: &BackupRequest) -> Result<VecDeque<Pages>, String> {

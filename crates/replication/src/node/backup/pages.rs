@@ -13,8 +13,20 @@ const PAGE_BYTES: usize = 512 * 1024;
 /// A larger frame is sent in several pages. Unit: bytes.
 const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
+/// An entry that the view cannot read.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Unreadable {
+    pub group: GroupId,
+    pub index: u64,
+    /// The number of references to it at the cut.
+    pub references: Option<u32>,
+}
+
 pub(super) struct Pages {
     group: GroupId,
+    counts: Option<queue::ReferenceCounts>,
+    /// Takes the place of the next blob, which the view cannot read.
+    pub repaired: Option<Bytes>,
     /// The state until it is encoded, which is done for one group at a time.
     queues: Option<queue::Machine>,
     segments: vec::IntoIter<(u64, Bytes)>,
@@ -29,15 +41,30 @@ impl Pages {
     pub(super) fn of_segments(id: u64, group: GroupId, segments: Vec<(u64, Bytes)>, view: BlobView) -> Self {
         let (segments, indexes, writer) =
             (segments.into_iter(), vec::IntoIter::default(), GroupWriter::new(id, group.0));
-        Pages { group, queues: None, segments, indexes, view, writer, unsent: Bytes::new(), has_ended: false }
+        Pages {
+            group,
+            counts: None,
+            repaired: None,
+            queues: None,
+            segments,
+            indexes,
+            view,
+            writer,
+            unsent: Bytes::new(),
+            has_ended: false,
+        }
     }
 
     pub(super) fn of_shard(id: u64, group: GroupId, queues: queue::Machine, view: BlobView) -> Self {
-        Pages { queues: Some(queues), ..Pages::of_segments(id, group, Vec::new(), view) }
+        Pages {
+            counts: Some(queues.reference_counts()),
+            queues: Some(queues),
+            ..Pages::of_segments(id, group, Vec::new(), view)
+        }
     }
 
     /// May wait for the disk.
-    pub(super) fn next_page(&mut self) -> Result<BackupReply, String> {
+    pub(super) fn next_page(&mut self) -> Result<BackupReply, Unreadable> {
         if let Some(queues) = self.queues.take() {
             (self.segments, self.indexes) = (queues.snapshot().into_iter(), queues.live_indexes().into_iter());
         }
@@ -49,15 +76,21 @@ impl Pages {
         Ok(BackupReply { page, ends_frame, ends_group: ends_frame && self.has_ended, ..BackupReply::default() })
     }
 
-    fn next_frames(&mut self) -> Result<Bytes, String> {
+    fn next_frames(&mut self) -> Result<Bytes, Unreadable> {
         let (mut out, group) = (BytesMut::with_capacity(2 * PAGE_BYTES), self.group);
         while out.len() < PAGE_BYTES && !self.has_ended {
             if let Some((key, segment)) = self.segments.next() {
                 self.writer.segment(key, &segment, &mut out);
-            } else if let Some(index) = self.indexes.next() {
-                let blob = (self.view)(group, index).map_err(|error| error.to_string())?;
-                let missing = || format!("its store lacks the messages of entry {index} of group {group}");
-                self.writer.blob(index, &blob.ok_or_else(missing)?, &mut out);
+            } else if let Some(&index) = self.indexes.as_slice().first() {
+                match self.repaired.take().or_else(|| (self.view)(group, index).ok().flatten()) {
+                    Some(blob) => self.writer.blob(index, &blob, &mut out),
+                    None if !out.is_empty() => break,
+                    None => {
+                        let references = self.counts.as_ref().and_then(|counts| counts.get(index));
+                        return Err(Unreadable { group, index, references });
+                    }
+                }
+                self.indexes.next();
             } else {
                 self.writer.end(&mut out);
                 self.has_ended = true;

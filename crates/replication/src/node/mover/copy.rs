@@ -1,18 +1,21 @@
 //! Copies the records of a queue into the log of another group, and remembers where the copies are.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use queue::{Export, Move, Reference, Reply};
 use types::{Blob, BlobBuilder, GroupId, MessageRef};
 
 use super::{Inner, Outcome, Shard, attempt::CANCELLED};
-use crate::{blocking, metrics};
+use crate::{blocking, bodies::Body, metrics};
 
 /// A batch takes no further entry once it has this size. Unit: bytes.
 const BATCH_BYTES: usize = 1024 * 1024;
 /// The other queues of the destination wait behind at most so many batches.
 const BATCHES_IN_FLIGHT: usize = 3;
+
+/// How long the copying waits for the repair of one entry.
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The copying of one attempt.
 pub(super) struct Copier<'a> {
@@ -93,25 +96,29 @@ impl<'a> Copier<'a> {
         if let Some((node, kind)) = self.inner.alarms.standing().into_iter().find(|(node, _)| holders.contains(node)) {
             return Err(format!("node {} has a {} alarm", self.inner.members.name(node), kind.as_str()));
         }
-        let (source, store) = (Arc::clone(self.source), Arc::clone(&self.inner.store));
+        let source = Arc::clone(self.source);
         let read = move || {
             let mut batch = Batch::default();
             while let Some(index) =
                 left.front().map(|run| run.index).filter(|_| batch.records.record_bytes() < BATCH_BYTES)
             {
-                let blob = match source.log.cached_blob(index) {
-                    Some(blob) => blob,
-                    None => {
-                        let stored = store.read_blob(source.id, index).map_err(|error| error.to_string())?;
-                        Blob::from_bytes(stored.unwrap_or_default()).map_err(|error| error.to_string())?
-                    }
+                let blob = match source.log.cached_blob(index).map_or_else(|| source.bodies.read(index), Body::Found) {
+                    Body::Found(blob) => blob,
+                    Body::Consumed => Blob::default(),
+                    Body::Awaited | Body::Lost => return (batch, left, Some(index)),
                 };
                 let count = left.iter().take_while(|run| run.index == index).count();
                 left.drain(..count).for_each(|run| batch.add(&blob, run));
             }
-            Ok((batch, left))
+            (batch, left, None)
         };
-        self.blocking(read).await?
+        let (batch, left, unreadable) = self.blocking(read).await?;
+        if let Some(index) = unreadable
+            && matches!(self.source.bodies.read_repaired(index, REPAIR_TIMEOUT).await, Body::Awaited | Body::Lost)
+        {
+            return Err("the leader of the queue lacks messages: see `quorate ctl disks status`".to_owned());
+        }
+        Ok((batch, left))
     }
 
     async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Outcome<T> {

@@ -35,7 +35,12 @@ impl Plan {
         let until = until.min(first.saturating_add(MESSAGES_MAX));
         let (mut taken, mut bytes) = (Vec::new(), 0);
         let has_room = |bytes| usize::try_from(bytes).is_ok_and(|bytes| bytes < BYTES_MAX);
-        while let Some(part) = parts.next_if(|part| part.offset < until && taken.len() < PARTS_MAX && has_room(bytes)) {
+        // Messages that were dropped as lost leave a gap, and a page has none.
+        let mut next = first;
+        while let Some(part) =
+            parts.next_if(|part| part.offset == next && next < until && taken.len() < PARTS_MAX && has_room(bytes))
+        {
+            next = end(&part);
             bytes += part.bytes + RECORD_BYTES * (end(&part) - part.offset);
             taken.push(part);
         }
@@ -123,6 +128,8 @@ pub(super) mod tests {
         assert_eq!(planned(1, 128 << 20, u64::MAX), Some(7..8));
         assert_eq!(planned(250, 256_000, 300), Some(7..300));
         assert_eq!(planned(1, 0, 7), None);
+        let with_gap = parts(7, 2, 0).take(3).chain(parts(20, 2, 0));
+        assert_eq!(Plan::new(with_gap, u64::MAX).unwrap().offsets, 7..13);
         assert!(Plan::new(std::iter::empty(), u64::MAX).is_none());
     }
 

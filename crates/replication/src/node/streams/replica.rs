@@ -3,14 +3,14 @@
 
 use std::{ops::Range, sync::Arc};
 
-use queue::StreamStart;
+use queue::{StreamPart, StreamStart};
 use storage::LogStore;
 use telemetry::TaskKind;
 use tokio::{
     sync::{Semaphore, oneshot},
     time::Instant,
 };
-use types::{Blob, GroupId, QueueId};
+use types::QueueId;
 
 use super::{
     Place, READS_MAX,
@@ -21,7 +21,9 @@ use super::{
 };
 use crate::{
     api::{StreamBatches, StreamPage},
-    blocking, metrics,
+    blocking,
+    bodies::{Body, BodyStore},
+    metrics,
     queues::shard::ShardMachine,
     raft::group::Group,
 };
@@ -69,7 +71,9 @@ impl Replica {
         let until = if let StreamStart::Offset(at) = start { self.disk.ahead.next_after(queue, at) } else { u64::MAX };
         let (plan, state) = {
             let machine = self.group.machine.lock();
-            let plan = |until| Plan::new(machine.queues().read_stream(queue, start), until);
+            // Messages that no replica has are reported, and must not hold up those behind them.
+            let is_lost = |part: &StreamPart| self.group.bodies.faults().is_lost_everywhere(part.index);
+            let plan = |until| Plan::new(machine.queues().read_stream(queue, start).skip_while(is_lost), until);
             // Retention may have dropped everything before `until`.
             let plan = plan(until).or_else(|| plan(u64::MAX))?;
             (plan, machine.queues().stream_state(queue)?)
@@ -94,8 +98,8 @@ impl Replica {
             }
         }
         let _turn = self.disk.near.acquire().await;
-        let (store, group, plan) = (Arc::clone(&self.store), self.group.id, plan.clone());
-        blocking::read(store.is_in_memory(), move || from_store(&*store, group, &plan)).await.ok()?
+        let (bodies, plan) = (Arc::clone(&self.group.bodies), plan.clone());
+        blocking::read(self.store.is_in_memory(), move || from_store(&bodies, &plan)).await.ok()?
     }
 
     fn plan(&self, queue: QueueId, within: Range<u64>) -> Option<Plan> {
@@ -104,14 +108,14 @@ impl Replica {
 
     /// Begins to read a page of a replay. No answer comes if the threads for replays cannot be started.
     fn replay(&self, plan: Plan) -> Coming {
-        let (disk, store, group) = (Arc::clone(&self.disk), Arc::clone(&self.store), self.group.id);
+        let (disk, store, bodies) = (Arc::clone(&self.disk), Arc::clone(&self.store), Arc::clone(&self.group.bodies));
         let (mut done, coming) = oneshot::channel();
         telemetry::spawn(TaskKind::Background, "stream-replay", async move {
             let turn = async { (disk.replays.acquire().await, disk.pace.wait().await) };
             let _turn = tokio::select! { biased; () = done.closed() => return, turn = turn => turn };
             let (mib, is_in_memory) = (plan.mib(), store.is_in_memory());
             let read = move || {
-                let (begin, page) = (Instant::now(), from_store(&*store, group, &plan));
+                let (begin, page) = (Instant::now(), from_store(&bodies, &plan));
                 (page, begin.elapsed(), store.stalled_ms() > 0)
             };
             let read = if is_in_memory { Some(read()) } else { disk.background.run(read).await };
@@ -126,6 +130,6 @@ impl Replica {
     }
 }
 
-fn from_store(store: &dyn LogStore, group: GroupId, plan: &Plan) -> Option<StreamPage> {
-    plan.gather(|index| Blob::from_bytes(store.read_blob(group, index).ok()??).ok())
+fn from_store(bodies: &BodyStore, plan: &Plan) -> Option<StreamPage> {
+    plan.gather(|index| if let Body::Found(blob) = bodies.read(index) { Some(blob) } else { None })
 }

@@ -12,6 +12,10 @@ use openraft::{
 };
 use parking_lot::Mutex;
 use prost::Message as _;
+use storage::{
+    LogRecord, LogStore,
+    sim::{BlobDamage, SimStore, SyncMode},
+};
 
 use super::*;
 use crate::{
@@ -25,6 +29,7 @@ use crate::{
 #[derive(Default)]
 struct Group {
     blobs: Mutex<Vec<(u64, Bytes)>>,
+    checked: Mutex<Vec<u64>>,
     installed: Mutex<Vec<SnapshotOf<C, SnapshotData>>>,
 }
 
@@ -55,6 +60,10 @@ impl Port for Group {
         Box::pin(async move { Ok(vote) })
     }
 
+    fn check_blobs(&self, indexes: Vec<u64>) {
+        self.checked.lock().extend(indexes);
+    }
+
     fn put_blobs(&self, blobs: Vec<(u64, Bytes)>) -> BoxFuture<()> {
         self.blobs.lock().extend(blobs);
         Box::pin(async {})
@@ -62,10 +71,10 @@ impl Port for Group {
 }
 
 fn bytes(name: u64) -> Bytes {
-    Bytes::from(vec![u8::try_from(name).unwrap(); PART_BYTES])
+    crate::bodies::tests::blob(name, PART_BYTES).as_bytes().clone()
 }
 
-/// Three segments of as many parts, with the blobs of two entries of three: that of one is gone.
+/// Three segments of as many parts, with the blobs of two entries of three: the messages of one are consumed.
 const SEGMENTS: u64 = 3;
 const LIVE: [u64; 3] = [4, 5, 6];
 
@@ -73,9 +82,16 @@ fn segments() -> Vec<(u64, Bytes)> {
     (0..SEGMENTS).map(|key| (key, bytes(key))).collect()
 }
 
-/// What a leader sends, with these blobs on its disk.
-async fn sent(blob: impl Fn(u64) -> Result<Option<Bytes>, storage::Error> + Send + Sync + 'static) -> Vec<Received> {
-    let source = Live { indexes: Arc::new(|| LIVE.to_vec()), is_in_memory: true, blob: Arc::new(blob) };
+/// Returns what a leader sends, with this damage to the first of its blobs.
+async fn sent(damage: Option<BlobDamage>) -> Vec<Received> {
+    let (group, store) = (GroupId(1), Arc::new(SimStore::new(SyncMode::Immediate)));
+    let record = |index| LogRecord { index, head: "head".into(), blob: bytes(index) };
+    store.append(group, LIVE.map(record).to_vec(), Box::new(drop));
+    assert!(store.damage_blob(group, LIVE[1], BlobDamage::Missing));
+    assert!(damage.is_none_or(|damage| store.damage_blob(group, LIVE[0], damage)));
+    let bodies = Arc::new(BodyStore::new(group, store));
+    bodies.attach(Box::new(|index| Some(index != LIVE[1])), Arc::default(), 9);
+    let source = Live { indexes: Arc::new(|| LIVE.to_vec()), bodies };
     let meta = SnapshotMeta {
         last_log_id: Some(log_id(1, 2, 9)),
         last_membership: StoredMembership::new(None, openraft::Membership::<u64, EmptyNode>::default()),
@@ -93,10 +109,6 @@ async fn sent(blob: impl Fn(u64) -> Result<Option<Bytes>, storage::Error> + Send
     ReceiverStream::new(parts).map(Ok).collect().await
 }
 
-fn but_for_one(index: u64) -> Result<Option<Bytes>, storage::Error> {
-    Ok((index != LIVE[1]).then(|| bytes(index)))
-}
-
 async fn take(parts: Vec<Received>, group: &Arc<Group>) -> Result<Vote, Status> {
     let mut parts = stream::iter(parts);
     let start = start(&mut parts).await?;
@@ -106,37 +118,39 @@ async fn take(parts: Vec<Received>, group: &Arc<Group>) -> Result<Vote, Status> 
 #[tokio::test]
 async fn a_whole_snapshot_is_installed() {
     let group = Arc::new(Group::default());
-    assert_eq!(take(sent(but_for_one).await, &group).await.unwrap(), Vote::new_committed(1, 2));
+    assert_eq!(take(sent(None).await, &group).await.unwrap(), Vote::new_committed(1, 2));
     let installed = group.installed.lock();
     assert_eq!(installed.len(), 1);
     assert_eq!(*installed[0].snapshot.segments, segments());
     assert_eq!(installed[0].snapshot.live, LIVE);
     assert_eq!(*group.blobs.lock(), [(4, bytes(4)), (6, bytes(6))]);
+    assert_eq!(*group.checked.lock(), [5]);
 }
 
 #[tokio::test]
 async fn a_snapshot_whose_sender_gives_up_is_not_installed() {
-    let whole = sent(but_for_one).await.len();
+    let whole = sent(None).await.len();
     for kept in 0..whole - 1 {
         let group = Arc::new(Group::default());
-        let parts = sent(but_for_one).await.into_iter().take(kept).collect();
+        let parts = sent(None).await.into_iter().take(kept).collect();
         take(parts, &group).await.unwrap_err();
         assert!(group.installed.lock().is_empty(), "{kept} of {whole} parts");
     }
 }
 
-#[tokio::test]
-async fn a_snapshot_whose_sender_cannot_read_a_body_is_not_installed() {
-    let damaged = |_| Err(storage::Error::Missing { group: GroupId(1), index: LIVE[0] });
-    let group = Arc::new(Group::default());
-    let error = take(sent(damaged).await, &group).await.unwrap_err();
-    assert_eq!(error.code(), tonic::Code::Aborted);
-    assert!(group.installed.lock().is_empty());
+#[tokio::test(start_paused = true)]
+async fn a_snapshot_whose_sender_lacks_a_body_is_not_installed() {
+    for damage in [BlobDamage::Unreadable, BlobDamage::Missing] {
+        let group = Arc::new(Group::default());
+        let error = take(sent(Some(damage)).await, &group).await.unwrap_err();
+        assert_eq!(error.code(), tonic::Code::Aborted);
+        assert!(group.installed.lock().is_empty());
+    }
 }
 
 #[tokio::test]
 async fn a_snapshot_of_a_version_that_does_not_say_how_much_comes_is_installed_as_it_is() {
-    let mut parts = sent(but_for_one).await;
+    let mut parts = sent(None).await;
     if let Ok(p::SnapshotPart { part: Some(Part::Start(start)) }) = &mut parts[0] {
         start.segments = None;
     }

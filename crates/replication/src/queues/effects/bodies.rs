@@ -1,17 +1,19 @@
 //! Loads the message bodies that a group's task sends out: from the entry cache, or else from the store, some entries
 //! ahead. The bytes in memory are bounded.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use storage::LogStore;
 use types::{Blob, GroupId, MessageRef};
 
 use crate::{
     blocking,
+    bodies::{Body, BodyStore, Stored},
     raft::entry_cache::{EntryCache, LoadedBlobs},
 };
 
+/// How long the task waits for a repair where it cannot put a message off. The group's other queues wait with it.
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(1);
 /// Most bytes of bodies that are loaded together, though always those of one entry. An entry has about 1 MiB, or one
 /// message that is larger. Unit: bytes.
 const LOADED_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -22,15 +24,13 @@ pub(crate) trait Blobs: Send + Sync {
     fn delete(&self, indexes: Vec<u64>);
     /// Returns whether reads never wait for a disk.
     fn is_in_memory(&self) -> bool;
+    /// Returns the bodies as a replica has them, if they can be repaired.
+    fn replica(&self) -> Option<&BodyStore> {
+        None
+    }
 }
 
-/// The message bodies of a replicated group, in the log store.
-pub(crate) struct StoredBlobs {
-    pub group: GroupId,
-    pub store: Arc<dyn LogStore>,
-}
-
-impl Blobs for StoredBlobs {
+impl Blobs for BodyStore {
     fn read(&self, index: u64) -> Result<Option<Bytes>, storage::Error> {
         self.store.read_blob(self.group, index)
     }
@@ -42,6 +42,19 @@ impl Blobs for StoredBlobs {
     fn is_in_memory(&self) -> bool {
         self.store.is_in_memory()
     }
+
+    fn replica(&self) -> Option<&BodyStore> {
+        Some(self)
+    }
+}
+
+/// The reason why the record of a message cannot be had.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Unavailable {
+    /// It is being fetched from another replica.
+    Awaited,
+    /// No replica has it.
+    Lost,
 }
 
 /// The message bodies of one group, of which the latest are kept at hand.
@@ -49,22 +62,33 @@ pub(crate) struct Bodies {
     group: GroupId,
     blobs: Arc<dyn Blobs>,
     cache: Arc<EntryCache>,
-    /// The bodies that were loaded last, by log entry; `None` when they are missing or damaged. A backlog is drained
+    /// The bodies that were loaded last, by log entry. A backlog is drained
     /// entry by entry, so the next delivery may need the same ones again.
     at_hand: LoadedBlobs,
     /// The entry that was asked for last.
     last: Option<(u64, Blob)>,
     /// Entries in the order in which they will be asked for.
     ahead: Vec<u64>,
+    /// What is left of [`REPAIR_TIMEOUT`] for these entries together.
+    repair_time: Duration,
 }
 
 impl Bodies {
     pub(crate) fn new(group: GroupId, blobs: Arc<dyn Blobs>, cache: Arc<EntryCache>) -> Self {
-        Bodies { group, blobs, cache, at_hand: LoadedBlobs::new(), last: None, ahead: Vec::new() }
+        Bodies {
+            group,
+            blobs,
+            cache,
+            at_hand: LoadedBlobs::new(),
+            last: None,
+            ahead: Vec::new(),
+            repair_time: REPAIR_TIMEOUT,
+        }
     }
 
     /// Announces the entries whose messages will be asked for, in that order.
     pub(crate) fn expect(&mut self, indexes: impl Iterator<Item = u64>) {
+        self.repair_time = REPAIR_TIMEOUT;
         self.ahead.clear();
         for index in indexes {
             if self.ahead.last() != Some(&index) {
@@ -73,19 +97,55 @@ impl Bodies {
         }
     }
 
-    /// Returns the record of a message; `None` when it is missing or damaged.
-    pub(crate) async fn record(&mut self, message: &MessageRef) -> Option<Bytes> {
-        if self.last.as_ref().is_none_or(|(index, _)| *index != message.index) {
+    /// Returns the record of a message. Never waits for another node.
+    pub(crate) async fn record(&mut self, message: &MessageRef) -> Result<Bytes, Unavailable> {
+        let index = message.index;
+        if self.last.as_ref().is_none_or(|(last, _)| *last != index) {
             if self.at_hand.is_empty() {
                 self.at_hand = self.cache.take_loaded();
             }
-            if !self.at_hand.contains_key(&message.index) {
-                self.load(message.index).await;
+            if !self.at_hand.contains_key(&index) && (self.fault(index).is_none() || self.cache.blob(index).is_some()) {
+                self.load(index).await;
             }
-            let blob = self.at_hand.get(&message.index)?.clone()?;
-            self.last = Some((message.index, blob));
+            let Some(blob) = self.at_hand.get(&index) else { return Err(self.unavailable(index)) };
+            self.last = Some((index, blob.clone()));
         }
-        self.last.as_ref()?.1.kept_record(message.slot)
+        if let Some(record) = self.last.as_ref().and_then(|(_, blob)| blob.kept_record(message.slot)) {
+            return Ok(record);
+        }
+        self.last = None;
+        self.at_hand.remove(&index);
+        self.keep(index, Stored::Absent);
+        Err(self.unavailable(index))
+    }
+
+    /// Returns the record of a message, and waits briefly for the first attempt to repair it.
+    pub(crate) async fn record_repaired(&mut self, message: &MessageRef) -> Option<Bytes> {
+        match self.record(message).await {
+            Ok(record) => Some(record),
+            Err(Unavailable::Lost) => None,
+            Err(Unavailable::Awaited) => {
+                let limit = std::mem::replace(&mut self.repair_time, Duration::ZERO);
+                let begin = tokio::time::Instant::now();
+                self.blobs.replica()?.attempted(message.index, limit).await;
+                self.repair_time = limit.saturating_sub(begin.elapsed());
+                self.record(message).await.ok()
+            }
+        }
+    }
+
+    fn fault(&self, index: u64) -> Option<Body> {
+        self.blobs.replica()?.known_fault(index)
+    }
+
+    fn unavailable(&self, index: u64) -> Unavailable {
+        let Some(replica) = self.blobs.replica() else { return Unavailable::Lost };
+        // Without a fault, the bodies were repaired a moment ago, or their queue is deleted.
+        match replica.known_fault(index) {
+            Some(Body::Lost) => Unavailable::Lost,
+            None if replica.is_referenced(index) == Some(false) => Unavailable::Lost,
+            Some(_) | None => Unavailable::Awaited,
+        }
     }
 
     /// Hands the loaded bodies over to the cache, whose budget then covers them. To be called when nothing is left to
@@ -117,11 +177,12 @@ impl Bodies {
             if !seen.insert(*index) {
                 continue;
             }
-            match self.cache.blob(*index).or_else(|| before.remove(index).flatten()) {
+            match self.cache.blob(*index).or_else(|| before.remove(index)) {
                 Some(blob) => {
                     bytes += blob.as_bytes().len();
-                    self.at_hand.insert(*index, Some(blob));
+                    self.at_hand.insert(*index, blob);
                 }
+                None if self.fault(*index).is_some() => {}
                 None => missing.push(*index),
             }
         }
@@ -147,28 +208,19 @@ impl Bodies {
             found
         };
         match blocking::read(self.blobs.is_in_memory(), read).await {
-            Ok(blobs) => blobs.into_iter().for_each(|(index, blob)| self.keep(index, blob)),
+            Ok(blobs) => blobs.into_iter().for_each(|(index, blob)| self.keep(index, Stored::of(blob))),
             Err(error) => tracing::error!(group_id = %self.group, %error, "the task that reads message bodies failed"),
         }
     }
 
-    fn keep(&mut self, index: u64, blob: Result<Option<Bytes>, storage::Error>) {
-        let blob = match blob.map(|bytes| bytes.map(Blob::from_bytes)) {
-            Ok(Some(Ok(blob))) => Some(blob),
-            Ok(Some(Err(error))) => {
-                tracing::error!(group_id = %self.group, index, %error, "the message bodies of a log entry are damaged");
-                None
+    fn keep(&mut self, index: u64, stored: Stored) {
+        match (stored, self.blobs.replica()) {
+            (Stored::Blob(blob), _) => drop(self.at_hand.insert(index, blob)),
+            (stored, Some(replica)) => drop(replica.judge(index, stored)),
+            (_, None) => {
+                tracing::error!(group_id = %self.group, index, "the message bodies of a log entry are missing")
             }
-            Ok(None) => {
-                tracing::error!(group_id = %self.group, index, "the message bodies of a log entry are missing");
-                None
-            }
-            Err(error) => {
-                tracing::error!(group_id = %self.group, index, %error, "cannot read message bodies");
-                None
-            }
-        };
-        self.at_hand.insert(index, blob);
+        }
     }
 }
 

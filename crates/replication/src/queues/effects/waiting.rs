@@ -27,6 +27,8 @@ pub(crate) enum Effect {
     Pause(ConsumerKey, QueueId),
     /// A session asks for the next messages of this consumer. `None` when it holds no more.
     More(ConsumerKey, QueueId, Option<HeldPart>),
+    /// Message bodies that consumers may wait for were repaired, or given up.
+    Repaired,
     /// Reports that all effects before it were carried out.
     Barrier(oneshot::Sender<()>),
 }

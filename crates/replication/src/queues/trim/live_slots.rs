@@ -1,6 +1,7 @@
 //! Finds which slots of some entries the queues of a machine still refer to.
 
 use queue::Reference;
+use types::Blob;
 
 /// Slots from this one on are not told apart, and count as live. No entry within the limits has so many.
 const SLOTS_MAX: u32 = 1 << 24;
@@ -37,6 +38,11 @@ impl LiveSlots {
     pub(crate) fn iter(&self) -> impl Iterator<Item = u32> + '_ {
         let words = (0_u32..).step_by(64).zip(&self.bits).filter(|(_, bits)| **bits != 0);
         words.flat_map(|(first, bits)| (0..64_u32).filter(move |bit| bits >> bit & 1 == 1).map(move |bit| first + bit))
+    }
+
+    /// Returns whether a blob has the records of all live slots.
+    pub(crate) fn are_in(&self, blob: &Blob) -> bool {
+        self.iter().all(|slot| blob.kept_record(slot).is_some())
     }
 
     /// Returns the number of live slots.

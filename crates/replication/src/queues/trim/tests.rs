@@ -347,5 +347,5 @@ fn in_memory_one_of_many_tiny_messages_keeps_neither_their_records_nor_their_tab
     let trimmer = Trimmer { group: GROUP, replica, effects: Arc::default(), is_inline: true };
     (0..2).for_each(|_| assert!(trimmer.round().now_or_never().is_some()));
     assert!(bodies.lock()[&0].len() < 100);
-    assert_eq!(trimmer.replica.read(GROUP, 0).unwrap().record(9000), blob.record(9000));
+    assert_eq!(trimmer.replica.read(0).unwrap().record(9000), blob.record(9000));
 }

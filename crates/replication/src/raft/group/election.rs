@@ -28,6 +28,10 @@ const DOUBLINGS_MAX: u32 = 3;
 /// When a candidate's own vote takes longer than this to write, the voters are asked to write theirs at the same time.
 const ANNOUNCE_AFTER: Duration = Duration::from_millis(10);
 
+/// Running peers report their clocks within this time. After it, a group with other voters elects a node that has heard none
+/// rather than nobody: the links may work in one direction only.
+const CLOCK_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// Why a replica stands for election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Cause {
@@ -89,7 +93,13 @@ impl<M: Machine> Group<M> {
             let configs = [&now.membership_config, &now.committed_membership_config];
             configs.iter().any(|config| config.membership().voter_ids().any(|voter| voter == self.node.0))
         };
-        is_voter && !self.is_silent.load(Ordering::Relaxed) && self.keeps_promise() && !self.history.is_reverted()
+        let is_fit = !self.is_silent.load(Ordering::Relaxed) && self.keeps_promise() && !self.history.is_reverted();
+        is_voter && is_fit && self.may_stamp()
+    }
+
+    /// Returns whether this node's time is good for stamping entries. A wrong one would expire messages for good.
+    pub(super) fn may_stamp(&self) -> bool {
+        self.health.knows_time() || (self.opened_at.elapsed() > CLOCK_TIMEOUT && !self.is_alone(self.node))
     }
 
     /// Stands for election if a majority would vote for this replica. Returns whether it did.

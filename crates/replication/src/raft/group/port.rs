@@ -129,7 +129,7 @@ impl<M: Machine> Port for Group<M> {
         let leader = *request.from_leader();
         self.voter.resigned(leader);
         if *request.to_node_id() == self.node.0 {
-            if self.health.is_stalled() || !self.keeps_promise() || self.history.is_reverted() {
+            if self.health.is_stalled() || !self.keeps_promise() || self.history.is_reverted() || !self.may_stamp() {
                 return Box::pin(async { None }); // It could not even write its vote, or may not stand.
             }
             if leader == self.current_vote() {
@@ -150,6 +150,10 @@ impl<M: Machine> Port for Group<M> {
         let work = async move { drop(sender.send(self.install_snapshot(vote, snapshot).await)) };
         telemetry::task::spawn(telemetry::task::TaskKind::Background, "installation of a snapshot", work);
         Box::pin(async move { done.await.map_err(|error| error.to_string())? })
+    }
+
+    fn check_blobs(&self, unsent: Vec<u64>) {
+        self.bodies.installed_snapshot(unsent);
     }
 
     fn put_blobs(&self, blobs: Vec<(u64, Bytes)>) -> BoxFuture<()> {

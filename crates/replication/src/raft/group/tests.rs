@@ -73,6 +73,7 @@ fn context_with(store: Arc<SimStore>, peers: Vec<PeerAddress>) -> Context {
         address: None,
         shards: 1,
         timers: Timers::default(),
+        scrub: crate::Scrub::default(),
         checkpoints: Checkpoints::default(),
         environment: Environment::default(),
     };

@@ -1,9 +1,10 @@
 //! Which bodies are loaded, and how many at once.
 
 use parking_lot::Mutex;
-use types::{BlobBuilder, RecordParts};
+use storage::{LogStore, sim::BlobDamage};
 
 use super::*;
+use crate::bodies::tests::{blob, replica};
 
 const MIB: usize = 1024 * 1024;
 
@@ -16,13 +17,7 @@ struct Store {
 impl Blobs for Store {
     fn read(&self, index: u64) -> Result<Option<Bytes>, storage::Error> {
         self.read.lock().push(index);
-        if index == 0 {
-            return Ok(None);
-        }
-        let mut blob = BlobBuilder::default();
-        let body = [Bytes::from(vec![u8::try_from(index).unwrap(); self.size])];
-        blob.push(&RecordParts { exchange: b"", routing_key: b"", properties: b"", body: &body });
-        Ok(Some(blob.finish().as_bytes().clone()))
+        Ok(Some(blob(index, self.size).as_bytes().clone()))
     }
 
     fn delete(&self, _: Vec<u64>) {}
@@ -38,7 +33,7 @@ fn bodies(size: usize) -> (Arc<Store>, Bodies) {
 }
 
 async fn ask(bodies: &mut Bodies, index: u64) -> Option<usize> {
-    bodies.record(&MessageRef { index, slot: 0 }).await.map(|record| record.len())
+    bodies.record(&MessageRef { index, slot: 0 }).await.ok().map(|record| record.len())
 }
 
 #[tokio::test]
@@ -52,11 +47,18 @@ async fn what_comes_next_is_read_with_it_as_far_as_it_is_not_too_much() {
 }
 
 #[tokio::test]
-async fn a_body_that_is_missing_is_looked_for_once() {
-    let (store, mut bodies) = bodies(10);
-    bodies.expect([0, 7].into_iter());
-    assert_eq!(ask(&mut bodies, 0).await, None);
-    assert_eq!(ask(&mut bodies, 0).await, None);
-    assert!(ask(&mut bodies, 7).await.is_some());
-    assert_eq!(*store.read.lock(), [0, 7]);
+async fn a_body_that_cannot_be_read_is_awaited_until_it_is_repaired_or_lost() {
+    let (store, replica) = replica();
+    let mut bodies = Bodies::new(GroupId(1), replica.clone(), Arc::default());
+    let message = |index| MessageRef { index, slot: 0 };
+    assert!([1, 3].iter().all(|index| store.damage_blob(GroupId(1), *index, BlobDamage::Unreadable)));
+    bodies.expect([1, 3, 5].into_iter());
+    assert_eq!(bodies.record(&message(1)).await, Err(Unavailable::Awaited));
+    assert!(replica.faults().lacks(3), "what comes next is repaired with it");
+    assert!(bodies.record(&message(5)).await.is_ok());
+    store.replace_blobs(GroupId(1), vec![(1, blob(1, 10).as_bytes().clone())], 0);
+    replica.repaired(1);
+    replica.faults().give_up(3);
+    assert_eq!(bodies.record(&message(1)).await.ok(), blob(1, 10).kept_record(0));
+    assert_eq!(bodies.record(&message(3)).await, Err(Unavailable::Lost));
 }

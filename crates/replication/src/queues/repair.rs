@@ -1,0 +1,290 @@
+//! Repairs the message bodies of one replica from the others, and counts the messages that none of them has.
+//!
+//! Each replica does this by itself, and nothing of it is in the log. Only committed entries are repaired, so an index names
+//! the same messages on every replica. A leader also returns withheld messages to their queues once it has their bodies.
+
+mod borrow;
+mod search;
+pub(crate) mod supply;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use queue::Command;
+use tokio::time::{Instant, timeout};
+use types::{Blob, QueueId};
+
+use self::search::{Search, Verdict, Wanted};
+use crate::{
+    blocking,
+    bodies::{BodyStore, Stored},
+    log_codec,
+    meta::machine::MetaState,
+    peers::{ask::Asking, liveness::Liveness},
+    queues::{
+        chores::system_chunk,
+        effects::{Effect, EffectQueue},
+        shard::ShardMachine,
+        trim::LiveSlots,
+    },
+    raft::group::Group,
+    raft_types::LeaderId,
+};
+
+/// The time between two rounds while there are faults.
+const ROUND: Duration = Duration::from_secs(1);
+/// The most entries, and about the most bytes, of one round. A consumer may wait behind so much.
+const ENTRIES_MAX: usize = 1024;
+const BYTES_MAX: usize = 16 * 1024 * 1024;
+/// How long consumers wait for a replica that does not answer, before they get the messages behind the damaged ones. A node
+/// restarts within this time.
+const SILENT_TIMEOUT: Duration = Duration::from_secs(30);
+/// How often bodies are looked for again that all replicas lack. Reading a bad sector may take seconds.
+const LOST_RETRY: Duration = Duration::from_secs(60);
+/// How often lost messages are counted while nothing is known to have changed. That walks the whole machine.
+const RECOUNT: Duration = Duration::from_secs(5);
+/// The most log entries that one command names.
+pub(crate) const COMMAND_ENTRIES_MAX: usize = 32 * 1024;
+
+/// The task that repairs the bodies of one replica.
+pub(crate) struct Repairer {
+    pub group: Arc<Group<ShardMachine>>,
+    pub effects: Arc<EffectQueue>,
+    pub asking: Arc<Asking>,
+    pub liveness: Arc<Liveness>,
+    pub meta: Arc<MetaState>,
+}
+
+/// An entry as this replica has it, with the slots that its machine needs.
+struct Checked {
+    index: u64,
+    stored: Stored,
+    needed: LiveSlots,
+    leader: Option<LeaderId>,
+}
+
+impl Repairer {
+    /// Runs until the future is dropped. Costs nothing while there are no faults.
+    pub(crate) async fn run(self) {
+        tokio::join!(self.repair_bodies(), self.borrow_bodies());
+    }
+
+    async fn repair_bodies(&self) {
+        let (bodies, mut counted_at) = (&self.group.bodies, Instant::now());
+        loop {
+            let is_idle = bodies.faults().is_empty();
+            if is_idle {
+                bodies.woken().await;
+            } else {
+                timeout(ROUND, bodies.woken()).await.ok();
+            }
+            let is_reviewed = bodies.take_review();
+            let mut has_changed = self.forget_consumed();
+            let due = bodies.faults().due(Instant::now(), ENTRIES_MAX);
+            let is_full = bodies.store.is_full();
+            if !due.is_empty() && !is_full {
+                // Only a store that has failed ends a round early, and that stops the node.
+                let Some(has_decided) = self.repair(due).await else { return std::future::pending().await };
+                has_changed |= has_decided;
+            }
+            if has_changed || is_reviewed || counted_at.elapsed() >= RECOUNT {
+                self.count_lost().await;
+                self.release_withheld().await;
+                counted_at = Instant::now();
+            }
+            if has_changed || is_reviewed {
+                self.effects.push(Effect::Repaired);
+            }
+            bodies.faults().count();
+            bodies.announce();
+            if !is_full && bodies.faults().untried(Instant::now()) > 0 {
+                bodies.review();
+            }
+            // Bounds the share of a core, however often the task is woken.
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    }
+
+    /// Ends the faults of entries that the machine does not need any more. Returns whether a reader may have waited for one.
+    fn forget_consumed(&self) -> bool {
+        if self.group.bodies.faults().is_empty() {
+            return false;
+        }
+        let counts = self.group.machine.lock().queues().reference_counts();
+        self.group.bodies.faults().retain(|index| counts.get(index) != Some(0))
+    }
+
+    /// Makes one attempt for each entry, as far as the limit of bytes goes. Returns whether any was repaired or given up.
+    async fn repair(&self, due: Vec<u64>) -> Option<bool> {
+        let bodies = &self.group.bodies;
+        // An entry is applied before this node has written it, if the others are faster.
+        bodies.written().await?;
+        let group = Arc::clone(&self.group);
+        let (checked, next_index) = self.blocking(move || check(&group, due)).await?;
+        let (mut copies, mut wanted, mut has_decided) = (Vec::new(), BTreeMap::new(), false);
+        for Checked { index, stored, needed, leader } in checked {
+            match stored {
+                _ if index >= next_index => bodies.faults().postpone(index, Instant::now() + ROUND, Vec::new()),
+                // A sector that fails only sometimes is left behind too.
+                Stored::Blob(blob) if needed.are_in(&blob) && bodies.faults().is_damage(index) => {
+                    copies.push((index, blob))
+                }
+                Stored::Blob(blob) if needed.are_in(&blob) => {
+                    has_decided |= bodies.faults().lacks(index);
+                    bodies.faults().resolve(index);
+                }
+                Stored::Unknown(error) => {
+                    tracing::warn!(group_id = %self.group.id, index, error, "cannot read message bodies now, trying again");
+                    bodies.faults().postpone(index, Instant::now() + RECOUNT, Vec::new());
+                }
+                lacking => {
+                    if bodies.is_referenced(index) != Some(true) {
+                        has_decided |= bodies.faults().lacks(index);
+                        bodies.faults().resolve(index);
+                        continue;
+                    }
+                    bodies.faults().verify(index, Instant::now());
+                    if let Stored::Damaged(cause) = lacking {
+                        bodies.confirm_damage(index, &cause);
+                    }
+                    wanted.insert(index, Wanted { needed, leader });
+                }
+            }
+        }
+        let mut newly_lost = 0;
+        for (index, verdict) in Search::new(self, wanted, next_index).run().await {
+            match verdict {
+                Verdict::Found(blob) => copies.push((index, blob)),
+                Verdict::Pending => bodies.faults().postpone(index, Instant::now() + ROUND, Vec::new()),
+                Verdict::NotFound { unanswered } => newly_lost += u64::from(self.not_found(index, unanswered)),
+            }
+        }
+        if newly_lost > 0 {
+            tracing::error!(
+                group_id = %self.group.id,
+                entries = newly_lost,
+                "no replica has supplied message bodies that this node lacks, see `quorate ctl disks status`"
+            );
+        }
+        has_decided |= newly_lost > 0 || !copies.is_empty();
+        self.write(copies).await?;
+        Some(has_decided)
+    }
+
+    /// Notes that no replica has supplied an entry. Returns whether it is given up now.
+    fn not_found(&self, index: u64, unanswered: Vec<types::NodeId>) -> bool {
+        let bodies = &self.group.bodies;
+        let is_overdue = bodies.faults().since(index).is_some_and(|since| since.elapsed() >= SILENT_TIMEOUT);
+        let is_lost = unanswered.is_empty() || is_overdue;
+        let pause = if unanswered.is_empty() { LOST_RETRY } else { ROUND };
+        bodies.faults().postpone(index, Instant::now() + pause, unanswered);
+        if !is_lost {
+            return false;
+        }
+        bodies.confirm_damage(index, "the store lacks them");
+        bodies.faults().give_up(index)
+    }
+
+    async fn write(&self, mut copies: Vec<(u64, Blob)>) -> Option<()> {
+        if copies.is_empty() {
+            return Some(());
+        }
+        let bodies = &self.group.bodies;
+        {
+            // Under the machine's lock: the deletion of a blob that is live now comes later, so no deleted blob comes back.
+            let machine = self.group.machine.lock();
+            copies.retain(|(index, _)| machine.queues().reference_count(*index) > 0);
+            let blobs = copies.iter().map(|(index, blob)| (*index, blob.as_bytes().clone()));
+            bodies.store.replace_blobs(self.group.id, blobs.collect(), 0);
+        }
+        bodies.written().await?;
+        copies.iter().for_each(|(index, _)| bodies.repaired(*index));
+        tracing::info!(group_id = %self.group.id, entries = copies.len(), "repaired message bodies");
+        Some(())
+    }
+
+    /// Counts the messages of the lost entries, by queue.
+    async fn count_lost(&self) {
+        let lost = self.group.bodies.faults().lost();
+        let mut messages = BTreeMap::<QueueId, u64>::new();
+        if !lost.is_empty() {
+            let queues = self.group.machine.lock().queues().clone();
+            let count = move || {
+                queues.for_each_reference_by_queue(|queue, reference| {
+                    if lost.binary_search(&reference.index).is_ok() {
+                        *messages.entry(queue).or_default() += u64::from(reference.count);
+                    }
+                });
+                messages
+            };
+            let Some(counted) = self.blocking(count).await else { return };
+            messages = counted;
+        }
+        self.group.bodies.faults().summary.lost_messages = messages;
+    }
+
+    /// Proposes to return the withheld messages that are not known to be unreadable, if this replica leads. If they are
+    /// unreadable after all, their next delivery finds that.
+    async fn release_withheld(&self) {
+        let Some(term) = self.group.batcher.leading() else { return };
+        if !self.meta.read().has_format_4() {
+            return;
+        }
+        let queues = self.group.machine.lock().queues().clone();
+        let withheld: Option<BTreeSet<(QueueId, u64)>> = self.blocking(move || queues.withheld().collect()).await;
+        let mut released = BTreeMap::<QueueId, Vec<u64>>::new();
+        for (queue, index) in withheld.unwrap_or_default() {
+            if !self.group.bodies.faults().lacks(index) {
+                released.entry(queue).or_default().push(index);
+            }
+        }
+        for (queue, entries) in released {
+            for entries in entries.chunks(COMMAND_ENTRIES_MAX) {
+                let command = Command::ReleaseWithheld { queue, entries: entries.to_vec() };
+                self.group.batcher.push_in_term(term, system_chunk(vec![command]));
+            }
+        }
+    }
+
+    async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+        blocking::read(self.group.bodies.store.is_in_memory(), work).await.ok()
+    }
+}
+
+/// Reads entries from the disk, as far as the limit of bytes goes. Returns them, and the machine's next index.
+fn check(group: &Group<ShardMachine>, due: Vec<u64>) -> (Vec<Checked>, u64) {
+    let bodies: &BodyStore = &group.bodies;
+    let (mut read, mut bytes) = (Vec::new(), 0);
+    for index in due {
+        let stored = bodies.read_stored(index);
+        if let Stored::Blob(blob) = &stored {
+            bytes += blob.as_bytes().len();
+        }
+        read.push((index, stored));
+        if bytes >= BYTES_MAX {
+            break;
+        }
+    }
+    // After the reads, so that no record that was trimmed before them counts as needed.
+    let queues = group.machine.lock().queues().clone();
+    let (needed, _) = LiveSlots::find(&queues, read.iter().map(|(index, _)| *index));
+    let checked = read.into_iter().zip(needed).map(|((index, stored), needed)| Checked {
+        index,
+        stored,
+        needed,
+        leader: leader_with(group, index),
+    });
+    (checked.collect(), queues.next_index())
+}
+
+/// Returns a leader whose log has an applied entry: the one that proposed it or, once it is purged, the last purged entry.
+fn leader_with(group: &Group<ShardMachine>, index: u64) -> Option<LeaderId> {
+    if let Some(purged) = group.log.last_purged().filter(|purged| purged.index >= index) {
+        return Some(purged.leader_id);
+    }
+    let head = group.bodies.store.read_heads(group.id, index..index + 1, usize::MAX).ok()?.pop()?;
+    log_codec::record_log_id(&head).ok().map(|id| id.leader_id)
+}
