@@ -208,6 +208,12 @@ impl Client {
         self.document(path, request.call()).map(drop)
     }
 
+    /// Deletes what a path names; returns the node's answer.
+    pub(crate) fn delete_for(&self, path: &str) -> Result<Value> {
+        let request = self.agent.delete(self.url(path)).header("authorization", self.authorization()?);
+        self.document(path, request.call())
+    }
+
     /// Sends `body` with DELETE.
     pub(crate) fn delete_with(&self, path: &str, body: &Value) -> Result<()> {
         let request =

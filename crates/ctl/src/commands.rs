@@ -2,8 +2,10 @@
 
 mod actions;
 mod arguments;
+mod audit;
 mod backup;
 mod cluster;
+mod disks;
 mod links;
 mod migrate;
 mod moves;
@@ -61,6 +63,9 @@ pub(crate) enum Topic {
     /// Shows the members of the cluster; adds, removes and drains nodes; adds groups; balances the load
     #[command(subcommand)]
     Cluster(Cluster),
+    /// Shows damage and repairs, scrubs the stored data, and drops messages that no replica can read
+    #[command(subcommand)]
+    Disks(disks::Disks),
     /// Lists active alarms
     Alarms,
     /// Manages virtual hosts
@@ -120,9 +125,9 @@ pub(crate) enum Topic {
     /// Manages the keys that sign deliveries
     #[command(subcommand)]
     Keys(senders::Keys),
-    /// Checks that stored messages were not altered
+    /// Checks that stored messages were not altered or damaged
     #[command(subcommand)]
-    Audit(senders::Audit),
+    Audit(audit::Audit),
 }
 
 impl Topic {
@@ -146,6 +151,7 @@ impl Topic {
                 command,
                 Parameters::ListGlobal | Parameters::SetGlobal { .. } | Parameters::ClearGlobal { .. }
             ),
+            Topic::Disks(command) => matches!(command, disks::Disks::DropLost { .. }),
             Topic::Connections(command) => matches!(command, Connections::List { .. }),
             Topic::Permissions(_)
             | Topic::TopicPermissions(_)
@@ -250,6 +256,8 @@ mod tests {
         for line in [
             "status",
             "nodes",
+            "disks status",
+            "disks scrub --on n --rate 50 --wait",
             "users list",
             "vhosts list",
             "limits set-user u max-channels 1",

@@ -1,4 +1,4 @@
-//! Reports the progress of a backup or a restore on standard error, and formats sizes and times for such reports.
+//! Reports the progress of a backup, restore or scrub on standard error, and formats sizes and times for such reports.
 
 use std::{
     io::{self, IsTerminal},

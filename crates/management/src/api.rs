@@ -14,6 +14,7 @@ pub(crate) mod certificates;
 mod clients;
 mod cluster;
 mod columns;
+mod disks;
 mod documents;
 pub(crate) mod events;
 mod exchanges;
@@ -73,6 +74,7 @@ pub(crate) fn routes() -> Routes {
         documents::routes(),
         cluster::routes(),
         moves::routes(),
+        disks::routes(),
         vhosts::routes(),
         users::routes(),
         permissions::routes(),

@@ -151,7 +151,8 @@ impl Health for Node {
         let alarms = self.replication.alarms().into_iter();
         let alarms = alarms.map(|(node, kind)| format!("{} alarm on node {}", kind.as_str(), self.name(node)));
         let stuck = self.stuck_replicas().into_iter().map(|stuck| stuck.to_string());
-        alarms.chain(self.lost_of_replicated().map(|lost| lost.to_string())).chain(stuck).collect()
+        let incomplete = self.replication.incomplete_replicas().into_iter().map(|replicas| replicas.to_string());
+        alarms.chain(self.lost_of_replicated().map(|lost| lost.to_string())).chain(stuck).chain(incomplete).collect()
     }
 
     fn standing_alarms(&self) -> Vec<AlarmView> {

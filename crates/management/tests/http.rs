@@ -8,6 +8,8 @@ mod audit;
 mod bindings;
 #[path = "http/clients.rs"]
 mod clients;
+#[path = "http/disks.rs"]
+mod disks;
 #[path = "http/health.rs"]
 mod health;
 #[path = "http/messages.rs"]

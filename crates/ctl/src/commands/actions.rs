@@ -11,7 +11,7 @@ use super::{
         Bindings, Channels, Connections, Consumers, Definitions, Exchanges, Limits, Parameters, Permissions, Policies,
         Queues, TopicPermissions, Users, Vhosts,
     },
-    backup, cluster, links, migrate, moves, senders, status, streams, top,
+    audit, backup, cluster, disks, links, migrate, moves, senders, status, streams, top,
 };
 use crate::{
     client::{Client, part},
@@ -28,7 +28,8 @@ pub(super) fn act(client: &Client, topic: &Topic, format: Format) -> Result<Stri
         Topic::Top(options) => top::act(client, options, format),
         Topic::Cluster(command) => cluster::act(client, command, format),
         Topic::Keys(command) => senders::keys(client, command, format),
-        Topic::Audit(senders::Audit::Verify) => senders::verify(client, format),
+        Topic::Disks(command) => disks::act(client, command, format),
+        Topic::Audit(audit::Audit::Verify) => audit::verify(client, format),
         Topic::Links(command) => links::act(client, command, format),
         Topic::Migrate(command) => migrate::act(client, command, format),
         Topic::Backup(command) => backup::act(client, command),

@@ -2,6 +2,9 @@
 //!
 //! Replicas trim the records of consumed messages from an entry at different times. So an entry whose copies differ is
 //! compared message by message, and a record that only some of them still have is no finding.
+//!
+//! A replica that needs an entry and cannot read it answers with an empty blob. That copy is damaged by its own
+//! evidence, whatever the others hold, and is left out of the comparison.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,11 +43,29 @@ struct Hashes {
 #[derive(Debug, Serialize, Deserialize)]
 struct Item {
     hash: String,
+    /// The description of a message; `null` for an entry, and for a record that cannot be decoded.
     about: Value,
+}
+
+/// The result of comparing one page of entries.
+#[derive(Debug, Default)]
+struct Comparison {
+    /// Entries with several readable copies.
+    compared: u64,
+    /// Entries with one readable copy.
+    alone: u64,
+    /// One finding for each entry that a replica cannot read.
+    damaged: Vec<Value>,
+    /// The entry whose readable copies differ, which ends the page.
+    differing: Option<u64>,
+    next: Option<u64>,
 }
 
 /// The answers of the nodes, by their names.
 type Answers = BTreeMap<String, Hashes>;
+
+/// The copies of one entry or message, each with its node's name.
+type Copies<'a> = Vec<(&'a str, &'a Item)>;
 
 /// Returns this node's answer; `null` when it cannot read its store.
 pub(crate) async fn answer(broker: &Broker, question: StoredQuestion) -> Value {
@@ -61,37 +82,67 @@ pub(crate) async fn answer(broker: &Broker, question: StoredQuestion) -> Value {
     tokio::task::spawn_blocking(hash).await.unwrap_or_default()
 }
 
-/// Compares one page of entries, up to the first that differs.
+/// Compares one page of entries, up to the first whose readable copies differ.
 pub(super) async fn verify(State(app): State<App>, Query(asked): Query<StoredQuestion>) -> Outcome {
     let question = StoredQuestion { group: asked.group.max(1), from: asked.from, messages: false };
     let (answers, silent) = ask_all(&app, question).await;
-    // The pages of the nodes may end at different entries.
-    let mut next = answers.values().filter_map(|answer| answer.next).min();
-    let (mut compared, mut alone, mut altered) = (0, 0, Vec::new());
-    for index in numbers(&answers).range(..next.unwrap_or(u64::MAX)).copied() {
-        let copies = copies(&answers, index);
-        *(if copies.len() > 1 { &mut compared } else { &mut alone }) += 1;
-        if let Some((nodes, _)) = dissent(&copies) {
-            let question = StoredQuestion { from: index, messages: true, ..question };
-            let is_lost = copies.iter().any(|(_, copy)| copy.hash == item(&[], Value::Null).hash);
-            altered = altered_messages(&ask_all(&app, question).await.0, question, is_lost.then_some(&nodes[..]));
-            next = Some(index + 1);
-            break;
-        }
+    let Comparison { compared, alone, damaged, differing, next } = compare(&answers, question.group);
+    let mut altered = Vec::new();
+    if let Some(index) = differing {
+        let question = StoredQuestion { from: index, messages: true, ..question };
+        altered = altered_messages(&ask_all(&app, question).await.0, question);
     }
     let groups = app.view.cluster().groups.into_iter().map(|group| group.id);
     let later = groups.filter(|group| *group > question.group).min().map(|group| format!("group={group}"));
     let next = next.map(|from| format!("group={}&from={from}", question.group)).or(later);
-    found(&json!({"compared": compared, "alone": alone, "altered": altered, "silent": silent, "next": next}))
+    found(&json!({
+        "compared": compared, "alone": alone, "altered": altered, "damaged": damaged, "silent": silent, "next": next,
+    }))
 }
 
-/// Describes the messages of an entry that differ. If none does, and a node lacks records that are needed (`lost` then
-/// names the nodes whose copies differ), describes the entry.
-fn altered_messages(answers: &Answers, question: StoredQuestion, lost: Option<&[&str]>) -> Vec<Value> {
-    let finding = |nodes: &[&str], message: &Value| json!({"nodes": nodes, "group": question.group, "entry": question.from, "message": message});
-    let differing = numbers(answers).into_iter().filter_map(|slot| dissent(&copies(answers, slot)));
-    let findings: Vec<_> = differing.map(|(nodes, usual)| finding(&nodes, &usual.about)).collect();
-    lost.filter(|_| findings.is_empty()).map_or(findings, |nodes| vec![finding(nodes, &Value::Null)])
+fn compare(answers: &Answers, group: u32) -> Comparison {
+    // The pages of the nodes may end at different entries.
+    let next = answers.values().filter_map(|answer| answer.next).min();
+    let mut page = Comparison { next, ..Comparison::default() };
+    let empty = item(&[], Value::Null).hash;
+    for index in numbers(answers).range(..next.unwrap_or(u64::MAX)).copied() {
+        let (unreadable, readable): (Copies<'_>, Copies<'_>) =
+            copies(answers, index).into_iter().partition(|(_, copy)| copy.hash == empty);
+        if !unreadable.is_empty() {
+            let nodes = names(&unreadable);
+            page.damaged.push(json!({"nodes": nodes, "group": group, "entry": index, "readable": readable.len()}));
+        }
+        match readable.len() {
+            0 => {}
+            1 => page.alone += 1,
+            _ => page.compared += 1,
+        }
+        if dissent(&readable).is_some() {
+            (page.differing, page.next) = (Some(index), Some(index + 1));
+            break;
+        }
+    }
+    page
+}
+
+/// Describes the messages of an entry whose copies differ.
+fn altered_messages(answers: &Answers, question: StoredQuestion) -> Vec<Value> {
+    let finding = |kind: &str, nodes: &[&str], message: &Value| json!({"nodes": nodes, "group": question.group, "entry": question.from, "message": message, "kind": kind});
+    let mut findings = Vec::new();
+    for slot in numbers(answers) {
+        let mut copies = copies(answers, slot);
+        // A record that does not decode is evidence only beside one that does.
+        if let Some(&(_, decoded)) = copies.iter().find(|(_, copy)| !copy.about.is_null()) {
+            let undecodable: Copies<'_> = copies.extract_if(.., |(_, copy)| copy.about.is_null()).collect();
+            if !undecodable.is_empty() {
+                findings.push(finding("undecodable", &names(&undecodable), &decoded.about));
+            }
+        }
+        if let Some((nodes, usual)) = dissent(&copies) {
+            findings.push(finding("differs", &nodes, &usual.about));
+        }
+    }
+    findings
 }
 
 /// Returns the answers, and the names of the nodes that gave none.
@@ -112,8 +163,12 @@ fn numbers(answers: &Answers) -> BTreeSet<u64> {
     answers.values().flat_map(|answer| answer.items.keys().copied()).collect()
 }
 
-fn copies(answers: &Answers, number: u64) -> Vec<(&str, &Item)> {
+fn copies(answers: &Answers, number: u64) -> Copies<'_> {
     answers.iter().filter_map(|(node, answer)| Some((node.as_str(), answer.items.get(&number)?))).collect()
+}
+
+fn names<'a>(copies: &[(&'a str, &Item)]) -> Vec<&'a str> {
+    copies.iter().map(|(node, _)| *node).collect()
 }
 
 /// Returns the nodes whose copy is not that of a majority, if there are any, and the most common copy.
@@ -143,39 +198,4 @@ fn item(bytes: &[u8], about: Value) -> Item {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn blob(bodies: [&'static [u8]; 3]) -> Blob {
-        let mut builder = types::BlobBuilder::default();
-        for body in bodies {
-            let body = [Bytes::from_static(body)];
-            builder.push(&types::RecordParts { exchange: b"", routing_key: b"", properties: &[0, 0], body: &body });
-        }
-        builder.finish()
-    }
-
-    #[test]
-    fn a_trimmed_copy_is_no_finding_but_an_altered_or_lost_one_is() {
-        let whole = blob([b"job", b"note", b"job"]);
-        let named = |third: Blob, lost: Option<&[&str]>| {
-            let hashes = |blob: &Blob| Hashes { items: messages(blob.as_bytes().clone()), next: None };
-            let answers =
-                [("a", &whole), ("b", &whole), ("c", &third)].map(|(node, blob)| (node.to_owned(), hashes(blob)));
-            let findings = altered_messages(&answers.into(), StoredQuestion::default(), lost);
-            findings.iter().map(|finding| finding["nodes"].to_string()).collect::<String>()
-        };
-        assert_eq!(named(whole.trimmed(|slot| slot == 1), None), "");
-        assert_eq!(named(blob([b"job", b"nose", b"job"]).trimmed(|slot| slot == 1), None), r#"["c"]"#);
-        assert_eq!(named(Blob::default(), Some(&["c"])), r#"["c"]"#);
-    }
-
-    #[test]
-    fn the_minority_is_named_and_without_a_majority_all_are() {
-        for (contents, named) in [("xxx", ""), ("x", ""), ("xyx", "b"), ("xy", "ab"), ("xyz", "abc")] {
-            let items: Vec<_> = contents.bytes().map(|content| item(&[content], Value::Null)).collect();
-            let copies: Vec<_> = ["a", "b", "c"].into_iter().zip(&items).collect();
-            assert_eq!(dissent(&copies).map(|(nodes, _)| nodes.concat()).unwrap_or_default(), named);
-        }
-    }
-}
+mod tests;

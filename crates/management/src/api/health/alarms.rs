@@ -1,7 +1,8 @@
-//! Checks for alarms: nodes that are low on memory or disk, replicas that are stuck, and groups without a majority.
+//! Checks for alarms: nodes that are low on memory or disk, replicas that are stuck or have lost messages, and groups
+//! without a majority.
 
 use axum::{extract::State, response::Response};
-use replication::StuckReplicas;
+use replication::{IncompleteReplicas, Replication, StuckReplicas};
 use serde_json::{Value, json};
 
 use super::{failed, passed};
@@ -11,6 +12,7 @@ use crate::{AlarmView, routes::App};
 pub(super) async fn all(State(app): State<App>) -> Response {
     let mut alarms: Vec<Value> = app.view.standing_alarms().iter().map(view).collect();
     alarms.extend(app.view.stuck_replicas().iter().map(stuck));
+    alarms.extend(incomplete_replicas(&app).iter().map(incomplete));
     let lost = app.view.lost_majority();
     // RabbitMQ has no such alarm. The nodes that a majority lacks are those that an operator has to look at.
     let missing = lost.iter().flat_map(|lost| &lost.missing);
@@ -34,6 +36,7 @@ pub(super) async fn local(State(app): State<App>) -> Response {
     let alarms = app.view.standing_alarms();
     let mut alarms: Vec<Value> = alarms.iter().filter(|alarm| alarm.node == own).map(view).collect();
     alarms.extend(app.view.stuck_replicas().iter().filter(|replicas| replicas.node == own).map(stuck));
+    alarms.extend(incomplete_replicas(&app).iter().filter(|replicas| replicas.node == own).map(incomplete));
     if alarms.is_empty() {
         return passed(json!({}));
     }
@@ -43,6 +46,15 @@ pub(super) async fn local(State(app): State<App>) -> Response {
 fn stuck(replicas: &StuckReplicas) -> Value {
     let groups: Vec<u32> = replicas.groups.iter().map(|group| group.0).collect();
     json!({"node": replicas.node, "resource": "replication", "groups": groups})
+}
+
+fn incomplete_replicas(app: &App) -> Vec<IncompleteReplicas> {
+    app.replication.as_ref().map(Replication::incomplete_replicas).unwrap_or_default()
+}
+
+fn incomplete(replicas: &IncompleteReplicas) -> Value {
+    let groups: Vec<u32> = replicas.groups.iter().map(|group| group.0).collect();
+    json!({"node": replicas.node, "resource": "messages", "groups": groups})
 }
 
 fn view(alarm: &AlarmView) -> Value {
