@@ -6,6 +6,7 @@ import { connect } from "amqplib";
 import type { Browser, Locator, Page } from "playwright-core";
 import rhea from "rhea";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import type { Disks } from "../../web/src/core/disks";
 import { expectAccessible, openBrowser, openWindow, signIn, visit } from "./browser";
 import { Cluster, until } from "./cluster";
 import { HOSTILE, NAMES } from "./names";
@@ -355,6 +356,56 @@ test("Nodes shows our version, and a join command with the configured cluster na
   expect(await page.getByLabel("Command").textContent()).toContain("--cluster-name quorate ");
   await page.locator(".card.node").first().getByText(product_version, { exact: true }).waitFor();
   await cluster.api("PUT", "cluster-name", { name: "quorate" });
+});
+
+test("a scrub is started on one node, and its end is shown", async () => {
+  const scrubOf = async (name: string) => {
+    const { nodes } = (await cluster.api("GET", "cluster/disks")) as Disks;
+    return nodes.find((node) => node.name === name)?.scrub;
+  };
+  await until("the first scrub ends", async () => ((await scrubOf("n2"))?.passes ?? 0) > 0);
+  const before = (await scrubOf("n2"))?.passes ?? 0;
+  await visit(page, ["nodes"]);
+  await page.getByRole("button", { name: "Start a scrub…" }).click();
+  const dialogue = page.getByRole("dialog");
+  await dialogue.getByLabel("Node").selectOption("n2");
+  await dialogue.getByLabel("MiB per second").fill("100");
+  await dialogue.locator("button[type=submit]").click();
+  await page.getByText("The scrub has started.").waitFor();
+  await until("the scrub ends", async () => ((await scrubOf("n2"))?.passes ?? 0) > before);
+  await page
+    .getByRole("region", { name: "Disks" })
+    .getByRole("row", { name: /^n2 idle .* took / })
+    .waitFor();
+});
+
+test("lost messages are shown with their queue, and dropped after a confirmation", async () => {
+  // The fault tests damage disks. Here only the reports are replaced, and the drop reaches the node.
+  const { page, context, complaints } = await openWindow(browser);
+  const lost = { vhost: "/", queue: "audit", group: 1, messages: 12, unanswered: ["n3"] };
+  const disks: Disks = { nodes: [], silent: ["n3"], lost: [lost], lost_messages: 12 };
+  const alarms = [{ node: "n1", resource: "messages", groups: [1] }];
+  await page.route("**/api/cluster/disks", (route) => route.fulfill({ json: disks }));
+  await page.route("**/api/health/checks/alarms", (route) => route.fulfill({ status: 503, json: { alarms } }));
+  await signIn(page, cluster.url("n1"));
+  await visit(page, ["nodes"]);
+  await page.getByText("No answer from n3.").waitFor();
+  await expectAccessible(page, "lost messages");
+  await page.getByRole("region", { name: "Lost messages" }).getByRole("link", { name: "audit" }).click();
+  await page.getByRole("alert").getByText("No replica can read 12 messages.").waitFor();
+
+  await page.getByRole("button", { name: "Drop lost messages…" }).click();
+  const confirm = page.getByRole("dialog").locator("button[type=submit]");
+  expect(await confirm.isDisabled()).toBe(true);
+  await page.getByText("A copy may still be on n3.").waitFor();
+  await page.getByLabel("Proceed even if a replica does not answer").check();
+  await page.getByLabel("This cannot be undone").fill("audit");
+  const sent = page.waitForRequest((request) => request.method() === "DELETE");
+  await confirm.click();
+  expect((await sent).url()).toMatch(/\/api\/queues\/%2F\/audit\/lost\?force=true$/);
+  await page.getByText("0 lost messages dropped.").waitFor();
+  expect(complaints).toEqual([]);
+  await context.close();
 });
 
 test("a client is seen with what it holds, and can be sent away with a reason", async () => {

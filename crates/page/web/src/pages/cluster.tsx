@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import { request } from "../core/client";
+import type { Disks } from "../core/disks";
 import type { Cluster as Document, Group, Member, Node } from "../core/documents";
 import { bytes, count, plural } from "../core/format";
 import { isLive, NODES, spareVotesOf } from "../core/health";
@@ -13,6 +14,7 @@ import { Check } from "../ui/field";
 import { Name } from "../ui/name";
 import { Loaded } from "../ui/notice";
 import { Table } from "../ui/table";
+import { DiskChecks, LostMessages } from "./disks";
 import { Health, Line, Resources, stateOf } from "./health";
 import { Join } from "./join";
 import { Moves } from "./moves";
@@ -25,6 +27,7 @@ const PAUSE_MS = 2_000;
 export function Cluster() {
   const cluster = useLive<Document>("cluster", undefined, PAUSE_MS);
   const nodes = useLive<Node[]>("nodes", NODES);
+  const disks = useLive<Disks>("cluster/disks");
   return (
     <>
       <h1>Nodes</h1>
@@ -32,6 +35,7 @@ export function Cluster() {
         {(data) => (
           <>
             <Health cluster={cluster} nodes={nodes} />
+            <LostMessages disks={disks} />
             {administrates() && (
               <div class="tools">
                 <Order
@@ -54,6 +58,7 @@ export function Cluster() {
                 />
               ))}
             </section>
+            <DiskChecks cluster={data} disks={disks} />
             {administrates() && <Join cluster={data} />}
             <Groups cluster={data} />
             <Rebalance />

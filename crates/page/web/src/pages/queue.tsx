@@ -21,6 +21,7 @@ import { Loaded, Notice } from "../ui/notice";
 import { Pairs } from "../ui/pairs";
 import { Bindings } from "./bindings";
 import { Consumers } from "./consumers";
+import { LostOfQueue } from "./disks";
 import { Messages } from "./messages";
 import { ChangeGroup } from "./moves";
 import { Publish } from "./publish";
@@ -51,6 +52,7 @@ export function Queue({ vhost, name }: { vhost: string; name: string }) {
                 counts below may be out of date.
               </Notice>
             )}
+            <LostOfQueue vhost={vhost} name={name} done={queue.reload} />
             <Actions queue={data} live={queue} />
             <Numbers queue={data} />
             <Curves queue={data} />
