@@ -109,6 +109,64 @@ tests:
             exp_annotations: { summary: "Syncs on a are slow, which delays confirms. Check what else uses the disk." }
   - interval: 1m
     input_series:
+      - { series: 'quorate_replication_lost_messages{job="quorate",instance="a"}', values: '0 10x10' }
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: QuorateMessagesLost
+      - eval_time: 5m
+        alertname: QuorateMessagesLost
+        exp_alerts:
+          - exp_labels: { severity: critical, job: quorate, instance: a }
+            exp_annotations: { summary: "a has messages that no replica can read. Start any missing node; quorate ctl disks status lists the queues." }
+  - interval: 1m
+    input_series:
+      - { series: 'quorate_replication_damaged_entries_total{job="quorate",instance="a"}', values: '0x70 3x100' }
+      - { series: 'quorate_replication_damaged_entries_total{job="quorate",instance="b"}', values: '_x70 3x100' }
+      - { series: 'quorate_replication_unrepaired_entries{job="quorate",instance="c"}', values: '0x150 1x20' }
+    alert_rule_test:
+      - eval_time: 65m
+        alertname: QuorateDiskDamaged
+      - eval_time: 75m
+        alertname: QuorateDiskDamaged
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, instance: a }
+            exp_annotations: { summary: "a found damaged messages on its disk, and repairs them from other replicas. Check quorate ctl disks status and the disk." }
+          - exp_labels: { severity: warning, job: quorate, instance: b }
+            exp_annotations: { summary: "b found damaged messages on its disk, and repairs them from other replicas. Check quorate ctl disks status and the disk." }
+      - eval_time: 160m
+        alertname: QuorateDiskDamaged
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, instance: c }
+            exp_annotations: { summary: "c found damaged messages on its disk, and repairs them from other replicas. Check quorate ctl disks status and the disk." }
+  - interval: 1m
+    input_series:
+      - { series: 'quorate_storage_stores_set_aside{job="quorate",instance="a"}', values: '0 1x10' }
+    alert_rule_test:
+      - eval_time: 0m
+        alertname: QuorateStoreSetAside
+      - eval_time: 5m
+        alertname: QuorateStoreSetAside
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, instance: a }
+            exp_annotations: { summary: "a has set a damaged store aside. Check its disk, and delete the store.damaged-N folder once no messages are reported lost." }
+  - interval: 1m
+    input_series:
+      - { series: 'quorate_replication_scrub_finished_timestamp_seconds{job="quorate",instance="a"}', values: '-1209300x10' }
+      - { series: 'quorate_uptime_seconds{job="quorate",instance="b"}', values: '1209300+60x10' }
+      - { series: 'quorate_replication_scrub_finished_timestamp_seconds{job="quorate",instance="c"}', values: '0x10' }
+      - { series: 'quorate_uptime_seconds{job="quorate",instance="c"}', values: '2000000x10' }
+    alert_rule_test:
+      - eval_time: 0m
+        alertname: QuorateScrubOverdue
+      - eval_time: 10m
+        alertname: QuorateScrubOverdue
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, instance: a }
+            exp_annotations: { summary: "a has not finished a scrub for two weeks. Run quorate ctl disks scrub, and check storage.scrub_interval_hours and storage.scrub_mb_per_second." }
+          - exp_labels: { severity: warning, job: quorate, instance: b }
+            exp_annotations: { summary: "b has not finished a scrub for two weeks. Run quorate ctl disks scrub, and check storage.scrub_interval_hours and storage.scrub_mb_per_second." }
+  - interval: 1m
+    input_series:
       - { series: 'quorate_messages_ready{job="quorate",instance="a"}', values: '200000+100x90' }
     alert_rule_test:
       - eval_time: 0m

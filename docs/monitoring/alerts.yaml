@@ -46,6 +46,28 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "Syncs on {{ $labels.instance }} are slow, which delays confirms. Check what else uses the disk." }
+      - alert: QuorateMessagesLost
+        expr: quorate_replication_lost_messages{job="quorate"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "{{ $labels.instance }} has messages that no replica can read. Start any missing node; quorate ctl disks status lists the queues." }
+      - alert: QuorateDiskDamaged
+        expr: >-
+          increase(quorate_replication_damaged_entries_total{job="quorate"}[1h]) > 0
+          or (quorate_replication_damaged_entries_total{job="quorate"} > 0 unless quorate_replication_damaged_entries_total{job="quorate"} offset 1h)
+          or quorate_replication_unrepaired_entries{job="quorate"} > 0
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} found damaged messages on its disk, and repairs them from other replicas. Check quorate ctl disks status and the disk." }
+      - alert: QuorateStoreSetAside
+        expr: quorate_storage_stores_set_aside{job="quorate"} > 0
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} has set a damaged store aside. Check its disk, and delete the store.damaged-N folder once no messages are reported lost." }
+      - alert: QuorateScrubOverdue
+        expr: >-
+          time() - quorate_replication_scrub_finished_timestamp_seconds{job="quorate"} > 14 * 86400
+          or (quorate_uptime_seconds{job="quorate"} > 14 * 86400 unless quorate_replication_scrub_finished_timestamp_seconds{job="quorate"})
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} has not finished a scrub for two weeks. Run quorate ctl disks scrub, and check storage.scrub_interval_hours and storage.scrub_mb_per_second." }
       - alert: QuorateBacklogGrows
         expr: quorate_messages_ready{job="quorate"} > 100000 and delta(quorate_messages_ready{job="quorate"}[30m]) > 0
         for: 30m

@@ -298,6 +298,8 @@ data:
         {"id": 29, "type": "timeseries", "title": "Free space until publishers are blocked", "datasource": {"type": "prometheus", "uid": "${datasource}"}, "gridPos": {"x": 8, "y": 45, "w": 8, "h": 7}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0, "custom": {"fillOpacity": 10}}, "overrides": []}, "targets": [{"refId": "A", "expr": "quorate_storage_disk_free_bytes{namespace=\"$namespace\",pod=~\"$pod\"} - quorate_storage_disk_needed_bytes{namespace=\"$namespace\",pod=~\"$pod\"} - quorate_disk_free_limit_bytes{namespace=\"$namespace\",pod=~\"$pod\"}", "legendFormat": "{{pod}}"}], "options": {"tooltip": {"mode": "multi"}, "legend": {"displayMode": "list", "placement": "bottom"}}},
         {"id": 30, "type": "timeseries", "title": "Data on disk", "datasource": {"type": "prometheus", "uid": "${datasource}"}, "gridPos": {"x": 16, "y": 45, "w": 8, "h": 7}, "fieldConfig": {"defaults": {"unit": "bytes", "min": 0, "custom": {"fillOpacity": 10}}, "overrides": []}, "targets": [{"refId": "A", "expr": "quorate_storage_table_files_bytes{namespace=\"$namespace\",pod=~\"$pod\"} + quorate_storage_blob_files_bytes{namespace=\"$namespace\",pod=~\"$pod\"}", "legendFormat": "{{pod}}"}], "options": {"tooltip": {"mode": "multi"}, "legend": {"displayMode": "list", "placement": "bottom"}}},
         {"id": 31, "type": "timeseries", "title": "Written to disk", "datasource": {"type": "prometheus", "uid": "${datasource}"}, "gridPos": {"x": 0, "y": 52, "w": 8, "h": 7}, "fieldConfig": {"defaults": {"unit": "Bps", "min": 0, "custom": {"fillOpacity": 10}}, "overrides": []}, "targets": [{"refId": "A", "expr": "sum by (pod) (rate(quorate_storage_wal_bytes_total{namespace=\"$namespace\",pod=~\"$pod\"}[$__rate_interval]) + rate(quorate_storage_flush_bytes_total{namespace=\"$namespace\",pod=~\"$pod\"}[$__rate_interval]) + rate(quorate_storage_compaction_write_bytes_total{namespace=\"$namespace\",pod=~\"$pod\"}[$__rate_interval]))", "legendFormat": "{{pod}}"}], "options": {"tooltip": {"mode": "multi"}, "legend": {"displayMode": "list", "placement": "bottom"}}},
+        {"id": 36, "type": "timeseries", "title": "Damage and repairs", "datasource": {"type": "prometheus", "uid": "${datasource}"}, "gridPos": {"x": 8, "y": 52, "w": 8, "h": 7}, "fieldConfig": {"defaults": {"unit": "short", "min": 0, "custom": {"fillOpacity": 10}}, "overrides": []}, "targets": [{"refId": "A", "expr": "quorate_replication_damaged_entries_total{namespace=\"$namespace\",pod=~\"$pod\"}", "legendFormat": "{{pod}} damaged"}, {"refId": "B", "expr": "quorate_replication_repaired_entries_total{namespace=\"$namespace\",pod=~\"$pod\"}", "legendFormat": "{{pod}} repaired"}, {"refId": "C", "expr": "quorate_replication_lost_messages{namespace=\"$namespace\",pod=~\"$pod\"}", "legendFormat": "{{pod}} lost messages"}], "description": "Batches of messages since the node started, and messages that no replica can read", "options": {"tooltip": {"mode": "multi"}, "legend": {"displayMode": "list", "placement": "bottom"}}},
+        {"id": 37, "type": "timeseries", "title": "Scrub progress", "datasource": {"type": "prometheus", "uid": "${datasource}"}, "gridPos": {"x": 16, "y": 52, "w": 8, "h": 7}, "fieldConfig": {"defaults": {"unit": "percentunit", "min": 0, "custom": {"fillOpacity": 10}}, "overrides": []}, "targets": [{"refId": "A", "expr": "quorate_replication_scrub_progress_ratio{namespace=\"$namespace\",pod=~\"$pod\"}", "legendFormat": "{{pod}}"}], "description": "100 % while no scrub runs", "options": {"tooltip": {"mode": "multi"}, "legend": {"displayMode": "list", "placement": "bottom"}}},
         {"id": 32, "type": "row", "title": "Streams", "collapsed": false, "panels": [], "gridPos": {"x": 0, "y": 59, "w": 24, "h": 1}},
         {"id": 33, "type": "timeseries", "title": "Largest consumer lag", "datasource": {"type": "prometheus", "uid": "${datasource}"}, "gridPos": {"x": 0, "y": 60, "w": 8, "h": 7}, "fieldConfig": {"defaults": {"unit": "short", "min": 0, "custom": {"fillOpacity": 10}}, "overrides": []}, "targets": [{"refId": "A", "expr": "rabbitmq_stream_consumer_max_offset_lag{namespace=\"$namespace\",pod=~\"$pod\"}", "legendFormat": "{{pod}}"}], "options": {"tooltip": {"mode": "multi"}, "legend": {"displayMode": "list", "placement": "bottom"}}},
         {"id": 34, "type": "timeseries", "title": "Messages retained by streams", "datasource": {"type": "prometheus", "uid": "${datasource}"}, "gridPos": {"x": 8, "y": 60, "w": 8, "h": 7}, "fieldConfig": {"defaults": {"unit": "short", "min": 0, "custom": {"fillOpacity": 10}}, "overrides": []}, "targets": [{"refId": "A", "expr": "sum(quorate_stream_messages{namespace=\"$namespace\",pod=~\"$pod\"})", "legendFormat": "retained"}], "options": {"tooltip": {"mode": "multi"}, "legend": {"displayMode": "list", "placement": "bottom"}}},
@@ -1094,6 +1096,38 @@ spec:
         histogram_quantile(0.99,
         rate(quorate_storage_sync_seconds_bucket{namespace="messaging",pod=~"mq-quorate-[0-9]+"}[5m])) > 0.1
       for: 5m
+      labels:
+        severity: warning
+    - alert: QuorateMessagesLost
+      annotations:
+        summary: "{{ $labels.pod }} has messages that no replica can read. Start any missing node; quorate ctl disks status lists the queues."
+      expr: >-
+        quorate_replication_lost_messages{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 0
+      for: 1m
+      labels:
+        severity: critical
+    - alert: QuorateDiskDamaged
+      annotations:
+        summary: "{{ $labels.pod }} found damaged messages on its disk, and repairs them from other replicas. Check quorate ctl disks status and the disk."
+      expr: >-
+        increase(quorate_replication_damaged_entries_total{namespace="messaging",pod=~"mq-quorate-[0-9]+"}[1h]) > 0 or (quorate_replication_damaged_entries_total{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 0 unless quorate_replication_damaged_entries_total{namespace="messaging",pod=~"mq-quorate-[0-9]+"} offset 1h) or quorate_replication_unrepaired_entries{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 0
+      labels:
+        severity: warning
+    - alert: QuorateStoreSetAside
+      annotations:
+        summary: "{{ $labels.pod }} has set a damaged store aside. Check its disk, and delete the store.damaged-N folder once no messages are reported lost."
+      expr: >-
+        quorate_storage_stores_set_aside{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 0
+      labels:
+        severity: warning
+    - alert: QuorateScrubOverdue
+      annotations:
+        summary: "{{ $labels.pod }} has not finished a scrub for two weeks. Run quorate ctl disks scrub, and check storage.scrub_interval_hours and storage.scrub_mb_per_second."
+      expr: >-
+        time() -
+        quorate_replication_scrub_finished_timestamp_seconds{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 14 * 86400 or
+        (quorate_uptime_seconds{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 14 * 86400 unless
+        quorate_replication_scrub_finished_timestamp_seconds{namespace="messaging",pod=~"mq-quorate-[0-9]+"})
       labels:
         severity: warning
     - alert: QuorateBacklogGrows

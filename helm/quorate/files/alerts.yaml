@@ -1,5 +1,6 @@
 # What Prometheus watches. NODES stands for the labels that choose the nodes, INSTANCE for the name of one: the chart fills them in, and so does
 # `cargo xtask docs` for docs/monitoring/alerts.yaml. What to do about each alert is in docs/how-to/monitor.md.
+# QuorateDiskDamaged also looks for a new series, since the scrub at a start can find damage before the first scrape.
 groups:
   - name: quorate
     rules:
@@ -47,6 +48,28 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "Syncs on INSTANCE are slow, which delays confirms. Check what else uses the disk." }
+      - alert: QuorateMessagesLost
+        expr: quorate_replication_lost_messages{NODES} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "INSTANCE has messages that no replica can read. Start any missing node; quorate ctl disks status lists the queues." }
+      - alert: QuorateDiskDamaged
+        expr: >-
+          increase(quorate_replication_damaged_entries_total{NODES}[1h]) > 0
+          or (quorate_replication_damaged_entries_total{NODES} > 0 unless quorate_replication_damaged_entries_total{NODES} offset 1h)
+          or quorate_replication_unrepaired_entries{NODES} > 0
+        labels: { severity: warning }
+        annotations: { summary: "INSTANCE found damaged messages on its disk, and repairs them from other replicas. Check quorate ctl disks status and the disk." }
+      - alert: QuorateStoreSetAside
+        expr: quorate_storage_stores_set_aside{NODES} > 0
+        labels: { severity: warning }
+        annotations: { summary: "INSTANCE has set a damaged store aside. Check its disk, and delete the store.damaged-N folder once no messages are reported lost." }
+      - alert: QuorateScrubOverdue
+        expr: >-
+          time() - quorate_replication_scrub_finished_timestamp_seconds{NODES} > 14 * 86400
+          or (quorate_uptime_seconds{NODES} > 14 * 86400 unless quorate_replication_scrub_finished_timestamp_seconds{NODES})
+        labels: { severity: warning }
+        annotations: { summary: "INSTANCE has not finished a scrub for two weeks. Run quorate ctl disks scrub, and check storage.scrub_interval_hours and storage.scrub_mb_per_second." }
       - alert: QuorateBacklogGrows
         expr: quorate_messages_ready{NODES} > 100000 and delta(quorate_messages_ready{NODES}[30m]) > 0
         for: 30m
