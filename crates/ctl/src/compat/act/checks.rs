@@ -27,7 +27,7 @@ pub(crate) fn local_alarms(context: &Context<'_>) -> Result<Output> {
     let overview = context.client.get("overview")?;
     let own = format!("on node {}", context.node_name(&overview).as_str().unwrap_or_default());
     let mut alarms = standing(&overview);
-    alarms.retain(|alarm| alarm.ends_with(&own));
+    alarms.retain(|alarm| alarm.ends_with(&own) || alarm.contains(&format!("{own} ")));
     check(context, &alarms, "Node {node} reported no local alarms")
 }
 
