@@ -2,7 +2,7 @@
 //!
 //! | Family | Key | Value |
 //! |---|---|---|
-//! | `default` | `format`; `node/` name; `written/` u64 | decimal format version; bytes; empty: the key numbers the last batch, and older versions ignore it |
+//! | `default` | `format`; `node/` name; `written/` u64 | decimal format version; bytes; empty: zero, and the number of the last batch; older versions ignore them |
 //! | `rlog` | group u32, index u64 | head |
 //! | `rbody` | group u32, index u64 | blob; from format 3 on a replaced one may be [packed](crate::packed) |
 //! | `rmeta` | group u32, [`Tag`] u8 | vote; committed; purged index u64 + last purged; epoch u32, segment count u64, checkpoint meta |

@@ -109,12 +109,13 @@ fn check_writes(path: &Path, db: &DB, synced: Synced) -> Result<u64, Error> {
     if let Some(synced) = synced.sequence.filter(|synced| *synced > found) {
         return Err(damaged(path, format!("write {synced} was synced, but its log ends at write {found}")));
     }
-    let last = match chain::ends(db).map_err(|error| at_start(path, error))?[..] {
+    let last = match chain::links(db).map_err(|error| at_start(path, error))?[..] {
         [] => 0,
-        [last] => last,
-        [end, ..] => {
+        [0, last] => last,
+        [0, end, ..] => {
             return Err(damaged(path, format!("the writes after batch {end} are missing, but later ones are there")));
         }
+        [..] => return Err(damaged(path, "its first writes are missing, but later ones are there".to_owned())),
     };
     match synced.batch {
         Some(synced) if synced > last => {

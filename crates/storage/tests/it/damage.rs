@@ -150,20 +150,23 @@ fn a_manifest_that_is_cut_anywhere_is_refused_or_loses_nothing() {
     const BLOB_BYTES: usize = 512 * 1024;
     let folder = tempfile::tempdir().unwrap();
     let store = open(folder.path());
-    let (first_log, mut end) = (files(folder.path(), "log").remove(0), 1);
-    // Until then, the write-ahead logs have everything that the MANIFEST may lose.
-    while first_log.exists() {
-        append(&*store, A, vec![record(end, BLOB_BYTES)]);
-        end += 1;
+    let mut end = 1;
+    // While a write-ahead log is there, it has what the MANIFEST may lose.
+    for _ in 0..2 {
+        let log = files(folder.path(), "log").pop().unwrap();
+        while log.exists() {
+            append(&*store, A, vec![record(end, BLOB_BYTES)]);
+            end += 1;
+        }
     }
     drop(store);
     let manifest = manifest(folder.path());
     let whole = fs::read(&manifest).unwrap();
-    let mut has_gap = false;
+    let mut errors = String::new();
     for length in (0..whole.len()).step_by(whole.len() / 16) {
         fs::write(&manifest, &whole[..length]).unwrap();
         match RocksStore::open(folder.path(), options()) {
-            Err(error) if error.is_damage() => has_gap |= error.to_string().contains("later ones are there"),
+            Err(error) if error.is_damage() => errors += &error.to_string(),
             opened => {
                 drop(opened.unwrap());
                 break;
@@ -171,7 +174,7 @@ fn a_manifest_that_is_cut_anywhere_is_refused_or_loses_nothing() {
         }
         fs::write(&manifest, &whole).unwrap();
     }
-    assert!(has_gap, "no cut has left the newest log on an old state");
+    assert!(errors.contains("its first writes are missing") && errors.contains("the writes after batch"), "{errors}");
     let store = open(folder.path());
     assert!(store.read_log(A, 1..end, usize::MAX).unwrap() == records(1..end, BLOB_BYTES));
 }
@@ -234,7 +237,7 @@ fn verifying_reads_all_records_in_steps_and_finds_damage_that_nothing_else_reads
         let folder = tempfile::tempdir().unwrap();
         flushed(folder.path(), 10);
         let store = open(folder.path());
-        assert_eq!(verify(&store).unwrap(), 13, "51 records, four at a time");
+        assert_eq!(verify(&store).unwrap(), 13, "52 records, four at a time");
         match file {
             "rlog" => flip(&table_of(folder.path(), "rlog"), 1, 100),
             "CURRENT" => fs::remove_file(folder.path().join(file)).unwrap(),
