@@ -222,9 +222,9 @@ impl Queue {
         self.ready() > 0 && !self.consumers.is_ring_empty()
     }
 
-    /// Drops all ready messages and returns how many there were; drops waiting dead letters too.
+    /// Drops all ready and withheld messages and returns how many there were; drops waiting dead letters too.
     pub(crate) fn purge(&mut self, releaser: &mut Releaser<'_>) -> u64 {
-        let purged = self.ready();
+        let purged = self.ready() + self.purge_withheld(releaser);
         self.lanes.clear(|slots| releaser.release(slots.index, slots.count));
         // The dead letters of keyed state are wills.
         if self.keyed.is_none()

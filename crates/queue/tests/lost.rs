@@ -69,6 +69,17 @@ fn a_drop_takes_ready_and_withheld_messages_of_one_queue_and_leaves_those_that_a
 }
 
 #[test]
+fn a_purge_takes_withheld_messages() {
+    let mut group = Group::new();
+    let lost = group.publish(1);
+    group.run(attach(1, prefetch(1)));
+    group.run(withhold(1, 1));
+    let (reply, out) = group.act(Command::Purge { queue: QUEUE });
+    assert_eq!((reply, out.dead), (Reply::Purged { messages: 1 }, vec![lost]));
+    restart(&mut group);
+}
+
+#[test]
 fn a_drop_takes_dead_letters_and_makes_none() {
     let dead_letter = Some(DeadLetterStrategy::AtLeastOnce);
     let mut group = Group::with(QueueConfig { dead_letter, max_length: Some(1), ..QueueConfig::default() });

@@ -1,4 +1,4 @@
-//! `Purge` drops all ready messages of a queue, and its waiting dead letters.
+//! `Purge` drops all ready and withheld messages of a queue, and its waiting dead letters.
 
 use types::QueueId;
 

@@ -1,7 +1,7 @@
 //! Messages whose bodies no replica has: they are withheld until a copy turns up, or an operator drops them.
 
 use super::{Queue, Work};
-use crate::{held::Taken, machine::NEVER};
+use crate::{held::Taken, live::Releaser, machine::NEVER};
 
 impl Queue {
     /// Returns the withheld messages.
@@ -19,6 +19,23 @@ impl Queue {
         }
         self.unpark(&mut u64::MAX.clone(), work);
         self.lower_due(self.lanes.next_expiry());
+    }
+
+    /// Drops the withheld messages. Returns their number.
+    pub(super) fn purge_withheld(&mut self, releaser: &mut Releaser<'_>) -> u64 {
+        if self.withheld().next().is_none() {
+            return 0;
+        }
+        let mut purged = 0;
+        for (due, message, is_new) in self.delayed.take().iter().flat_map(|delayed| delayed.iter()) {
+            if due == NEVER && !is_new {
+                releaser.release(message.index, 1);
+                purged += 1;
+            } else {
+                self.delayed.get_or_insert_default().park(due, message, is_new);
+            }
+        }
+        purged
     }
 
     /// Drops the messages of the log entries for which `is_lost` holds, except those that consumers hold. Returns their number.
