@@ -96,7 +96,7 @@ pub(crate) struct BodyStore {
     replica: OnceLock<Replica>,
     /// Locked after the machine by those that lock both.
     faults: Mutex<Faults>,
-    /// The entries that a follower is to get, which are not applied and cannot be read.
+    /// The entries that a follower is to get, and whose bodies cannot be read.
     unsendable: Mutex<BTreeMap<u64, log::Unsendable>>,
     has_new_unsendable: Notify,
     /// Set when the repair task is to look at the machine: for withheld messages, and for lost ones that are gone.

@@ -16,6 +16,9 @@ use types::{NodeId, QueueId};
 /// Damage is logged once in this time, however many entries it has hit.
 const LOG_PERIOD: Duration = Duration::from_secs(10);
 
+/// The repair task reads a damaged entry at most once in this time, unless it is told to try again.
+const REREAD_PERIOD: Duration = Duration::from_secs(30);
+
 /// How far the repair of an entry is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Standing {
@@ -41,7 +44,9 @@ struct Fault {
     is_damage: bool,
     /// Whether the repair task has found the bodies unreadable too.
     is_verified: bool,
-    /// The replicas that gave no answer in the last attempt.
+    /// When the repair task last met damage there.
+    failed_at: Option<Instant>,
+    /// The replicas that gave no answer when all were last asked.
     unanswered: Vec<NodeId>,
 }
 
@@ -76,6 +81,7 @@ impl Fault {
             is_requested: false,
             is_damage: false,
             is_verified: false,
+            failed_at: None,
             unanswered: Vec::new(),
         }
     }
@@ -154,11 +160,28 @@ impl Faults {
         indexes
     }
 
-    /// Notes an attempt that has not repaired an entry, and the time of the next.
-    pub(crate) fn postpone(&mut self, index: u64, due: Instant, unanswered: Vec<NodeId>) {
+    /// Notes an attempt that has decided nothing, and the time of the next.
+    pub(crate) fn postpone(&mut self, index: u64, due: Instant) {
         if let Some(fault) = self.entries.get_mut(&index) {
-            (fault.due, fault.is_tried, fault.unanswered) = (due, true, unanswered);
+            (fault.due, fault.is_tried) = (due, true);
         }
+    }
+
+    /// Notes an attempt in which no replica has supplied an entry, and the time of the next.
+    pub(crate) fn not_supplied(&mut self, index: u64, due: Instant, unanswered: Vec<NodeId>) {
+        self.postpone(index, due);
+        self.entries.entry(index).and_modify(|fault| fault.unanswered = unanswered);
+    }
+
+    /// Notes that the repair task has met damage when it read an entry.
+    pub(crate) fn read_failed(&mut self, index: u64, now: Instant) {
+        self.entries.entry(index).and_modify(|fault| fault.failed_at = Some(now));
+    }
+
+    /// Returns whether that was so a moment ago. A read of a bad sector may take seconds, so not every round repeats it.
+    pub(crate) fn has_just_failed(&self, index: u64, now: Instant) -> bool {
+        let failed_at = self.entries.get(&index).and_then(|fault| fault.failed_at);
+        failed_at.is_some_and(|at| now.duration_since(at) < REREAD_PERIOD)
     }
 
     /// Gives up waiting for an entry. Returns whether it was still awaited.
@@ -170,7 +193,7 @@ impl Faults {
     /// Has all entries tried again at once.
     pub(crate) fn retry_all(&mut self, now: Instant) {
         for fault in self.entries.values_mut().filter(|fault| fault.is_tried) {
-            (fault.due, fault.is_tried) = (now, false);
+            (fault.due, fault.is_tried, fault.failed_at) = (now, false, None);
         }
     }
 

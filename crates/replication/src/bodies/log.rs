@@ -13,7 +13,7 @@ const UNCOMMITTED_MAX: Duration = Duration::from_secs(10);
 /// A leader reads an entry again within this time for as long as a follower needs it.
 const UNREAD_MAX: Duration = Duration::from_secs(3);
 
-/// An entry that is not applied, and whose bodies cannot be read.
+/// An entry that a follower is to get, and whose bodies cannot be read.
 #[derive(Debug)]
 pub(super) struct Unsendable {
     head: LogRecord,
@@ -69,7 +69,8 @@ impl BodyStore {
             return match self.read(index) {
                 Body::Found(blob) => Some(blob.as_bytes().clone()),
                 Body::Consumed => Some(Bytes::new()),
-                Body::Awaited | Body::Lost => None,
+                // A repair may wait for later entries that consume the messages, and those for this one to be sent.
+                Body::Awaited | Body::Lost => self.borrowed(head),
             };
         }
         match self.read_stored(index) {
@@ -77,13 +78,15 @@ impl BodyStore {
             // It has no messages, or a later entry consumes them. The follower checks that when it applies them.
             Stored::Absent => Some(Bytes::new()),
             Stored::Unknown(_) => None,
-            Stored::Damaged(_) => self.borrowed(head),
+            Stored::Damaged(_) => {
+                let copy = self.borrowed(head);
+                self.fail_if_overdue(index);
+                copy
+            }
         }
     }
 
-    /// Returns the borrowed copy of an unreadable entry that is not applied, or has one fetched.
-    ///
-    /// Stops the store if none comes: the log can neither go on nor be cut.
+    /// Returns the borrowed copy of an unreadable entry, or has one fetched.
     fn borrowed(&self, head: &LogRecord) -> Option<Bytes> {
         let (mut entries, now) = (self.unsendable.lock(), Instant::now());
         let Some(entry) = entries.get_mut(&head.index).filter(|entry| entry.head == *head) else {
@@ -92,11 +95,16 @@ impl BodyStore {
             return None;
         };
         entry.read_at = now;
-        if entry.copy.is_none() && entry.since.elapsed() >= UNCOMMITTED_MAX {
+        entry.copy.clone()
+    }
+
+    /// Stops the store if no copy comes for an entry that is not applied: the log can neither go on nor be cut.
+    fn fail_if_overdue(&self, index: u64) {
+        let is_overdue = |entry: &Unsendable| entry.copy.is_none() && entry.since.elapsed() >= UNCOMMITTED_MAX;
+        if self.unsendable.lock().get(&index).is_some_and(is_overdue) {
             let what = "the message bodies of an entry that is not committed cannot be read";
             self.store.fail(storage::Error::Damaged { group: self.group, what });
         }
-        entry.copy.clone()
     }
 
     /// Forgets the unsendable entries that no follower needs any more. Returns the heads of those that lack a copy, or

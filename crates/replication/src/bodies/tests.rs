@@ -81,3 +81,27 @@ fn entries_that_readers_wait_for_are_repaired_first() {
     assert_eq!(bodies.read(7), Body::Awaited);
     assert_eq!(bodies.faults().due(Instant::now(), 2), [1, 7]);
 }
+
+#[test]
+fn a_round_that_decides_nothing_keeps_the_replicas_that_have_not_answered() {
+    let (mut faults, now) = (Faults::default(), Instant::now());
+    faults.verify(3, now);
+    faults.not_supplied(3, now, vec![types::NodeId(2)]);
+    faults.give_up(3);
+    faults.postpone(3, now);
+    assert!(!faults.is_lost_everywhere(3), "stream readers would skip it");
+    faults.not_supplied(3, now, Vec::new());
+    assert!(faults.is_lost_everywhere(3));
+}
+
+#[test]
+fn a_damaged_entry_is_read_again_only_after_a_while_or_on_request() {
+    let (mut faults, now) = (Faults::default(), Instant::now());
+    faults.verify(3, now);
+    faults.read_failed(3, now);
+    faults.postpone(3, now);
+    assert!(faults.has_just_failed(3, now + Duration::from_secs(29)));
+    assert!(!faults.has_just_failed(3, now + Duration::from_secs(30)));
+    faults.retry_all(now);
+    assert!(!faults.has_just_failed(3, now));
+}

@@ -366,6 +366,7 @@ impl Inner {
             asking: Arc::clone(&self.asking),
             liveness: Arc::clone(&self.liveness),
             meta: Arc::clone(&self.meta),
+            slow_peer: Mutex::default(),
         };
         telemetry::task::spawn(
             kind(),

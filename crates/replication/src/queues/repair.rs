@@ -13,9 +13,10 @@ use std::{
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use queue::Command;
 use tokio::time::{Instant, timeout};
-use types::{Blob, QueueId};
+use types::{Blob, NodeId, QueueId};
 
 use self::search::{Search, Verdict, Wanted};
 use crate::{
@@ -56,6 +57,8 @@ pub(crate) struct Repairer {
     pub asking: Arc<Asking>,
     pub liveness: Arc<Liveness>,
     pub meta: Arc<MetaState>,
+    /// The replica that has last failed to answer. It is asked after the others, since its reads may hang.
+    pub slow_peer: Mutex<Option<NodeId>>,
 }
 
 /// An entry as this replica has it, with the slots that its machine needs.
@@ -83,9 +86,9 @@ impl Repairer {
             }
             let is_reviewed = bodies.take_review();
             let mut has_changed = self.forget_consumed();
-            let due = bodies.faults().due(Instant::now(), ENTRIES_MAX);
             let is_full = bodies.store.is_full();
-            if !due.is_empty() && !is_full {
+            let due = self.due(is_full);
+            if !due.is_empty() {
                 // Only a store that has failed ends a round early, and that stops the node.
                 let Some(has_decided) = self.repair(due).await else { return std::future::pending().await };
                 has_changed |= has_decided;
@@ -108,6 +111,15 @@ impl Repairer {
         }
     }
 
+    /// Returns the entries of the next round. A full disk gets only one that a reader waits for: consuming frees space.
+    fn due(&self, is_full: bool) -> Vec<u64> {
+        let faults = self.group.bodies.faults();
+        if !is_full {
+            return faults.due(Instant::now(), ENTRIES_MAX);
+        }
+        faults.due(Instant::now(), 1).into_iter().filter(|index| faults.is_requested(*index)).collect()
+    }
+
     /// Ends the faults of entries that the machine does not need any more. Returns whether a reader may have waited for one.
     fn forget_consumed(&self) -> bool {
         if self.group.bodies.faults().is_empty() {
@@ -125,9 +137,11 @@ impl Repairer {
         let group = Arc::clone(&self.group);
         let (checked, next_index) = self.blocking(move || check(&group, due)).await?;
         let (mut copies, mut wanted, mut has_decided) = (Vec::new(), BTreeMap::new(), false);
+        // The bodies may be whole where a read is refused, so these are never given up.
+        let mut refused = BTreeSet::new();
         for Checked { index, stored, needed, leader } in checked {
             match stored {
-                _ if index >= next_index => bodies.faults().postpone(index, Instant::now() + ROUND, Vec::new()),
+                _ if index >= next_index => bodies.faults().postpone(index, Instant::now() + ROUND),
                 // A sector that fails only sometimes is left behind too.
                 Stored::Blob(blob) if needed.are_in(&blob) && bodies.faults().is_damage(index) => {
                     copies.push((index, blob))
@@ -136,9 +150,9 @@ impl Repairer {
                     has_decided |= bodies.faults().lacks(index);
                     bodies.faults().resolve(index);
                 }
-                Stored::Unknown(error) => {
-                    tracing::warn!(group_id = %self.group.id, index, error, "cannot read message bodies now, trying again");
-                    bodies.faults().postpone(index, Instant::now() + RECOUNT, Vec::new());
+                // It may have been a passing shortage, such as of file descriptors.
+                Stored::Unknown(_) if bodies.faults().is_untried(index) => {
+                    bodies.faults().postpone(index, Instant::now() + ROUND);
                 }
                 lacking => {
                     if bodies.is_referenced(index) != Some(true) {
@@ -147,8 +161,11 @@ impl Repairer {
                         continue;
                     }
                     bodies.faults().verify(index, Instant::now());
-                    if let Stored::Damaged(cause) = lacking {
-                        bodies.confirm_damage(index, &cause);
+                    if let Stored::Damaged(cause) | Stored::Unknown(cause) = &lacking {
+                        bodies.confirm_damage(index, cause);
+                    }
+                    if let Stored::Unknown(_) = lacking {
+                        refused.insert(index);
                     }
                     wanted.insert(index, Wanted { needed, leader });
                 }
@@ -158,7 +175,10 @@ impl Repairer {
         for (index, verdict) in Search::new(self, wanted, next_index).run().await {
             match verdict {
                 Verdict::Found(blob) => copies.push((index, blob)),
-                Verdict::Pending => bodies.faults().postpone(index, Instant::now() + ROUND, Vec::new()),
+                Verdict::Pending => bodies.faults().postpone(index, Instant::now() + ROUND),
+                Verdict::NotFound { .. } if refused.contains(&index) => {
+                    bodies.faults().postpone(index, Instant::now() + RECOUNT);
+                }
                 Verdict::NotFound { unanswered } => newly_lost += u64::from(self.not_found(index, unanswered)),
             }
         }
@@ -175,12 +195,12 @@ impl Repairer {
     }
 
     /// Notes that no replica has supplied an entry. Returns whether it is given up now.
-    fn not_found(&self, index: u64, unanswered: Vec<types::NodeId>) -> bool {
+    fn not_found(&self, index: u64, unanswered: Vec<NodeId>) -> bool {
         let bodies = &self.group.bodies;
         let is_overdue = bodies.faults().since(index).is_some_and(|since| since.elapsed() >= SILENT_TIMEOUT);
         let is_lost = unanswered.is_empty() || is_overdue;
         let pause = if unanswered.is_empty() { LOST_RETRY } else { ROUND };
-        bodies.faults().postpone(index, Instant::now() + pause, unanswered);
+        bodies.faults().not_supplied(index, Instant::now() + pause, unanswered);
         if !is_lost {
             return false;
         }
@@ -259,7 +279,14 @@ fn check(group: &Group<ShardMachine>, due: Vec<u64>) -> (Vec<Checked>, u64) {
     let bodies: &BodyStore = &group.bodies;
     let (mut read, mut bytes) = (Vec::new(), 0);
     for index in due {
+        if bodies.faults().has_just_failed(index, Instant::now()) {
+            read.push((index, Stored::Damaged("an earlier read has failed".to_owned())));
+            continue;
+        }
         let stored = bodies.read_stored(index);
+        if let Stored::Damaged(_) = stored {
+            bodies.faults().read_failed(index, Instant::now());
+        }
         if let Stored::Blob(blob) = &stored {
             bytes += blob.as_bytes().len();
         }

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Answers the questions of the broker, which has none here.
-struct Silent;
+pub(crate) struct Silent;
 
 impl PeerAnswer for Silent {
     fn answer(&self, _: NodeId, _: Bytes) -> BoxFuture<Bytes> {

@@ -1,12 +1,15 @@
 //! Damaged message bodies are fetched from another replica, and those that none has are reported.
 
+use std::sync::Arc;
+
 use queue::{Command, ConsumerOptions, QueueConfig};
-use replication::Disks;
+use replication::{Disks, Groups, Pace};
 use storage::{LogStore, sim::BlobDamage};
 use types::{ConsumerKey, GroupId, QueueId};
 
 use crate::{
     cluster::{Cluster, TIMERS},
+    quorum::Silent,
     recorder::until,
     time::declare,
 };
@@ -40,6 +43,7 @@ impl Filled {
         let entries = stored(0);
         (0..3).for_each(|at| cluster.kill(at));
         (0..3).for_each(|at| cluster.revive(at, TIMERS));
+        cluster.nodes().for_each(|node| node.replication.answer_with(Arc::new(Silent)));
         cluster.settle();
         until("all replicas have applied them", || cluster.nodes().all(|node| node.stats(GROUP, queue).ready == 3));
         Filled { cluster, queue, entries }
@@ -63,11 +67,19 @@ impl Filled {
         node.runtime().block_on(node.replication.disks())
     }
 
+    /// Attaches a consumer, and waits until it has three deliveries.
     fn consume(&self) -> ConsumerKey {
         let (node, options) = (self.cluster.node(0), ConsumerOptions { prefetch: 10, ..ConsumerOptions::default() });
         let session = node.session(2);
         node.submit(GROUP, session, 0, vec![Command::Attach { queue: self.queue, number: 1, options }]);
-        ConsumerKey { session, number: 1 }
+        let consumer = ConsumerKey { session, number: 1 };
+        until("the consumer has all deliveries", || {
+            let count = node.recorder.wait("a delivery", |told| told.received.get(&consumer).map(Vec::len));
+            // A session asks for the rest when a delivery ends at a message that is being repaired.
+            node.replication.pace(GROUP, consumer, self.queue, Pace::From(u64::try_from(count).unwrap() + 1));
+            count == BODIES.len()
+        });
+        consumer
     }
 }
 

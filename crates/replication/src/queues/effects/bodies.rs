@@ -126,8 +126,10 @@ impl Bodies {
             Err(Unavailable::Lost) => None,
             Err(Unavailable::Awaited) => {
                 let limit = std::mem::replace(&mut self.repair_time, Duration::ZERO);
-                let begin = tokio::time::Instant::now();
-                self.blobs.replica()?.attempted(message.index, limit).await;
+                let (replica, begin) = (self.blobs.replica()?, tokio::time::Instant::now());
+                // All messages of an entry share one wait, however often they are asked for.
+                let waited = replica.faults().since(message.index).map_or(Duration::ZERO, |since| since.elapsed());
+                replica.attempted(message.index, limit.saturating_sub(waited)).await;
                 self.repair_time = limit.saturating_sub(begin.elapsed());
                 self.record(message).await.ok()
             }

@@ -1,7 +1,8 @@
-//! Fetches, for a leader, the unreadable bodies of entries that it has not applied, so that it can send those entries.
+//! Fetches, for a leader, the bodies of entries that it has to send and cannot read.
 //!
-//! A new leader sends its last entries even to followers that have them, and commits nothing before. The copies stay in
-//! memory: on the disk, a later leader may replace such an entry. It is repaired like any other once it is applied.
+//! A new leader sends its last entries even to followers that have them, and commits nothing before. So it cannot wait
+//! for their repair, which needs them applied, and perhaps later ones too. The copies stay in memory: on the disk, a later
+//! leader may replace an entry that is not committed.
 
 use std::time::Duration;
 

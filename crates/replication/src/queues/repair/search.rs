@@ -73,7 +73,8 @@ impl<'a> Search<'a> {
         let (leader, leads) = (group.leader(), group.is_leader());
         let mut peers = group.other_replicas();
         // The leader knows best which messages are consumed.
-        peers.sort_by_key(|peer| Some(*peer) != leader);
+        let slow = *self.repairer.slow_peer.lock();
+        peers.sort_by_key(|peer| (Some(*peer) == slow, Some(*peer) != leader));
         for peer in &peers {
             self.ask(*peer).await;
             if self.bytes >= BYTES_MAX {
@@ -95,8 +96,12 @@ impl<'a> Search<'a> {
 
     async fn ask(&mut self, peer: NodeId) {
         let mut left: Vec<u64> = self.open.keys().copied().collect();
+        left.sort_by_cached_key(|index| !self.repairer.group.bodies.faults().is_requested(*index));
         while !left.is_empty() && self.bytes < BYTES_MAX {
-            let Some(reply) = self.repairer.ask(peer, left.clone(), ANSWER_TIMEOUT).await else { break };
+            let Some(reply) = self.repairer.ask(peer, left.clone(), ANSWER_TIMEOUT).await else {
+                *self.repairer.slow_peer.lock() = Some(peer);
+                break;
+            };
             let is_ahead = reply.next_index > self.next_index;
             for (index, copy) in left.drain(..reply.copies.len()).zip(reply.copies) {
                 self.take(peer, index, copy, is_ahead);
@@ -136,16 +141,28 @@ impl<'a> Search<'a> {
 }
 
 impl Repairer {
-    /// Asks a replica for the bodies of entries, unless it is silent. A reply has copies of the first one or more.
+    /// Asks a replica for the bodies of entries, unless it is or falls silent. A reply has copies of the first one or more.
     pub(super) async fn ask(&self, peer: NodeId, indexes: Vec<u64>, limit: Duration) -> Option<BodiesReply> {
         let Repairer { group, asking, liveness, .. } = self;
         let is_responsive =
-            group.health.silent_for(peer) < health::ROUND * SILENT_ROUNDS && !group.health.is_peer_stalled(peer);
-        if !is_responsive || !liveness.understands(peer, Features::REPAIR) {
+            || group.health.silent_for(peer) < health::ROUND * SILENT_ROUNDS && !group.health.is_peer_stalled(peer);
+        if !is_responsive() || !liveness.understands(peer, Features::REPAIR) {
             return None;
         }
         let counts = 1..=indexes.len();
-        asking.bodies(peer, group.id, indexes, limit).await.ok().filter(|reply| counts.contains(&reply.copies.len()))
+        let fallen_silent = async {
+            while is_responsive() {
+                tokio::time::sleep(health::ROUND).await;
+            }
+        };
+        // Cancel safe: the question only reads.
+        tokio::select! {
+            biased;
+            reply = asking.bodies(peer, group.id, indexes, limit) => {
+                reply.ok().filter(|reply| counts.contains(&reply.copies.len()))
+            }
+            () = fallen_silent => None,
+        }
     }
 }
 
