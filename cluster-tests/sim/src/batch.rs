@@ -10,7 +10,7 @@ use std::{
 use anyhow::{Context, Result};
 use clap::Args;
 
-use crate::injected_bug::InjectedBug;
+use crate::{damage::Counts, injected_bug::InjectedBug};
 
 /// How often progress is printed.
 const PROGRESS: Duration = Duration::from_secs(10);
@@ -89,9 +89,15 @@ fn gather(
     all: impl Iterator<Item = Result<Ended>>,
 ) -> Result<Vec<Ended>> {
     let (mut count, mut failed, mut printed) = (0_u64, Vec::new(), Instant::now());
+    let (mut damage, mut damaged_seeds) = (Counts::default(), 0_u64);
     for ended in all {
         let ended = ended?;
         count += 1;
+        if let Some(counts) = ended.text.lines().find_map(Counts::parse) {
+            damage.damaged += counts.damaged;
+            damage.repaired += counts.repaired;
+            damaged_seeds += 1;
+        }
         if !ended.is_ok {
             println!("not ok - seed {}", ended.seed);
             failed.push(ended);
@@ -105,6 +111,7 @@ fn gather(
         }
     }
     let seconds = begin.elapsed().as_secs_f64();
+    println!("{damage}, in {damaged_seeds} seeds; the others were consumed or removed first");
     println!("in all: {} passed, {} failed, in {seconds:.0} s", count - failed.len() as u64, failed.len());
     failed.sort_by_key(|ended| ended.seed);
     Ok(failed)

@@ -84,7 +84,7 @@ impl Disk {
         loop {
             sleep(LOOK).await;
             let count = self.store.pending();
-            if count == 0 {
+            if count == 0 && !self.store.has_failed() {
                 continue;
             }
             sleep(self.sync_time()).await;

@@ -32,6 +32,8 @@ pub(crate) enum InjectedBug {
     BackupWithoutPause,
     /// A queue moves as it was just before it was frozen.
     HandOverStaleState,
+    /// A replica takes message bodies that it lacks for consumed ones.
+    MissingIsConsumed,
 }
 
 impl InjectedBug {
@@ -44,6 +46,7 @@ impl InjectedBug {
             InjectedBug::LoseOffsetInCheckpoint => &injected_bugs::LOSE_OFFSET_IN_CHECKPOINT,
             InjectedBug::BackupWithoutPause => &injected_bugs::BACKUP_WITHOUT_PAUSE,
             InjectedBug::HandOverStaleState => &injected_bugs::HAND_OVER_STALE_STATE,
+            InjectedBug::MissingIsConsumed => &injected_bugs::MISSING_IS_CONSUMED,
             _ => return,
         };
         switch.store(true, Ordering::Relaxed);

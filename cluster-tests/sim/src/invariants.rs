@@ -15,6 +15,7 @@ mod leader_completeness;
 pub(crate) mod log_matching;
 mod monotonic;
 pub(crate) mod no_phantom;
+pub(crate) mod nothing_is_given_up;
 pub(crate) mod one_holder;
 pub(crate) mod redelivery_is_flagged;
 mod replicas_are_equal;

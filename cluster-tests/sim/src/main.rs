@@ -13,6 +13,7 @@ mod amqp10;
 mod batch;
 mod buggy_parts;
 mod client;
+mod damage;
 mod determinism;
 mod disk;
 mod expectations;
@@ -108,9 +109,13 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
         streams,
         backups,
         moves,
+        damage,
     } = outcome;
     if let (attempts @ 1.., moved) = moves {
         println!("seed {seed}: {moved} moves in {attempts} attempts");
+    }
+    if damage.damaged > 0 {
+        println!("seed {seed}: {damage}");
     }
     if backups > 0 {
         println!("seed {seed}: {backups} backups restored");

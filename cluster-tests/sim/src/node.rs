@@ -6,7 +6,7 @@ use broker_core::Broker;
 use metadata::{Bootstrap, Command, HashAlgorithm, PasswordHash, VhostDefaults};
 use replication::{
     Checkpoints, Clock, Config, Counts, Environment, Founder, Groups, Joined, Metadata, MetadataObserver, OwnState,
-    Replication, Sessions, Timers,
+    Replication, Scrub, Sessions, Timers,
 };
 use storage::{LogStore, sim::SimStore};
 use telemetry::{Shutdown, TaskKind};
@@ -19,7 +19,7 @@ use crate::{
     net::SimNetwork,
     plan::Plan,
     witness::NodeWitness,
-    world::{Phase, Running, World, name},
+    world::{Phase, Repairs, Running, World, name},
 };
 
 const PORT: u16 = 25671;
@@ -59,6 +59,12 @@ pub(crate) async fn run(setup: Setup) -> turmoil::Result {
     };
     world.set_running(at, running.clone());
     telemetry::spawn(TaskKind::Background, "bootstrap", bootstrap(running.replication.clone()));
+    running.replication.limit_entry_caches(plan.repair.cache_bytes);
+    // Streams that begin in an older format adopt it later.
+    if plan.repair.has_format_4 && plan.streams.is_none_or(|streams| streams.switch_at.is_none()) {
+        telemetry::spawn(TaskKind::Background, "format", adopt_format_4(running.replication.clone()));
+    }
+    telemetry::spawn(TaskKind::Background, "scrub", scrub(Arc::clone(&world), at, running.replication.clone()));
     let watch = watch_disk(Arc::clone(&disk), running.replication.clone());
     telemetry::spawn(TaskKind::Background, "disk watch", watch);
     telemetry::spawn(TaskKind::Background, "operator", obey(Arc::clone(&world), at, running.replication.clone()));
@@ -133,6 +139,7 @@ pub(crate) fn config(world: &Arc<World>, plan: &Plan, disk: &Disk, at: usize) ->
             lag_entries_max: 200,
             ..Checkpoints::default()
         },
+        scrub: Scrub { interval: plan.repair.scrub_interval, ..Scrub::default() },
         environment: Environment {
             network: Arc::new(SimNetwork { world: Arc::clone(world) }),
             clock,
@@ -155,6 +162,21 @@ pub(crate) fn bootstrap_command() -> Command {
     let password = PasswordHash { algorithm: HashAlgorithm::Sha256, salted };
     let (vhost, user) = (ShortStr::from_static("/"), ShortStr::from_static("guest"));
     Command::Bootstrap(Bootstrap { vhost, user, password, defaults: VhostDefaults::default() })
+}
+
+/// Switches the cluster to data format 4, as the server does.
+pub(crate) async fn adopt_format_4(replication: Replication) {
+    while !replication.adopt_format_4().await {
+        tokio::time::sleep(RETRY).await;
+    }
+}
+
+/// Starts one scrub on the node when the operator orders it.
+async fn scrub(world: Arc<World>, at: usize, replication: Replication) {
+    let is_ordered = || *world.repairs.lock() == Repairs::Ordered;
+    while !is_ordered() || replication.start_scrub(Some(&name(at)), None).await.is_err() {
+        tokio::time::sleep(RETRY).await;
+    }
 }
 
 /// Gives the operator's orders to the cluster, until they are carried out.

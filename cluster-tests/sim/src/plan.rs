@@ -1,6 +1,7 @@
 //! Draws from a seed what happens in its run: how many nodes there are, which queues and clients, and which faults
 //! when.
 
+mod damage;
 mod disks;
 mod fanout;
 mod streams;
@@ -11,6 +12,7 @@ use rand::{Rng, SeedableRng, rngs::SmallRng, seq::IndexedRandom};
 use types::{FieldTable, FieldValue, ShortStr};
 
 pub(crate) use self::{
+    damage::{RepairPlan, SILENT_TIMEOUT},
     fanout::FanoutPlan,
     streams::{Retention, StreamsPlan},
 };
@@ -42,6 +44,7 @@ pub(crate) struct Plan {
     pub(crate) has_moves: bool,
     pub(crate) fanout: Option<FanoutPlan>,
     pub(crate) streams: Option<StreamsPlan>,
+    pub(crate) repair: RepairPlan,
     /// How long clients work before everything is repaired.
     pub(crate) work: Duration,
     /// The longest time that a message between nodes takes when nothing is wrong.
@@ -116,6 +119,8 @@ pub(crate) enum Fault {
     Backup { node: usize },
     /// The node's process is killed, and its disk is replaced by the copy.
     Revert { node: usize },
+    /// Message bodies become unreadable or vanish on several nodes. `keeper` names the node whose copies stay good.
+    Damage { seed: u64, keeper: Option<usize> },
     /// No fault: something that has to hold from now on.
     Expect(Expectation),
 }
@@ -133,6 +138,7 @@ impl Plan {
             // Expectations are about the confirms of the usual clients.
             plan.faults.retain(|(_, fault)| !matches!(fault, Fault::Expect(_)));
         }
+        plan.draw_damage();
         plan
     }
 
@@ -161,6 +167,7 @@ impl Plan {
             has_moves: MOVE_SEEDS.contains(&seed),
             fanout: FanoutPlan::draw(seed),
             streams: StreamsPlan::draw(seed, work),
+            repair: RepairPlan::draw(seed),
             work,
             latency_max: Duration::from_millis(*[1, 2, 5, 20].choose(random).unwrap_or(&1)),
             sync_max_ms: *[0, 1, 3, 15].choose(random).unwrap_or(&0),

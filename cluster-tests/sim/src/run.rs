@@ -1,5 +1,7 @@
 //! Runs one seed: carries out its plan step by step, and gathers what is found.
 
+mod end;
+
 use std::{
     sync::{
         Arc,
@@ -9,13 +11,12 @@ use std::{
 };
 
 use anyhow::{Result, anyhow};
-use replication::Metadata;
 use storage::{LogStore, sim::SimStore};
 use test_streams::Progress;
 use turmoil::Sim;
 
 use crate::{
-    determinism,
+    damage, determinism,
     disk::Disk,
     expectations::{Expectation, Expectations},
     injected_bug::InjectedBug,
@@ -55,6 +56,7 @@ pub(crate) struct Outcome {
     pub(crate) backups: u64,
     /// The number of attempts to move a queue, and of the moves that were seen.
     pub(crate) moves: (u64, u64),
+    pub(crate) damage: damage::Counts,
 }
 
 /// Runs a seed. A process can do this once, since the seed takes the place of its randomness and its clocks.
@@ -81,7 +83,9 @@ pub(crate) fn run(seed: u64, bug: Option<InjectedBug>, is_printed: bool) -> Resu
     let counts = world.oracle.lock().counts();
     let streams = world.streams.all.iter().map(|stream| (stream.name.clone(), stream.oracle.progress())).collect();
     let backups = world.jobs.lock().backups;
+    let damage = world.damage.lock().counts;
     Ok(Outcome {
+        damage,
         backups,
         moves: run.moves.counts(),
         violations: world.violations(),
@@ -231,7 +235,7 @@ impl Run {
             if let Some(why) = self.world.failure(node) {
                 if why == REVERTED && self.reverted.take_if(|reverted| *reverted == node).is_some() {
                     self.expectations.replaced.push(node);
-                    self.begin(Fault::Wipe { node });
+                    self.wipe(node);
                     self.start(node);
                     continue;
                 }
@@ -281,10 +285,11 @@ impl Run {
             Fault::Start { node } => self.start(node),
             Fault::Stall { node, lasts } => self.disks[node].stall_until(self.sim.elapsed() + lasts),
             Fault::FailSync { node } => self.stores[node].fail_next_sync(),
-            Fault::Wipe { node } => {
-                self.kill(node, false);
-                self.disks[node].wipe();
-                self.world.raft.lock().wiped(node);
+            // No cluster survives the loss of the last good copy.
+            Fault::Wipe { node } if self.has_last_copy(node) => self.kill(node, false),
+            Fault::Wipe { node } => self.wipe(node),
+            Fault::Damage { seed, keeper } => {
+                self.world.damage.lock().strike(&self.world, &self.plan, &self.stores, seed, keeper)
             }
             Fault::SlowSyncs { by } => self.disks.iter().for_each(|disk| disk.slow_down(by)),
             Fault::Backup { node } => self.backup = Some(self.stores[node].backup()),
@@ -300,6 +305,16 @@ impl Run {
             Fault::Decommission { node } => self.world.order_leave(node),
             Fault::SetClock { node, offset_ms } => self.world.set_clock_offset_ms(node, offset_ms),
         }
+    }
+
+    fn has_last_copy(&self, node: usize) -> bool {
+        self.world.damage.lock().has_last_copy(&self.world, &self.stores, node)
+    }
+
+    fn wipe(&mut self, node: usize) {
+        self.kill(node, false);
+        self.disks[node].wipe();
+        self.world.raft.lock().wiped(node);
     }
 
     fn shake(&mut self, nodes: impl IntoIterator<Item = usize>) {
@@ -321,6 +336,7 @@ impl Run {
         self.disks[node].crash();
         self.world.raft.lock().ended(node);
         self.world.oracle.lock().node_gone(node);
+        self.world.damage.lock().ended(node);
     }
 
     fn start(&mut self, node: usize) {
@@ -343,67 +359,5 @@ impl Run {
     fn leaves(&mut self, node: usize) {
         self.left[node] = true;
         self.world.ended_for_good(node);
-    }
-
-    /// Returns what is not well yet.
-    fn unfinished(&self) -> Vec<String> {
-        let mut what = Vec::new();
-        for at in (0..self.plan.nodes).filter(|at| !self.left[*at]) {
-            let Some(running) = self.world.running(at) else {
-                what.push(format!("{} has not started", name(at)));
-                continue;
-            };
-            let replication = &running.replication;
-            if let Some(waiting) = replication.cluster_status().waiting {
-                what.push(format!("{} waits: {waiting}", name(at)));
-            }
-            what.extend(moves::unfinished(replication).map(|moves| format!("{} {moves}", name(at))));
-            let leaderless = replication.leaderless();
-            if !leaderless.is_empty() {
-                what.push(format!("{} knows no leader of {leaderless:?}", name(at)));
-            }
-            for view in replication.inspect() {
-                let last = self.world.raft.lock().last_applied(view.group);
-                if view.applied != last {
-                    what.push(format!(
-                        "{} has applied group {} up to {:?} of {last:?}",
-                        name(at),
-                        view.group,
-                        view.applied
-                    ));
-                }
-            }
-            let has_to_audit = self.plan.streams.is_some() && replication.own_state().serves_clients();
-            if has_to_audit && !self.world.streams.audited.lock().contains(&at) {
-                what.push(format!("{} has not read its streams, stored an offset and joined their groups", name(at)));
-            }
-            for queue in replication.read().queues().filter(|queue| !queue.is_stream()) {
-                let stats = replication.queue_stats(queue.group, queue.id);
-                let left = stats.map_or(0, |stats| stats.ready + stats.unacked + stats.delayed);
-                if left > 0 {
-                    what.push(format!("{} has {left} messages in {}", name(at), queue.name));
-                }
-            }
-        }
-        let publishing = self.world.publishing();
-        if publishing > 0 {
-            what.push(format!("{publishing} publishers wait for answers"));
-        }
-        what
-    }
-
-    /// Checks what must hold when all is quiet.
-    fn last_look(&self) {
-        witness::look(&self.world, &self.stores);
-        let mut found = self.world.oracle.lock().drained();
-        for at in 0..self.plan.nodes {
-            let Some(running) = self.world.running(at) else { continue };
-            let metadata = running.replication.read();
-            let has = |name: &str| metadata.queue(b"/", name.as_bytes()).is_some();
-            found.extend(
-                self.world.oracle.lock().known_queues(has).into_iter().map(|what| format!("{}: {what}", name(at))),
-            );
-        }
-        found.into_iter().for_each(|what| self.world.violation(what));
     }
 }

@@ -8,7 +8,8 @@ use storage::{LogStore, sim::SimStore};
 use types::GroupId;
 
 use crate::{
-    invariants::{Found, bodies_are_there, log_matching},
+    damage::has_body,
+    invariants::{Found, bodies_are_there, log_matching, nothing_is_given_up},
     world::{World, name},
 };
 
@@ -40,7 +41,7 @@ impl NodeWitness {
     fn find(&self, group: GroupId, index: u64) -> Found {
         let record = self
             .store
-            .read_log(group, index..index + 1, usize::MAX)
+            .read_heads(group, index..index + 1, usize::MAX)
             .ok()
             .and_then(|records| records.into_iter().next());
         match record.map(|record| EntryId::of(&record)) {
@@ -81,6 +82,7 @@ impl Witness for NodeWitness {
 
 /// Checks all replicas of the nodes that run, from outside.
 pub(crate) fn look(world: &World, stores: &[Arc<SimStore>]) {
+    world.damage.lock().look(world, stores);
     let mut logs: std::collections::BTreeMap<GroupId, Vec<(usize, log_matching::Log)>> = Default::default();
     for (at, store) in stores.iter().enumerate() {
         let Some(running) = world.running(at) else { continue };
@@ -88,10 +90,13 @@ pub(crate) fn look(world: &World, stores: &[Arc<SimStore>]) {
             // It takes nothing any more, and its node is about to stop.
             continue;
         }
+        let damaged_for = world.damage.lock().since.map(|since| world.trace.elapsed().saturating_sub(since));
+        nothing_is_given_up::check(&running.replication.incomplete_replicas(), damaged_for)
+            .unwrap_or_else(|what| world.violation(what));
         for view in running.replication.inspect() {
             let last = world.raft.lock().last_applied(view.group);
             let bodies = bodies_are_there::check(at, &view, last, |index| {
-                store.read_blob(view.group, index).is_ok_and(|blob| blob.is_some())
+                has_body(store, view.group, index) || world.damage.lock().explains(at, view.group, index)
             });
             let seen = world.raft.lock().seen(at, &view);
             for verdict in [bodies, seen] {
@@ -111,7 +116,7 @@ fn log(store: &SimStore, group: GroupId) -> log_matching::Log {
     let Some((first, last)) = store.log_bounds(group) else { return Vec::new() };
     // No leader has proposed the first entry: every founder has written its own.
     let from = first.max(last.saturating_sub(ENTRIES)).max(1);
-    let records = store.read_log(group, from..last + 1, usize::MAX).unwrap_or_default();
+    let records = store.read_heads(group, from..last + 1, usize::MAX).unwrap_or_default();
     let entries = records.iter().filter_map(|record| Some((EntryId::of(record).ok()?, content(&record.head))));
     entries.collect()
 }

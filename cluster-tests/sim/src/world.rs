@@ -16,8 +16,8 @@ use replication::{Metadata as _, Replication};
 use types::NodeId;
 
 use crate::{
-    agents::backups::Jobs, injected_bug::InjectedBug, invariants::Raft, oracle::Oracle, plan::Plan, streams::Streams,
-    trace::Trace,
+    agents::backups::Jobs, damage::Damage, injected_bug::InjectedBug, invariants::Raft, oracle::Oracle, plan::Plan,
+    streams::Streams, trace::Trace,
 };
 
 /// The parts of a node's process that runs.
@@ -58,6 +58,8 @@ pub(crate) struct World {
     pub(crate) streams: Streams,
     pub(crate) jobs: Mutex<Jobs>,
     pub(crate) raft: Mutex<Raft>,
+    pub(crate) damage: Mutex<Damage>,
+    pub(crate) repairs: Mutex<Repairs>,
     pub(crate) bug: Option<InjectedBug>,
     hosts: Mutex<Vec<Host>>,
     violations: Mutex<Vec<String>>,
@@ -86,6 +88,19 @@ pub(crate) enum Phase {
     Drain,
 }
 
+/// The way in which the damage that is left after the last fault ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Repairs {
+    /// The nodes scrub by themselves. Consumers wait for that, since draining the queues would hide what is not repaired.
+    Awaited,
+    /// All was repaired, and consumers drain the queues.
+    Done,
+    /// Consumers drain the queues at once, and meet the damage.
+    ByReaders,
+    /// The queues are drained, and the operator starts a scrub for the copies that no reader has met.
+    Ordered,
+}
+
 impl std::fmt::Debug for World {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("World")
@@ -101,10 +116,16 @@ impl World {
     pub(crate) fn new(plan: &Plan, is_printed: bool, bug: Option<InjectedBug>) -> Arc<Self> {
         Arc::new(World {
             trace: Trace::new(is_printed),
-            oracle: Mutex::default(),
+            oracle: Mutex::new(Oracle::new(plan)),
             streams: Streams::new(plan),
             jobs: Mutex::default(),
             raft: Mutex::default(),
+            damage: Mutex::default(),
+            repairs: Mutex::new(if plan.repair.scrub_interval.is_zero() {
+                Repairs::ByReaders
+            } else {
+                Repairs::Awaited
+            }),
             bug,
             hosts: Mutex::new((0..plan.nodes).map(|_| Host::default()).collect()),
             violations: Mutex::default(),

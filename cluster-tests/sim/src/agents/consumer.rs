@@ -10,7 +10,7 @@ use super::{AGAIN, Agent, fanout};
 use crate::{
     client::{Client, Gone, short},
     oracle::{ConsumerId, MessageId},
-    world::Phase,
+    world::{Phase, Repairs},
 };
 
 /// The messages that this connection holds, with their delivery tags, in order.
@@ -32,6 +32,9 @@ pub(super) async fn run(mut agent: Agent) {
 async fn consume(agent: &mut Agent, client: &mut Client, me: ConsumerId) -> Result<(), Gone> {
     agent.declare_all(client).await?;
     let is_draining = agent.world.phase() == Phase::Drain;
+    if is_draining && *agent.world.repairs.lock() == Repairs::Awaited {
+        return Ok(());
+    }
     let in_transactions = !is_draining && agent.random.random_bool(0.5);
     if in_transactions {
         client.select_transactions().await?;

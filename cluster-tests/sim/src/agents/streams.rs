@@ -14,6 +14,7 @@ use types::ShortStr;
 
 use super::{AGAIN, Agent};
 use crate::{
+    node,
     plan::StreamsPlan,
     stream_connection::StreamConnection,
     streams::Stream,
@@ -64,6 +65,9 @@ async fn set_up(mut agent: Agent, plan: StreamsPlan) {
         sleep(AGAIN).await;
     }
     agent.event(format_args!("has data format 3"));
+    if agent.plan.repair.has_format_4 {
+        node::adopt_format_4(replication).await;
+    }
 }
 
 /// Publishes under one free name after the other, so that a name moves between nodes with its unconfirmed messages.

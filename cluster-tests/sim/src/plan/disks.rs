@@ -1,5 +1,5 @@
-//! Plans with a single fault of disks each. Nothing else goes wrong in them, so they can demand progress and detection while
-//! the fault lasts.
+//! Plans with a single fault of disks each. Apart from damaged bodies nothing else goes wrong in them, so they can demand
+//! progress and detection while the fault lasts.
 
 use std::time::Duration;
 
@@ -16,12 +16,13 @@ const fn ms(ms: u64) -> Duration {
 }
 
 impl Plan {
-    /// Draws such a plan for four of every sixteen seeds. Returns whether this seed is one of them.
+    /// Draws such a plan for nine of every 32 seeds. Returns whether this seed is one of them.
     pub(super) fn draw_disk_story(&mut self, random: &mut SmallRng) -> bool {
         match self.seed % 16 {
             3 | 11 => self.draw_slow_syncs(random),
             7 => self.draw_reverted_disk(random),
             15 => self.draw_stuck_replica(random),
+            _ if self.repair.has_outage => self.draw_outage(random),
             _ => return false,
         }
         self.nodes = self.founders;

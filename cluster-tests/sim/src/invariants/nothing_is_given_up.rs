@@ -1,0 +1,16 @@
+//! No message is reported as lost while a replica that has it answers, or has been silent for less than 30 seconds. The
+//! simulation always leaves a good copy.
+
+use std::time::Duration;
+
+use replication::IncompleteReplicas;
+
+use crate::{oracle::Verdict, plan::SILENT_TIMEOUT};
+
+/// Checks a node's reports. `damaged_for` is the time since the first damage of the run.
+pub(crate) fn check(reports: &[IncompleteReplicas], damaged_for: Option<Duration>) -> Verdict {
+    match reports.first() {
+        Some(report) if damaged_for.is_none_or(|time| time < SILENT_TIMEOUT) => Err(format!("a false alarm: {report}")),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,99 @@
+//! Decides whether all is well again after the last fault.
+
+use replication::{Metadata, ReplicaView};
+
+use super::Run;
+use crate::{
+    damage::has_body,
+    moves, witness,
+    world::{Repairs, name},
+};
+
+impl Run {
+    /// Returns what is not well yet.
+    pub(super) fn unfinished(&self) -> Vec<String> {
+        let mut what = Vec::new();
+        for at in (0..self.plan.nodes).filter(|at| !self.left[*at]) {
+            let Some(running) = self.world.running(at) else {
+                what.push(format!("{} has not started", name(at)));
+                continue;
+            };
+            let replication = &running.replication;
+            if let Some(waiting) = replication.cluster_status().waiting {
+                what.push(format!("{} waits: {waiting}", name(at)));
+            }
+            what.extend(moves::unfinished(replication).map(|moves| format!("{} {moves}", name(at))));
+            let leaderless = replication.leaderless();
+            if !leaderless.is_empty() {
+                what.push(format!("{} knows no leader of {leaderless:?}", name(at)));
+            }
+            for view in replication.inspect() {
+                let last = self.world.raft.lock().last_applied(view.group);
+                if view.applied != last {
+                    what.push(format!(
+                        "{} has applied group {} up to {:?} of {last:?}",
+                        name(at),
+                        view.group,
+                        view.applied
+                    ));
+                }
+            }
+            let has_to_audit = self.plan.streams.is_some() && replication.own_state().serves_clients();
+            if has_to_audit && !self.world.streams.audited.lock().contains(&at) {
+                what.push(format!("{} has not read its streams, stored an offset and joined their groups", name(at)));
+            }
+            for queue in replication.read().queues().filter(|queue| !queue.is_stream()) {
+                let stats = replication.queue_stats(queue.group, queue.id);
+                let left = stats.map_or(0, |stats| stats.ready + stats.unacked + stats.delayed);
+                if left > 0 {
+                    what.push(format!("{} has {left} messages in {}", name(at), queue.name));
+                }
+            }
+        }
+        let publishing = self.world.publishing();
+        if publishing > 0 {
+            what.push(format!("{publishing} publishers wait for answers"));
+        }
+        let unrepaired = self.unrepaired();
+        let mut repairs = self.world.repairs.lock();
+        match *repairs {
+            Repairs::Awaited if unrepaired.is_empty() => *repairs = Repairs::Done,
+            Repairs::ByReaders if what.is_empty() => *repairs = Repairs::Ordered,
+            _ => {}
+        }
+        [unrepaired, what].concat()
+    }
+
+    /// Returns the replicas that lack bodies or report lost messages, and the nodes of which that is not known yet.
+    fn unrepaired(&self) -> Vec<String> {
+        let mut what = Vec::new();
+        for at in (0..self.plan.nodes).filter(|at| !self.left[*at]) {
+            let Some(running) = self.world.running(at) else {
+                what.push(format!("{} has not opened its replicas", name(at)));
+                continue;
+            };
+            what.extend(running.replication.incomplete_replicas().iter().map(ToString::to_string));
+            for ReplicaView { group, live, .. } in running.replication.inspect() {
+                if let Some(index) = live.iter().find(|index| !has_body(&self.stores[at], group, **index)) {
+                    what.push(format!("{} has not repaired the bodies of {group}/{index}", name(at)));
+                }
+            }
+        }
+        what
+    }
+
+    /// Checks what must hold when all is quiet.
+    pub(super) fn last_look(&self) {
+        witness::look(&self.world, &self.stores);
+        let mut found = self.world.oracle.lock().drained();
+        for at in 0..self.plan.nodes {
+            let Some(running) = self.world.running(at) else { continue };
+            let metadata = running.replication.read();
+            let has = |name: &str| metadata.queue(b"/", name.as_bytes()).is_some();
+            found.extend(
+                self.world.oracle.lock().known_queues(has).into_iter().map(|what| format!("{}: {what}", name(at))),
+            );
+        }
+        found.into_iter().for_each(|what| self.world.violation(what));
+    }
+}
