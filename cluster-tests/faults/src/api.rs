@@ -1,5 +1,6 @@
 //! A client for a node's HTTP API, as far as the runs use it.
 
+pub(crate) mod disks;
 pub(crate) mod groups;
 
 use std::time::Duration;

@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf, process::ExitCode, time::Duration};
 
 use anyhow::{Context, Result};
 use clap::Parser;
-use faults::{Tour, run, scenario, secure};
+use faults::{Tour, disk_sweep, run, scenario, secure};
 use xtask::paths;
 
 /// Faults of networks, disks and processes under load
@@ -14,7 +14,7 @@ struct Args {
     /// Binary of the broker
     #[arg(long, required_unless_present = "list")]
     broker: Option<PathBuf>,
-    /// Library of `cluster-tests/shim`, loaded before the broker where clocks are wrong and syncs fail
+    /// Library of `cluster-tests/shim`, loaded before the broker where clocks are wrong, or syncs or reads fail
     #[arg(long, required_unless_present = "list")]
     shim: Option<PathBuf>,
     /// Binary of the last release, from which nodes are upgraded
@@ -26,7 +26,7 @@ struct Args {
     /// Binary of the first release, from which nodes are upgraded
     #[arg(long)]
     first_binary: Option<PathBuf>,
-    /// Lists the scenarios
+    /// Lists the scenarios; with --scenario S18-sweep, also all cells of the sweep
     #[arg(long)]
     list: bool,
     /// Only this scenario, or those whose names begin so: S8, S8-leader
@@ -65,6 +65,12 @@ fn start(args: Args) -> Result<bool> {
         for scenario in scenario::ALL {
             let mark = if scenario.is_quick { "*" } else { " " };
             println!("{mark} {:<16} {}", scenario.id, scenario.title);
+        }
+        let cells = disk_sweep::cells();
+        println!("  {:<16} each kind of file is damaged in each way; {} cells, such as:", "S18-sweep", cells.len());
+        let is_named = |name: &str| args.scenario.as_ref().is_some_and(|prefix| name.starts_with(prefix));
+        for cell in cells.into_iter().filter(|cell| cell.is_quick() || is_named(&cell.to_string())) {
+            println!("{} {cell}", if cell.is_quick() { "*" } else { " " });
         }
         println!("\n* is among those that every change must pass");
         return Ok(true);

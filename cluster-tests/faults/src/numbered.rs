@@ -15,7 +15,7 @@ pub(crate) const BODY_BYTES: usize = 1024;
 /// The most messages in flight while a queue is filled or drained.
 const WINDOW: u16 = 4000;
 /// The padding of bodies. It is random, so that a backlog cannot be compressed.
-static PADDING: LazyLock<Vec<u8>> = LazyLock::new(|| {
+pub(crate) static PADDING: LazyLock<Vec<u8>> = LazyLock::new(|| {
     let mut padding = vec![0; 1024 * BODY_BYTES];
     StdRng::seed_from_u64(0).fill(&mut *padding);
     padding
@@ -56,11 +56,15 @@ pub(crate) fn fill(node: SocketAddr, queue: &str, count: usize) -> Result<()> {
 
 /// Publishes messages and waits for their confirms. The channel must have published exactly the earlier numbers.
 pub(crate) fn publish(client: &mut Client, queue: &str, publisher: usize, numbers: Range<usize>) -> Result<()> {
-    let mut unconfirmed = BTreeSet::new();
-    for number in numbers {
+    for number in numbers.clone() {
         client.publish(queue, true, None, &Message { publisher, number }.body())?;
-        unconfirmed.insert(u64::try_from(number + 1)?);
     }
+    wait_for_confirms(client, numbers)
+}
+
+/// Waits for the confirms of the publishes in flight, which are counted from zero on their channel.
+pub(crate) fn wait_for_confirms(client: &mut Client, publishes: Range<usize>) -> Result<()> {
+    let mut unconfirmed = publishes.map(|publish| u64::try_from(publish + 1)).collect::<Result<BTreeSet<_>, _>>()?;
     while !unconfirmed.is_empty() {
         let basic::Ack { delivery_tag, multiple } = match client.next(Instant::now() + ANSWER_TIME_MAX)? {
             Some(Incoming::Method(Method::BasicAck(ack))) => ack,

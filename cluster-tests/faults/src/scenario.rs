@@ -26,13 +26,13 @@ mod slow;
 mod snapshots;
 mod space;
 mod streams;
-mod upgrades;
+pub(crate) mod upgrades;
 
 use std::time::Duration;
 
 use anyhow::Result;
 
-use crate::{host::Need, plan::Plan, stage::Stage};
+use crate::{host::Need, plan::Plan, stage::Stage, world::Variables};
 
 /// A cluster, its clients, and the faults that happen to them.
 #[derive(Debug)]
@@ -55,6 +55,8 @@ pub struct Scenario {
     pub has_mqtt: bool,
     /// Settings of the nodes' stores: keys of `[storage]`, as TOML. Empty for the default settings.
     pub settings: &'static str,
+    /// Further settings of the nodes.
+    pub variables: Variables,
     /// The release with which nodes start, if they are upgraded.
     pub upgrades_from: Option<Release>,
     /// Whether the scenario is among those that every change must pass.
@@ -88,7 +90,7 @@ impl Release {
 }
 
 /// Gives stores little memory, so that they write files though little is published.
-const SMALL: &str = "memory_mb = 32\n";
+pub(crate) const SMALL: &str = "memory_mb = 32\n";
 
 impl Scenario {
     /// Makes a scenario with three nodes and the usual clients.
@@ -103,6 +105,7 @@ impl Scenario {
             shimmed: false,
             has_mqtt: false,
             settings: SMALL,
+            variables: &[],
             upgrades_from: None,
             is_quick: false,
             plan: Plan::standard,
@@ -191,7 +194,7 @@ pub const ALL: &[Scenario] = &[
     clocks::CLOCKS,
     members::MEMBERS,
     snapshots::SNAPSHOTS,
-    damage::FLIPPED,
+    damage::UNDER_LOAD,
     damage::TORN,
     damage::WIPED,
     damage::REVERTED,

@@ -270,6 +270,8 @@ pub fn run(scenario: &'static Scenario, setting: &Setting) -> Result<Outcome> {
         has_mqtt: scenario.has_mqtt,
         shim: scenario.shimmed.then(|| setting.shim.clone()),
         settings: scenario.settings,
+        variables: scenario.variables,
+        port_offset: 0,
         old_binary: setting.old_binary.clone(),
     };
     let world = World::build(&setting.world, &setting.binary, shape, setting.seed)?;
@@ -342,7 +344,17 @@ fn end(stage: &mut Stage) -> Result<u64> {
     stage.findings.extend(drained);
     let level = level(stage)?;
     stage.findings.extend(level);
+    stage.findings.extend(false_damage(&stage.world));
     Ok(over)
+}
+
+/// Finds nodes that have taken another fault for damage. They recover by themselves, so no client would notice.
+/// Scenarios that do damage a store remove the traces.
+fn false_damage(world: &World) -> Vec<Finding> {
+    let damaged = world.all().into_iter().filter(|node| world.has_found_damage(*node));
+    let finding =
+        |node| Finding { invariant: "I15", count: 1, text: format!("node{node} has set a sound store aside") };
+    damaged.map(finding).collect()
 }
 
 /// Waits until consumers have emptied their queues, on every node.

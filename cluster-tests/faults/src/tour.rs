@@ -11,8 +11,8 @@ use anyhow::{Context, Result, ensure};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
-    report,
-    scenario::{ALL, Release, Scenario},
+    disk_sweep, report,
+    scenario::{ALL, Release},
     stage::{self, Outcome, Setting},
     world,
 };
@@ -68,8 +68,10 @@ impl Drop for Cleaner {
 /// When no scenario has such a name, another run is under way on this machine, or a run fails in a way that says
 /// nothing about the broker.
 pub fn run(tour: &Tour) -> Result<bool> {
-    let chosen = ALL.iter().filter(|scenario| is_chosen(tour, scenario)).collect::<Vec<_>>();
-    ensure!(!chosen.is_empty(), "no scenario is called so; see --list");
+    let chosen = ALL.iter().filter(|scenario| is_chosen(tour, scenario.id, scenario.is_quick)).collect::<Vec<_>>();
+    let mut cells = disk_sweep::cells();
+    cells.retain(|cell| is_chosen(tour, &cell.to_string(), cell.is_quick()));
+    ensure!(!chosen.is_empty() || !cells.is_empty(), "no scenario is called so; see --list");
     fs::create_dir_all(&tour.folder)?;
     // Two runs at once would share names of networks, and each would sweep away the other.
     let lock = fs::File::create(std::env::temp_dir().join("quorate-faults.lock"))?;
@@ -80,6 +82,16 @@ pub fn run(tour: &Tour) -> Result<bool> {
     let host = world::probe(&place);
     print!("{host}");
     println!("disks are in {}; seed {}", place.display(), tour.seed);
+    let setting = Setting {
+        binary: tour.binary.clone(),
+        shim: tour.shim.clone(),
+        old_binary: None,
+        folder: tour.folder.clone(),
+        world: place.clone(),
+        seed: tour.seed,
+        faults_for: tour.faults_for,
+        is_timed: tour.is_timed,
+    };
     let (mut outcomes, mut skipped) = (Vec::new(), Vec::new());
     for scenario in chosen {
         let (old_binary, no_upgrade) = match scenario.upgrades_from {
@@ -95,35 +107,30 @@ pub fn run(tour: &Tour) -> Result<bool> {
             continue;
         }
         println!("\n{} {}", scenario.id, scenario.title);
-        let setting = Setting {
-            binary: tour.binary.clone(),
-            shim: tour.shim.clone(),
-            old_binary,
-            folder: tour.folder.clone(),
-            world: place.clone(),
-            seed: tour.seed,
-            faults_for: tour.faults_for,
-            is_timed: tour.is_timed,
-        };
-        let outcome = stage::run(scenario, &setting)?;
+        let outcome = stage::run(scenario, &Setting { old_binary, ..setting.clone() })?;
         keep_logs(&place, &outcome)?;
         tell(&outcome);
         outcomes.push(outcome);
     }
+    let passed_cells = disk_sweep::run(&cells, &setting);
     drop(cleaner);
     let table = report::write(&tour.folder, &outcomes, &skipped)?;
-    println!("\n{table}\n\nreports, pictures and histories are in {}", tour.folder.display());
-    let failed = outcomes.iter().filter(|outcome| !outcome.findings.is_empty()).count();
-    println!("{} passed, {failed} failed, {} skipped", outcomes.len() - failed, skipped.len());
-    Ok(failed == 0 && !outcomes.is_empty())
+    if !outcomes.is_empty() {
+        println!("\n{table}");
+    }
+    println!("\nreports, pictures and histories are in {}", tour.folder.display());
+    let passed = passed_cells + outcomes.iter().filter(|outcome| outcome.findings.is_empty()).count();
+    let failed = cells.len() + outcomes.len() - passed;
+    println!("{passed} passed, {failed} failed, {} skipped", skipped.len());
+    Ok(failed == 0 && passed > 0)
 }
 
-fn is_chosen(tour: &Tour, scenario: &Scenario) -> bool {
+fn is_chosen(tour: &Tour, id: &str, is_quick: bool) -> bool {
     let named = tour.scenario.as_ref().is_none_or(|name| {
-        let rest = scenario.id.strip_prefix(name.as_str());
+        let rest = id.strip_prefix(name.as_str());
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
     });
-    named && (scenario.is_quick || !tour.is_quick)
+    named && (is_quick || !tour.is_quick)
 }
 
 fn place(folder: &Path) -> PathBuf {

@@ -3,6 +3,7 @@
 //!
 //! Names are fixed, so that whatever an earlier run left behind, however it ended, is found and removed by the next.
 
+mod damage;
 pub mod disk;
 mod members;
 pub mod net;
@@ -47,6 +48,9 @@ const POLL: Duration = Duration::from_millis(20);
 /// The size of a node's file system: as small as one may be with default settings. Unit: MiB.
 const DISK_MIB: u64 = 1024;
 
+/// Environment variables, as names and values.
+pub type Variables = &'static [(&'static str, &'static str)];
+
 /// How many nodes a run has, and what they are like.
 #[derive(Clone, Debug)]
 pub struct Shape {
@@ -64,6 +68,10 @@ pub struct Shape {
     pub shim: Option<PathBuf>,
     /// Settings of the nodes' stores, as TOML.
     pub settings: &'static str,
+    /// Further settings of the nodes.
+    pub variables: Variables,
+    /// The number that is added to the nodes' ports, so that several worlds without networks can run at once.
+    pub port_offset: u16,
     /// The version that nodes have until they are upgraded; `None` if they have the tested one from the start.
     pub old_binary: Option<PathBuf>,
 }
@@ -121,8 +129,7 @@ impl World {
         }
         let has_network = shape.need >= Need::Network;
         let first = shape.old_binary.as_deref().unwrap_or(binary);
-        let mut nodes =
-            (1..=shape.nodes).map(|number| Node::new(folder, first, number, has_network)).collect::<Vec<_>>();
+        let mut nodes = (1..=shape.nodes).map(|number| Node::new(folder, first, number, &shape)).collect::<Vec<_>>();
         if has_network {
             net::create(shape.nodes)?;
         } else {
@@ -503,25 +510,6 @@ impl World {
         fs::rename(&one, &aside)?;
         fs::rename(&other, &one)?;
         fs::rename(&aside, &other).context("cannot exchange data")
-    }
-
-    /// Flips bits in the largest file of a node's data whose name contains `name`; returns the file's name.
-    ///
-    /// # Errors
-    /// When there is no such file, it is almost empty, or the node runs.
-    pub fn corrupt(&self, number: usize, name: &str, seed: u64) -> Result<String> {
-        ensure!(!self.is_running(number), "node{number} runs");
-        let file = self.file(number, name)?.with_context(|| format!("no file {name}"))?;
-        let mut bytes = fs::read(&file)?;
-        let mut rng = StdRng::seed_from_u64(seed);
-        let size = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-        ensure!(size > 64, "{} is almost empty", file.display());
-        for _ in 0..8 {
-            // The middle, which was written long ago: the last bytes may be a write that never was completed.
-            bytes[rng.random_range(size / 4..size / 2)] ^= 1 << rng.random_range(0..8);
-        }
-        fs::write(&file, bytes)?;
-        Ok(file.file_name().unwrap_or_default().to_string_lossy().into_owned())
     }
 
     /// Returns the end of a node's log.

@@ -1,10 +1,14 @@
-//! A library between a node and its kernel, which makes the node's wall clock wrong, and its syncs slow or failing.
+//! A library between a node and its kernel, which makes the node's wall clock wrong, its syncs slow or failing, and
+//! one of its files unreadable.
 //!
-//! It is loaded before the C library (`LD_PRELOAD`) and takes the place of `clock_gettime`, `fsync` and `fdatasync`.
+//! It is loaded before the C library (`LD_PRELOAD`) and takes the place of `clock_gettime`, `fsync`, `fdatasync`, and
+//! the functions that read files (`reads`).
 //! What it does is in a file that the environment variable [`VARIABLE`] names, and that whoever makes the faults shares
 //! with it. The file holds the [`Orders`] and can be written to at any time; without it these functions do what the C
 //! library's do. Processes in which this library is not loaded notice nothing, which no change of the machine's own
 //! clock could promise.
+
+mod reads;
 
 use std::{
     ffi::{CStr, c_int, c_void},
@@ -34,6 +38,12 @@ pub struct Orders {
     pub sync_errors: AtomicU64,
     /// How many syncs there were. The library counts it up, so that others can see that it is at work.
     pub syncs: AtomicU64,
+    /// The device of the file whose reads fail with EIO.
+    pub unreadable_device: AtomicU64,
+    /// The inode of that file; zero if all files are readable.
+    pub unreadable_inode: AtomicU64,
+    /// The number of reads that have failed for this reason. The library counts it up.
+    pub failed_reads: AtomicU64,
 }
 
 /// Returns the orders; maps the file at the first call. `None` when there is no file.

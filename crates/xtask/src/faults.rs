@@ -1,7 +1,7 @@
 //! `cargo xtask faults`: breaks networks, disks and processes under load. The scenarios are in `cluster-tests/faults`.
 
 use std::{
-    path::{Path, PathBuf},
+    path::{self, Path, PathBuf},
     process::Command,
 };
 
@@ -29,12 +29,15 @@ pub struct FaultsArgs {
     /// How long faults are made in each scenario
     #[arg(long, default_value_t = 60)]
     seconds: u64,
-    /// Lists the scenarios
+    /// Lists the scenarios; with --scenario S18-sweep, also all cells of the sweep
     #[arg(long)]
     list: bool,
     /// Only the scenarios that every change must pass
     #[arg(long)]
     quick: bool,
+    /// Binary of the broker to test, instead of building one
+    #[arg(long, value_name = "FILE")]
+    broker: Option<PathBuf>,
     /// Binary of the last release, from which nodes are upgraded; without it those scenarios are skipped
     #[arg(long, value_name = "FILE")]
     old_binary: Option<PathBuf>,
@@ -100,13 +103,18 @@ pub fn test_shim(root: &Path) -> Result<()> {
 /// When a guarantee does not hold, or a scenario cannot be run.
 pub fn run(args: &FaultsArgs) -> Result<()> {
     let root = paths::root()?;
-    cargo::build(&root, &[cargo::BROKER, "faults"])?;
+    let binaries: &[&str] = if args.broker.is_some() { &["faults"] } else { &[cargo::BROKER, "faults"] };
+    cargo::build(&root, binaries)?;
     start(&root, args)
 }
 
 fn start(root: &Path, args: &FaultsArgs) -> Result<()> {
     cargo::run(root, &["build", "--release", "--locked", "--manifest-path", SHIM])?;
-    let (broker, shim) = (cargo::binary(cargo::BROKER)?, paths::target()?.join("release/libshim.so"));
+    let broker = match &args.broker {
+        Some(broker) => path::absolute(broker)?,
+        None => cargo::binary(cargo::BROKER)?,
+    };
+    let shim = paths::target()?.join("release/libshim.so");
     let mut command = Command::new(cargo::binary("faults")?);
     command.current_dir(root).arg("--broker").arg(broker).arg("--shim").arg(shim);
     command.args(["--seed", &args.seed.to_string(), "--seconds", &args.seconds.to_string()]);

@@ -47,6 +47,16 @@ impl Api {
         Ok(Group::deserialize(&self.get("/quorate/v1/cluster")?["groups"][0])?)
     }
 
+    /// Returns all groups, including that of the metadata.
+    pub(crate) fn groups(&self) -> Result<Vec<Group>> {
+        Ok(Vec::deserialize(&self.get("/quorate/v1/cluster")?["groups"])?)
+    }
+
+    /// Makes a node the preferred leader of a group, and waits a while for it to take over.
+    pub(crate) fn transfer_leader(&self, group: u32, number: usize) -> Result<()> {
+        self.put(&format!("/api/cluster/groups/{group}/leader"), &json!({"node": format!("node{number}")}))
+    }
+
     /// Returns the change of members or replicas that the cluster waits for, as a text.
     pub(crate) fn pending_change(&self) -> Result<String> {
         Ok(self.get("/quorate/v1/cluster")?["waiting"].as_str().unwrap_or("nothing").to_owned())
@@ -80,7 +90,7 @@ impl Api {
         self.post(&format!("/api/cluster/nodes/node{number}/decommission"), &json!({"force": force}))
     }
 
-    fn post(&self, path: &str, body: &Value) -> Result<()> {
+    pub(super) fn post(&self, path: &str, body: &Value) -> Result<()> {
         let request = self.patient.post(format!("{}{path}", self.node)).header("authorization", AUTHORIZATION);
         let request = request.header("content-type", "application/json").config().http_status_as_error(false).build();
         let mut response = request.send(body.to_string()).with_context(|| path.to_owned())?;

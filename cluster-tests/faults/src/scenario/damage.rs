@@ -1,15 +1,22 @@
 //! S18, S19 and S20: files are damaged, cut short, gone, or replaced by an old copy, on one node while the others are well.
+//! The other part of S18 is [`disk_sweep`].
 
-use std::{fs, path::PathBuf, time::Duration};
+use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use rand::Rng;
 
 use super::Scenario;
-use crate::{host::Need, stage::Stage};
+use crate::{
+    disk_sweep::{self, Family, Harm, Kind},
+    host::Need,
+    stage::Stage,
+};
 
-pub(super) const FLIPPED: Scenario =
-    Scenario::new("S18", "bits of a node's files are flipped", Need::Processes, flipped).quick();
+pub(super) const UNDER_LOAD: Scenario = Scenario {
+    variables: &[disk_sweep::QUICK_REPLACEMENT],
+    ..Scenario::new("S18-load", "a node's files are damaged, and it recovers by itself", Need::Processes, under_load)
+};
 pub(super) const TORN: Scenario = Scenario::new("S19", "a node's log ends with a torn write", Need::Processes, torn);
 pub(super) const WIPED: Scenario =
     Scenario::new("S20", "a node comes back with an empty disk, or with another's", Need::Processes, wiped);
@@ -18,33 +25,40 @@ pub(super) const REVERTED: Scenario =
 
 /// How long the replacement of a disk may take: its old member has to be silent for 30 s first.
 const REPLACEMENT_MAX: Duration = Duration::from_secs(120);
-/// How long a damaged node may take to refuse to start, or to become ready.
+/// How long a node with the wrong data may take to refuse it, or to become ready.
 const VERDICT_MAX: Duration = Duration::from_secs(20);
 
-/// Damages a node's files. The node refuses to start, or is well: it must not go on with something else. When it
-/// refused, its files are put back.
-fn flipped(stage: &mut Stage) -> Result<()> {
-    for kind in [".log", "MANIFEST", ".sst", "CURRENT"].into_iter().cycle() {
-        if !stage.goes_on() {
+/// The damage of each round of `S18-load`, to files that a node has from its first restart on.
+const ROUNDS: [(Kind, Harm); 4] = [
+    (Kind::Wal, Harm::Flip),
+    (Kind::Manifest, Harm::Truncate),
+    (Kind::Table(Family::Default), Harm::Zero),
+    (Kind::Current, Harm::Delete),
+];
+
+/// Damages a node's files while clients work. The node has to come back by itself, with whole replicas.
+fn under_load(stage: &mut Stage) -> Result<()> {
+    for (round, (kind, harm)) in ROUNDS.into_iter().cycle().enumerate() {
+        if round >= ROUNDS.len() && !stage.goes_on() {
             break;
         }
         let node = stage.any_node();
-        stage.fault(format!("{kind} of node{node} is damaged"), None, |stage| {
+        stage.fault(format!("node{node} restarts, and so writes tables"), None, |stage| {
             stage.world.kill(&[node])?;
-            stage.world.save(node)?;
-            let seed = stage.rng.random();
-            if kind == "CURRENT" {
-                fs::remove_file(stage.world.file(node, kind)?.context("no CURRENT")?)?;
-            } else if stage.world.corrupt(node, kind, seed).is_err() {
-                // So early in a run there may be no such file.
-                return stage.world.restart(&[node]);
-            }
-            come_back(stage, node)
+            stage.world.restart(&[node])
+        })?;
+        stage.fault(format!("{kind} of node{node} is damaged: {harm}"), None, |stage| {
+            stage.world.kill(&[node])?;
+            harm.apply(&mut stage.world, node, kind, &[], &mut stage.rng)?;
+            stage.world.start(&[node])?;
+            disk_sweep::wait_until_whole(&stage.world, node)?;
+            stage.world.forget_recoveries(node)
         })?;
     }
     Ok(())
 }
 
+/// Starts a node with an empty disk. Its files are put back unless it becomes ready.
 fn come_back(stage: &mut Stage, node: usize) -> Result<()> {
     stage.world.start(&[node])?;
     stage.wait(VERDICT_MAX, |stage| !stage.world.is_running(node) || stage.world.api(node).is_ready());
@@ -123,21 +137,16 @@ fn reverted(stage: &mut Stage) -> Result<()> {
                 stage.world.restart(&others)?;
             }
             stage.world.start(&[node])?;
-            let is_set_aside = |stage: &Stage| set_aside(stage, node).is_some();
+            let is_set_aside = |stage: &Stage| !stage.world.stores_set_aside(node).is_empty();
             ensure!(stage.wait(VERDICT_MAX, is_set_aside), "node{node} goes on with an old copy");
             let all = stage.world.all();
             let is_back =
                 |stage: &Stage| all.iter().all(|n| stage.world.api(*n).is_settled(all.len()).unwrap_or(false));
             ensure!(stage.wait(REPLACEMENT_MAX, is_back), "node{node} does not come back as a new member");
-            Ok(fs::remove_dir_all(set_aside(stage, node).context("the old copy is not kept")?)?)
+            ensure!(is_set_aside(stage), "the old copy is not kept");
+            stage.world.forget_recoveries(node)
         })?;
         restarts_others = !restarts_others;
     }
     Ok(())
-}
-
-/// Returns the path of a store that a node has set aside.
-fn set_aside(stage: &Stage, node: usize) -> Option<PathBuf> {
-    let mut entries = fs::read_dir(stage.world.data_dir(node)).ok()?.flatten();
-    Some(entries.find(|entry| entry.file_name().to_string_lossy().starts_with("store.damaged"))?.path())
 }

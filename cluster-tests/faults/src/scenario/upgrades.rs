@@ -61,7 +61,7 @@ pub(super) const FROM_FIRST: Scenario =
     .upgrading(Release::First);
 
 /// The data format of the tested version.
-const DATA_FORMAT: u64 = 3;
+pub(crate) const DATA_FORMAT: u64 = 4;
 /// How long the nodes may take to switch to it.
 const SWITCH_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long S33 stays in each state of the cluster. Every stream client reconnects in that time.

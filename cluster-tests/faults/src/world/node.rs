@@ -5,17 +5,17 @@ use std::{
     net::SocketAddr,
     os::unix::process::CommandExt,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Child, Command, ExitStatus, Stdio},
     sync::{Mutex, PoisonError},
 };
 
 use anyhow::{Context, Result, ensure};
 use xtask::{process, shell};
 
-use crate::secure;
+use crate::{host::Need, secure};
 
 use super::{
-    Hold,
+    Hold, Shape, Variables,
     disk::Disk,
     net,
     shim::{self, Shim},
@@ -46,18 +46,20 @@ pub(super) struct Node {
     pub shim: Option<Shim>,
     /// Keeps the node's data in the format that earlier versions read.
     pub hold: Option<Hold>,
+    pub variables: Variables,
     /// The node's process. It is behind a lock since even asking whether it runs may change it: that reaps a process
     /// that has ended.
     process: Mutex<Option<Child>>,
 }
 
 impl Node {
-    pub(super) fn new(world: &Path, binary: &Path, number: usize, has_network: bool) -> Self {
+    pub(super) fn new(world: &Path, binary: &Path, number: usize, shape: &Shape) -> Self {
+        let has_network = shape.need >= Need::Network;
         let [amqp, http, peer] = if has_network {
             [net::AMQP_PORT, 15672, net::PEER_PORT].map(|port| format!("{}:{port}", net::address(number)))
         } else {
             let last = u16::try_from(number).expect("there are few nodes");
-            LOOPBACK.map(|port| format!("127.0.0.1:{}", port + last))
+            LOOPBACK.map(|port| format!("127.0.0.1:{}", port + shape.port_offset + last))
         };
         Node {
             number,
@@ -72,6 +74,7 @@ impl Node {
             disk: None,
             shim: None,
             hold: None,
+            variables: shape.variables,
             process: Mutex::new(None),
         }
     }
@@ -100,7 +103,7 @@ impl Node {
         self.folder.join("quorate.toml")
     }
 
-    fn log_file(&self) -> PathBuf {
+    pub(super) fn log_file(&self) -> PathBuf {
         self.folder.join("log")
     }
 
@@ -135,6 +138,7 @@ impl Node {
         if let Some(shim) = &self.shim {
             command.env("LD_PRELOAD", &shim.library).env(shim::VARIABLE, &shim.orders);
         }
+        command.envs(self.variables.iter().copied());
         // Variables, since earlier versions refuse these keys in a file.
         command.envs(self.hold.map(|hold| match hold {
             Hold::Upgrade => ("QUORATE_CLUSTER_HOLD_UPGRADE", "true"),
@@ -155,6 +159,11 @@ impl Node {
         let mut process = self.process.lock().unwrap_or_else(PoisonError::into_inner);
         let child = process.as_mut()?;
         matches!(child.try_wait(), Ok(None)).then(|| child.id())
+    }
+
+    /// Returns the status with which the node's last process has ended; `None` while it runs.
+    pub(super) fn exit_status(&self) -> Option<ExitStatus> {
+        self.process.lock().unwrap_or_else(PoisonError::into_inner).as_mut()?.try_wait().ok()?
     }
 
     /// Returns the node's whole log.

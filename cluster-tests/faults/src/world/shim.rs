@@ -1,9 +1,9 @@
 //! Orders to the library between a node and its kernel (`cluster-tests/shim`), which can make the node's wall clock
-//! wrong, and its syncs slow or failing.
+//! wrong, its syncs slow or failing, and one of its files unreadable.
 
 use std::{
     fs::File,
-    os::unix::fs::FileExt,
+    os::unix::fs::{FileExt, MetadataExt},
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -20,6 +20,9 @@ const CLOCK_OFFSET: u64 = 0;
 const SYNC_DELAY: u64 = 8;
 const SYNC_ERRORS: u64 = 16;
 const SYNCS: u64 = 24;
+const UNREADABLE_DEVICE: u64 = 32;
+const UNREADABLE_INODE: u64 = 40;
+const FAILED_READS: u64 = 48;
 
 /// The orders for one node. They stay in force when the node restarts.
 #[derive(Debug)]
@@ -28,6 +31,8 @@ pub struct Shim {
     pub(super) library: PathBuf,
     pub(super) orders: PathBuf,
     file: File,
+    /// The file whose reads fail. It is kept open, so that no new file gets its inode.
+    unreadable: Option<File>,
 }
 
 impl Shim {
@@ -36,7 +41,7 @@ impl Shim {
         let orders = folder.join("orders");
         let file = File::options().read(true).write(true).create(true).truncate(true).open(&orders)?;
         file.set_len(FILE_BYTES).with_context(|| format!("cannot write to {}", orders.display()))?;
-        Ok(Shim { library: library.to_owned(), orders, file })
+        Ok(Shim { library: library.to_owned(), orders, file, unreadable: None })
     }
 
     fn give(&self, order: u64, bytes: [u8; 8]) -> Result<()> {
@@ -79,6 +84,28 @@ impl Shim {
     /// When the file cannot be read.
     pub fn syncs(&self) -> Result<u64> {
         self.read(SYNCS)
+    }
+
+    /// Makes all reads of a file fail with EIO. As with a bad sector, a renamed file stays unreadable, and a new file
+    /// with the same name is healthy.
+    pub(super) fn fail_reads(&mut self, path: &Path) -> Result<()> {
+        let file = File::open(path)?;
+        let metadata = file.metadata()?;
+        self.unreadable = Some(file);
+        self.give(UNREADABLE_DEVICE, metadata.dev().to_ne_bytes())?;
+        self.give(UNREADABLE_INODE, metadata.ino().to_ne_bytes())
+    }
+
+    /// Makes all files readable, and resets the count of failed reads.
+    pub(super) fn allow_reads(&mut self) -> Result<()> {
+        self.give(UNREADABLE_INODE, [0; 8])?;
+        self.unreadable = None;
+        self.give(FAILED_READS, [0; 8])
+    }
+
+    /// Returns the number of reads that have failed, over all starts of the node.
+    pub(crate) fn failed_reads(&self) -> Result<u64> {
+        self.read(FAILED_READS)
     }
 }
 
