@@ -261,7 +261,8 @@ fn the_command_line_the_log_the_api_and_the_metrics_name_the_build_whatever_the_
 #[test]
 fn either_setting_holds_the_data_format_until_either_flag_is_enabled() {
     let hold = "--cluster-hold-upgrade=true";
-    for (setting, flag) in [(hold, "data_format_3"), (hold, "all"), ("--senders-record=false", "named_stream_state")] {
+    let cases = [(hold, "data_format_3", 3), (hold, "all", 4), ("--senders-record=false", "named_stream_state", 3)];
+    for (setting, flag, format) in cases {
         let cluster = Cluster::new(1);
         let node = cluster.run(0, Command::new(BINARY).args(["server", setting]));
         cluster.wait_until_ready(0);
@@ -275,7 +276,7 @@ fn either_setting_holds_the_data_format_until_either_flag_is_enabled() {
         enable.envs([("QUORATE_CTL_USER", "guest"), ("QUORATE_CTL_PASSWORD", "guest")]);
         let output = enable.output().unwrap();
         assert!(output.status.success(), "{output:?}");
-        wait(|| has_format(3), |has| *has);
+        wait(|| has_format(format), |has| *has);
         if setting == hold {
             // The key prevents no downgrade any more.
             wait(|| cluster.api(0, "GET /.well-known/jwks.json"), |keys| keys.contains("kid"));
