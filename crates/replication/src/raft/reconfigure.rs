@@ -9,12 +9,12 @@ use std::{
     time::Duration,
 };
 
-use openraft::{ChangeMembers, ReadPolicy, async_runtime::WatchReceiver, impls::EmptyNode};
+use openraft::{ChangeMembers, RaftMetrics, ReadPolicy, async_runtime::WatchReceiver, impls::EmptyNode};
 use types::NodeId;
 
-use crate::{machine::Machine, peers::liveness::Liveness, raft::group::Group};
+use crate::{machine::Machine, peers::liveness::Liveness, raft::group::Group, raft_types::C};
 
-/// Most entries that a new replica may be behind when it gets a vote. It catches up with them while the others confirm.
+/// Most entries that a replica may be behind to count as caught up.
 const CAUGHT_UP_LAG_MAX: u64 = 64;
 /// How long one change may take before it is looked at again.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -73,6 +73,10 @@ impl<M: Machine> Group<M> {
         let stays = wanted.iter().any(|other| *other != node && now.voters.contains(other) && is_up(other));
         if !wanted.contains(&node) && stays && !now.is_joint {
             return Progress::LeadElsewhere;
+        }
+        // A voter that leaves may have the only readable copy of an entry that its successor has yet to get.
+        if !self.have_whole_log(&newcomers).await {
+            return Progress::UnderWay;
         }
         // A single voter that is replaced first shares the group with its successor, so that it can hand over.
         let interim = (now.voters.len() == 1).then_some(&node);
@@ -153,6 +157,16 @@ impl<M: Machine> Group<M> {
         let now = metrics.borrow_watched();
         let matched = now.replication.as_ref().and_then(|all| all.get(&node.0).cloned().flatten());
         matched.is_some_and(|id| id.index + CAUGHT_UP_LAG_MAX >= now.last_log_index.unwrap_or(0))
+    }
+
+    /// Waits until these replicas have every entry that the log has now. Returns false if that takes too long.
+    async fn have_whole_log(&self, nodes: &BTreeSet<NodeId>) -> bool {
+        let last = self.raft.metrics().borrow_watched().last_log_index;
+        let have_all = |now: &RaftMetrics<C>| {
+            let matched = |node: &NodeId| now.replication.as_ref()?.get(&node.0)?.as_ref().map(|id| id.index);
+            nodes.iter().all(|node| matched(node) >= last)
+        };
+        self.raft.wait(Some(CHANGE_TIMEOUT)).metrics(have_all, "new voters have the whole log").await.is_ok()
     }
 
     async fn change(&self, change: ChangeMembers<u64, EmptyNode>, retain: bool, what: &'static str) {
