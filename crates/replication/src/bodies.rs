@@ -67,7 +67,7 @@ impl Stored {
     }
 }
 
-/// What the replicas of a node have found since it started. The counts are of log entries.
+/// Counts the damage that the replicas of a node have found since it started. The counts are of log entries.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
     pub damaged: AtomicU64,

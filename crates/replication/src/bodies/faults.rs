@@ -38,11 +38,11 @@ struct Fault {
     /// The time of the next attempt.
     due: Instant,
     is_tried: bool,
-    /// Whether a reader has asked for the bodies.
+    /// Set when a reader has asked for the bodies.
     is_requested: bool,
-    /// Whether the disk is to blame. Bodies may also be absent because later entries consume them.
+    /// Set when the disk has lost the bodies. Bodies may also be absent because later entries consume them.
     is_damage: bool,
-    /// Whether the repair task has found the bodies unreadable too.
+    /// Set when the repair task has found the bodies unreadable too.
     is_verified: bool,
     /// When the repair task last met damage there.
     failed_at: Option<Instant>,

@@ -1,4 +1,4 @@
-//! What a node with a damaged store needs to know before it replaces that store.
+//! The checks that a node makes before it rebuilds or replaces a damaged store.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use types::GroupId;
 
 use crate::{config::Config, peers::replaceable_at};
 
-/// Whether the cluster can do without a node's store.
+/// The peers' answer to a node that wants to replace its store.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Replaceable {
     /// Each group of the node has a healthy majority without it.
