@@ -90,16 +90,7 @@ fn command_to_wire(command: &Command) -> wire::Command {
             W::DeleteQueue(wire::DeleteQueue { queue: queue.0, if_unused: *if_unused, if_empty: *if_empty })
         }
         Command::Enqueue(enqueue) => W::Enqueue(enqueue_to_wire(enqueue, &enqueue.runs)),
-        Command::Attach { queue, number, options } => W::Attach(wire::Attach {
-            queue: queue.0,
-            number: *number,
-            no_ack: options.no_ack,
-            exclusive: options.exclusive,
-            prefetch: options.prefetch,
-            initial_credit: options.initial_credit,
-            priority: options.priority,
-            timeout_ms: options.timeout_ms,
-        }),
+        Command::Attach { queue, number, options } => W::Attach(attach_to_wire(*queue, *number, options)),
         Command::Detach { queue, number } => W::Detach(wire::Detach { queue: queue.0, number: *number }),
         Command::Credit { queue, number, up_to } => {
             W::Credit(wire::Credit { queue: queue.0, number: *number, up_to: *up_to })
@@ -125,6 +116,7 @@ fn command_to_wire(command: &Command) -> wire::Command {
         Command::Withhold { queue, number, ranges } => W::Withhold(held_to_wire(*queue, *number, ranges)),
         Command::ReleaseWithheld { queue, entries } => W::ReleaseWithheld(entries_to_wire(*queue, entries)),
         Command::DropLost { queue, entries } => W::DropLost(entries_to_wire(*queue, entries)),
+        Command::WithholdEntries { queue, entries } => W::WithholdEntries(entries_to_wire(*queue, entries)),
         Command::NodeLoss => W::NodeLoss(wire::Nothing {}),
         Command::Tick => W::Tick(wire::Nothing {}),
         Command::Touch { queue } => W::Touch(wire::Queue { queue: queue.0 }),
@@ -148,6 +140,11 @@ fn command_to_wire(command: &Command) -> wire::Command {
         }
     };
     wire::Command { command: Some(command) }
+}
+
+fn attach_to_wire(queue: QueueId, number: u32, options: &ConsumerOptions) -> wire::Attach {
+    let ConsumerOptions { no_ack, exclusive, prefetch, initial_credit, priority, timeout_ms } = *options;
+    wire::Attach { queue: queue.0, number, no_ack, exclusive, prefetch, initial_credit, priority, timeout_ms }
 }
 
 fn enqueue_to_wire(enqueue: &Enqueue, runs: &[EnqueueRun]) -> wire::Enqueue {
@@ -268,6 +265,9 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
             entries_from_wire(c).map(|(queue, entries)| Command::ReleaseWithheld { queue, entries })?
         }
         W::DropLost(c) => entries_from_wire(c).map(|(queue, entries)| Command::DropLost { queue, entries })?,
+        W::WithholdEntries(c) => {
+            entries_from_wire(c).map(|(queue, entries)| Command::WithholdEntries { queue, entries })?
+        }
         W::NodeLoss(_) => Command::NodeLoss,
         W::Tick(_) => Command::Tick,
         W::Touch(c) => Command::Touch { queue: QueueId(c.queue) },

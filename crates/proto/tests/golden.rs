@@ -423,3 +423,29 @@ fn commands_for_lost_messages_and_the_state_after_them_are_written_and_read_as_e
     let offsets = restored.read_stream(stream, queue::StreamStart::Offset(0)).map(|part| part.offset);
     assert_eq!(Vec::from_iter(offsets), [0, 2]);
 }
+
+#[test]
+fn withheld_entries_with_dead_letters_are_written_and_read_as_ever() {
+    let (queue, mut machine) = (QueueId(5), Machine::new());
+    let dead_letter = Some(queue::DeadLetterStrategy::AtLeastOnce);
+    let runs = vec![EnqueueRun { queue, count: 2, ..EnqueueRun::default() }];
+    let commands = vec![
+        Command::AdoptStreamFormat,
+        Command::CreateQueue {
+            queue,
+            config: QueueConfig { dead_letter, max_length: Some(1), ..QueueConfig::default() },
+        },
+        Command::Enqueue(Enqueue { sizes: vec![7, 7], runs, ..Enqueue::default() }),
+        Command::WithholdEntries { queue, entries: vec![1] },
+    ];
+    let written = Chunk { slots: 2, commands, ..Chunk::default() };
+    let at = At { index: 1, proposed_at: Timestamp(1000) };
+    machine.apply_entry(at, std::slice::from_ref(&written), &mut Outcome::default());
+    let mut parts = vec![chunk::encode(&written)];
+    parts.extend(machine.snapshot().into_iter().map(|(_, segment)| segment));
+    let kept = golden("format-4-withheld.bin", &parts);
+    assert_eq!(chunk::decode(kept[0].clone()), Ok(written));
+    let restored = Machine::restore((0..).zip(kept[1..].to_vec())).unwrap();
+    assert_eq!(Vec::from_iter(restored.withheld()), [(queue, 1); 2]);
+    assert_eq!(restored.stats(queue).unwrap().delayed, 1, "the other is a dead letter");
+}

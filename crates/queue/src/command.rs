@@ -281,6 +281,14 @@ pub enum Command {
         /// Delivery numbers of the messages.
         ranges: Vec<SeqRange>,
     },
+    /// Withholds the ready messages of some log entries, and their dead letters that are not in flight. Proposed by the
+    /// group's leader. Reply: `Done`.
+    WithholdEntries {
+        /// The queue.
+        queue: QueueId,
+        /// The indexes of the log entries, ascending.
+        entries: Vec<u64>,
+    },
     /// Returns withheld messages to their places in the queue. Proposed by the group's leader. Reply: `Done`.
     ReleaseWithheld {
         /// The queue.
@@ -420,6 +428,7 @@ impl Command {
             | Command::Keyed { queue, .. }
             | Command::Lease { queue, .. }
             | Command::Withhold { queue, .. }
+            | Command::WithholdEntries { queue, .. }
             | Command::ReleaseWithheld { queue, .. }
             | Command::DropLost { queue, .. }
             | Command::Purge { queue }

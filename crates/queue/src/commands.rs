@@ -118,6 +118,7 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         Command::Withhold { queue, number, ranges } => {
             give_up(machine, &scope.consumer(*number), *queue, ranges, Verdict::Withhold, out)
         }
+        Command::WithholdEntries { queue, entries } => lost::withhold(machine, *queue, entries, out),
         Command::ReleaseWithheld { queue, entries } => lost::release(machine, *queue, entries, out),
         Command::DropLost { queue, entries } => lost::drop(machine, scope, *queue, entries, out),
         Command::NodeLoss => {

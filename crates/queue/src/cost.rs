@@ -36,7 +36,9 @@ impl Command {
             | Command::Withhold { ranges, .. }
             | Command::SettleDead { ranges, .. }
             | Command::RetryDead { ranges, .. } => ranges.len() * RANGE_COST,
-            Command::ReleaseWithheld { entries, .. } | Command::DropLost { entries, .. } => entries.len() * RANGE_COST,
+            Command::WithholdEntries { entries, .. }
+            | Command::ReleaseWithheld { entries, .. }
+            | Command::DropLost { entries, .. } => entries.len() * RANGE_COST,
             Command::Stream(stream::Command::Append(append)) => append.messages.ids.len().saturating_mul(MESSAGE_COST),
             Command::Keyed { command, .. } => match &**command {
                 KeyedCommand::Update { notes, retained } => (notes.len() + retained.len()) * KEY_COST,

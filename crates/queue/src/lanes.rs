@@ -213,17 +213,20 @@ impl Lanes {
         *self = Lanes::default();
     }
 
-    /// Drops the messages of the log entries for which `is_dropped` holds, and calls `release` with index and count of each
-    /// run. Returns their number.
-    pub(crate) fn drop_entries(&mut self, is_dropped: impl Fn(u64) -> bool, mut release: impl FnMut(u64, u32)) -> u64 {
+    /// Takes the messages of the log entries for which `is_taken` holds. Returns their number.
+    pub(crate) fn take_entries(
+        &mut self,
+        is_taken: impl Fn(u64) -> bool,
+        mut on_portion: impl FnMut(Portion<'_>),
+    ) -> u64 {
         let before = std::mem::take(self);
         for lane in before.iter() {
             for piece in lane.backlog.runs() {
-                if is_dropped(piece.index) { release(piece.index, piece.count) } else { self.push(piece) }
+                if is_taken(piece.index) { on_portion(Portion::Piece(&piece)) } else { self.push(piece) }
             }
             for message in lane.loose.iter() {
-                if is_dropped(message.index) {
-                    release(message.index, 1);
+                if is_taken(message.index) {
+                    on_portion(Portion::One(&message));
                 } else {
                     self.insert(message);
                 }

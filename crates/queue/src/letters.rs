@@ -28,6 +28,8 @@ pub(crate) struct Letters {
     pending: Rows<7>,
     /// Letters that could not be delivered, with the time at which they get a new number, ascending.
     pub(crate) retries: VecDeque<(Timestamp, Letter)>,
+    /// Letters whose bodies are lost. They get new numbers when those are found.
+    pub(crate) withheld: Vec<Letter>,
     /// How often each thing has happened to the queue's dead letters.
     pub(crate) counters: LetterCounters,
     bytes: u64,
@@ -72,6 +74,7 @@ impl Default for Letters {
             told_up_to: 0,
             pending: Rows::default(),
             retries: VecDeque::new(),
+            withheld: Vec::new(),
             counters: LetterCounters::default(),
             bytes: 0,
             outstanding: 0,
@@ -83,12 +86,15 @@ impl Default for Letters {
 impl Letters {
     /// Allocated memory, with that of the value itself. Unit: bytes.
     pub(crate) fn allocated(&self) -> usize {
-        size_of::<Self>() + self.pending.allocated() + self.retries.capacity() * size_of::<(Timestamp, Letter)>()
+        size_of::<Self>()
+            + self.pending.allocated()
+            + self.retries.capacity() * size_of::<(Timestamp, Letter)>()
+            + self.withheld.capacity() * size_of::<Letter>()
     }
 
     /// Number of letters, on their way or waiting.
     pub(crate) fn count(&self) -> u64 {
-        self.pending.len() + number::count(self.retries.len())
+        self.pending.len() + number::count(self.retries.len() + self.withheld.len())
     }
 
     /// Sum of the letters' body sizes. Unit: bytes.
@@ -186,12 +192,41 @@ impl Letters {
         }
     }
 
+    /// Returns the letters that are neither in flight nor withheld.
+    pub(crate) fn waiting(&self) -> impl Iterator<Item = Letter> + '_ {
+        self.unsent().map(|(_, letter)| letter).chain(self.retries.iter().map(|(_, letter)| *letter))
+    }
+
+    /// Withholds the waiting letters of the log entries for which `is_lost` holds.
+    pub(crate) fn withhold(&mut self, is_lost: impl Fn(u64) -> bool) {
+        self.withheld.extend(self.retries.iter().map(|(_, letter)| *letter).filter(|letter| is_lost(letter.index)));
+        self.retries.retain(|(_, letter)| !is_lost(letter.index));
+        let unsent: Vec<(u64, Letter)> = self.unsent().filter(|(_, letter)| is_lost(letter.index)).collect();
+        for (number, letter) in unsent {
+            self.pending.remove((number, letter.index));
+            self.withheld.push(letter);
+        }
+    }
+
+    /// Gives new numbers to the withheld letters of the log entries for which `is_found` holds.
+    pub(crate) fn release(&mut self, is_found: impl Fn(u64) -> bool) {
+        for letter in std::mem::take(&mut self.withheld) {
+            if is_found(letter.index) {
+                self.bytes -= u64::from(letter.size);
+                self.push(letter);
+            } else {
+                self.withheld.push(letter);
+            }
+        }
+    }
+
     /// Drops all letters, after calling `on_reference` with the slot of each.
     pub(crate) fn clear(&mut self, on_reference: impl FnMut(Reference)) {
         self.for_each_reference(on_reference);
         self.counters.dropped += self.count();
         self.pending = Rows::default();
         self.retries.clear();
+        self.withheld = Vec::new();
         (self.bytes, self.outstanding, self.outstanding_bytes) = (0, 0, 0);
         self.told_up_to = self.next_number - 1;
     }
@@ -206,6 +241,7 @@ impl Letters {
             self.pending.remove((number, letter.index));
         }
         self.retries.retain(|(_, letter)| !is_dropped(letter.index));
+        self.withheld.retain(|letter| !is_dropped(letter.index));
         (self.bytes, self.outstanding, self.outstanding_bytes) = self.sums();
         let dropped = before - self.count();
         self.counters.dropped += dropped;
@@ -263,7 +299,11 @@ impl Letters {
     }
 
     fn all(&self) -> impl Iterator<Item = Letter> + '_ {
-        self.pending().map(|(_, letter)| letter).chain(self.retries.iter().map(|(_, letter)| *letter))
+        self.in_flight().map(|(_, letter)| letter).chain(self.waiting()).chain(self.withheld.iter().copied())
+    }
+
+    fn unsent(&self) -> impl Iterator<Item = (u64, Letter)> + '_ {
+        self.pending.iter_from(self.told_up_to + 1).map(Letter::from_row)
     }
 
     fn in_flight(&self) -> impl Iterator<Item = (u64, Letter)> + '_ {

@@ -88,6 +88,14 @@ impl Machine {
 
     /// Returns the queue and the log index of each message that is [withheld](crate::Command::Withhold).
     pub fn withheld(&self) -> impl Iterator<Item = (QueueId, u64)> + '_ {
-        self.queues.iter().flat_map(|(id, queue)| queue.withheld().map(|message| (*id, message.index)))
+        self.queues.iter().flat_map(|(id, queue)| queue.withheld().map(|index| (*id, index)))
+    }
+
+    /// Calls `on_run` with the queue, the log index and the count of the messages that
+    /// [`Command::WithholdEntries`](crate::Command::WithholdEntries) can take. It walks the whole state.
+    pub fn for_each_waiting(&self, mut on_run: impl FnMut(QueueId, u64, u32)) {
+        for (id, queue) in &self.queues {
+            queue.for_each_waiting(|index, count| on_run(*id, index, count));
+        }
     }
 }

@@ -29,6 +29,7 @@
 //! letters  = tag 10 | next number | told up to | made, for each reason | settled | dropped (2), if any, then its
 //! pending  = tag 11 | number | letter (2)
 //! retry    = tag 12 | due | letter (2)
+//! withheld = tag 26 | 0 | letter, only in data format 4
 //! letter   = index | slot | size | delivery count | reason | died at (2)
 //! leases   = tag 22 | until | how many | node, serial, number and duration, for each (3)
 //! quota    = tag 23 | messages | bytes (3), if it has keyed state, then its
@@ -97,6 +98,7 @@ const TAG_LEASES: u8 = 22;
 const TAG_QUOTA: u8 = 23;
 const TAG_RETAINED: u8 = 24;
 const TAG_CLIENT: u8 = 25;
+const TAG_WITHHELD: u8 = 26;
 
 const FLAG_ATTACHED: u64 = 1;
 const FLAG_NO_ACK: u64 = 2;

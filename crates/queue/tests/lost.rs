@@ -54,6 +54,42 @@ fn a_withheld_message_makes_room_and_returns_to_its_place_when_it_is_found() {
 }
 
 #[test]
+fn whole_entries_are_withheld_from_anywhere_in_a_queue_except_what_consumers_hold() {
+    let mut group = Group::new();
+    let [held, whole, lost, last] = [2, 1, 2, 1].map(|count| group.publish(count));
+    group.run(attach(1, prefetch(1)));
+    group.run(Command::WithholdEntries { queue: QUEUE, entries: vec![held, lost] });
+    restart(&mut group);
+    assert_eq!(Vec::from_iter(group.machine.withheld()), [(QUEUE, held), (QUEUE, lost), (QUEUE, lost)]);
+    let mut waiting = Vec::new();
+    group.machine.for_each_waiting(|_, index, count| waiting.push((index, count)));
+    assert_eq!(waiting, [(whole, 1), (last, 1)]);
+
+    group.run(Command::ReleaseWithheld { queue: QUEUE, entries: vec![lost] });
+    let rest = delivered(&group.act(attach(2, prefetch(10))).1);
+    assert_eq!(rest, [fresh(whole, 0), again(lost, 0, 0), again(lost, 1, 0), fresh(last, 0)]);
+}
+
+#[test]
+fn withheld_dead_letters_are_not_retried_until_they_are_released() {
+    let dead_letter = Some(DeadLetterStrategy::AtLeastOnce);
+    let mut group = Group::with(QueueConfig { dead_letter, max_length: Some(0), ..QueueConfig::default() });
+    let [found, dropped] = [2, 1000].map(|count| group.publish(count));
+    let retry = Command::RetryDead { queue: QUEUE, ranges: range(1, 256) };
+    group.batch(me(), vec![retry, Command::WithholdEntries { queue: QUEUE, entries: vec![found, dropped] }]);
+    group.wait(10_000);
+    restart(&mut group);
+    assert_eq!(group.machine.withheld().count(), 1002);
+    assert_eq!((group.machine.letters_in_flight().count(), group.machine.next_deadline()), (0, None));
+
+    let (_, out) = group.act(Command::ReleaseWithheld { queue: QUEUE, entries: vec![found] });
+    let letters = out.dead_letters[0].messages.iter().map(|letter| (letter.number, letter.message.slot));
+    assert_eq!(Vec::from_iter(letters), [(1003, 0), (1004, 1)]);
+    let (reply, out) = group.act(drop_lost(QUEUE, &[dropped]));
+    assert_eq!((reply, out.dead), (Reply::Purged { messages: 1000 }, vec![dropped]));
+}
+
+#[test]
 fn a_drop_takes_ready_and_withheld_messages_of_one_queue_and_leaves_those_that_a_consumer_holds() {
     let mut group = Group::new();
     group.run(publish(&[QUEUE, OTHER], 4));

@@ -1,9 +1,14 @@
-//! `ReleaseWithheld` and `DropLost` end the wait of messages whose bodies were lost.
+//! `WithholdEntries` sets messages aside whose bodies are lost. `ReleaseWithheld` and `DropLost` end their wait.
 
 use types::QueueId;
 
 use super::Scope;
 use crate::{Machine, Outcome, Refusal, Reply};
+
+pub(super) fn withhold(machine: &mut Machine, queue: QueueId, entries: &[u64], out: &mut Outcome) -> Reply {
+    machine.with_queue(queue, out, |state, _| state.withhold_entries(among(entries)));
+    Reply::Done
+}
 
 pub(super) fn release(machine: &mut Machine, queue: QueueId, entries: &[u64], out: &mut Outcome) -> Reply {
     machine.with_queue(queue, out, |state, work| state.release_withheld(among(entries), work));

@@ -27,8 +27,13 @@ impl Machine {
                 reissue_consumer(*queue, consumer, &mut out.deliveries);
                 out.cancelled.extend(state.displaced(*queue, consumer.key));
             }
-            out.dead_letters.extend(state.letters.as_ref().and_then(|letters| letters.told(*queue, &state.config)));
         }
+        out.dead_letters.extend(self.letters_in_flight());
+    }
+
+    /// Returns the dead letters that were sent to the leader's node and are not answered, by queue.
+    pub fn letters_in_flight(&self) -> impl Iterator<Item = crate::DeadLetters> + '_ {
+        self.queues.iter().filter_map(|(queue, state)| state.letters.as_ref()?.told(*queue, &state.config))
     }
 
     /// Adds to `out` the deliveries of [`Machine::reissue`] for the sessions of one node.

@@ -1,16 +1,44 @@
 //! Messages whose bodies no replica has: they are withheld until a copy turns up, or an operator drops them.
 
 use super::{Queue, Work};
-use crate::{held::Taken, live::Releaser, machine::NEVER};
+use crate::{held::Taken, lanes::Portion, live::Releaser, machine::NEVER};
 
 impl Queue {
-    /// Returns the withheld messages.
-    pub(crate) fn withheld(&self) -> impl Iterator<Item = Taken> + '_ {
-        self.delayed.iter().flat_map(|delayed| delayed.withheld())
+    /// Returns the log index of each withheld message and dead letter.
+    pub(crate) fn withheld(&self) -> impl Iterator<Item = u64> + '_ {
+        let messages = self.delayed.iter().flat_map(|delayed| delayed.withheld());
+        let letters = self.letters.iter().flat_map(|letters| &letters.withheld);
+        messages.map(|message| message.index).chain(letters.map(|letter| letter.index))
+    }
+
+    /// Calls `on_run` with the log index and the count of all that [`Queue::withhold_entries`] can take.
+    pub(crate) fn for_each_waiting(&self, mut on_run: impl FnMut(u64, u32)) {
+        self.lanes.for_each_reference(|reference| on_run(reference.index, reference.count));
+        for letter in self.letters.iter().flat_map(|letters| letters.waiting()) {
+            on_run(letter.index, 1);
+        }
+    }
+
+    /// Withholds the ready messages and the waiting dead letters of the log entries for which `is_lost` holds.
+    pub(crate) fn withhold_entries(&mut self, is_lost: impl Fn(u64) -> bool) {
+        // A message that is found may come after later ones, which only a redelivery may do.
+        let mut park = |message: Taken| {
+            self.delayed.get_or_insert_default().park(NEVER, Taken { redelivered: true, ..message }, false);
+        };
+        self.lanes.take_entries(&is_lost, |portion| match portion {
+            Portion::One(message) => park(*message),
+            Portion::Piece(piece) => (0..piece.count).for_each(|at| park(Taken::of_piece(piece, at))),
+        });
+        if let Some(letters) = &mut self.letters {
+            letters.withhold(is_lost);
+        }
     }
 
     /// Makes the withheld messages of the log entries for which `is_found` holds ready again.
     pub(crate) fn release_withheld(&mut self, is_found: impl Fn(u64) -> bool, work: &mut Work<'_>) {
+        if let Some(letters) = &mut self.letters {
+            letters.release(&is_found);
+        }
         let Some(before) = self.delayed.take() else { return };
         let delayed = self.delayed.get_or_insert_default();
         for (due, message, is_new) in before.iter() {
@@ -40,7 +68,8 @@ impl Queue {
 
     /// Drops the messages of the log entries for which `is_lost` holds, except those that consumers hold. Returns their number.
     pub(crate) fn drop_lost(&mut self, is_lost: impl Fn(u64) -> bool, work: &mut Work<'_>) -> u64 {
-        let mut queued = self.lanes.drop_entries(&is_lost, |index, count| work.releaser.release(index, count));
+        let mut queued =
+            self.lanes.take_entries(&is_lost, |portion| work.releaser.release(portion.index(), portion.references()));
         for (due, message, is_new) in self.delayed.take().iter().flat_map(|delayed| delayed.iter()) {
             if is_lost(message.index) {
                 work.releaser.release(message.index, 1);

@@ -9,7 +9,7 @@ use types::{ConsumerKey, NodeId, QueueId, SessionId, Timestamp};
 use super::{
     FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, RestoreError, TAG_CLIENT, TAG_CONFIG, TAG_CONSUMER,
     TAG_ENDED, TAG_HELD, TAG_LEASES, TAG_LETTER, TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_MOVES, TAG_PARKED, TAG_PIECE,
-    TAG_PLACE, TAG_QUEUE, TAG_RECEIPT, TAG_RETRY, TAG_RUN, TAG_SOURCE, TAG_TABLES, VERSION,
+    TAG_PLACE, TAG_QUEUE, TAG_RECEIPT, TAG_RETRY, TAG_RUN, TAG_SOURCE, TAG_TABLES, TAG_WITHHELD, VERSION,
     VERSION_BEFORE_STREAM_FORMAT, VERSION_MIN, config, keyed, legacy_runs, letters, moves, receipts,
     values::{COUNTER_MAX, Parsed, Values},
     varint,
@@ -190,6 +190,7 @@ impl Reader {
                 TAG_LETTERS => self.letters(&mut values)?,
                 TAG_LETTER => self.letter(&mut values)?,
                 TAG_RETRY => self.retry(&mut values)?,
+                TAG_WITHHELD => self.withheld_letter(&mut values)?,
                 TAG_CONFIG => self.config(&mut values)?,
                 _ => return Err("an item of an unknown kind"),
             }
@@ -330,9 +331,7 @@ impl Reader {
 
     fn letter(&mut self, values: &mut Values<'_>) -> Parsed<()> {
         let (number, letter) = letters::letter_from_values(values)?;
-        let partial = self.queue.as_mut().ok_or("dead letters without a queue")?;
-        let letters = partial.queue.letters.as_mut().ok_or("a dead letter without others")?;
-        if !letters.restore(number, &letter) {
+        if !self.last_letters()?.restore(number, &letter) {
             return Err("dead letters are out of order");
         }
         refer(&mut self.machine, letter.index, 1)
@@ -340,13 +339,23 @@ impl Reader {
 
     fn retry(&mut self, values: &mut Values<'_>) -> Parsed<()> {
         let (due, letter) = letters::letter_from_values(values)?;
-        let partial = self.queue.as_mut().ok_or("dead letters without a queue")?;
-        let letters = partial.queue.letters.as_mut().ok_or("a dead letter without others")?;
         if Timestamp(due) > self.machine.time.plus_ms(RETRY_AFTER_MS) {
             return Err("a dead letter comes again too late");
         }
-        letters.retries.push_back((Timestamp(due), letter));
+        self.last_letters()?.retries.push_back((Timestamp(due), letter));
         refer(&mut self.machine, letter.index, 1)
+    }
+
+    fn withheld_letter(&mut self, values: &mut Values<'_>) -> Parsed<()> {
+        let (_, letter) = letters::letter_from_values(values)?;
+        self.last_letters()?.withheld.push(letter);
+        refer(&mut self.machine, letter.index, 1)
+    }
+
+    /// Returns the dead letters of the queue that is being read.
+    fn last_letters(&mut self) -> Parsed<&mut crate::letters::Letters> {
+        let partial = self.queue.as_mut().ok_or("dead letters without a queue")?;
+        partial.queue.letters.as_deref_mut().ok_or("a dead letter without others")
     }
 
     fn consumer(&mut self, values: &mut Values<'_>) -> Parsed<()> {

@@ -8,7 +8,8 @@ use types::{ConsumerKey, MessageRef, QueueId, Timestamp};
 use super::{
     FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, TAG_CONFIG, TAG_CONSUMER, TAG_ENDED, TAG_HELD, TAG_LETTER,
     TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RECEIPT, TAG_RETRY, TAG_RUN,
-    TAG_SOURCE, VERSION, VERSION_BEFORE_STREAM_FORMAT, config, legacy_runs, letters, moves, receipts, varint,
+    TAG_SOURCE, TAG_WITHHELD, VERSION, VERSION_BEFORE_STREAM_FORMAT, config, legacy_runs, letters, moves, receipts,
+    varint,
 };
 use crate::{
     Machine, QueueConfig, consumers::Consumer, held::Taken, letters::Letter, number, queue::Queue, receipts::Receipts,
@@ -172,6 +173,9 @@ fn write_queue(segments: &mut Segments<'_>, id: QueueId, queue: &Queue) {
         }
         for (due, letter) in &letters.retries {
             segments.letter(TAG_RETRY, due.0, letter);
+        }
+        for letter in &letters.withheld {
+            segments.letter(TAG_WITHHELD, 0, letter);
         }
     }
     super::keyed::write(segments, queue);

@@ -759,6 +759,7 @@ impl Model {
             Command::Move(_) => unreachable!("tests/moves.rs tests these"),
             Command::Keyed { .. } | Command::Lease { .. } => unreachable!("tests/keyed.rs tests these"),
             Command::Withhold { .. }
+            | Command::WithholdEntries { .. }
             | Command::ReleaseWithheld { .. }
             | Command::DropLost { .. }
             | Command::NodeLoss => {
