@@ -15,6 +15,7 @@ mod outcome;
 mod page;
 mod references;
 mod replay;
+mod scrub;
 mod senders;
 mod table;
 mod usage;
@@ -85,6 +86,9 @@ pub struct BenchArgs {
     /// Measure each view of senders beside a cluster that records none
     #[arg(long, conflicts_with_all = ["against", "tls", "asked"], requires = "only")]
     senders: bool,
+    /// Measure clients while all nodes scrub a backlog at the default rate, beside clients while none does
+    #[arg(long, conflicts_with_all = ["against", "against_binary", "tls", "asked", "senders", "replay", "mqtt"], requires = "only")]
+    scrub: bool,
     /// Measure the replay of so many messages of 1 KiB, alone and beside a publisher, by `AMQP` and the `stream protocol`.
     /// Needs 3.2 KB of disk for each message, and 8 GB more
     #[arg(long, conflicts_with_all = ["against", "tls", "asked", "senders"], value_name = "MESSAGES", num_args = 0..=1, default_missing_value = "10000000")]
@@ -177,6 +181,9 @@ pub fn run(args: &BenchArgs) -> Result<()> {
     });
     let mut series = works.map(Series::new).collect::<Vec<_>>();
     ensure!(!series.is_empty(), "no work has such a name");
+    if args.scrub {
+        return scrub::run(&root, &binary, args, &mut series);
+    }
     if args.senders {
         return senders::run(&root, &binary, args, &series.iter().map(|one| one.work).collect::<Vec<_>>());
     }

@@ -17,7 +17,7 @@ const PATHS: [&str; 5] =
     ["/api/overview", "/metrics", "/api/queues?page=1&page_size=100", "/api/nodes", "/api/channels?page=1"];
 
 /// `guest:guest`, who may ask on this machine.
-const LOGIN: &str = "Authorization: Basic Z3Vlc3Q6Z3Vlc3Q=";
+pub(super) const LOGIN: &str = "Authorization: Basic Z3Vlc3Q6Z3Vlc3Q=";
 
 /// Counts the loads, so that short ones do not all get the same request.
 static LOADS: AtomicUsize = AtomicUsize::new(0);
