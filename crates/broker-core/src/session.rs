@@ -27,6 +27,7 @@ mod pending;
 mod progress;
 mod protocol;
 mod publishing;
+mod repair;
 pub mod request;
 mod retry;
 mod shared;

@@ -103,6 +103,12 @@ pub trait Groups: Send + Sync + 'static {
         Box::pin(std::future::pending())
     }
 
+    /// Does as [`Groups::read_stream`], but does not wait if all messages from that place on are lost or dropped. The page then
+    /// has no records, and the stream's next offset.
+    fn read_stream_or_gap(&self, group: GroupId, queue: QueueId, start: queue::StreamStart) -> BoxFuture<StreamPage> {
+        self.read_stream(group, queue, start)
+    }
+
     /// Does as [`Groups::read_stream`], and tells in which batches the messages came.
     fn read_stream_batches(
         &self,
@@ -213,16 +219,21 @@ pub enum Answer {
     /// A reply without messages.
     Reply(queue::Reply),
     /// The reply to [`Command::Get`], and the record of the fetched message; the record is empty when it is missing or
-    /// damaged on disk.
+    /// damaged on disk. [`Command::PeekHeld`] then tells whether it is being repaired or lost.
     Got(queue::Got, Bytes),
     /// The messages that [`Command::Peek`] found.
     Peeked(PeekedRecords),
+    /// In place of [`Answer::Peeked`] while the body of one of the messages is being fetched from another replica.
+    Repairing {
+        /// The pause after which to repeat the command.
+        retry_after: Duration,
+    },
 }
 
 /// Messages that were read without being taken from their queue.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PeekedRecords {
-    /// The message records, in the order of the reply. That of a message whose body cannot be read is empty.
+    /// The message records, in the order of the reply. That of a message that no replica has supplied is empty.
     pub records: Vec<Bytes>,
     /// The position from which the next [`Command::Peek`] goes on; `None` when there are no more messages.
     pub next: Option<u64>,
@@ -402,7 +413,7 @@ pub trait Metadata: Send + Sync + 'static {
     }
 }
 
-/// Messages of a stream with consecutive offsets: at least one.
+/// Messages of a stream with consecutive offsets: at least one, except from [`Groups::read_stream_or_gap`].
 #[derive(Clone, Debug)]
 pub struct StreamPage {
     /// The offset of the first.

@@ -153,7 +153,7 @@ impl BodyStore {
     }
 
     /// Waits until the repair of an entry has been attempted once, for at most `limit`. Does not lock the machine.
-    pub(crate) async fn attempted(&self, index: u64, limit: Duration) {
+    async fn attempted(&self, index: u64, limit: Duration) {
         self.wait_for(limit, |faults| !faults.is_untried(index)).await;
     }
 

@@ -319,6 +319,11 @@ impl Groups for Replication {
         Box::pin(async { batches.await.page })
     }
 
+    fn read_stream_or_gap(&self, group: GroupId, queue: QueueId, start: queue::StreamStart) -> BoxFuture<StreamPage> {
+        let inner = Arc::clone(&self.0);
+        Box::pin(async move { inner.read_stream_or_gap(group, (queue, start)).await.page })
+    }
+
     fn read_stream_batches(
         &self,
         group: GroupId,

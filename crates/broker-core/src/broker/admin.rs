@@ -28,6 +28,11 @@ pub enum AdminError {
     /// A group did not answer.
     #[error("no majority of the cluster answered")]
     Unavailable,
+    /// A message is needed whose body has not come from another replica in time.
+    #[error(
+        "a message of the queue is damaged and not repaired yet: try again later, and see `quorate ctl disks status`"
+    )]
+    Unrepaired,
 }
 
 /// A queue that an operator declares.
@@ -218,7 +223,7 @@ impl Broker {
         let answers = self.services.backend().ask(group, commands, Blob::default()).await;
         let plain = |answer| match answer {
             Answer::Reply(reply) => Some(reply),
-            Answer::Got(..) | Answer::Peeked(_) => None,
+            Answer::Got(..) | Answer::Peeked(_) | Answer::Repairing { .. } => None,
         };
         let answers = answers.map_err(|_| AdminError::Unavailable)?;
         Ok(answers.map(|answers| answers.into_iter().filter_map(plain).collect()))

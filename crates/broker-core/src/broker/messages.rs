@@ -1,15 +1,19 @@
 //! What operators do with the messages of queues, beside what AMQP has: they look at them, and move them.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use message::{Format, Stored};
 use metadata::ConnectionId;
 use origin::Stamped;
 use queue::{Command, Got, Refusal, Reply, SlotRange};
 use replication::{Answer, ChunkReplies, PeekedRecords, StoredEntries};
 use routing::QueueRef;
-use tokio::sync::mpsc;
-use types::{Blob, ConsumerKey, GroupId, MessageRecord, QueueId, SessionId, ShortStr};
+use tokio::{
+    sync::mpsc,
+    time::{Instant, sleep},
+};
+use types::{Blob, ConsumerKey, GroupId, MessageRecord, QueueId, SeqRange, SessionId, ShortStr};
 
 use super::{
     Broker,
@@ -28,9 +32,13 @@ use crate::{
 /// How much is moved at once, in bodies; a larger message is moved alone. Unit: bytes.
 const BATCH_BYTES: u64 = 1024 * 1024;
 
+/// How long a request waits for the repair of a message.
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// AMQP's reply codes.
 const RESOURCE_LOCKED: u16 = 405;
 const NOT_FOUND: u16 = 404;
+const INTERNAL_ERROR: u16 = 541;
 
 /// Messages that were looked at, and are where they were.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,6 +53,8 @@ pub struct Seen {
 #[derive(Debug, Default)]
 struct Page {
     messages: Vec<Stamped>,
+    /// The number of lost messages between them.
+    lost: usize,
     next: Option<u64>,
 }
 
@@ -112,7 +122,7 @@ impl Broker {
         count: usize,
         mut bytes_max: u64,
     ) -> Result<(Vec<Stamped>, Option<u64>), AdminError> {
-        let mut seen = Page { messages: Vec::new(), next: Some(from) };
+        let mut seen = Page { next: Some(from), ..Page::default() };
         while let Some(from) = seen.next {
             let wanted = count.saturating_sub(seen.messages.len());
             let mut found = self.peek(queue, from, bytes_max).await?;
@@ -157,14 +167,19 @@ impl Broker {
                 break;
             }
             // So much is in memory at once, however large the messages are.
-            let found = self.peek(from, 0, BATCH_BYTES).await?.messages.len();
+            let found = match self.peek(from, 0, BATCH_BYTES).await {
+                Ok(page) => page.messages.len() + page.lost,
+                Err(error) if moved.messages == 0 => return Err(error),
+                Err(AdminError::Unrepaired) => return Ok(Moved { stopped: Some(unrepaired()), ..moved }),
+                Err(_) => return Ok(Moved { stopped: Some(ClientError::Unavailable), ..moved }),
+            };
             let count = u64::try_from(found).unwrap_or(u64::MAX).min(wanted - moved.messages);
             if count == 0 {
                 break;
             }
             match mover.carry(count).await {
-                Ok(0) => break,
-                Ok(messages) => moved.messages += messages,
+                Ok(None) => break,
+                Ok(Some(messages)) => moved.messages += messages,
                 Err((messages, error)) => {
                     moved.messages += messages;
                     moved.stopped = Some(error);
@@ -189,20 +204,28 @@ impl Broker {
     async fn peek(&self, queue: QueueId, from: u64, bytes_max: u64) -> Result<Page, AdminError> {
         let place = self.read_metadata().queue_by_id(queue).map(|queue| (queue.group, queue.name.clone()));
         let Some((group, name)) = place else { return Ok(Page::default()) };
-        for _ in 0..ASKED_MAX {
+        let (began, mut lost_answers) = (Instant::now(), 0);
+        while lost_answers < ASKED_MAX {
             let command = Command::Peek { queue, from, bytes_max };
             let answers = self.services.backend().ask(group, vec![command], Blob::default()).await;
-            let Some(answers) = answers.map_err(|_| AdminError::Unavailable)? else { continue };
-            let Some(Answer::Peeked(PeekedRecords { records, next, .. })) = answers.into_iter().next() else {
-                return Ok(Page::default());
-            };
-            // A record that is damaged on this disk cannot be shown.
-            let stored = records.into_iter().filter_map(|record| Stored::decode(record).ok());
-            let stored = stored.filter(|stored| stored.format != Format::Placeholder);
-            let messages = stored.map(|stored| stored.into_amqp091(&name)).collect();
-            return Ok(Page { messages, next });
+            match answers.map_err(|_| AdminError::Unavailable)?.and_then(|mut answers| answers.pop()) {
+                Some(Answer::Peeked(peeked)) => return Ok(Page::of(peeked, &name)),
+                Some(Answer::Repairing { retry_after }) if began.elapsed() < REPAIR_TIMEOUT => sleep(retry_after).await,
+                Some(Answer::Repairing { .. }) => return Err(AdminError::Unrepaired),
+                Some(Answer::Reply(_) | Answer::Got(..)) => return Ok(Page::default()),
+                None => lost_answers += 1,
+            }
         }
         Err(AdminError::Unavailable)
+    }
+}
+
+impl Page {
+    fn of(PeekedRecords { records, next, .. }: PeekedRecords, queue: &ShortStr) -> Self {
+        let lost = records.iter().filter(|record| record.is_empty()).count();
+        let stored = records.into_iter().filter_map(|record| Stored::decode(record).ok());
+        let stored = stored.filter(|stored| stored.format != Format::Placeholder);
+        Page { messages: stored.map(|stored| stored.into_amqp091(queue)).collect(), lost, next }
     }
 }
 
@@ -219,11 +242,15 @@ impl Mover {
         Mover { backend: Arc::clone(backend), session, answers, source, target }
     }
 
-    /// Moves the next messages; returns how many there were.
-    async fn carry(&mut self, count: u64) -> Result<u64, (u64, ClientError)> {
-        let held = self.take(count).await.map_err(|error| (0, error))?;
+    /// Moves the next messages, except lost ones. Returns how many it has moved; `None` if the source was empty.
+    async fn carry(&mut self, count: u64) -> Result<Option<u64>, (u64, ClientError)> {
+        let taken = self.take(count).await.map_err(|error| (0, error))?;
+        if taken.is_empty() {
+            return Ok(None);
+        }
+        let held = self.readable(taken).await.map_err(|error| (0, error))?;
         if held.is_empty() {
-            return Ok(0);
+            return Ok(Some(0));
         }
         let refused = self.give(&held).await;
         let (mut given, mut kept) = (Vec::new(), Vec::new());
@@ -243,12 +270,12 @@ impl Mover {
         match (refused, done) {
             (Err(error), _) | (Ok(_), Err(error)) => Err((messages, error)),
             (Ok(_), Ok(_)) if !is_whole => Err((messages, ClientError::Rejected)),
-            (Ok(_), Ok(_)) => Ok(messages),
+            (Ok(_), Ok(_)) => Ok(Some(messages)),
         }
     }
 
     /// Takes messages from the source, which keeps them for this session.
-    async fn take(&mut self, count: u64) -> Result<Vec<Held>, ClientError> {
+    async fn take(&mut self, count: u64) -> Result<Vec<(Got, Bytes)>, ClientError> {
         let (group, queue) = self.source;
         let gets = (0..count).map(|_| Command::Get { queue, no_ack: false }).collect();
         // Without the answers nobody knows their numbers: they go back with the session.
@@ -256,18 +283,55 @@ impl Mover {
         let mut held = Vec::new();
         for answer in answers {
             match answer {
-                Answer::Got(got, record) => {
-                    held.push((got, Stored::decode(record).map_err(|_| ClientError::Unavailable)?));
-                }
+                Answer::Got(got, record) => held.push((got, record)),
                 Answer::Reply(Reply::Refused(Refusal::SingleActiveConsumer)) => {
                     let text = "RESOURCE_LOCKED - only the single active consumer of the queue gets its messages";
                     return Err(ClientError::Refused { code: RESOURCE_LOCKED, text: text.to_owned() });
                 }
                 Answer::Reply(Reply::Refused(_)) => return Err(gone()),
-                Answer::Reply(_) | Answer::Peeked(_) => {}
+                Answer::Reply(_) | Answer::Peeked(_) | Answer::Repairing { .. } => {}
             }
         }
         Ok(held)
+    }
+
+    /// Decodes the messages that were taken. It waits for those that are being repaired, and withholds lost ones.
+    async fn readable(&mut self, taken: Vec<(Got, Bytes)>) -> Result<Vec<Held>, ClientError> {
+        let (mut held, mut lost) = (Vec::new(), Vec::new());
+        for (got, record) in taken {
+            let record = if record.is_empty() { self.reread(got.seq).await? } else { record };
+            if record.is_empty() {
+                lost.push(got.seq);
+            } else {
+                held.push((got, Stored::decode(record).map_err(|_| unrepaired())?));
+            }
+        }
+        if !lost.is_empty() {
+            let (group, queue) = self.source;
+            let withhold = Command::Withhold { queue, number: ConsumerKey::GET, ranges: ranges::of(lost) };
+            self.ask(group, vec![withhold], Blob::default()).await?;
+        }
+        Ok(held)
+    }
+
+    /// Returns the record of a message that was taken without it. It is empty if the message is lost.
+    async fn reread(&mut self, seq: u64) -> Result<Bytes, ClientError> {
+        // Earlier data formats cannot withhold a lost message.
+        if !self.backend.metadata.read().has_format_4() {
+            return Err(unrepaired());
+        }
+        let (group, queue) = self.source;
+        let began = Instant::now();
+        while began.elapsed() < REPAIR_TIMEOUT {
+            let peek = Command::PeekHeld { queue, number: ConsumerKey::GET, seq };
+            match self.ask(group, vec![peek], Blob::default()).await?.and_then(|mut answers| answers.pop()) {
+                Some(Answer::Peeked(mut held)) => return held.records.pop().ok_or_else(gone),
+                Some(Answer::Repairing { retry_after }) => sleep(retry_after).await,
+                Some(Answer::Reply(_) | Answer::Got(..)) => return Err(gone()),
+                None => {}
+            }
+        }
+        Err(unrepaired())
     }
 
     /// Gives messages to the target; returns the slots of those that it does not take.
@@ -313,7 +377,7 @@ impl Drop for Mover {
         self.backend.registry.close(self.session);
         let (group, queue) = self.source;
         // No client was sent what is still held, so it does not count as a failed delivery.
-        let ranges = vec![types::SeqRange { first: 0, last: u64::MAX }];
+        let ranges = vec![SeqRange { first: 0, last: u64::MAX }];
         let give_back = Command::Return { queue, number: ConsumerKey::GET, ranges, failed: false };
         self.backend.groups.submit(group, self.session, 0, vec![give_back, Command::CloseSession], Blob::default());
     }
@@ -325,4 +389,8 @@ fn size(stamped: &Stamped) -> u64 {
 
 fn gone() -> ClientError {
     ClientError::Refused { code: NOT_FOUND, text: "NOT_FOUND - the queue was deleted".to_owned() }
+}
+
+fn unrepaired() -> ClientError {
+    ClientError::Refused { code: INTERNAL_ERROR, text: format!("INTERNAL_ERROR - {}", AdminError::Unrepaired) }
 }

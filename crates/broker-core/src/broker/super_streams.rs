@@ -109,7 +109,7 @@ impl From<AdminError> for StreamError {
     fn from(error: AdminError) -> Self {
         match error {
             AdminError::Refused { text, .. } => StreamError::Invalid(text),
-            AdminError::Unavailable => StreamError::Undecided,
+            AdminError::Unavailable | AdminError::Unrepaired => StreamError::Undecided,
         }
     }
 }

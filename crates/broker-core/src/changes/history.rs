@@ -131,6 +131,7 @@ async fn peek(
         let answers = backend.ask(group, vec![peek], Blob::default()).await?;
         match answers.and_then(|answers| answers.into_iter().next()) {
             Some(Answer::Peeked(peeked)) => return Ok(peeked),
+            Some(Answer::Repairing { retry_after }) => tokio::time::sleep(retry_after).await,
             // It is gone, with its exchange.
             Some(Answer::Reply(_) | Answer::Got(..)) => return Ok(PeekedRecords::default()),
             // A leader has died with the answer.

@@ -88,6 +88,13 @@ pub(crate) enum Mail {
         /// The channel's operation.
         operation: u64,
     },
+    /// The pause is over after which an operation asks again for a message that was being repaired.
+    AskAgain {
+        /// The channel.
+        to: Address,
+        /// The channel's operation.
+        operation: u64,
+    },
     /// Other tasks have run: the sessions that have used up a time slice continue.
     NextSlice,
     /// A login back end has answered: the channel goes on with what has waited.

@@ -48,6 +48,9 @@ impl Connection {
             Mail::AppliedEverywhere { to, operation } => {
                 self.with_channel(protocol, to, |channel, cx| channel.applied_everywhere(cx, operation));
             }
+            Mail::AskAgain { to, operation } => {
+                self.with_channel(protocol, to, |channel, cx| channel.ask_again(cx, operation));
+            }
             Mail::SettleSent { to } => {
                 self.with_channel(protocol, to, |channel, cx| {
                     channel.consuming.settle_all_sent(cx.shared, &mut channel.endpoint);

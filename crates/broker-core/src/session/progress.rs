@@ -9,7 +9,7 @@ use super::{
     Protocol, Response,
     caller::Caller,
     consuming,
-    declaring::{Deleting, Detaching, Step},
+    declaring::{Deleting, Detaching, Getting, Step},
     order::Session,
     retry,
     shared::Context,
@@ -26,6 +26,9 @@ impl Session {
     pub(crate) fn answered(&mut self, cx: &mut Context<'_, impl Protocol>, operation: u64, answer: Answer) {
         if self.found_out(cx, operation, Some(&answer)) {
             return;
+        }
+        if let Answer::Repairing { retry_after } = answer {
+            return self.await_repair(cx, operation, retry_after);
         }
         let Some((caller, step)) = self.declaring.operations.take(operation) else { return };
         let result = match step {
@@ -45,7 +48,14 @@ impl Session {
         let Session { endpoint, consuming, declaring, .. } = self;
         let Some((caller, step)) = declaring.operations.take(operation) else { return };
         let step = match step {
-            Step::Get { place, no_ack, .. } if consuming.answer_get_again(cx, endpoint, place, no_ack) => return,
+            Step::Get(getting) => {
+                if consuming.answer_get_again(cx, endpoint, getting.place, getting.no_ack) {
+                    return;
+                }
+                let step = Step::Get(Getting { is_again: true, ..getting });
+                consuming.abandon_get(cx.shared, endpoint, Some(&step));
+                step
+            }
             Step::State(asked) => {
                 return self
                     .state_call_again(cx, caller, asked)
@@ -54,7 +64,7 @@ impl Session {
             Step::Create(queue, place) => return declaring.create(cx, endpoint, caller, queue, place),
             Step::Delete(deleting) => Step::Delete(Deleting { is_again: true, ..deleting }),
             Step::Purge { place, name, no_wait, .. } => Step::Purge { place, name, no_wait, is_again: true },
-            // Done a second time these change nothing; of a message that was fetched the first time, see there.
+            // Done a second time these change nothing.
             step => step,
         };
         declaring.begin(cx, endpoint, caller, step);
@@ -66,6 +76,7 @@ impl Session {
             return;
         }
         if let Some((caller, step)) = self.declaring.operations.take(operation) {
+            self.consuming.abandon_get(cx.shared, &mut self.endpoint, Some(&step));
             let failed = step.description(&cx.shared.client.vhost);
             let text = format!("{failed}: no majority of its replicas answered in time, try again later");
             self.operation_failed(cx, caller, &Failure::internal(text));
@@ -148,7 +159,8 @@ impl Session {
             | Step::Delete(_)
             | Step::Attach { .. }
             | Step::Detach(_)
-            | Step::Get { .. }
+            | Step::Get(_)
+            | Step::Reread(..)
             | Step::Browse(..)
             | Step::Annotate(..)
             | Step::Locate(..)
@@ -172,21 +184,7 @@ impl Session {
                 return Ok(());
             }
             (Answer::Reply(reply), _) => reply,
-            (Answer::Got(got, record), Step::Get { place, .. }) if record.is_empty() => {
-                consuming.got_lost(cx, endpoint, *place, got.seq)?;
-                declaring.begin(cx, endpoint, caller, step);
-                return Ok(());
-            }
-            (Answer::Got(got, record), Step::Get { place, no_ack, .. }) => {
-                return consuming.got(cx, endpoint, *place, *no_ack, (&got, record));
-            }
-            (Answer::Peeked(page), Step::Browse(place, browse)) => {
-                return consuming::browsed(cx, endpoint, *place, browse, page);
-            }
-            (Answer::Peeked(held), Step::Annotate(place, annotate)) => {
-                return consuming.replace_held(cx, endpoint, *place, annotate, held);
-            }
-            (Answer::Got(..) | Answer::Peeked(_), _) => return Err(Failure::unexpected_answer()),
+            (records, _) => return self.continue_with_records(cx, caller, &step, records),
         };
         if reply == Reply::Refused(Refusal::NoSuchQueue)
             && let Some(call) = step.may_miss().filter(retry::may_miss)
@@ -212,7 +210,7 @@ impl Session {
                 self.detached(cx, caller, detaching, &reply);
                 Ok(())
             }
-            Step::Get { name, place, .. } => self.got_none(cx, place.queue, &name, &reply),
+            Step::Get(Getting { name, place, .. }) => self.got_none(cx, place.queue, &name, &reply),
             Step::Browse(_, browse) => Err(Failure::of_queue(&reply, &browse.queue, &cx.shared.client.vhost)),
             Step::Purge { name, no_wait, is_again, .. } => {
                 let count = purged_count(&reply, is_again, &name, &cx.shared.client.vhost)?;
@@ -224,11 +222,45 @@ impl Session {
             | Step::State(_)
             | Step::Replace(_)
             | Step::Retry(_)
+            | Step::Reread(..)
             | Step::Annotate(..)
             | Step::Locate(..)
             | Step::Commit
             | Step::Done(_)
             | Step::Unlist { .. } => Err(Failure::unexpected_answer()),
+        }
+    }
+
+    fn continue_with_records(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        caller: Caller,
+        step: &Step,
+        answer: Answer,
+    ) -> Result<(), Failure> {
+        let Session { endpoint, consuming, declaring, .. } = self;
+        match (answer, step) {
+            (Answer::Got(got, record), Step::Get(getting)) if record.is_empty() => {
+                let reread = consuming.got_without_record(cx, endpoint, getting, got)?;
+                declaring.begin(cx, endpoint, caller, reread);
+                Ok(())
+            }
+            (Answer::Got(got, record), Step::Get(getting)) => {
+                consuming.got(cx, endpoint, getting.place, getting.no_ack, (&got, record))
+            }
+            (Answer::Peeked(held), Step::Reread(getting, got)) => {
+                if let Some(get) = consuming.reread(cx, endpoint, getting, got, held)? {
+                    declaring.begin(cx, endpoint, caller, get);
+                }
+                Ok(())
+            }
+            (Answer::Peeked(page), Step::Browse(place, browse)) => {
+                consuming::browsed(cx, endpoint, *place, browse, page)
+            }
+            (Answer::Peeked(held), Step::Annotate(place, annotate)) => {
+                consuming.replace_held(cx, endpoint, *place, annotate, held)
+            }
+            _ => Err(Failure::unexpected_answer()),
         }
     }
 

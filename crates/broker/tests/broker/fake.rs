@@ -64,6 +64,8 @@ struct State {
     is_deaf: bool,
     /// The body of the messages that no replica has.
     lost_body: Option<&'static str>,
+    /// Set while those are being repaired: the number of peeks that are still put off.
+    repair_after: Option<u32>,
     /// Beyond the first millisecond. Unit: milliseconds.
     time: u64,
 }
@@ -372,6 +374,9 @@ impl Fake {
     fn answer(&self, group: GroupId, reply: &Reply) -> Answer {
         match reply {
             Reply::Got(got) => Answer::Got(*got, self.record(group, got.message)),
+            Reply::Peeked(peeked) if self.is_repairing(group, &peeked.messages) => {
+                Answer::Repairing { retry_after: std::time::Duration::from_secs(1) }
+            }
             Reply::Peeked(peeked) => Answer::Peeked(PeekedRecords {
                 next_key: peeked.next_key.clone(),
                 records: peeked.messages.iter().map(|message| self.record(group, *message)).collect(),
@@ -425,6 +430,25 @@ impl Fake {
     /// From now on no replica has the messages with this body.
     pub(crate) fn lose_bodies(&self, body: &'static str) {
         self.state.lock().lost_body = Some(body);
+    }
+
+    /// The messages with this body cannot be read until so many peeks were put off.
+    pub(crate) fn damage_bodies(&self, body: &'static str, peeks: u32) {
+        self.lose_bodies(body);
+        self.state.lock().repair_after = Some(peeks);
+    }
+
+    fn is_repairing(&self, group: GroupId, messages: &[MessageRef]) -> bool {
+        if !messages.iter().any(|message| self.record(group, *message).is_empty()) {
+            return false;
+        }
+        let mut state = self.state.lock();
+        let Some(peeks) = state.repair_after else { return false };
+        state.repair_after = peeks.checked_sub(1);
+        if peeks == 0 {
+            state.lost_body = None;
+        }
+        peeks > 0
     }
 
     /// Returns an empty record for a lost message.

@@ -1,16 +1,18 @@
-//! Messages whose bodies no replica has.
+//! Messages whose bodies are being repaired, or that no replica has.
 
 use std::sync::Arc;
 
-use amqp_codec::methods::basic;
-use broker::Broker;
+use amqp_codec::methods::{basic, channel};
+use broker::{AdminError, Broker, Moved};
 
 use crate::{
     client::{Client, short},
     fake::Fake,
+    messages::{bodies, queues},
 };
 
 async fn queue_with_lost_messages(fake: &Fake, broker: &Arc<Broker>) -> Client {
+    fake.change(metadata::Command::adopt_stream_format());
     fake.change(metadata::Command::adopt_format_4());
     fake.lose_bodies("lost");
     let mut client = Client::connect(broker).await;
@@ -48,4 +50,57 @@ async fn a_get_passes_over_lost_messages() {
     }
     client.send(1, get());
     client.expect::<basic::GetEmpty>().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_get_waits_for_a_repair_and_its_message_is_not_marked() {
+    let (fake, broker) = Fake::start();
+    let mut client = queue_with_lost_messages(&fake, &broker).await;
+    fake.damage_bodies("lost", 3);
+    client.send(1, basic::Get { queue: short("q"), no_ack: true });
+    let got = client.expect::<basic::GetOk>().await;
+    assert_eq!((got.message_count, got.redelivered), (4, false));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_channel_closes_while_its_get_waits_and_gives_the_message_back() {
+    let (fake, broker) = Fake::start();
+    let mut client = queue_with_lost_messages(&fake, &broker).await;
+    fake.damage_bodies("lost", u32::MAX);
+    client.send(1, basic::Get { queue: short("q"), no_ack: true });
+    client.send(1, channel::Close::default());
+    client.expect::<channel::CloseOk>().await;
+    client.open_channel(1).await;
+    assert_eq!(client.declare("q").await.message_count, 5);
+}
+
+#[tokio::test]
+async fn a_get_whose_answer_is_lost_fetches_the_same_message_though_that_was_not_sent_again() {
+    let (fake, broker) = Fake::start();
+    let mut client = Client::connect(&broker).await;
+    queues(&fake, &mut client, &["only"]).await;
+    fake.hold();
+    client.send(1, basic::Get { queue: short("from"), no_ack: false });
+    fake.answers_are_lost(fake.apply_held());
+    client.expect::<basic::GetOk>().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_operator_sees_all_messages_after_a_repair_or_is_told_that_it_takes_too_long() {
+    let (fake, broker) = Fake::start();
+    let mut client = Client::connect(&broker).await;
+    let [queue, _] = queues(&fake, &mut client, &["a", "b"]).await;
+    fake.damage_bodies("a", 15);
+    assert_eq!(broker.look_at(queue, 0, 10, 1000).await, Err(AdminError::Unrepaired));
+    assert_eq!(bodies(&broker, queue).await, [b"a", b"b"]);
+}
+
+#[tokio::test]
+async fn a_move_takes_the_messages_behind_more_than_a_page_of_lost_ones() {
+    let (fake, broker) = Fake::start();
+    let mut client = queue_with_lost_messages(&fake, &broker).await;
+    let messages = [&["lost"; queue::PEEKED_MAX + 1][..], &["a", "lost", "b"]].concat();
+    let [source, target] = queues(&fake, &mut client, &messages).await;
+    assert_eq!(broker.move_messages(source, target, None).await, Ok(Moved { messages: 2, stopped: None }));
+    assert_eq!(bodies(&broker, target).await, [b"a", b"b"]);
 }

@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// Two queues, the first of them with these messages.
-async fn queues(fake: &Fake, client: &mut Client, messages: &[&str]) -> [QueueId; 2] {
+pub(crate) async fn queues(fake: &Fake, client: &mut Client, messages: &[&str]) -> [QueueId; 2] {
     for name in ["from", "to"] {
         client.declare(name).await;
     }
@@ -24,7 +24,7 @@ async fn queues(fake: &Fake, client: &mut Client, messages: &[&str]) -> [QueueId
     ["from", "to"].map(|name| Metadata::read(fake).queue(b"/", name.as_bytes()).unwrap().id)
 }
 
-async fn bodies(broker: &Broker, queue: QueueId) -> Vec<Vec<u8>> {
+pub(crate) async fn bodies(broker: &Broker, queue: QueueId) -> Vec<Vec<u8>> {
     let seen = broker.look_at(queue, 0, 100, 1000).await.unwrap();
     seen.messages.into_iter().map(|message| message.body.to_vec()).collect()
 }

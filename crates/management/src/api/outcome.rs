@@ -100,7 +100,7 @@ impl From<AdminError> for Failure {
             AdminError::Refused { code: 404, .. } => Failure::not_found(),
             AdminError::Refused { code: NOT_ALLOWED, .. } => Failure::no_vhost(),
             AdminError::Refused { text, .. } => Failure::bad_request(text),
-            AdminError::Unavailable => Failure::unavailable(error.to_string()),
+            AdminError::Unavailable | AdminError::Unrepaired => Failure::unavailable(error.to_string()),
         }
     }
 }

@@ -225,8 +225,8 @@ async fn carry_out(
                 _ => {}
             }
         }
-        (Err(AdminError::Unavailable), _) => {
-            return Err(ImportError::Unavailable(format!("{what}: {}", AdminError::Unavailable)));
+        (Err(error @ (AdminError::Unavailable | AdminError::Unrepaired)), _) => {
+            return Err(ImportError::Unavailable(format!("{what}: {error}")));
         }
         (Err(AdminError::Refused { code, text }), subject) => match subject.excuse(broker, code) {
             Some(excuse) => imported.note(Vec::new(), vec![format!("{what}: {excuse}: {text}")]),

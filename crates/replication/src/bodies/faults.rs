@@ -19,6 +19,9 @@ const LOG_PERIOD: Duration = Duration::from_secs(10);
 /// The repair task reads a damaged entry at most once in this time, unless it is told to try again.
 const REREAD_PERIOD: Duration = Duration::from_secs(30);
 
+/// How long a replica that does not answer is waited for. A node restarts within this time.
+pub(super) const SILENT_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// How far the repair of an entry is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Standing {
@@ -68,6 +71,10 @@ pub(crate) struct Summary {
 pub(crate) struct Faults {
     entries: BTreeMap<u64, Fault>,
     logged_at: Option<Instant>,
+    /// Set while the group's majority needs a replica that this one cannot send its lost entries to.
+    is_blocking: bool,
+    /// Set when an operator has allowed sending them without their bodies. It ends with the blockage.
+    is_waived: bool,
     pub summary: Summary,
 }
 
@@ -212,6 +219,28 @@ impl Faults {
     /// Returns whether an entry is lost, and every other replica has said that it lacks the entry too.
     pub(crate) fn is_lost_everywhere(&self, index: u64) -> bool {
         self.entries.get(&index).is_some_and(|fault| fault.standing == Standing::Lost && fault.unanswered.is_empty())
+    }
+
+    /// Returns whether an entry has had its fault for longer than a silent replica is waited for.
+    pub(crate) fn is_overdue(&self, index: u64, now: Instant) -> bool {
+        self.since(index).is_some_and(|since| now.duration_since(since) >= SILENT_TIMEOUT)
+    }
+
+    /// Notes whether the lost entries cost the group its majority. Returns whether that begins now.
+    pub(crate) fn set_blocking(&mut self, is_blocking: bool) -> bool {
+        let was_blocking = std::mem::replace(&mut self.is_blocking, is_blocking);
+        self.is_waived &= is_blocking;
+        is_blocking && !was_blocking
+    }
+
+    /// Allows sending the lost entries without their bodies, for as long as they cost the group its majority. The receiver
+    /// notices that they are missing, and reports them as lost too.
+    pub(crate) fn waive(&mut self) {
+        self.is_waived = self.is_blocking;
+    }
+
+    pub(crate) fn is_waived(&self) -> bool {
+        self.is_waived
     }
 
     /// Returns since when an entry has had its fault.

@@ -1,4 +1,5 @@
-//! Reads log entries for a follower. An entry goes without its bodies only if they are consumed.
+//! Reads log entries for a follower. An entry goes without its bodies only if they are consumed, or an operator has
+//! given them up.
 
 use std::{ops::Range, time::Duration};
 
@@ -6,7 +7,7 @@ use bytes::Bytes;
 use storage::LogRecord;
 use tokio::time::Instant;
 
-use super::{Body, BodyStore, Stored};
+use super::{Body, BodyStore, Stored, faults::SILENT_TIMEOUT};
 
 /// An entry that is not applied, and that no replica has supplied in this time, is probably on no other disk.
 const UNCOMMITTED_MAX: Duration = Duration::from_secs(10);
@@ -18,6 +19,8 @@ const UNREAD_MAX: Duration = Duration::from_secs(3);
 pub(super) struct Unsendable {
     head: LogRecord,
     since: Instant,
+    /// How long a copy is waited for if the entry is not applied.
+    timeout: Duration,
     read_at: Instant,
     /// The bodies as another replica has them.
     copy: Option<Bytes>,
@@ -69,6 +72,7 @@ impl BodyStore {
             return match self.read(index) {
                 Body::Found(blob) => Some(blob.as_bytes().clone()),
                 Body::Consumed => Some(Bytes::new()),
+                Body::Lost if self.faults().is_waived() => Some(Bytes::new()),
                 // A repair may wait for later entries that consume the messages, and those for this one to be sent.
                 Body::Awaited | Body::Lost => self.borrowed(head),
             };
@@ -90,7 +94,10 @@ impl BodyStore {
     fn borrowed(&self, head: &LogRecord) -> Option<Bytes> {
         let (mut entries, now) = (self.unsendable.lock(), Instant::now());
         let Some(entry) = entries.get_mut(&head.index).filter(|entry| entry.head == *head) else {
-            entries.insert(head.index, Unsendable { head: head.clone(), since: now, read_at: now, copy: None });
+            entries.insert(
+                head.index,
+                Unsendable { head: head.clone(), since: now, timeout: UNCOMMITTED_MAX, read_at: now, copy: None },
+            );
             self.has_new_unsendable.notify_one();
             return None;
         };
@@ -100,7 +107,7 @@ impl BodyStore {
 
     /// Stops the store if no copy comes for an entry that is not applied: the log can neither go on nor be cut.
     fn fail_if_overdue(&self, index: u64) {
-        let is_overdue = |entry: &Unsendable| entry.copy.is_none() && entry.since.elapsed() >= UNCOMMITTED_MAX;
+        let is_overdue = |entry: &Unsendable| entry.copy.is_none() && entry.since.elapsed() >= entry.timeout;
         if self.unsendable.lock().get(&index).is_some_and(is_overdue) {
             let what = "the message bodies of an entry that is not committed cannot be read";
             self.store.fail(storage::Error::Damaged { group: self.group, what });
@@ -119,6 +126,11 @@ impl BodyStore {
     /// Waits until another entry is found to be unsendable. Cancel safe.
     pub(crate) async fn found_unsendable(&self) {
         self.has_new_unsendable.notified().await;
+    }
+
+    /// Notes that a replica has not answered for the unsendable entries. It may have them, and be restarting.
+    pub(crate) fn await_silent_replica(&self) {
+        self.unsendable.lock().values_mut().for_each(|entry| entry.timeout = SILENT_TIMEOUT);
     }
 
     /// Keeps another replica's copy of the bodies of an unsendable entry.

@@ -105,3 +105,18 @@ fn a_damaged_entry_is_read_again_only_after_a_while_or_on_request() {
     faults.retry_all(now);
     assert!(!faults.has_just_failed(3, now));
 }
+
+#[test]
+fn a_lost_entry_is_sent_without_its_bodies_only_while_it_blocks_the_group_and_an_operator_allows_it() {
+    let (store, bodies) = replica();
+    store.damage_blob(GROUP, 3, BlobDamage::Unreadable);
+    assert_eq!(bodies.read(3), Body::Awaited);
+    bodies.faults().give_up(3);
+    bodies.faults().waive();
+    bodies.faults().set_blocking(true);
+    assert_eq!(sent(&bodies, 3), []);
+    bodies.faults().waive();
+    assert_eq!(sent(&bodies, 3)[0], (3, false));
+    bodies.faults().set_blocking(false);
+    assert_eq!(sent(&bodies, 3), []);
+}

@@ -155,7 +155,9 @@ impl Replication {
         if !inner.meta.read().has_format_4() {
             return Err(refused("upgrade all nodes, and enable the feature flag data_format_4"));
         }
-        let leader = self.leader(group).ok_or_else(|| refused("the queue has no leader"))?;
+        // A leader that cannot commit has not announced itself, so only the replicas know it.
+        let elected = inner.shards.read().get(&group).and_then(|shard| shard.leader());
+        let leader = elected.or_else(|| self.leader(group)).ok_or_else(|| refused("the queue has no leader"))?;
         let order = Kind::DropLost(p::DropLost { group: group.0, queue: queue.0, force });
         let reply = inner.ask_disk(leader, order, DROP_TIMEOUT * 2 + ANSWER_TIMEOUT).await;
         reply.map(|reply| reply.dropped).map_err(|why| refused(&why))
@@ -240,7 +242,7 @@ impl Inner {
     }
 
     async fn drop_as_leader(&self, group: GroupId, queue: QueueId, force: bool) -> Result<u64, String> {
-        let shard = self.shards.read().get(&group).filter(|shard| shard.is_leader()).cloned();
+        let shard = self.shards.read().get(&group).filter(|shard| shard.raft.is_leader()).cloned();
         let shard = shard.ok_or("the leader of the queue has changed, try again")?;
         let bodies = &shard.bodies;
         bodies.faults().retry_all(Instant::now());
@@ -270,6 +272,9 @@ impl Inner {
         let address =
             self.meta.read().queue_by_id(queue).filter(|known| known.group == group).map(|known| known.address());
         let address = address.ok_or("the queue was moved or deleted meanwhile")?;
+        if force && !entries.is_empty() {
+            bodies.faults().waive();
+        }
         let mut dropped = 0;
         for entries in entries.chunks(COMMAND_ENTRIES_MAX) {
             let command = Command::DropLost { queue, entries: entries.to_vec() };

@@ -313,6 +313,7 @@ impl Inner {
             batcher: self.routes.batchers.read().get(&group).cloned(),
             behind: effects::Behind::default(),
             stalled: BTreeMap::new(),
+            stalled_letters: BTreeMap::new(),
             term: 0,
         }
     }
@@ -362,7 +363,6 @@ impl Inner {
         self.shards.write().insert(id, Arc::clone(&group));
         let repairer = Repairer {
             group: Arc::clone(&group),
-            effects: Arc::clone(&queue),
             asking: Arc::clone(&self.asking),
             liveness: Arc::clone(&self.liveness),
             meta: Arc::clone(&self.meta),

@@ -68,8 +68,19 @@ impl Drop for Share<'_> {
 }
 
 impl Inner {
-    /// Waits until there are messages at that place. Cancel safe: another reader takes the read over.
-    pub(super) async fn read_stream(self: Arc<Self>, group: GroupId, place: Place) -> StreamBatches {
+    /// Waits until there are messages at that place. Cancel safe.
+    pub(super) async fn read_stream(self: Arc<Self>, group: GroupId, (queue, mut start): Place) -> StreamBatches {
+        loop {
+            let batches = self.read_stream_or_gap(group, (queue, start)).await;
+            if !batches.page.records.is_empty() {
+                return batches;
+            }
+            start = StreamStart::Offset(batches.page.offset);
+        }
+    }
+
+    /// Waits until there are or were messages at that place. Cancel safe: another reader takes the read over.
+    pub(super) async fn read_stream_or_gap(&self, group: GroupId, place: Place) -> StreamBatches {
         let (_share, page) = {
             let mut shared = self.streams.shared.lock();
             let (readers, page) = shared.entry(place).or_default();

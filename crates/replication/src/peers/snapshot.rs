@@ -143,7 +143,9 @@ pub(crate) async fn send(
     source: &Live,
 ) -> Result<Vote, String> {
     let lost = source.bodies.faults().lost();
-    if let Some(index) = lost.first() {
+    if let Some(index) = lost.first()
+        && !source.bodies.faults().is_waived()
+    {
         return Err(incomplete(*index));
     }
     let address = peers.address(to).ok_or_else(|| format!("node {to} has no address"))?;
@@ -187,6 +189,7 @@ async fn feed(
             Body::Found(blob) => blob.as_bytes().clone(),
             // It was consumed after the list was made, by an entry that the receiver applies later.
             Body::Consumed => continue,
+            Body::Lost if source.bodies.faults().is_waived() => continue,
             Body::Awaited | Body::Lost => return Err(incomplete(index)),
         };
         bytes += blob.len();

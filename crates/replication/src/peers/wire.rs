@@ -1,5 +1,7 @@
 //! Conversions between the messages on the wire and the types that the replication layer works with.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use proto::{DecodeError, generated::peer as p};
 use queue::{CancelReason, Cancelled, Got, Refusal, Reply, SlotRange};
@@ -7,6 +9,7 @@ use types::{ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SeqRange, Session
 
 use crate::{
     api::{Answer, DeliveredRecord, Pace, PeekedRecords, SessionDelivery},
+    clock::millis,
     log_codec,
     peers::answers::{AnswerResult, Answered},
     raft_types::{Entry, LogId, Vote},
@@ -211,6 +214,7 @@ fn answer(answer: Answer) -> p::Answer {
         Answer::Peeked(PeekedRecords { records, next, next_key }) => {
             W::Peeked(p::Peeked { records, next, next_key: next_key.map(|key| key.bytes()) })
         }
+        Answer::Repairing { retry_after } => W::RepairingMs(millis(retry_after)),
         Answer::Reply(Reply::Claimed { earlier, notes }) => {
             let (names, values) = notes.into_iter().map(|(name, value)| (name.bytes(), value)).unzip();
             W::Claimed(p::Claimed { earlier: earlier.number(), names, values })
@@ -258,6 +262,7 @@ fn answer_from(answer: p::Answer) -> Result<Answer, DecodeError> {
         W::Peeked(p::Peeked { records, next, next_key }) => {
             return Ok(Answer::Peeked(PeekedRecords { records, next, next_key: next_key.map(short).transpose()? }));
         }
+        W::RepairingMs(ms) => return Ok(Answer::Repairing { retry_after: Duration::from_millis(ms) }),
         W::Claimed(p::Claimed { earlier, names, values }) => {
             let notes = names.into_iter().zip(values).map(|(name, value)| Ok((short(name)?, value)));
             Reply::Claimed {

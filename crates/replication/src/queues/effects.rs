@@ -4,17 +4,18 @@
 //! Each group has one task for this, which works in the order of the log. When too much waits for it, no further
 //! entries are applied. However many messages the machine gives a consumer, its session gets a bounded number of bytes
 //! at once, and [asks](behind) for the rest. A consumer whose next message is being repaired waits in the same way, while
-//! the task goes on with the others.
+//! the task goes on with the others. It never waits for a repair.
 
 mod behind;
 mod bodies;
+mod letters;
 mod waiting;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use queue::{ChunkReply, ChunkResult, Command, DeadLetters, Delivery, HeldPart, Outcome, Reply};
-use types::{ConsumerKey, GroupId, NodeId, QueueId, SeqRange};
+use queue::{ChunkReply, ChunkResult, Delivery, HeldPart, Outcome, Peeked, Reply};
+use types::{ConsumerKey, GroupId, NodeId, QueueId};
 
 use self::bodies::Unavailable;
 pub(crate) use self::{
@@ -23,7 +24,7 @@ pub(crate) use self::{
     waiting::{Effect, EffectQueue},
 };
 use crate::{
-    api::{Answer, DeadLetterBatch, DeliveredRecord, PeekedRecords, SessionDelivery, Sessions},
+    api::{Answer, DeliveredRecord, PeekedRecords, SessionDelivery, Sessions},
     features::Features,
     meta::machine::MetaState,
     metrics,
@@ -33,7 +34,7 @@ use crate::{
         liveness::Liveness,
         wire,
     },
-    queues::{chores::system_chunk, client::GroupClient},
+    queues::client::GroupClient,
     raft::batcher::Batcher,
 };
 
@@ -53,6 +54,8 @@ pub(crate) struct Effects {
     pub behind: Behind,
     /// The consumers that wait for a repair, each with the delivery number of its next message.
     pub stalled: BTreeMap<(ConsumerKey, QueueId), u64>,
+    /// The queues whose dead letters wait for a repair, each with the number of its next letter.
+    pub stalled_letters: BTreeMap<QueueId, u64>,
     /// The term that was announced last.
     pub term: u64,
 }
@@ -75,7 +78,10 @@ impl Effects {
                     Effect::Resume(session, queue) => self.behind.forget_in(session, queue),
                     Effect::Pause(consumer, queue) => self.behind.insert(consumer, queue),
                     Effect::More(consumer, queue, part) => self.go_on(consumer, queue, part).await,
-                    Effect::Repaired => self.resume_stalled(),
+                    Effect::Repaired(letters) => {
+                        self.resume_stalled();
+                        self.resume_letters(letters).await;
+                    }
                     Effect::Barrier(done) => done.send(()).unwrap_or_default(),
                 }
             }
@@ -86,6 +92,7 @@ impl Effects {
         self.term = term;
         self.behind.clear();
         self.stalled.clear();
+        self.stalled_letters.clear();
         self.client.leader(self.node, term);
         self.peers.broadcast(&wire::leader(self.group, term));
     }
@@ -178,7 +185,7 @@ impl Effects {
             if node == NodeId::default() {
                 continue; // The group's own commands are nobody's.
             }
-            let (result, bytes) = self.result(reply.result).await;
+            let (result, bytes) = self.result(node, reply.result).await;
             let answered = Answered { boot: reply.producer.boot, seq: reply.seq, result };
             match answers.iter_mut().find(|(to, ..)| *to == node) {
                 Some((_, list, size)) => {
@@ -206,24 +213,23 @@ impl Effects {
     }
 
     /// Returns the answers with the message records that they carry, and the size of these records.
-    async fn result(&mut self, result: ChunkResult) -> (AnswerResult, usize) {
+    async fn result(&mut self, node: NodeId, result: ChunkResult) -> (AnswerResult, usize) {
         let ChunkResult::Applied(replies) = result else { return (AnswerResult::plain(result), 0) };
         let mut bytes = 0;
         let mut answers = Vec::with_capacity(replies.len());
         for reply in replies {
             answers.push(match reply {
                 Reply::Got(got) => {
-                    let record = self.bodies.record_repaired(&got.message).await.unwrap_or_default();
+                    let record = self.bodies.record(&got.message).await.unwrap_or_default();
                     bytes += record.len();
                     Answer::Got(got, record)
                 }
                 Reply::Peeked(peeked) => {
-                    let mut records = Vec::with_capacity(peeked.messages.len());
-                    for message in &peeked.messages {
-                        records.push(self.bodies.record_repaired(message).await.unwrap_or_default());
+                    let answer = self.peeked(node, peeked).await;
+                    if let Answer::Peeked(page) = &answer {
+                        bytes += page.records.iter().map(Bytes::len).sum::<usize>();
                     }
-                    bytes += records.iter().map(Bytes::len).sum::<usize>();
-                    Answer::Peeked(PeekedRecords { records, next: peeked.next, next_key: peeked.next_key })
+                    answer
                 }
                 other => Answer::Reply(other),
             });
@@ -231,23 +237,24 @@ impl Effects {
         (AnswerResult::Applied(answers), bytes)
     }
 
-    /// Hands dead letters to the broker of this node, which forwards them because this node leads their queue.
-    async fn bury(&mut self, dead: DeadLetters) {
-        let (mut letters, mut ranges) = (Vec::with_capacity(dead.messages.len()), Vec::new());
-        for letter in dead.messages {
-            match self.bodies.record_repaired(&letter.message).await {
-                Some(record) => letters.push((letter, record)),
-                None => ranges.push(SeqRange::one(letter.number)),
+    /// Loads the records of a page for a session of `node`.
+    async fn peeked(&mut self, node: NodeId, peeked: Peeked) -> Answer {
+        let mut records = Vec::with_capacity(peeked.messages.len());
+        for message in &peeked.messages {
+            match self.bodies.record(message).await {
+                Ok(record) => records.push(record),
+                Err(Unavailable::Awaited) if self.waits_for_repairs(node) => {
+                    return Answer::Repairing { retry_after: self.bodies.retry_after(message.index) };
+                }
+                Err(Unavailable::Awaited | Unavailable::Lost) => records.push(Bytes::new()),
             }
         }
-        // Letters without bodies wait in their queue, and make room for the others.
-        if let Some(batcher) = self.batcher.as_ref().filter(|_| !ranges.is_empty()) {
-            batcher.push_in_term(self.term, system_chunk(vec![Command::RetryDead { queue: dead.queue, ranges }]));
-        }
-        if !letters.is_empty() {
-            let batch = DeadLetterBatch { queue: dead.queue, letters, term: self.term, in_flight: dead.in_flight };
-            self.sessions.dead_letters(self.group, batch);
-        }
+        Answer::Peeked(PeekedRecords { records, next: peeked.next, next_key: peeked.next_key })
+    }
+
+    /// Returns whether the sessions of a node know [`Answer::Repairing`].
+    fn waits_for_repairs(&self, node: NodeId) -> bool {
+        node == self.node || self.meta.read().has_format_4() || self.liveness.understands(node, Features::REPAIR)
     }
 
     /// Sends a delivery, up to the first message that is being repaired. `is_asked` says that it answers the session.

@@ -1,9 +1,10 @@
 //! Repairs the message bodies of one replica from the others, and counts the messages that none of them has.
 //!
 //! Each replica does this by itself, and nothing of it is in the log. Only committed entries are repaired, so an index names
-//! the same messages on every replica. A leader also returns withheld messages to their queues once it has their bodies.
+//! the same messages on every replica. A leader also [withholds](lost) lost messages, and releases those that it finds.
 
 mod borrow;
+mod lost;
 mod search;
 pub(crate) mod supply;
 
@@ -14,9 +15,8 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use queue::Command;
 use tokio::time::{Instant, timeout};
-use types::{Blob, NodeId, QueueId};
+use types::{Blob, NodeId};
 
 use self::search::{Search, Verdict, Wanted};
 use crate::{
@@ -25,12 +25,7 @@ use crate::{
     log_codec,
     meta::machine::MetaState,
     peers::{ask::Asking, liveness::Liveness},
-    queues::{
-        chores::system_chunk,
-        effects::{Effect, EffectQueue},
-        shard::ShardMachine,
-        trim::LiveSlots,
-    },
+    queues::{shard::ShardMachine, trim::LiveSlots},
     raft::group::Group,
     raft_types::LeaderId,
 };
@@ -40,9 +35,6 @@ const ROUND: Duration = Duration::from_secs(1);
 /// The most entries, and about the most bytes, of one round. A consumer may wait behind so much.
 const ENTRIES_MAX: usize = 1024;
 const BYTES_MAX: usize = 16 * 1024 * 1024;
-/// How long consumers wait for a replica that does not answer, before they get the messages behind the damaged ones. A node
-/// restarts within this time.
-const SILENT_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often bodies are looked for again that all replicas lack. Reading a bad sector may take seconds.
 const LOST_RETRY: Duration = Duration::from_secs(60);
 /// How often lost messages are counted while nothing is known to have changed. That walks the whole machine.
@@ -53,7 +45,6 @@ pub(crate) const COMMAND_ENTRIES_MAX: usize = 32 * 1024;
 /// The task that repairs the bodies of one replica.
 pub(crate) struct Repairer {
     pub group: Arc<Group<ShardMachine>>,
-    pub effects: Arc<EffectQueue>,
     pub asking: Arc<Asking>,
     pub liveness: Arc<Liveness>,
     pub meta: Arc<MetaState>,
@@ -77,6 +68,7 @@ impl Repairer {
 
     async fn repair_bodies(&self) {
         let (bodies, mut counted_at) = (&self.group.bodies, Instant::now());
+        let (mut is_withholding_due, mut withheld_at) = (false, Instant::now());
         loop {
             let is_idle = bodies.faults().is_empty();
             if is_idle {
@@ -97,9 +89,16 @@ impl Repairer {
                 self.count_lost().await;
                 self.release_withheld().await;
                 counted_at = Instant::now();
+                is_withholding_due = true;
             }
+            // Each command walks its queue on every replica.
+            if is_withholding_due && withheld_at.elapsed() >= ROUND {
+                self.withhold_lost().await;
+                (is_withholding_due, withheld_at) = (false, Instant::now());
+            }
+            self.note_blockage();
             if has_changed || is_reviewed {
-                self.effects.push(Effect::Repaired);
+                self.group.machine.lock().resume_after_repair();
             }
             bodies.faults().count();
             bodies.announce();
@@ -164,6 +163,10 @@ impl Repairer {
                     if let Stored::Damaged(cause) | Stored::Unknown(cause) = &lacking {
                         bodies.confirm_damage(index, cause);
                     }
+                    if let Some(blob) = self.group.log.cached_blob(index).filter(|blob| needed.are_in(blob)) {
+                        copies.push((index, blob));
+                        continue;
+                    }
                     if let Stored::Unknown(_) = lacking {
                         refused.insert(index);
                     }
@@ -197,8 +200,7 @@ impl Repairer {
     /// Notes that no replica has supplied an entry. Returns whether it is given up now.
     fn not_found(&self, index: u64, unanswered: Vec<NodeId>) -> bool {
         let bodies = &self.group.bodies;
-        let is_overdue = bodies.faults().since(index).is_some_and(|since| since.elapsed() >= SILENT_TIMEOUT);
-        let is_lost = unanswered.is_empty() || is_overdue;
+        let is_lost = unanswered.is_empty() || bodies.faults().is_overdue(index, Instant::now());
         let pause = if unanswered.is_empty() { LOST_RETRY } else { ROUND };
         bodies.faults().not_supplied(index, Instant::now() + pause, unanswered);
         if !is_lost {
@@ -224,49 +226,6 @@ impl Repairer {
         copies.iter().for_each(|(index, _)| bodies.repaired(*index));
         tracing::info!(group_id = %self.group.id, entries = copies.len(), "repaired message bodies");
         Some(())
-    }
-
-    /// Counts the messages of the lost entries, by queue.
-    async fn count_lost(&self) {
-        let lost = self.group.bodies.faults().lost();
-        let mut messages = BTreeMap::<QueueId, u64>::new();
-        if !lost.is_empty() {
-            let queues = self.group.machine.lock().queues().clone();
-            let count = move || {
-                queues.for_each_reference_by_queue(|queue, reference| {
-                    if lost.binary_search(&reference.index).is_ok() {
-                        *messages.entry(queue).or_default() += u64::from(reference.count);
-                    }
-                });
-                messages
-            };
-            let Some(counted) = self.blocking(count).await else { return };
-            messages = counted;
-        }
-        self.group.bodies.faults().summary.lost_messages = messages;
-    }
-
-    /// Proposes to return the withheld messages that are not known to be unreadable, if this replica leads. If they are
-    /// unreadable after all, their next delivery finds that.
-    async fn release_withheld(&self) {
-        let Some(term) = self.group.batcher.leading() else { return };
-        if !self.meta.read().has_format_4() {
-            return;
-        }
-        let queues = self.group.machine.lock().queues().clone();
-        let withheld: Option<BTreeSet<(QueueId, u64)>> = self.blocking(move || queues.withheld().collect()).await;
-        let mut released = BTreeMap::<QueueId, Vec<u64>>::new();
-        for (queue, index) in withheld.unwrap_or_default() {
-            if !self.group.bodies.faults().lacks(index) {
-                released.entry(queue).or_default().push(index);
-            }
-        }
-        for (queue, entries) in released {
-            for entries in entries.chunks(COMMAND_ENTRIES_MAX) {
-                let command = Command::ReleaseWithheld { queue, entries: entries.to_vec() };
-                self.group.batcher.push_in_term(term, system_chunk(vec![command]));
-            }
-        }
     }
 
     async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {

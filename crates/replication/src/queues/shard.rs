@@ -93,10 +93,11 @@ impl ShardMachine {
         }
     }
 
-    /// Returns a channel that closes when a stream may have grown; `None` when it has a message at that place.
+    /// Returns a channel that closes when a stream may have grown; `None` when it has or had a message at that place.
     pub(crate) fn await_stream(&mut self, queue: QueueId, start: StreamStart) -> Option<watch::Receiver<()>> {
         let is_empty = self.queues.read_stream(queue, start).next().is_none();
-        is_empty.then(|| self.awaited.entry(queue).or_default().subscribe())
+        let is_gap = || self.queues.stream_state(queue).is_some_and(|state| start.is_before(state.next_offset));
+        (is_empty && !is_gap()).then(|| self.awaited.entry(queue).or_default().subscribe())
     }
 
     /// Answers a question if this node leads. The answer waits while a group of consumers is as it was seen.
@@ -179,6 +180,13 @@ impl ShardMachine {
             return;
         }
         reissue(&self.queues, &self.timeouts, &self.effects, node);
+    }
+
+    /// Resumes the deliveries and dead letters that wait for a repair, if this node leads the group.
+    pub(crate) fn resume_after_repair(&self) {
+        if self.batcher.leading().is_some() {
+            self.effects.push(Effect::Repaired(self.queues.letters_in_flight().collect()));
+        }
     }
 
     /// Follows a session's report on whether it has room for more messages of its consumer, if this node leads the
@@ -340,7 +348,13 @@ impl Machine for ShardMachine {
 
 /// Returns whether a command may add withheld messages to the group, or remove lost ones.
 fn concerns_lost_messages(command: &Command) -> bool {
-    matches!(command, Command::Withhold { .. } | Command::DropLost { .. } | Command::Move(Move::End { .. }))
+    matches!(
+        command,
+        Command::Withhold { .. }
+            | Command::WithholdEntries { .. }
+            | Command::DropLost { .. }
+            | Command::Move(Move::End { .. })
+    )
 }
 
 fn decode(batch: &Batch) -> Result<(Timestamp, Vec<Chunk>), proto::DecodeError> {

@@ -159,6 +159,18 @@ impl<M: Machine> Group<M> {
         matched.is_some_and(|id| id.index + CAUGHT_UP_LAG_MAX >= now.last_log_index.unwrap_or(0))
     }
 
+    /// Returns whether a majority of the voters is up, and has all entries that this leader has applied.
+    pub(crate) fn has_current_majority(&self, liveness: &Liveness) -> bool {
+        let applied = self.applied();
+        let matched = BTreeMap::from_iter(self.matched());
+        let is_current = |voter: NodeId| {
+            Some(voter) == self.leader() || (liveness.is_up(voter) && matched.get(&voter.0) >= Some(&applied))
+        };
+        self.voters_by_config()
+            .iter()
+            .all(|voters| 2 * voters.iter().filter(|voter| is_current(**voter)).count() > voters.len())
+    }
+
     /// Waits until these replicas have every entry that the log has now. Returns false if that takes too long.
     async fn have_whole_log(&self, nodes: &BTreeSet<NodeId>) -> bool {
         let last = self.raft.metrics().borrow_watched().last_log_index;

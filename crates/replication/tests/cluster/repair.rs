@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use queue::{Command, ConsumerOptions, QueueConfig};
-use replication::{Disks, Groups, Pace};
+use queue::{Command, ConsumerOptions, StreamStart};
+use replication::{Answer, ChunkReplies, Disks, Groups, Metadata, Pace, create_command};
 use storage::{LogStore, sim::BlobDamage};
-use types::{ConsumerKey, GroupId, QueueId};
+use types::{ConsumerKey, FieldTable, FieldValue, GroupId, QueueId, SeqRange, ShortStr};
 
 use crate::{
     cluster::{Cluster, TIMERS},
     quorum::Silent,
-    recorder::until,
-    time::declare,
+    recorder::{DEADLINE, until},
+    time::declare_with,
 };
 
 const GROUP: GroupId = GroupId(1);
@@ -26,27 +26,60 @@ struct Filled {
 
 impl Filled {
     fn new() -> Self {
+        let mut filled = Filled::on(3, &[]);
+        filled.restart(3);
+        filled
+    }
+
+    /// Fills a queue while only the first nodes run.
+    fn on(nodes: usize, arguments: &[(&'static str, &'static str)]) -> Self {
         let mut cluster = Cluster::in_memory();
         cluster.settle();
         let node = cluster.node(0);
-        let (queue, session) = (declare(node, GROUP), node.session(1));
-        node.submit(GROUP, session, 0, vec![Command::CreateQueue { queue, config: QueueConfig::default() }]);
+        until("the cluster has format 4", || node.runtime().block_on(node.replication.adopt_format_4()));
+        (nodes..3).for_each(|at| cluster.kill(at));
+        let node = cluster.node(0);
+        let mut table = FieldTable::default();
+        for &(key, value) in arguments {
+            table.push(ShortStr::from_static(key), FieldValue::LongStr(value.into()));
+        }
+        let (queue, session) = (declare_with(node, GROUP, table), node.session(1));
+        let create = create_command(&node.replication.read(), queue);
+        node.submit(GROUP, session, 0, vec![create]);
         for (count, body) in (2..).zip(BODIES) {
             node.publish(GROUP, session, 1, queue, &[body.to_owned()]);
             node.recorder.answers(session, GROUP, count);
         }
-        until("the cluster has format 4", || node.runtime().block_on(node.replication.adopt_format_4()));
         let stored = |at: usize| {
             Vec::from_iter((0..100).filter(|index| cluster.gate(at).read_blob(GROUP, *index).unwrap().is_some()))
         };
-        until("all replicas have the messages", || (0..3).all(|at| stored(at).len() == BODIES.len()));
+        until("all replicas have the messages", || (0..nodes).all(|at| stored(at).len() == BODIES.len()));
         let entries = stored(0);
-        (0..3).for_each(|at| cluster.kill(at));
-        (0..3).for_each(|at| cluster.revive(at, TIMERS));
-        cluster.nodes().for_each(|node| node.replication.answer_with(Arc::new(Silent)));
-        cluster.settle();
-        until("all replicas have applied them", || cluster.nodes().all(|node| node.stats(GROUP, queue).ready == 3));
         Filled { cluster, queue, entries }
+    }
+
+    fn restart(&mut self, nodes: usize) {
+        let Filled { cluster, queue, .. } = self;
+        (0..nodes).for_each(|at| cluster.kill(at));
+        (0..nodes).for_each(|at| cluster.revive(at, TIMERS));
+        cluster.nodes().for_each(|node| node.replication.answer_with(Arc::new(Silent)));
+        if nodes == 3 {
+            cluster.settle();
+        }
+        until("all replicas have applied them", || cluster.nodes().all(|node| node.stats(GROUP, *queue).ready == 3));
+        until("the first scrubs are over", || {
+            self.disks().nodes.iter().filter(|node| node.scrub.passes > 0).count() == nodes
+        });
+    }
+
+    /// Submits commands in a new session, and returns the answer to the last.
+    fn ask(&self, session: u64, commands: Vec<Command>) -> Option<Answer> {
+        let node = self.cluster.node(0);
+        node.submit(GROUP, node.session(session), 0, commands);
+        match node.recorder.answers(node.session(session), GROUP, 1).remove(0).1 {
+            ChunkReplies::Applied(mut answers) => answers.pop(),
+            ChunkReplies::AppliedUnanswered | ChunkReplies::Unavailable => None,
+        }
     }
 
     fn damage(&self, at: usize, message: usize, damage: BlobDamage) {
@@ -107,9 +140,78 @@ fn a_message_without_a_copy_is_reported_and_marked_and_an_operator_can_drop_it()
     until("it is reported", || filled.disks().lost.iter().map(|lost| (lost.queue, lost.messages)).eq([(queue, 1)]));
     until("the alarm is raised", || !node.replication.incomplete_replicas().is_empty());
 
-    let withhold = Command::Withhold { queue, number: 1, ranges: vec![types::SeqRange::one(2)] };
+    let withhold = Command::Withhold { queue, number: 1, ranges: vec![SeqRange::one(2)] };
     node.submit(GROUP, consumer.session, 1, vec![withhold]);
     node.recorder.answers(consumer.session, GROUP, 2);
     assert_eq!(node.runtime().block_on(node.replication.drop_lost(queue, false)).unwrap(), 1);
     until("the alarm ends", || node.replication.incomplete_replicas().is_empty() && filled.disks().lost.is_empty());
+}
+
+#[test]
+fn a_peek_is_put_off_until_it_has_all_messages() {
+    let filled = Filled::new();
+    filled.damage(filled.cluster.leader(GROUP), 1, BlobDamage::Unreadable);
+    let mut sessions = 2..;
+    until("the page comes", || {
+        let peek = Command::Peek { queue: filled.queue, from: 0, bytes_max: 1000 };
+        let Some(Answer::Peeked(page)) = filled.ask(sessions.next().unwrap(), vec![peek]) else { return false };
+        assert_eq!(page.records.iter().filter(|record| !record.is_empty()).count(), 3);
+        true
+    });
+}
+
+#[test]
+fn dead_letters_keep_their_order_and_numbers_through_a_repair() {
+    let mut filled = Filled::on(3, &[("x-dead-letter-exchange", "dead")]);
+    filled.restart(3);
+    let (leader, queue) = (filled.cluster.leader(GROUP), filled.queue);
+    filled.damage(leader, 1, BlobDamage::Unreadable);
+    let mut commands = vec![Command::Get { queue, no_ack: false }; 3];
+    commands.push(Command::Discard { queue, number: ConsumerKey::GET, ranges: vec![SeqRange { first: 1, last: 3 }] });
+    filled.ask(2, commands);
+    let letters = filled.cluster.node(leader).recorder.wait("three letters", |told| {
+        let letters = told.dead_letters.iter().flat_map(|(_, batch)| &batch.letters);
+        let letters = Vec::from_iter(letters.map(|(letter, _)| (letter.number, letter.message.index)));
+        (letters.len() >= 3).then_some(letters)
+    });
+    assert_eq!(letters, Vec::from_iter((1..).zip(filled.entries.iter().copied())));
+}
+
+#[test]
+fn lost_messages_are_withheld_without_a_consumer() {
+    let filled = Filled::new();
+    (0..3).for_each(|at| filled.damage(at, 2, BlobDamage::Missing));
+    filled.scrub();
+    until("the others are left", || filled.cluster.node(0).stats(GROUP, filled.queue).ready == 2);
+}
+
+#[test]
+fn a_reader_learns_that_the_end_of_a_stream_is_lost() {
+    let mut filled = Filled::on(3, &[("x-queue-type", "stream")]);
+    filled.restart(3);
+    (0..3).for_each(|at| filled.damage(at, 2, BlobDamage::Unreadable));
+    let node = filled.cluster.node(0);
+    for start in [StreamStart::Offset(2), StreamStart::Last { end: 3 }] {
+        let read = node.replication.read_stream_or_gap(GROUP, filled.queue, start);
+        let page = node.runtime().block_on(async { tokio::time::timeout(DEADLINE, read).await.unwrap() });
+        assert_eq!((page.offset, page.records.len()), (3, 0));
+    }
+}
+
+#[test]
+fn a_forced_drop_frees_a_group_whose_majority_needs_a_replica_that_cannot_catch_up() {
+    let mut filled = Filled::on(2, &[]);
+    filled.restart(2);
+    (0..2).for_each(|at| filled.damage(at, 1, BlobDamage::Unreadable));
+    filled.cluster.revive(2, TIMERS);
+    until("it is reported", || !filled.disks().lost.is_empty());
+    let leader = (0..2).find(|at| filled.cluster.node(*at).replication.is_leader(GROUP)).unwrap_or(0);
+    filled.cluster.kill(1 - leader);
+    let (node, queue) = (filled.cluster.node(leader), filled.queue);
+    assert!(node.runtime().block_on(node.replication.drop_lost(queue, false)).is_err());
+    until("the drop is done", || node.runtime().block_on(node.replication.drop_lost(queue, true)).is_ok());
+    until("the third replica has the others", || {
+        let stats = filled.cluster.node(2).stats(GROUP, queue);
+        (stats.ready, stats.purged) == (2, 1)
+    });
 }

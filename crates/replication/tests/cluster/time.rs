@@ -58,6 +58,10 @@ fn a_queue_in_a_nodes_memory_expires() {
 }
 
 pub(crate) fn declare(node: &Node, group: GroupId) -> QueueId {
+    declare_with(node, group, FieldTable::default())
+}
+
+pub(crate) fn declare_with(node: &Node, group: GroupId, arguments: FieldTable) -> QueueId {
     node.propose(Change::PutVhost(PutVhost { vhost: name("/"), ..PutVhost::default() }));
     let declare = DeclareQueue {
         vhost: name("/"),
@@ -68,7 +72,7 @@ pub(crate) fn declare(node: &Node, group: GroupId) -> QueueId {
         durable: true,
         auto_delete: false,
         exclusive: false,
-        arguments: FieldTable::default(),
+        arguments,
         connection: ConnectionId { node: node.id, serial: 1 },
         home: Home { node: node.id, boot: node.boot },
         group,

@@ -64,6 +64,14 @@ pub struct StreamPart {
 }
 
 impl StreamStart {
+    /// Returns whether a stream with this next offset has had a message for a reader at this place.
+    pub fn is_before(self, next_offset: u64) -> bool {
+        match self {
+            StreamStart::Offset(end) | StreamStart::Time { end, .. } => end < next_offset,
+            StreamStart::Last { end } => end.max(1) <= next_offset,
+        }
+    }
+
     /// Returns the same place in a stream whose next offset is this one.
     #[must_use]
     pub fn before(mut self, next_offset: u64) -> Self {

@@ -1,8 +1,8 @@
 //! Get and purge: one question to the queue's group, one answer to the client.
 //!
 //! What a session fetches from a queue is numbered without gap, and held until it is settled. When a leader dies
-//! before it has answered, the next one sends what is held again: then the fetched message is known from that, or, if
-//! another was fetched meanwhile, from the gap, and goes back to the queue.
+//! before it has answered, the next one sends what is held again: then the fetched message is known from that. If it has
+//! not come in time, it goes back to the queue, and the get is repeated.
 
 use std::collections::BTreeMap;
 
@@ -11,13 +11,13 @@ use bytes::Bytes;
 use message::Stored;
 use origin::Stamped;
 use queue::Got;
-use replication::{DeliveredRecord, Pace, SessionDelivery};
+use replication::{DeliveredRecord, Pace, PeekedRecords, SessionDelivery};
 use types::{ConsumerKey, MessageRef, QueueId, SeqRange, ShortStr};
 
 use super::{
     super::{
         Delivery, Protocol,
-        declaring::{LastQueue, Place, Step},
+        declaring::{Getting, LastQueue, Place, Step},
         endpoint::Endpoint,
         request::{Disposition, Get, Purge},
         shared::{Context, Shared},
@@ -52,7 +52,7 @@ pub(crate) fn get(
         return Err(Failure::exclusive_use(&name, &cx.shared.client.vhost));
     }
     endpoint.holds_in(place.group);
-    Ok(Step::Get { place, name, no_ack: get.no_ack })
+    Ok(Step::Get(Getting { place, name, no_ack: get.no_ack, is_again: false }))
 }
 
 /// Returns the step that empties a queue.
@@ -75,32 +75,62 @@ impl Consuming {
         }
     }
 
-    /// Gives up a fetched message whose body its queue could not read. The get is to be repeated.
+    /// Returns the step that asks for the record of a fetched message that came without it.
     ///
     /// # Errors
-    /// Before data format 4, in which the next get would find the same message.
-    pub(crate) fn got_lost(
+    /// Before data format 3, which has no command for that.
+    pub(crate) fn got_without_record(
         &mut self,
         cx: &mut Context<'_, impl Protocol>,
         endpoint: &mut Endpoint,
-        place: Place,
-        seq: u64,
-    ) -> Result<(), Failure> {
-        self.note_got(cx, endpoint, place, seq);
-        if !cx.shared.client.services.metadata().read().has_format_4() {
-            give_back(cx, endpoint, place, SeqRange::one(seq));
+        getting: &Getting,
+        got: Got,
+    ) -> Result<Step, Failure> {
+        self.note_got(cx, endpoint, getting.place, got.seq);
+        if !cx.shared.client.services.metadata().read().has_stream_format() {
+            give_back(cx, endpoint, getting.place, SeqRange::one(got.seq));
             return Err(Failure::unreadable());
         }
-        withhold(cx.shared, endpoint, place, ConsumerKey::GET, seq);
-        Ok(())
+        Ok(Step::Reread(getting.clone(), got))
     }
 
-    /// Gives back what a get that is not answered yet may have fetched, when its channel ends.
-    pub(crate) fn abandon_get(&self, shared: &mut Shared, endpoint: &mut Endpoint, step: Option<&Step>) {
-        if let Some(Step::Get { place, .. }) = step {
-            let last_seq = self.gets.last.get(&place.queue).map_or(0, |last| *last);
-            give_back_unsent(shared, endpoint, *place, ConsumerKey::GET, last_seq);
+    /// Takes the answer to that step. Returns a new get if the message is lost, or its queue has taken it back.
+    ///
+    /// # Errors
+    /// For a lost message before data format 4, in which the next get would find the same message.
+    pub(crate) fn reread(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        endpoint: &mut Endpoint,
+        getting: &Getting,
+        got: &Got,
+        mut held: PeekedRecords,
+    ) -> Result<Option<Step>, Failure> {
+        let Getting { place, no_ack, .. } = *getting;
+        let has_format_4 = cx.shared.client.services.metadata().read().has_format_4();
+        match held.records.pop() {
+            Some(record) if !record.is_empty() => {
+                self.got(cx, endpoint, place, no_ack, (got, record))?;
+                return Ok(None);
+            }
+            Some(_) if has_format_4 => withhold(cx.shared, endpoint, place, ConsumerKey::GET, got.seq),
+            Some(_) => {
+                give_back(cx, endpoint, place, SeqRange::one(got.seq));
+                return Err(Failure::unreadable());
+            }
+            None => {}
         }
+        Ok(Some(Step::Get(getting.clone())))
+    }
+
+    /// Gives back what a get that is not answered yet may have fetched.
+    pub(crate) fn abandon_get(&self, shared: &mut Shared, endpoint: &mut Endpoint, step: Option<&Step>) {
+        let (place, last_sent) = match step {
+            Some(Step::Get(Getting { place, .. })) => (place, self.gets.last.get(&place.queue).map_or(0, |last| *last)),
+            Some(Step::Reread(Getting { place, .. }, got)) => (place, got.seq - 1),
+            Some(_) | None => return,
+        };
+        give_back_unsent(shared, endpoint, *place, ConsumerKey::GET, last_sent);
     }
 
     /// Notes the number of a fetched message, and gives back those before it whose answers were lost.
@@ -184,14 +214,17 @@ impl Consuming {
                 cx.shared.client.tally.repeated += 1;
                 continue;
             }
-            if is_getting_from(step, place.queue) && !message.is_lost {
-                let DeliveredRecord { record, redelivered, delivery_count, .. } = message;
-                let at = MessageRef::default();
-                let got = Got { seq, message: at, redelivered, delivery_count, remaining: 0 };
-                self.gets.early = Some((place.queue, got, record));
-            } else {
-                self.gets.last.insert(place.queue, seq);
-                give_back(cx, endpoint, place, SeqRange::one(seq));
+            match step {
+                Some(Step::Get(getting)) if getting.place.queue == place.queue => {
+                    let DeliveredRecord { record, redelivered, delivery_count, is_lost } = message;
+                    let got = Got { seq, message: MessageRef::default(), redelivered, delivery_count, remaining: 0 };
+                    // After a lost answer it may be the message that was given back.
+                    self.gets.early = (!is_lost && !getting.is_again).then_some((place.queue, got, record));
+                }
+                Some(_) | None => {
+                    self.gets.last.insert(place.queue, seq);
+                    give_back(cx, endpoint, place, SeqRange::one(seq));
+                }
             }
         }
     }
@@ -211,10 +244,6 @@ impl Consuming {
             Some(_) | None => false,
         }
     }
-}
-
-fn is_getting_from(step: Option<&Step>, queue: QueueId) -> bool {
-    matches!(step, Some(Step::Get { place, .. }) if place.queue == queue)
 }
 
 fn give_back(cx: &mut Context<'_, impl Protocol>, endpoint: &mut Endpoint, place: Place, range: SeqRange) {

@@ -78,7 +78,7 @@ impl Consumer {
         let Some(reader) = &mut self.reader else { return };
         reader.position.set(self.waiting.front().map_or(reader.next, |first| StreamStart::Offset(first.seq - 1)));
         if reader.reading.is_none() && self.waiting.len() <= reader.last_page {
-            let page = shared.client.services.groups().read_stream(self.group, self.queue, reader.next);
+            let page = shared.client.services.groups().read_stream_or_gap(self.group, self.queue, reader.next);
             let (mailbox, to) = (Arc::clone(&shared.client.mailbox), endpoint.address());
             let read = async move { mailbox.push(Mail::Page { to, number, page: page.await }) };
             reader.reading = Some(telemetry::spawn(TaskKind::Connection, "stream-reader", read));
@@ -92,6 +92,7 @@ impl Consuming {
         let Some(consumer) = self.consumers.get_mut(number) else { return };
         let Some(reader) = &mut consumer.reader else { return };
         (reader.reading, reader.last_page) = (None, 0);
+        reader.next = StreamStart::Offset(page.offset);
         for (seq, record) in (page.offset + 1..).zip(page.records.iter()) {
             reader.next = StreamStart::Offset(seq);
             let selector = consumer.selector.as_ref();

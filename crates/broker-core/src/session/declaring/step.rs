@@ -5,7 +5,7 @@
 //! declare a queue:  (Declare | nothing) -> (Create | Inspect) [-> Create] [-> Replace -> Declare -> ...]
 //! delete a queue:   Delete -> Unlist
 //! subscribe:        Attach         cancel:  Detach [-> Unlist]
-//! get:              Get            purge:   Purge
+//! get:              Get [-> Reread]  purge:   Purge
 //! commit:           Commit         browse:  Browse
 //! annotate:         Annotate       locate:  Locate
 //! whatever names what is not there:  Retry -> ...
@@ -14,8 +14,8 @@
 //! the others for the answer of a queue's group.
 
 use metadata::DeclareQueue;
-use queue::{Command, ConsumerOptions};
-use types::{GroupId, QueueId, ShortStr};
+use queue::{Command, ConsumerOptions, Got};
+use types::{ConsumerKey, GroupId, QueueId, ShortStr};
 
 use super::super::{
     Response,
@@ -67,14 +67,9 @@ pub(crate) enum Step {
     /// Detaches a consumer from its queue.
     Detach(Detaching),
     /// Fetches a message.
-    Get {
-        /// From which queue.
-        place: Place,
-        /// The queue's name.
-        name: ShortStr,
-        /// Whether it is settled at once.
-        no_ack: bool,
-    },
+    Get(Getting),
+    /// Asks for the record of a fetched message that came without it, because its body is being repaired or lost.
+    Reread(Getting, Got),
     /// Reads a page of a queue.
     Browse(Place, Browse),
     /// Fetches the record of a held message, to store it again with annotations.
@@ -148,6 +143,19 @@ pub(crate) struct Deleting {
     pub(crate) is_again: bool,
 }
 
+/// A get in progress.
+#[derive(Clone, Debug)]
+pub(crate) struct Getting {
+    /// The queue.
+    pub(crate) place: Place,
+    /// Its name.
+    pub(crate) name: ShortStr,
+    /// Set if the message is settled at once.
+    pub(crate) no_ack: bool,
+    /// Set if the answer to an earlier attempt was lost. The message of that attempt was given back.
+    pub(crate) is_again: bool,
+}
+
 /// A cancellation of a consumer in progress.
 #[derive(Debug)]
 pub(crate) struct Detaching {
@@ -176,7 +184,9 @@ impl Step {
     /// Describes what could not be done, for errors.
     pub(crate) fn description(&self, vhost: &ShortStr) -> String {
         let (verb, name) = match self {
-            Step::Attach { name, .. } | Step::Get { name, .. } => ("consuming from", name),
+            Step::Attach { name, .. } | Step::Get(Getting { name, .. }) | Step::Reread(Getting { name, .. }, _) => {
+                ("consuming from", name)
+            }
             Step::Browse(_, Browse { queue, .. }) => ("browsing", queue),
             Step::Annotate(..) => return "failed annotating a message".to_owned(),
             Step::State(_) => return format!("failed using queue '{}' in vhost '{vhost}'", metadata::STATE_QUEUE),
@@ -203,7 +213,7 @@ impl Step {
             Step::Attach { name, consume, .. } => {
                 Call::Subscribe(Subscribe { queue: name.clone(), ..Subscribe::clone(consume) })
             }
-            Step::Get { name, no_ack, .. } => Call::Get(Get { queue: name.clone(), no_ack: *no_ack }),
+            Step::Get(Getting { name, no_ack, .. }) => Call::Get(Get { queue: name.clone(), no_ack: *no_ack }),
             Step::Purge { name, no_wait, is_again: false, .. } => {
                 Call::Purge(Purge { queue: name.clone(), no_wait: *no_wait })
             }
@@ -246,7 +256,10 @@ impl Step {
                 (place, Command::Detach { queue: place.queue, number: *number })
             }
             // Held until the client was sent it, also when it needs no ack.
-            Step::Get { place, .. } => (place, Command::Get { queue: place.queue, no_ack: false }),
+            Step::Get(Getting { place, .. }) => (place, Command::Get { queue: place.queue, no_ack: false }),
+            Step::Reread(Getting { place, .. }, got) => {
+                (place, Command::PeekHeld { queue: place.queue, number: ConsumerKey::GET, seq: got.seq })
+            }
             Step::Browse(place, Browse { from, .. }) => {
                 (place, Command::Peek { queue: place.queue, from: *from, bytes_max: PAGE_BYTES })
             }

@@ -46,9 +46,9 @@ impl Inner {
         self.ask_node(leader, |number| Kind::StreamRead(p::StreamRead { number, only_wait: true, ..read })).await?;
         let _turn = self.streams.network.acquire().await;
         let page = self.ask_node(leader, |number| Kind::StreamRead(p::StreamRead { number, ..read })).await?;
-        let p::StreamPage { offset, records, batches, last_batch, .. } = page;
+        let p::StreamPage { offset, records, batches, last_batch, is_gap, .. } = page;
         let ends = batches.as_chunks().0.iter().map(|[end, ms]| (*end, Timestamp(*ms))).collect();
-        (!records.is_empty()).then(|| StreamBatches {
+        (is_gap || !records.is_empty()).then(|| StreamBatches {
             page: StreamPage { offset, records: records.into() },
             ends,
             last_batch,
@@ -116,6 +116,7 @@ fn to_wire(StreamBatches { page, ends, last_batch }: StreamBatches) -> p::Stream
     p::StreamPage {
         offset: page.offset,
         records: page.records.to_vec(),
+        is_gap: page.records.is_empty(),
         batches,
         last_batch,
         ..p::StreamPage::default()

@@ -66,7 +66,8 @@ impl Replica {
         }
     }
 
-    /// Returns `None` when there is no message at that place, or its body is gone.
+    /// Returns `None` when there is no message at that place yet, or its body is being repaired. The page is empty when
+    /// all messages from there on are gone.
     pub(super) async fn read(&self, (queue, start): Place) -> Option<StreamBatches> {
         let until = if let StreamStart::Offset(at) = start { self.disk.ahead.next_after(queue, at) } else { u64::MAX };
         let (plan, state) = {
@@ -74,9 +75,14 @@ impl Replica {
             // Messages that no replica has are reported, and must not hold up those behind them.
             let is_lost = |part: &StreamPart| self.group.bodies.faults().is_lost_everywhere(part.index);
             let plan = |until| Plan::new(machine.queues().read_stream(queue, start).skip_while(is_lost), until);
+            let state = machine.queues().stream_state(queue)?;
             // Retention may have dropped everything before `until`.
-            let plan = plan(until).or_else(|| plan(u64::MAX))?;
-            (plan, machine.queues().stream_state(queue)?)
+            let Some(plan) = plan(until).or_else(|| plan(u64::MAX)) else {
+                let page = StreamPage { offset: state.next_offset, records: Arc::default() };
+                let gap = StreamBatches { page, ends: Arc::default(), last_batch: state.last_batch };
+                return start.is_before(state.next_offset).then_some(gap);
+            };
+            (plan, state)
         };
         let page = match plan.gather(|index| self.group.log.cached_blob(index)) {
             Some(cached) => cached,

@@ -12,8 +12,9 @@ use crate::{
     raft::entry_cache::{EntryCache, LoadedBlobs},
 };
 
-/// How long the task waits for a repair where it cannot put a message off. The group's other queues wait with it.
-const REPAIR_TIMEOUT: Duration = Duration::from_secs(1);
+/// The bounds of the pause before a reader asks again for a body that is being repaired. Each question is a log entry.
+const RETRY_MIN: Duration = Duration::from_millis(5);
+const RETRY_MAX: Duration = Duration::from_secs(1);
 /// Most bytes of bodies that are loaded together, though always those of one entry. An entry has about 1 MiB, or one
 /// message that is larger. Unit: bytes.
 const LOADED_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -69,26 +70,15 @@ pub(crate) struct Bodies {
     last: Option<(u64, Blob)>,
     /// Entries in the order in which they will be asked for.
     ahead: Vec<u64>,
-    /// What is left of [`REPAIR_TIMEOUT`] for these entries together.
-    repair_time: Duration,
 }
 
 impl Bodies {
     pub(crate) fn new(group: GroupId, blobs: Arc<dyn Blobs>, cache: Arc<EntryCache>) -> Self {
-        Bodies {
-            group,
-            blobs,
-            cache,
-            at_hand: LoadedBlobs::new(),
-            last: None,
-            ahead: Vec::new(),
-            repair_time: REPAIR_TIMEOUT,
-        }
+        Bodies { group, blobs, cache, at_hand: LoadedBlobs::new(), last: None, ahead: Vec::new() }
     }
 
     /// Announces the entries whose messages will be asked for, in that order.
     pub(crate) fn expect(&mut self, indexes: impl Iterator<Item = u64>) {
-        self.repair_time = REPAIR_TIMEOUT;
         self.ahead.clear();
         for index in indexes {
             if self.ahead.last() != Some(&index) {
@@ -119,21 +109,10 @@ impl Bodies {
         Err(self.unavailable(index))
     }
 
-    /// Returns the record of a message, and waits briefly for the first attempt to repair it.
-    pub(crate) async fn record_repaired(&mut self, message: &MessageRef) -> Option<Bytes> {
-        match self.record(message).await {
-            Ok(record) => Some(record),
-            Err(Unavailable::Lost) => None,
-            Err(Unavailable::Awaited) => {
-                let limit = std::mem::replace(&mut self.repair_time, Duration::ZERO);
-                let (replica, begin) = (self.blobs.replica()?, tokio::time::Instant::now());
-                // All messages of an entry share one wait, however often they are asked for.
-                let waited = replica.faults().since(message.index).map_or(Duration::ZERO, |since| since.elapsed());
-                replica.attempted(message.index, limit.saturating_sub(waited)).await;
-                self.repair_time = limit.saturating_sub(begin.elapsed());
-                self.record(message).await.ok()
-            }
-        }
+    /// Returns when to ask again for an entry that is being repaired. The pause grows with the time that the repair takes.
+    pub(crate) fn retry_after(&self, index: u64) -> Duration {
+        let since = self.blobs.replica().and_then(|replica| replica.faults().since(index));
+        since.map_or(RETRY_MIN, |since| (since.elapsed() / 4).clamp(RETRY_MIN, RETRY_MAX))
     }
 
     fn fault(&self, index: u64) -> Option<Body> {

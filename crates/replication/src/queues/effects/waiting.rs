@@ -4,7 +4,7 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use parking_lot::Mutex;
-use queue::{HeldPart, Outcome};
+use queue::{DeadLetters, HeldPart, Outcome};
 use tokio::sync::{Notify, oneshot};
 use types::{ConsumerKey, NodeId, QueueId, SessionId};
 
@@ -27,8 +27,8 @@ pub(crate) enum Effect {
     Pause(ConsumerKey, QueueId),
     /// A session asks for the next messages of this consumer. `None` when it holds no more.
     More(ConsumerKey, QueueId, Option<HeldPart>),
-    /// Message bodies that consumers may wait for were repaired, or given up.
-    Repaired,
+    /// Message bodies that consumers may wait for were repaired, or given up. With the dead letters in flight.
+    Repaired(Vec<DeadLetters>),
     /// Reports that all effects before it were carried out.
     Barrier(oneshot::Sender<()>),
 }

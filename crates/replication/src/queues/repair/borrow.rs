@@ -37,7 +37,9 @@ impl Repairer {
 
     async fn borrow_from(&self, peer: types::NodeId, heads: &[LogRecord]) {
         let indexes = heads.iter().map(|head| head.index).collect();
-        let Some(reply) = self.ask(peer, indexes, ANSWER_TIMEOUT).await else { return };
+        let Some(reply) = self.ask(peer, indexes, ANSWER_TIMEOUT).await else {
+            return self.group.bodies.await_silent_replica();
+        };
         for (head, copy) in heads.iter().zip(reply.copies) {
             if let Some(blob) = blob_for(head, copy) {
                 self.group.bodies.keep_borrowed(head, blob);

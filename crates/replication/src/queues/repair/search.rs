@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use proto::generated::peer::{BodiesReply, BodyCopy, body_copy::State};
 use sha2::{Digest, Sha256};
+use tokio::time::Instant;
 use types::{Blob, NodeId};
 
 use super::{BYTES_MAX, Repairer};
@@ -87,8 +88,13 @@ impl<'a> Search<'a> {
         for (index, (_, unanswered)) in self.open {
             let has_leader_answered =
                 leader.is_some_and(|leader| peers.contains(&leader) && !unanswered.contains(&leader));
-            let verdict =
-                if leads || has_leader_answered { Verdict::NotFound { unanswered } } else { Verdict::Pending };
+            // A leader that cannot send the entry may never commit one of its own, and so never learn more.
+            let is_stuck = group.raft.is_leader() && group.bodies.faults().is_overdue(index, Instant::now());
+            let verdict = if leads || has_leader_answered || is_stuck {
+                Verdict::NotFound { unanswered }
+            } else {
+                Verdict::Pending
+            };
             self.verdicts.push((index, verdict));
         }
         self.verdicts
