@@ -34,8 +34,6 @@ pub(crate) struct Damage {
     entries: BTreeMap<(GroupId, u64), Entry>,
     /// The time of the first damage.
     pub(crate) since: Option<Duration>,
-    /// The time of the latest.
-    pub(crate) latest: Option<Duration>,
     pub(crate) counts: Counts,
 }
 
@@ -108,7 +106,6 @@ impl Damage {
         let views = world.running(at).map(|running| running.replication.inspect()).unwrap_or_default();
         entry.may_spread |= !views.iter().any(|view| view.group == group && view.live.contains(&index));
         self.since.get_or_insert(world.trace.elapsed());
-        self.latest = Some(world.trace.elapsed());
         self.counts.damaged += 1;
     }
 

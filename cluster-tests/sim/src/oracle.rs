@@ -8,14 +8,11 @@ use std::{
     time::Duration,
 };
 
-use crate::{
-    invariants::{
-        acked_never_returns, annotations_are_kept, confirmed_is_kept,
-        declared_is_there::{self, Told},
-        fifo::Fifo,
-        no_phantom, one_holder, redelivery_is_flagged,
-    },
-    plan::Plan,
+use crate::invariants::{
+    acked_never_returns, annotations_are_kept, confirmed_is_kept,
+    declared_is_there::{self, Told},
+    fifo::Fifo,
+    no_phantom, one_holder, redelivery_is_flagged,
 };
 
 /// A queue as clients know it. When it is declared anew after a delete, it is another one, with the next generation.
@@ -101,8 +98,7 @@ pub(crate) struct Oracle {
     /// Queues for which `queue.delete-ok` has come, with the last number that was given before: consumers with a
     /// greater one came later.
     deleted: BTreeMap<QueueKey, u64>,
-    /// `None` in a run in which messages are withheld, and return behind later ones.
-    fifo: Option<Fifo>,
+    fifo: Fifo,
     numbers: u64,
 }
 
@@ -110,11 +106,6 @@ pub(crate) struct Oracle {
 pub(crate) type Verdict = Result<(), String>;
 
 impl Oracle {
-    pub(crate) fn new(plan: &Plan) -> Self {
-        let withholds = plan.repair.has_outage && plan.repair.has_format_4;
-        Oracle { fifo: (!withholds).then(Fifo::default), ..Oracle::default() }
-    }
-
     /// Gives a new number to a publisher or consumer.
     pub(crate) fn number(&mut self) -> u64 {
         self.numbers += 1;
@@ -154,8 +145,8 @@ impl Oracle {
         redelivery_is_flagged::check(&id, message, redelivered)?;
         acked_never_returns::check(&id, message)?;
         one_holder::check(&id, message, to, was_calm)?;
-        if let Some(fifo) = self.fifo.as_mut().filter(|_| !redelivered) {
-            fifo.first_delivery(&id, to)?;
+        if !redelivered {
+            self.fifo.first_delivery(&id, to)?;
         }
         message.deliveries += 1;
         message.hold = Some(Hold { by: to, since: now });

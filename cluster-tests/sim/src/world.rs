@@ -116,7 +116,7 @@ impl World {
     pub(crate) fn new(plan: &Plan, is_printed: bool, bug: Option<InjectedBug>) -> Arc<Self> {
         Arc::new(World {
             trace: Trace::new(is_printed),
-            oracle: Mutex::new(Oracle::new(plan)),
+            oracle: Mutex::default(),
             streams: Streams::new(plan),
             jobs: Mutex::default(),
             raft: Mutex::default(),

@@ -153,10 +153,8 @@ impl Stock {
         } else {
             // Messages that an earlier reader still holds would come out of order.
             let (depth, missing) = (api.depth(name)?, missing()?);
-            // A lost message counts as ready until it is due for a consumer.
-            let most = if losses == Losses::Reported { numbers.len() } else { numbers.len() - missing };
             let ready = usize::try_from(depth.ready)?;
-            let is_complete = depth.unacked == 0 && ready + missing >= numbers.len() && ready <= most;
+            let is_complete = depth.unacked == 0 && ready + missing == numbers.len();
             ensure!(is_complete, "queue {name} has {depth:?} and {missing} lost of {} messages", numbers.len());
             client.consume(name, PREFETCH, FieldTable::default())?;
         }

@@ -48,7 +48,7 @@ async fn declare(agent: &mut Agent, client: &mut Client, me: ConsumerId) -> Resu
         if declared.message_count > 0 {
             agent.world.violation(format!("{name} has {} messages after it was deleted", declared.message_count));
         }
-        let (count, sent_at) = (agent.random.random_range(1..5), agent.world.trace.elapsed());
+        let count = agent.random.random_range(1..5);
         for _ in 0..count {
             publisher::send(agent, client, &mut sent, key.clone());
         }
@@ -57,7 +57,7 @@ async fn declare(agent: &mut Agent, client: &mut Client, me: ConsumerId) -> Resu
                 publisher::take(agent, &mut sent, &heard);
             }
         }
-        get_first(agent, client, me, &key, sent_at).await?;
+        get_first(agent, client, me, &key).await?;
         let delete = queue::Delete { queue: short(&name), ..queue::Delete::default() };
         agent.world.oracle.lock().deleting(&key);
         client.call(delete, |method| matches!(method, Method::QueueDeleteOk(_))).await?;
@@ -69,24 +69,13 @@ async fn declare(agent: &mut Agent, client: &mut Client, me: ConsumerId) -> Resu
 }
 
 /// Fetches a message, which must be there: all messages are confirmed.
-async fn get_first(
-    agent: &Agent,
-    client: &mut Client,
-    me: ConsumerId,
-    key: &QueueKey,
-    sent_at: Duration,
-) -> Result<(), Gone> {
+async fn get_first(agent: &Agent, client: &mut Client, me: ConsumerId, key: &QueueKey) -> Result<(), Gone> {
     let get = basic::Get { queue: short(&key.name), no_ack: false };
     let is_answer = |method: &Method| matches!(method, Method::BasicGetOk(_) | Method::BasicGetEmpty(_));
     let heard = client.call(get, is_answer).await?;
     let Method::BasicGetOk(got) = heard.method else {
         // Who drains takes from this queue, too.
         if agent.world.phase() == Phase::Drain {
-            return Ok(());
-        }
-        // A get waits only briefly for a repair. Then the message is withheld until that is done.
-        if agent.plan.repair.has_format_4 && agent.world.damage.lock().latest >= Some(sent_at) {
-            agent.event(format_args!("finds {} empty", key.name));
             return Ok(());
         }
         agent.world.violation(format!("{}/{} is empty after its messages were confirmed", key.name, key.generation));
