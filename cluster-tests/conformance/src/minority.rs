@@ -1,6 +1,9 @@
 //! Tests what one node can still do when the other two are gone, and that whoever asks for more is told so in time.
 
-use std::time::Duration;
+use std::{
+    process::{Child, Command, Stdio},
+    time::Duration,
+};
 
 use anyhow::{Context, Result, bail, ensure};
 use lapin::{
@@ -17,6 +20,8 @@ use crate::{
 };
 
 const QUEUE: &str = "conformance.minority";
+/// A purge that has failed may still be applied, so it gets a queue of its own.
+const PURGED: &str = "conformance.minority.purged";
 /// The number of messages that are confirmed while all nodes are there.
 const CONFIRMED: u32 = 10;
 /// How long a node may leave a request without an answer: the broker's own limit is 15 s.
@@ -34,6 +39,7 @@ pub fn run(cluster: &Cluster, report: &mut Report) {
     report.record("a cluster loses two nodes of three", prepared);
     if is_prepared {
         // All wait at the same time, so that the whole takes no longer than one of them.
+        let purging = start_purge(cluster);
         let [published, consumed, fetched, declared] = block_on(async {
             let (published, consumed, fetched, declared) = tokio::join!(
                 limited(publish_in_minority(&client)),
@@ -48,6 +54,7 @@ pub fn run(cluster: &Cluster, report: &mut Report) {
         report.record("without a majority basic.consume is refused with 541", consumed);
         report.record("without a majority basic.get is refused with 541", fetched);
         report.record("without a majority queue.declare is refused with 541", declared);
+        report.record("without a majority ctl names that cause", purging.and_then(names_majority));
     }
     let back = cluster.start_all().and_then(|()| block_on(all_works(&client)));
     report.record("with a majority again everything works, and what was confirmed is there", back);
@@ -61,6 +68,7 @@ async fn prepare(client: &RustClient) -> Result<()> {
     let (connection, channel) = client.open(LEFT).await?;
     channel.queue_delete(QUEUE.into(), QueueDeleteOptions::default()).await?;
     channel.queue_declare(QUEUE.into(), QueueDeclareOptions::durable(), FieldTable::default()).await?;
+    channel.queue_declare(PURGED.into(), QueueDeclareOptions::durable(), FieldTable::default()).await?;
     for _ in 0..CONFIRMED {
         publish(&channel, "", QUEUE, b"confirmed").await?;
     }
@@ -99,6 +107,18 @@ async fn declare_in_minority(client: &RustClient) -> Result<()> {
     is_internal_error(declared.map(drop).map_err(Into::into))
 }
 
+fn start_purge(cluster: &Cluster) -> Result<Child> {
+    let mut ctl = Command::new(cluster.spec().binary());
+    ctl.args(["ctl", "--user", "guest", "--password", "guest", "--node", &cluster.spec().nodes()[LEFT - 1].http]);
+    Ok(ctl.args(["queues", "purge", PURGED]).stderr(Stdio::piped()).spawn()?)
+}
+
+fn names_majority(ctl: Child) -> Result<()> {
+    let error = String::from_utf8(ctl.wait_with_output()?.stderr)?;
+    ensure!(error.contains("no majority") && error.contains("cluster status"), "ctl says: {error}");
+    Ok(())
+}
+
 fn is_internal_error(result: Result<()>) -> Result<()> {
     let Err(error) = result else { bail!("it was done") };
     let error = error.downcast::<lapin::Error>()?;
@@ -114,6 +134,7 @@ async fn all_works(client: &RustClient) -> Result<()> {
     // What was refused may have been applied all the same.
     ensure!((CONFIRMED + 1..=CONFIRMED + 3).contains(&there), "{there} messages are there");
     channel.queue_delete(QUEUE.into(), QueueDeleteOptions::default()).await?;
+    channel.queue_delete(PURGED.into(), QueueDeleteOptions::default()).await?;
     channel.queue_delete(format!("{QUEUE}.new").into(), QueueDeleteOptions::default()).await?;
     Ok(connection.close(200, "".into()).await?)
 }

@@ -35,6 +35,10 @@ use crate::lazy::Lazy;
 /// How long a request may take, from the connection or the request before. Prometheus gives up after 10 s by default.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(10);
 
+/// How long an authenticated request may take. A group without a majority fails it after about 17 s, and a connection that ended
+/// before would make the node look unreachable.
+const AUTHENTICATED_TIME_MAX: Duration = Duration::from_secs(30);
+
 /// How long a client may take to read an answer and to send its next request, as in RabbitMQ.
 const REST_TIME_MAX: Duration = Duration::from_secs(60);
 
@@ -134,6 +138,11 @@ impl Peer {
     /// Notes that a request has come.
     pub(crate) fn begin(&self) {
         self.lasts.allow(REQUEST_TIME_MAX);
+    }
+
+    /// Notes that a request is authenticated, and so may wait for the cluster.
+    pub(crate) fn authenticated(&self) {
+        self.lasts.allow(AUTHENTICATED_TIME_MAX);
     }
 
     /// Notes that a request is answered. Returns whether the connection may wait for another one.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::{
-    extract::{FromRequestParts, Path, Request, State},
+    extract::{ConnectInfo, FromRequestParts, Path, Request, State},
     http::{Method, StatusCode, request::Parts},
     middleware::Next,
 };
@@ -14,6 +14,7 @@ use super::{
     path::{name, open_parts, route_of},
 };
 use crate::{
+    listener::Peer,
     route_table::{Access, Rule},
     routes::App,
 };
@@ -28,7 +29,13 @@ pub(super) async fn around(State((app, rule)): State<(Arc<App>, Rule)>, mut requ
     let caller = Caller::authenticate(&parts, &app).await?;
     authorize(&app, rule, &caller, &mut parts).await?;
     parts.extensions.insert(caller);
-    let (body, _reservation) = app.budgets.admit_body(body, rule.body_bytes_max).await?;
+    let (body, reservation) = app.budgets.admit_body(body, rule.body_bytes_max).await?;
+    // A large body that comes slowly holds memory that other requests wait for.
+    if reservation.is_none()
+        && let Some(ConnectInfo(peer)) = parts.extensions.get::<ConnectInfo<Peer>>()
+    {
+        peer.authenticated();
+    }
     Ok(next.run(Request::from_parts(parts, body)).await)
 }
 

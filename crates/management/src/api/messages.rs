@@ -250,6 +250,7 @@ pub(super) fn failed(error: ClientError) -> Failure {
         ClientError::Refused { code: 403 | 530, text } => Failure::access_refused(text),
         ClientError::Refused { code, text } => Failure::bad_request(format!("{code} {text}")),
         ClientError::Rejected => Failure::bad_request(format!("rejected {error}")),
+        ClientError::Unavailable => broker_core::AdminError::Unavailable.into(),
         error => Failure::unavailable(error.to_string()),
     }
 }

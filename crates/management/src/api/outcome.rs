@@ -100,7 +100,10 @@ impl From<AdminError> for Failure {
             AdminError::Refused { code: 404, .. } => Failure::not_found(),
             AdminError::Refused { code: NOT_ALLOWED, .. } => Failure::no_vhost(),
             AdminError::Refused { text, .. } => Failure::bad_request(text),
-            AdminError::Unavailable | AdminError::Unrepaired => Failure::unavailable(error.to_string()),
+            AdminError::Unavailable => Failure::unavailable(format!(
+                "{error}: start the nodes that `quorate ctl cluster status` shows as down, and check whether the request took effect"
+            )),
+            AdminError::Unrepaired => Failure::unavailable(error.to_string()),
         }
     }
 }
