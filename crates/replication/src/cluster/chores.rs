@@ -39,7 +39,7 @@ impl Chores for Supervisor<MetaMachine, Moves> {
 impl Supervisor<MetaMachine, Moves> {
     /// Takes the next step in changing members and placements, if one is due.
     async fn place(&mut self) {
-        let Some(cluster) = self.meta.members().recorded() else { return };
+        let cluster = self.meta.members().cluster();
         let observed = self.observe(&cluster);
         let zones = self.meta.read().zones().clone();
         let Plan::Do(step) = cluster.plan_in(&zones, &observed) else { return };
@@ -48,6 +48,11 @@ impl Supervisor<MetaMachine, Moves> {
             return;
         }
         self.duty.stepped_at = Some(Instant::now());
+        // The founders are recorded with the first change. The step is planned again then, or if there is no answer.
+        if let Some(record) = self.meta.members().record_command() {
+            self.meta.propose(&metadata::Command::Cluster(record)).await.ok();
+            return;
+        }
         let command = match step.command {
             ClusterCommand::Remove { node, .. } => {
                 let heir = Some(metadata::Home { node: self.node, boot: self.boot });

@@ -310,7 +310,7 @@ impl Inner {
         member.ok_or_else(|| ClusterError::NoSuchNode(name.to_owned()))
     }
 
-    /// Records the founding members in the metadata. This happens only with the first order, so that a cluster in the
+    /// Records the founding members in the metadata. This happens only with the first change, so that a cluster in the
     /// middle of an upgrade to this version gets no commands that some of its nodes do not know.
     pub(super) async fn record(&self) -> Result<(), ClusterError> {
         if let Some(record) = self.members.record_command() {

@@ -1,10 +1,10 @@
 //! Nodes come, go, and lose their disks, while messages are published; none is lost, none comes twice.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use metadata::MemberState;
 use queue::ConsumerOptions;
-use replication::{Checkpoints, ClusterError, OwnState};
+use replication::{Checkpoints, ClusterError, OwnState, Timers};
 use types::{GroupId, NodeId};
 
 use crate::{
@@ -148,6 +148,15 @@ fn a_node_that_is_down_is_forgotten_and_refused_when_it_comes_back() {
     until("it is forgotten", || cluster.node(1).replication.cluster_status().nodes.len() == 2);
     cluster.revive(2, TIMERS);
     until("it is told", || cluster.node(2).replication.own_state() == OwnState::Gone);
+}
+
+#[test]
+fn a_cluster_that_was_only_founded_recreates_the_replicas_of_a_dead_node() {
+    let mut cluster = Cluster::of(4, Checkpoints::default());
+    cluster.settle();
+    (0..4).for_each(|at| cluster.kill(at));
+    (1..4).for_each(|at| cluster.revive(at, Timers { heal_after: Duration::from_secs(2), ..TIMERS }));
+    until_placed(cluster.node(1), &Vec::from_iter(cluster.nodes().map(|node| node.id)));
 }
 
 #[test]
