@@ -116,9 +116,13 @@ impl Moves {
 
     /// Returns the attempt for which a queue may be inactive.
     pub fn pausing(&self, queue: QueueId) -> Option<&Attempt> {
-        let pauses =
-            |(number, attempt): &(&u64, &Attempt)| attempt.queue == queue && self.epoch(attempt.from) >= **number;
+        let pauses = |(number, attempt): &(&u64, &Attempt)| attempt.queue == queue && self.has_paused(**number);
         self.attempts.iter().find(pauses).map(|(_, attempt)| attempt)
+    }
+
+    /// Returns whether an attempt has reached [`Phase::HandingOver`]. Before that, its source has nothing to undo.
+    pub fn has_paused(&self, attempt: u64) -> bool {
+        self.attempts.get(&attempt).is_some_and(|known| self.epoch(known.from) >= attempt)
     }
 
     /// Returns whether an attempt may still commit.

@@ -35,8 +35,8 @@ type Outcome<T = ()> = Result<T, String>;
 /// The next work for one group.
 enum Job {
     Attempt(QueueId),
-    /// An attempt whose driver may be gone.
-    Conclude(u64),
+    /// An attempt whose driver may be gone, and the reason for aborting it.
+    Conclude(u64, &'static str),
     /// An attempt that has ended in the metadata, but not in the group.
     CleanUp(Move),
     CatchUp(MoveCommand),
@@ -81,7 +81,13 @@ impl Inner {
         let (moves, is_here) =
             (meta.moves(), |queue| meta.queue_by_id(queue).is_some_and(|queue| queue.group == group));
         if let Some((number, own)) = moves.attempts.iter().find(|(_, own)| own.from == group || own.to == group) {
-            return (own.from == group || own.phase == Phase::Committed).then_some(Job::Conclude(*number));
+            if own.from == group || own.phase == Phase::Committed {
+                return Some(Job::Conclude(*number, "the leader of its group has changed"));
+            }
+            // A source that is down must not keep this group from its other moves.
+            let is_heard = |node| node == self.identity.node || self.liveness.silent_for(node) < STEP_TIMEOUT;
+            let is_orphan = !moves.has_paused(*number) && !self.members.has_majority(own.from, is_heard);
+            return is_orphan.then_some(Job::Conclude(*number, "its group has no majority"));
         }
         if epoch > moves.epoch(group) || attempt > moves.last_attempt {
             return Some(Job::CatchUp(MoveCommand::CatchUp { group, epoch, attempt }));
@@ -106,7 +112,7 @@ impl Inner {
                     (queue, Instant::now() + RETRY_DELAY * (1 << count.saturating_sub(1).min(RETRY_DOUBLINGS_MAX)))
                 });
             }),
-            Job::Conclude(attempt) => self.conclude(attempt, "the leader of its group has changed").await,
+            Job::Conclude(attempt, error) => self.conclude(attempt, error).await,
             Job::CleanUp(end) => self.step(group, end, Blob::default()).await.map(drop),
             Job::CatchUp(command) => self.decide(command).await.map(drop),
         };

@@ -1,6 +1,6 @@
 //! Groups that are added, and queues that move into them.
 
-use metadata::{ConnectionId, DeclareQueue, Home, PutPolicy, PutVhost, Replicas};
+use metadata::{ClusterCommand, ConnectionId, DeclareQueue, Home, MoveCommand, PutPolicy, PutVhost, Replicas};
 use queue::{Command, ConsumerOptions};
 use replication::{Checkpoints, Groups, Metadata, MoveTarget};
 use types::{ConsumerKey, FieldTable, FieldValue, GroupId, QueueId, ShortStr};
@@ -115,4 +115,17 @@ fn the_recovery_from_a_lost_majority_keeps_added_groups_and_moved_queues() {
     assert!(cluster.recover(0).kept.contains(&ADDED));
     cluster.revive(0, TIMERS);
     assert_eq!(cluster.node(0).recorder.received(attach(cluster.node(0)), 1), ["first"]);
+}
+
+#[test]
+fn the_destination_ends_an_attempt_whose_source_has_died() {
+    let mut cluster = Cluster::in_memory();
+    let queue = declare(&cluster, 2, Some(Replicas::ONE));
+    cluster.kill(2);
+    let node = cluster.node(0);
+    for step in [MoveCommand::Request { queue, to: GroupId(1) }, MoveCommand::Begin { attempt: 1, queue }] {
+        node.propose(metadata::Command::Cluster(ClusterCommand::Move(step)));
+    }
+    until("the destination is free", || !node.replication.read().moves().is_busy(GroupId(1)));
+    assert_eq!(node.replication.read().moves().wanted[&queue].error, "its group has no majority");
 }

@@ -52,7 +52,10 @@ impl Inner {
             Some(Attempt { from, phase: Phase::Aborted, .. }) => from,
             Some(_) | None => return Ok(()),
         };
-        self.step(group, Move::End { attempt: number, keep: true }, Blob::default()).await?;
+        let has_paused = self.meta.read().moves().has_paused(number);
+        if has_paused {
+            self.step(group, Move::End { attempt: number, keep: true }, Blob::default()).await?;
+        }
         self.decide(MoveCommand::End(number)).await.map(drop)
     }
 
