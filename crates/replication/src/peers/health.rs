@@ -108,6 +108,8 @@ pub(crate) struct Health {
     pub findings: Arc<Findings>,
     /// This node's replicas that lack message bodies which no other replica has supplied.
     incomplete: Mutex<Vec<GroupId>>,
+    /// What this node can write before its disk alarm is raised. Unit: bytes.
+    pub disk_room: Mutex<Option<u64>>,
 }
 
 #[derive(Clone, Debug)]
@@ -121,6 +123,7 @@ struct Heard {
     replicas: BTreeMap<GroupId, ReplicaReport>,
     stuck: Vec<GroupId>,
     incomplete: Vec<GroupId>,
+    disk_room: Option<u64>,
 }
 
 impl Heard {
@@ -229,6 +232,7 @@ impl Health {
             sync: Duration::from_millis(told.sync_ms).min(SYNC_MAX),
             replicas: told.replicas.iter().filter_map(ReplicaReport::from_wire).collect(),
             stuck: told.stuck_groups.iter().map(|group| GroupId(*group)).collect(),
+            disk_room: told.disk_room_bytes,
             incomplete: told.incomplete_groups.iter().map(|group| GroupId(*group)).collect(),
         };
         self.heard.lock().insert(node, heard);
@@ -272,6 +276,14 @@ impl Health {
     pub(crate) fn has_failed(&self, node: NodeId, group: GroupId) -> bool {
         let heard = self.heard.lock();
         heard.get(&node).is_some_and(|heard| heard.failed.contains(&group) && heard.at.elapsed() < HEARD_FOR)
+    }
+
+    /// Returns what a node can write before its disk alarm is raised, if it has said so lately. Unit: bytes.
+    pub(crate) fn disk_room_of(&self, own: NodeId, node: NodeId) -> Option<u64> {
+        if node == own {
+            return *self.disk_room.lock();
+        }
+        self.heard.lock().get(&node).filter(|heard| heard.is_fresh())?.disk_room
     }
 
     /// Returns how long ago a peer reported last.
@@ -334,6 +346,7 @@ impl Health {
             sync_ms: millis(self.delays.sync.read()),
             replicas,
             stuck_groups: self.stuck().into_keys().map(|group| group.0).collect(),
+            disk_room_bytes: *self.disk_room.lock(),
             incomplete_groups: self.incomplete.lock().iter().map(|group| group.0).collect(),
         };
         wire::message(p::message::Kind::Health(health))

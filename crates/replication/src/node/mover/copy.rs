@@ -13,6 +13,8 @@ use crate::{blocking, bodies::Body, metrics};
 const BATCH_BYTES: usize = 1024 * 1024;
 /// The other queues of the destination wait behind at most so many batches.
 const BATCHES_IN_FLIGHT: usize = 3;
+/// A queue knows only the size of bodies. This is a guess at the rest of a record. Unit: bytes.
+const RECORD_BYTES: u64 = 200;
 
 /// How long the copying waits for the repair of one entry.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(10);
@@ -56,6 +58,7 @@ impl<'a> Copier<'a> {
         let (export, from, before) =
             (export.clone(), std::mem::replace(&mut self.next_index, export.next_index()), self.bytes);
         let mut left = VecDeque::from(self.blocking(move || export.records_from(from)).await?);
+        self.check_room(&left)?;
         let mut in_flight = VecDeque::new();
         loop {
             while !left.is_empty() && in_flight.len() < BATCHES_IN_FLIGHT {
@@ -87,6 +90,23 @@ impl<'a> Copier<'a> {
         let segments = self.blocking(move || frozen.encode(copy_of)).await?;
         Ok(segments
             .ok_or("a message of the queue is missing on its leader: transfer the leadership to another node")?)
+    }
+
+    /// Checks that the copies fit on each disk of the destination. A disk alarm would block the publishers of all nodes.
+    fn check_room(&self, runs: &VecDeque<Reference>) -> Outcome {
+        let Inner { members, health, identity, .. } = self.inner;
+        let needed: u64 = runs.iter().map(|run| run.bytes + u64::from(run.count) * RECORD_BYTES).sum();
+        for node in members.placement(self.to).unwrap_or_default().holders {
+            if let Some(room) = health.disk_room_of(identity.node, node).filter(|room| *room < needed) {
+                return Err(format!(
+                    "the copy needs {} MiB, but node {} has room for {}: consume messages, or enlarge its disk",
+                    needed.div_ceil(1 << 20),
+                    members.name(node),
+                    room >> 20
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Reads the next batch, and returns it with the runs that are left.

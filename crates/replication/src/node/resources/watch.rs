@@ -103,6 +103,8 @@ impl Replication {
             {
                 last_space = space;
                 *resources.disk_free.lock() = Some(space.free);
+                *self.0.health.disk_room.lock() =
+                    Some(space.free.saturating_sub(space.needed).saturating_sub(limit.disk_free));
                 alarms.disk = is_low(space, limit.disk_free, low_since);
             }
             if is_due {
