@@ -18,16 +18,24 @@ impl Stored {
     /// When its properties or sections are malformed.
     pub fn validate(&self) -> Result<(), String> {
         let Stored { format, message, .. } = self;
-        let checked = if *format == Format::Amqp091 {
-            crate::validate_amqp091(&message.properties).map_err(|error| error.to_string())
-        } else {
-            let mut sections = Section::all(&message.properties).chain(Section::all(&message.body));
-            let check = |section: Section<'_>| match section.kind {
-                SectionKind::Data | SectionKind::Sequence | SectionKind::Value => Ok(()),
-                _ => section.value.validate(),
-            };
-            let scanned = Sections::scan(&[&message.properties, &message.body]);
-            scanned.and_then(|_| sections.try_for_each(|section| check(section?))).map_err(|error| error.to_string())
+        let checked = match format {
+            Format::Amqp091 => crate::validate_amqp091(&message.properties).map_err(|error| error.to_string()),
+            Format::Mqtt => match crate::mqtt::Head::decode(&message.properties) {
+                Some(head) => head.properties.check_for_publish().map_err(|error| error.to_string()),
+                None => Err("its MQTT flags are missing or invalid".to_owned()),
+            },
+            Format::CompressedSubEntry | Format::Placeholder => Err("only a stream can hold its format".to_owned()),
+            Format::Amqp10 => {
+                let mut sections = Section::all(&message.properties).chain(Section::all(&message.body));
+                let check = |section: Section<'_>| match section.kind {
+                    SectionKind::Data | SectionKind::Sequence | SectionKind::Value => Ok(()),
+                    _ => section.value.validate(),
+                };
+                let scanned = Sections::scan(&[&message.properties, &message.body]);
+                scanned
+                    .and_then(|_| sections.try_for_each(|section| check(section?)))
+                    .map_err(|error| error.to_string())
+            }
         };
         checked.map_err(|why| format!("it is malformed: {why}"))
     }
@@ -117,5 +125,28 @@ impl Stored {
 
     fn encoded(&self) -> Encoded<'_> {
         Encoded { head: &self.message.properties, rest: &self.message.body }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use mqtt_codec::Properties;
+
+    use super::*;
+    use crate::mqtt::Head;
+
+    #[test]
+    fn a_message_of_mqtt_is_checked_by_its_own_rules() {
+        let is_valid = |properties| {
+            let (exchange, routing_key) = Default::default();
+            Stored::new(Format::Mqtt, MessageRecord { exchange, routing_key, properties, body: "21.5".into() })
+                .validate()
+                .is_ok()
+        };
+        let head =
+            |properties| Head { properties: Properties(Bytes::from_static(properties)), ..Head::default() }.encode();
+        assert!(is_valid(head(b"")) && is_valid(head(b"\x03\0\x04text")));
+        assert!(!is_valid(head(b"\x03\0\x09text")), "the content type is cut off");
+        assert!(!is_valid(Bytes::new()));
     }
 }

@@ -141,6 +141,14 @@ impl Properties {
         self.iter().find(|(name, _)| *name == property).map(|(_, value)| value)
     }
 
+    /// Checks properties that did not come in a packet, such as those of a message in a backup.
+    ///
+    /// # Errors
+    /// When one is malformed, or not allowed in a PUBLISH.
+    pub fn check_for_publish(&self) -> Result<(), Error> {
+        self.check(PUBLISH)
+    }
+
     /// Reads and checks the properties at one place of a packet.
     pub(crate) fn read(packet: &mut Reader, place: u8) -> Result<Self, Error> {
         let len = packet.varint()?;
@@ -148,7 +156,13 @@ impl Properties {
         if len > BYTES_MAX {
             return Err(Error::new(Reason::PACKET_TOO_LARGE, format!("properties may have at most {BYTES_MAX} bytes")));
         }
-        let (mut reader, mut seen) = (Reader(all.clone()), 0_u64);
+        let properties = Properties(all);
+        properties.check(place)?;
+        Ok(properties)
+    }
+
+    fn check(&self, place: u8) -> Result<(), Error> {
+        let (mut reader, mut seen) = (Reader(self.0.clone()), 0_u64);
         while let Some(&id) = reader.0.first() {
             let (property, value) = read_one(&mut reader, place)?;
             let may_repeat = property == Property::User || (property, place) == (Property::SubscriptionId, PUBLISH);
@@ -162,7 +176,7 @@ impl Properties {
                 return Err(Error::protocol(format!("the property {property:?} may not be zero")));
             }
         }
-        Ok(Properties(all))
+        Ok(())
     }
 }
 
