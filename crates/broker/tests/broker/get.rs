@@ -91,7 +91,7 @@ async fn a_fetched_message_that_is_sent_again_is_not_given_twice() {
 }
 
 #[tokio::test]
-async fn a_fetched_message_whose_answer_was_lost_for_good_goes_back_when_another_is_fetched() {
+async fn a_fetched_message_whose_answer_was_lost_for_good_goes_back_and_is_fetched_again() {
     let (fake, broker) = Fake::start();
     let mut client = Client::connect(&broker).await;
     client.declare("q").await;
@@ -101,8 +101,8 @@ async fn a_fetched_message_whose_answer_was_lost_for_good_goes_back_when_another
     client.send(1, get("q"));
     fake.release_without_answers();
     let heard = client.hear().await;
-    assert_eq!(heard.body, "n");
+    assert_eq!(heard.body, "m");
     client.send(1, get("q"));
     let heard = client.hear().await;
-    assert_eq!(heard.body, "m");
+    assert_eq!(heard.body, "n");
 }

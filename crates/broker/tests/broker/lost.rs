@@ -74,17 +74,6 @@ async fn a_channel_closes_while_its_get_waits_and_gives_the_message_back() {
     assert_eq!(client.declare("q").await.message_count, 5);
 }
 
-#[tokio::test]
-async fn a_get_whose_answer_is_lost_fetches_the_same_message_though_that_was_not_sent_again() {
-    let (fake, broker) = Fake::start();
-    let mut client = Client::connect(&broker).await;
-    queues(&fake, &mut client, &["only"]).await;
-    fake.hold();
-    client.send(1, basic::Get { queue: short("from"), no_ack: false });
-    fake.answers_are_lost(fake.apply_held());
-    client.expect::<basic::GetOk>().await;
-}
-
 #[tokio::test(start_paused = true)]
 async fn an_operator_sees_all_messages_after_a_repair_or_is_told_that_it_takes_too_long() {
     let (fake, broker) = Fake::start();

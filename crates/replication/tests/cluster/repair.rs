@@ -27,7 +27,7 @@ struct Filled {
 impl Filled {
     fn new() -> Self {
         let mut filled = Filled::on(3, &[]);
-        filled.restart(3);
+        filled.restart();
         filled
     }
 
@@ -58,18 +58,21 @@ impl Filled {
         Filled { cluster, queue, entries }
     }
 
-    fn restart(&mut self, nodes: usize) {
-        let Filled { cluster, queue, .. } = self;
-        (0..nodes).for_each(|at| cluster.kill(at));
-        (0..nodes).for_each(|at| cluster.revive(at, TIMERS));
-        cluster.nodes().for_each(|node| node.replication.answer_with(Arc::new(Silent)));
-        if nodes == 3 {
-            cluster.settle();
-        }
-        until("all replicas have applied them", || cluster.nodes().all(|node| node.stats(GROUP, *queue).ready == 3));
-        until("the first scrubs are over", || {
-            self.disks().nodes.iter().filter(|node| node.scrub.passes > 0).count() == nodes
+    fn restart(&mut self) {
+        (0..3).for_each(|at| self.cluster.kill(at));
+        self.start();
+        until("all replicas have applied them", || {
+            self.cluster.nodes().all(|node| node.stats(GROUP, self.queue).ready == 3)
         });
+        until("the first scrubs are over", || {
+            self.disks().nodes.iter().filter(|node| node.scrub.passes > 0).count() == 3
+        });
+    }
+
+    fn start(&mut self) {
+        (0..3).for_each(|at| self.cluster.revive(at, TIMERS));
+        self.cluster.nodes().for_each(|node| node.replication.answer_with(Arc::new(Silent)));
+        self.cluster.settle();
     }
 
     /// Submits commands in a new session, and returns the answer to the last.
@@ -163,7 +166,7 @@ fn a_peek_is_put_off_until_it_has_all_messages() {
 #[test]
 fn dead_letters_keep_their_order_and_numbers_through_a_repair() {
     let mut filled = Filled::on(3, &[("x-dead-letter-exchange", "dead")]);
-    filled.restart(3);
+    filled.restart();
     let (leader, queue) = (filled.cluster.leader(GROUP), filled.queue);
     filled.damage(leader, 1, BlobDamage::Unreadable);
     let mut commands = vec![Command::Get { queue, no_ack: false }; 3];
@@ -188,7 +191,7 @@ fn lost_messages_are_withheld_without_a_consumer() {
 #[test]
 fn a_reader_learns_that_the_end_of_a_stream_is_lost() {
     let mut filled = Filled::on(3, &[("x-queue-type", "stream")]);
-    filled.restart(3);
+    filled.restart();
     (0..3).for_each(|at| filled.damage(at, 2, BlobDamage::Unreadable));
     let node = filled.cluster.node(0);
     for start in [StreamStart::Offset(2), StreamStart::Last { end: 3 }] {
@@ -201,9 +204,9 @@ fn a_reader_learns_that_the_end_of_a_stream_is_lost() {
 #[test]
 fn a_forced_drop_frees_a_group_whose_majority_needs_a_replica_that_cannot_catch_up() {
     let mut filled = Filled::on(2, &[]);
-    filled.restart(2);
+    (0..2).for_each(|at| filled.cluster.kill(at));
     (0..2).for_each(|at| filled.damage(at, 1, BlobDamage::Unreadable));
-    filled.cluster.revive(2, TIMERS);
+    filled.start();
     until("it is reported", || !filled.disks().lost.is_empty());
     let leader = (0..2).find(|at| filled.cluster.node(*at).replication.is_leader(GROUP)).unwrap_or(0);
     filled.cluster.kill(1 - leader);
@@ -214,4 +217,20 @@ fn a_forced_drop_frees_a_group_whose_majority_needs_a_replica_that_cannot_catch_
         let stats = filled.cluster.node(2).stats(GROUP, queue);
         (stats.ready, stats.purged) == (2, 1)
     });
+}
+
+#[test]
+fn a_voter_stays_while_its_successor_lacks_an_entry() {
+    let mut filled = Filled::new();
+    (0..3).for_each(|at| filled.damage(at, 2, BlobDamage::Unreadable));
+    let fourth = filled.cluster.add();
+    let (node, successor) = (filled.cluster.node(0), filled.cluster.node(fourth));
+    successor.replication.answer_with(Arc::new(Silent));
+    until("the third node is to leave", || node.order(|node| node.decommission(filled.cluster.name(2), false)).is_ok());
+    let votes =
+        || node.replication.status().iter().any(|one| one.group == GROUP && one.members.contains(&successor.id));
+    until("the successor is stuck", || successor.replication.left_behind_in().contains(&GROUP));
+    assert!(!votes());
+    assert_eq!(node.runtime().block_on(node.replication.drop_lost(filled.queue, false)).unwrap(), 1);
+    until("the successor votes", votes);
 }
