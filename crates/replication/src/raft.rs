@@ -7,6 +7,7 @@ pub(crate) mod batcher;
 pub(crate) mod cache_budget;
 pub(crate) mod checkpoints;
 pub(crate) mod entry_cache;
+mod follower;
 pub(crate) mod group;
 pub(crate) mod group_time;
 pub(crate) mod latency;

@@ -1,5 +1,5 @@
-//! Reads log entries for a follower. An entry goes without its bodies only if they are consumed, or an operator has
-//! given them up.
+//! Reads log entries for a follower. An entry goes without its bodies only if they are consumed, the follower has it
+//! already, or an operator has given them up.
 
 use std::{ops::Range, time::Duration};
 
@@ -28,25 +28,37 @@ pub(super) struct Unsendable {
 
 impl BodyStore {
     /// Reads entries as [`storage::LogStore::read_log`] does, but ends before the first whose bodies are needed and cannot be
-    /// read. So the result may be empty. May wait for the disk.
+    /// read. So the result may be empty. The follower has the entries up to `follower_applied`, and ignores their bodies. May
+    /// wait for the disk.
     ///
     /// # Errors
     /// When the log itself cannot be read.
-    pub(crate) fn read_log(&self, range: Range<u64>, max_bytes: usize) -> Result<Vec<LogRecord>, storage::Error> {
+    pub(crate) fn read_log(
+        &self,
+        range: Range<u64>,
+        max_bytes: usize,
+        follower_applied: u64,
+    ) -> Result<Vec<LogRecord>, storage::Error> {
         let is_whole = |record: &LogRecord| !record.blob.is_empty() || self.is_referenced(record.index) != Some(true);
         match self.store.read_log(self.group, range.clone(), max_bytes) {
             Ok(records) if records.iter().all(is_whole) => Ok(records),
-            Ok(_) | Err(storage::Error::Body { .. }) => self.read_each(range, max_bytes),
+            Ok(_) | Err(storage::Error::Body { .. }) => self.read_each(range, max_bytes, follower_applied),
             Err(error) => Err(error),
         }
     }
 
-    fn read_each(&self, range: Range<u64>, max_bytes: usize) -> Result<Vec<LogRecord>, storage::Error> {
+    fn read_each(
+        &self,
+        range: Range<u64>,
+        max_bytes: usize,
+        follower_applied: u64,
+    ) -> Result<Vec<LogRecord>, storage::Error> {
         let heads = self.store.read_heads(self.group, range.clone(), max_bytes)?;
         let (mut records, mut bytes, mut has_gap) = (Vec::new(), 0, false);
         for head in &heads {
             // The entries behind a gap are read too, so that their damage is dealt with in the same round.
-            let Some(blob) = self.blob_to_send(head) else {
+            let blob = self.blob_to_send(head).or_else(|| (head.index <= follower_applied).then(Bytes::new));
+            let Some(blob) = blob else {
                 has_gap = true;
                 continue;
             };

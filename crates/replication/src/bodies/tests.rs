@@ -29,7 +29,7 @@ pub(crate) fn replica() -> (Arc<SimStore>, Arc<BodyStore>) {
 }
 
 fn sent(bodies: &BodyStore, from: u64) -> Vec<(u64, bool)> {
-    let records = bodies.read_log(from..10, usize::MAX).unwrap();
+    let records = bodies.read_log(from..10, usize::MAX, 0).unwrap();
     records.iter().map(|record| (record.index, !record.blob.is_empty())).collect()
 }
 
@@ -119,4 +119,12 @@ fn a_lost_entry_is_sent_without_its_bodies_only_while_it_blocks_the_group_and_an
     assert_eq!(sent(&bodies, 3)[0], (3, false));
     bodies.faults().set_blocking(false);
     assert_eq!(sent(&bodies, 3), []);
+}
+
+#[test]
+fn an_unreadable_entry_does_not_stop_a_follower_that_has_it() {
+    let (store, bodies) = replica();
+    assert!([3, 7].into_iter().all(|index| store.damage_blob(GROUP, index, BlobDamage::Unreadable)));
+    let records = bodies.read_log(3..10, usize::MAX, 4).unwrap();
+    assert_eq!(Vec::from_iter(records.iter().map(|record| record.blob.is_empty())), [true, false, false, false]);
 }

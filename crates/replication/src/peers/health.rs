@@ -209,6 +209,11 @@ impl Health {
         incomplete.map(|(node, heard)| (*node, heard.incomplete.clone())).collect()
     }
 
+    /// Returns the recent report of one replica.
+    pub(crate) fn report_of(&self, node: NodeId, group: GroupId) -> Option<ReplicaReport> {
+        self.heard.lock().get(&node).filter(|heard| heard.is_fresh())?.replicas.get(&group).copied()
+    }
+
     fn is_peer_stuck(&self, node: NodeId, group: GroupId) -> bool {
         self.heard.lock().get(&node).is_some_and(|heard| heard.is_fresh() && heard.stuck.contains(&group))
     }

@@ -31,7 +31,7 @@ use crate::{
     bodies::BodyStore,
     log_codec,
     peers::delays::{Estimate, SYNC_MAX},
-    raft::{entry_cache::EntryCache, log_size::LogSize},
+    raft::{entry_cache::EntryCache, follower::Follower, log_size::LogSize},
     raft_types::{C, Entry, LogId, Vote},
 };
 
@@ -195,8 +195,9 @@ impl GroupLog {
         }
         let missing = range.start..cached_from;
         let bodies = Arc::clone(&self.bodies);
+        let follower_applied = Follower::applied_index(self.group);
         let read = move || match blobs {
-            true => bodies.read_log(missing, bytes_max),
+            true => bodies.read_log(missing, bytes_max, follower_applied),
             false => bodies.store.read_heads(bodies.group, missing, bytes_max),
         };
         let records = blocking::read(self.store.is_in_memory(), read).await?.map_err(io::Error::other)?;

@@ -35,7 +35,7 @@ pub(crate) use self::vote::VoteClient;
 use self::{append::AppendStream, gather::Spare};
 use crate::{
     peers::{Peers, health::Health, link::LinkKind, snapshot, wire},
-    raft::lease::Lease,
+    raft::{follower::Follower, lease::Lease},
     raft_types::{C, SnapshotData, Vote},
     rounds::Rounds,
 };
@@ -179,9 +179,10 @@ impl NetStreamAppend<C> for Client {
             if kind == LinkKind::Raft && tokio::time::timeout(LINK_WAIT, outbox.opened()).await.is_err() {
                 return Err(unreachable(target));
             }
+            let follower = Follower { node: target, health: Arc::clone(&self.shared.health) };
             let state = AppendStream::open(self, outbox, input);
-            let answers = futures_util::stream::unfold(state, |mut state| async move {
-                state.next().await.map(|answer| (answer, state))
+            let answers = futures_util::stream::unfold(state, move |mut state| {
+                follower.scope(async move { state.next().await.map(|answer| (answer, state)) })
             });
             let answers: BoxStream<'s, Rpc<StreamAppendResult<C>>> = Box::pin(answers);
             Ok(answers)
