@@ -72,6 +72,10 @@ impl LogStore for BuggyStore {
         self.store.recover(group)
     }
 
+    fn read_heads(&self, group: GroupId, range: Range<u64>, max_bytes: usize) -> Result<Vec<LogRecord>, Error> {
+        self.store.read_heads(group, range, max_bytes)
+    }
+
     fn read_log(&self, group: GroupId, range: Range<u64>, max_bytes: usize) -> Result<Vec<LogRecord>, Error> {
         self.store.read_log(group, range, max_bytes)
     }
