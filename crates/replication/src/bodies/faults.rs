@@ -265,6 +265,11 @@ impl Faults {
         lost.map(|(index, _)| *index).collect()
     }
 
+    /// Returns the entries that are lost or being fetched, ascending.
+    pub(crate) fn lacking(&self) -> Vec<u64> {
+        self.entries.keys().copied().filter(|index| self.lacks(*index)).collect()
+    }
+
     /// Returns whether the bodies of an entry are known to be unreadable.
     pub(crate) fn lacks(&self, index: u64) -> bool {
         self.entries.get(&index).is_some_and(|fault| fault.standing != Standing::Suspect)

@@ -250,17 +250,23 @@ impl Inner {
         if !bodies.wait_for(DROP_TIMEOUT, |faults| faults.untried(Instant::now()) == 0).await && !force {
             return Err("the other replicas are still being asked for them, try again or use force".to_owned());
         }
-        let (lost, queues) = (bodies.faults().lost(), shard.machine.lock().queues().clone());
+        let lacking = bodies.faults().lacking();
+        let queues = shard.machine.lock().queues().clone();
         let find = move || {
             let mut entries = BTreeSet::new();
             queues.for_each_reference_by_queue(|of, reference| {
-                if of == queue && lost.binary_search(&reference.index).is_ok() {
+                if of == queue && lacking.binary_search(&reference.index).is_ok() {
                     entries.insert(reference.index);
                 }
             });
             Vec::from_iter(entries)
         };
-        let entries = blocking::read(self.store.is_in_memory(), find).await.map_err(|error| error.to_string())?;
+        let damaged = blocking::read(self.store.is_in_memory(), find).await.map_err(|error| error.to_string())?;
+        let lost = bodies.faults().lost();
+        let entries: Vec<u64> = damaged.iter().copied().filter(|index| lost.binary_search(index).is_ok()).collect();
+        if entries.is_empty() && !damaged.is_empty() {
+            return Err("the leader still waits for other replicas to supply them, try again in 30 seconds".to_owned());
+        }
         if !force && !entries.iter().all(|index| bodies.faults().is_lost_everywhere(*index)) {
             let unanswered = bodies.faults().summary.unanswered.clone();
             let names: Vec<String> = unanswered.into_iter().map(|node| self.members.name(node)).collect();

@@ -207,7 +207,7 @@ fn a_forced_drop_frees_a_group_whose_majority_needs_a_replica_that_cannot_catch_
     (0..2).for_each(|at| filled.cluster.kill(at));
     (0..2).for_each(|at| filled.damage(at, 1, BlobDamage::Unreadable));
     filled.start();
-    until("it is reported", || !filled.disks().lost.is_empty());
+    until("both report it", || filled.cluster.node(0).replication.incomplete_replicas().len() == 2);
     let leader = (0..2).find(|at| filled.cluster.node(*at).replication.is_leader(GROUP)).unwrap_or(0);
     filled.cluster.kill(1 - leader);
     let (node, queue) = (filled.cluster.node(leader), filled.queue);

@@ -77,8 +77,7 @@ impl Repairer {
         if group.bodies.faults().set_blocking(is_blocked) {
             tracing::error!(
                 group_id = %group.id,
-                "the group has no majority until a replica catches up, which needs lost messages: start the nodes that \
-                 `quorate ctl disks status` names, or run `quorate ctl disks drop-lost --force`"
+                "the group has no majority until a replica catches up, which needs lost messages: start the missing nodes"
             );
         }
     }
