@@ -145,6 +145,7 @@ impl MqttConnection {
     fn tick(&mut self, now: Timestamp) {
         self.timers.tick(self.now, now);
         self.now = now;
+        self.outbound.scan_pause.take_if(|pause| !pause.contains(&now));
     }
 }
 
@@ -188,7 +189,9 @@ impl ProtocolConnection for MqttConnection {
     }
 
     fn next_timeout(&self) -> Option<Timestamp> {
-        self.retry_at.filter(|_| !self.is_closed()).or_else(|| self.timers.next(self.now))
+        let timer = self.retry_at.filter(|_| !self.is_closed()).or_else(|| self.timers.next(self.now));
+        let scan = self.outbound.scan_pause.as_ref().map(|pause| pause.end);
+        timer.into_iter().chain(scan).min()
     }
 
     fn is_behind(&self) -> bool {

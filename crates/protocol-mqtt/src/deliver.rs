@@ -1,6 +1,9 @@
 //! Makes PUBLISH packets of deliveries and retained messages.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    ops::Range,
+};
 
 use broker_core::{
     Delivery, OUTPUT_HIGH, TimeSlice,
@@ -9,7 +12,7 @@ use broker_core::{
 use bytes::Bytes;
 use message::mqtt::Head;
 use mqtt_codec::{Error, Properties, Property, Publish, Qos, Version, properties::Value};
-use types::{MessageRecord, SeqRange, ShortStr};
+use types::{MessageRecord, SeqRange, ShortStr, Timestamp};
 
 use crate::{
     MqttConnection,
@@ -27,6 +30,8 @@ pub(crate) struct Outbound {
     /// The binding keys whose retained messages are still to be read, each with the start of its next page. Deliveries wait
     /// for them, so that no retained message follows a newer one.
     pub(crate) scans: VecDeque<(ShortStr, ShortStr)>,
+    /// The time in which the next page is not asked for, because one of its messages is being repaired.
+    pub(crate) scan_pause: Option<Range<Timestamp>>,
     pub(crate) aliases_max: u16,
     aliases: BTreeMap<Bytes, u32>,
     ready: VecDeque<Outgoing>,
@@ -81,6 +86,9 @@ impl MqttConnection {
             if let Some(next) = self.outbound.ready.pop_front() {
                 let Some(next) = self.start_delivery(next, &mut unlocated)? else { continue };
                 self.outbound.ready.push_front(next);
+                break;
+            }
+            if self.outbound.scan_pause.is_some() {
                 break;
             }
             if !self.outbound.scans.is_empty() {

@@ -101,6 +101,10 @@ impl MqttConnection {
             (Some(Pending::Scan), Response::State(StateResponse::Retained { messages, next })) => {
                 self.on_retained(messages, next)
             }
+            (Some(Pending::Scan), Response::State(StateResponse::Repairing { retry_after })) => {
+                let end = self.now.plus_ms(u64::try_from(retry_after.as_millis()).unwrap_or(u64::MAX));
+                self.outbound.scan_pause = Some(self.now..end);
+            }
             (Some(Pending::Locate(batch)), Response::Positions(runs)) => self.on_located(batch, &runs)?,
             (Some(Pending::Barrier), _) => {}
             _ => return Err(Error::new(Reason::UNSPECIFIED_ERROR, "unexpected answer from the cluster")),

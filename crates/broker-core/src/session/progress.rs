@@ -27,13 +27,14 @@ impl Session {
         if self.found_out(cx, operation, Some(&answer)) {
             return;
         }
-        if let Answer::Repairing { retry_after } = answer {
-            return self.await_repair(cx, operation, retry_after);
-        }
         let Some((caller, step)) = self.declaring.operations.take(operation) else { return };
-        let result = match step {
-            Step::State(asked) => self.state_answered(cx, asked, answer),
-            step => self.continue_with(cx, caller, step, answer),
+        let result = match (step, answer) {
+            (Step::State(asked), answer) => self.state_answered(cx, asked, answer),
+            (step, Answer::Repairing { retry_after }) => {
+                self.declaring.operations.set(caller, step);
+                return self.await_repair(cx, operation, retry_after);
+            }
+            (step, answer) => self.continue_with(cx, caller, step, answer),
         };
         if let Err(failure) = result {
             self.operation_failed(cx, caller, &failure);

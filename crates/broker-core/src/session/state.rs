@@ -102,6 +102,7 @@ impl Session {
                 retained::updated(&cx.shared.client, asked.outcomes, &reply)
             }
             (StateCall::Scan(scan), Answer::Peeked(page)) => retained::scanned(cx, &scan, page)?,
+            (StateCall::Scan(_), Answer::Repairing { retry_after }) => StateResponse::Repairing { retry_after },
             (_, Answer::Reply(Reply::Done)) => StateResponse::Done,
             _ => return Err(Failure::unexpected_answer()),
         };

@@ -86,6 +86,18 @@ async fn a_publish_without_a_majority_gets_an_error_code_or_ends_the_connection(
 }
 
 #[tokio::test]
+async fn a_subscriber_gets_pings_answered_while_a_retained_message_is_repaired_and_then_that_message() {
+    let (fake, _broker, mut peer) = subscribed(Version::V311).await;
+    peer.ask(&Packet::Publish(Publish { retain: true, topic: "kept".into(), ..message(Qos::AtLeastOnce, "m") })).await;
+    fake.damage_bodies("m", 1);
+    assert!(matches!(peer.ask(&subscribe("kept", Qos::AtMostOnce)).await[..], [Packet::SubAck { .. }]));
+    assert_eq!(peer.ask(&Packet::PingReq).await, [Packet::PingResp]);
+    assert_eq!(peer.server.next_timeout(), Some(NOW.plus_ms(1000)));
+    peer.server.on_timeout(NOW.plus_ms(1000));
+    assert!(matches!(&peer.take().await[..], [Packet::Publish(retained)] if retained.payload == "m"));
+}
+
+#[tokio::test]
 async fn a_connect_waits_for_the_last_packets_of_a_client_that_has_left() {
     let (fake, broker, _) = subscribed(Version::V5).await;
     let config = Config::default();

@@ -121,6 +121,11 @@ pub enum StateResponse {
         /// The start of the next page, if there is one.
         next: Option<ShortStr>,
     },
+    /// A retained message of the page is being repaired. The session takes other requests meanwhile.
+    Repairing {
+        /// The pause after which to repeat the scan.
+        retry_after: std::time::Duration,
+    },
     /// The queues that exist.
     Surveyed(Vec<SurveyedQueue>),
 }
