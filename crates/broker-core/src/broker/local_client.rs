@@ -278,7 +278,10 @@ impl LocalClient {
             if let Some(result) = result(self) {
                 return Ok(result);
             }
-            tokio::time::timeout_at(deadline, mailbox.arrived()).await.map_err(|_| ClientError::Unavailable)?;
+            if tokio::time::timeout_at(deadline, mailbox.arrived()).await.is_err() {
+                let is_unrepaired = self.connection.awaits_repair(CHANNEL);
+                return Err(if is_unrepaired { super::messages::unrepaired() } else { ClientError::Unavailable });
+            }
         }
     }
 }

@@ -391,6 +391,6 @@ fn gone() -> ClientError {
     ClientError::Refused { code: NOT_FOUND, text: "NOT_FOUND - the queue was deleted".to_owned() }
 }
 
-fn unrepaired() -> ClientError {
+pub(super) fn unrepaired() -> ClientError {
     ClientError::Refused { code: INTERNAL_ERROR, text: format!("INTERNAL_ERROR - {}", AdminError::Unrepaired) }
 }

@@ -6,8 +6,16 @@ use std::{sync::Arc, time::Duration};
 
 use telemetry::TaskKind;
 
-use super::{Protocol, declaring::Step, order::Session, shared::Context};
+use super::{Connection, Protocol, declaring::Step, order::Session, shared::Context};
 use crate::services::mailbox::Mail;
+
+impl Connection {
+    /// Returns whether a channel's get waits for the body of its message.
+    pub(crate) fn awaits_repair(&self, channel: u16) -> bool {
+        let step = self.channels.get(&channel).and_then(|session| session.declaring.operations.first());
+        matches!(step, Some(Step::Reread(..)))
+    }
+}
 
 impl Session {
     /// Has an operation repeat its command after a pause.

@@ -8,7 +8,7 @@ use broker::{AdminError, Broker, Moved};
 use crate::{
     client::{Client, short},
     fake::Fake,
-    messages::{bodies, queues},
+    messages::{bodies, open, queues},
 };
 
 async fn queue_with_lost_messages(fake: &Fake, broker: &Arc<Broker>) -> Client {
@@ -92,4 +92,13 @@ async fn a_move_takes_the_messages_behind_more_than_a_page_of_lost_ones() {
     let [source, target] = queues(&fake, &mut client, &messages).await;
     assert_eq!(broker.move_messages(source, target, None).await, Ok(Moved { messages: 2, stopped: None }));
     assert_eq!(bodies(&broker, target).await, [b"a", b"b"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_get_without_a_socket_names_the_repair_when_it_gives_up() {
+    let (fake, broker) = Fake::start();
+    queue_with_lost_messages(&fake, &broker).await;
+    fake.damage_bodies("lost", u32::MAX);
+    let error = open(&broker, "guest", "/").await.unwrap().get(short("q")).await.unwrap_err();
+    assert!(error.to_string().contains("not repaired yet"), "{error}");
 }

@@ -113,6 +113,6 @@ async fn a_client_without_a_socket_is_refused_as_others_are() {
     assert_eq!(refused, ClientError::Refused { code: 404, text });
 }
 
-async fn open(broker: &Arc<Broker>, user: &str, vhost: &str) -> Result<broker::LocalClient, ClientError> {
+pub(crate) async fn open(broker: &Arc<Broker>, user: &str, vhost: &str) -> Result<broker::LocalClient, ClientError> {
     broker.open_client(&short(user), SocketAddr::from(([127, 0, 0, 1], 1)), &short(vhost)).await
 }
