@@ -33,6 +33,7 @@ pub(crate) struct Letters {
     /// How often each thing has happened to the queue's dead letters.
     pub(crate) counters: LetterCounters,
     bytes: u64,
+    withheld_bytes: u64,
     outstanding: u64,
     outstanding_bytes: u64,
 }
@@ -77,6 +78,7 @@ impl Default for Letters {
             withheld: Vec::new(),
             counters: LetterCounters::default(),
             bytes: 0,
+            withheld_bytes: 0,
             outstanding: 0,
             outstanding_bytes: 0,
         }
@@ -100,6 +102,11 @@ impl Letters {
     /// Sum of the letters' body sizes. Unit: bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes
+    }
+
+    /// Number of letters that are not withheld, and the sum of their body sizes.
+    pub(crate) fn deliverable(&self) -> (u64, u64) {
+        (self.count() - number::count(self.withheld.len()), self.bytes - self.withheld_bytes)
     }
 
     /// The letters that are on their way or have yet to be sent, with their numbers, ascending.
@@ -206,6 +213,7 @@ impl Letters {
             self.pending.remove((number, letter.index));
             self.withheld.push(letter);
         }
+        self.sum_withheld();
     }
 
     /// Gives new numbers to the withheld letters of the log entries for which `is_found` holds.
@@ -218,6 +226,7 @@ impl Letters {
                 self.withheld.push(letter);
             }
         }
+        self.sum_withheld();
     }
 
     /// Drops all letters, after calling `on_reference` with the slot of each.
@@ -226,7 +235,7 @@ impl Letters {
         self.counters.dropped += self.count();
         self.pending = Rows::default();
         self.retries.clear();
-        self.withheld = Vec::new();
+        (self.withheld, self.withheld_bytes) = (Vec::new(), 0);
         (self.bytes, self.outstanding, self.outstanding_bytes) = (0, 0, 0);
         self.told_up_to = self.next_number - 1;
     }
@@ -243,6 +252,7 @@ impl Letters {
         self.retries.retain(|(_, letter)| !is_dropped(letter.index));
         self.withheld.retain(|letter| !is_dropped(letter.index));
         (self.bytes, self.outstanding, self.outstanding_bytes) = self.sums();
+        self.sum_withheld();
         let dropped = before - self.count();
         self.counters.dropped += dropped;
         dropped
@@ -256,6 +266,7 @@ impl Letters {
     /// Computes the sums that a snapshot leaves out.
     pub(crate) fn restored(mut self) -> Self {
         (self.bytes, self.outstanding, self.outstanding_bytes) = self.sums();
+        self.sum_withheld();
         self
     }
 
@@ -300,6 +311,10 @@ impl Letters {
 
     fn all(&self) -> impl Iterator<Item = Letter> + '_ {
         self.in_flight().map(|(_, letter)| letter).chain(self.waiting()).chain(self.withheld.iter().copied())
+    }
+
+    fn sum_withheld(&mut self) {
+        self.withheld_bytes = self.withheld.iter().map(|letter| u64::from(letter.size)).sum();
     }
 
     fn unsent(&self) -> impl Iterator<Item = (u64, Letter)> + '_ {

@@ -2,7 +2,8 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use queue::{
-    Command, DeadLetterStrategy, Delivered, Machine, Outcome, QueueConfig, Refusal, Reply, Retention, StreamStart,
+    Command, DeadLetterStrategy, Delivered, Machine, Outcome, Overflow, QueueConfig, Refusal, Reply, Retention,
+    StreamStart,
 };
 use types::{NodeId, QueueId};
 
@@ -87,6 +88,18 @@ fn withheld_dead_letters_are_not_retried_until_they_are_released() {
     assert_eq!(Vec::from_iter(letters), [(1003, 0), (1004, 1)]);
     let (reply, out) = group.act(drop_lost(QUEUE, &[dropped]));
     assert_eq!((reply, out.dead), (Reply::Purged { messages: 1000 }, vec![dropped]));
+}
+
+#[test]
+fn withheld_dead_letters_do_not_fill_a_length_limit() {
+    let (dead_letter, overflow) = (Some(DeadLetterStrategy::AtLeastOnce), Overflow::RejectPublish);
+    let limited = QueueConfig { dead_letter, overflow, max_length: Some(2), ..QueueConfig::default() };
+    let mut group = Group::with(QueueConfig { message_ttl_ms: Some(5), ..limited });
+    let lost = group.publish(2);
+    group.wait(10);
+    group.run(Command::RetryDead { queue: QUEUE, ranges: range(1, 2) });
+    group.run(Command::WithholdEntries { queue: QUEUE, entries: vec![lost] });
+    assert_eq!(group.run(publish(&[QUEUE], 2)), Reply::Done);
 }
 
 #[test]

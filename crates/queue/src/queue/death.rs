@@ -52,8 +52,8 @@ impl Queue {
         }
     }
 
-    /// Number of waiting dead letters, and the sum of their body sizes.
+    /// Number of dead letters that count against the length limits, and the sum of their body sizes.
     pub(super) fn dead_waiting(&self) -> (u64, u64) {
-        self.letters.as_ref().map_or((0, 0), |letters| (letters.count(), letters.bytes()))
+        self.letters.as_ref().map_or((0, 0), |letters| letters.deliverable())
     }
 }
