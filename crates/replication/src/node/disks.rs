@@ -278,7 +278,8 @@ impl Inner {
         let address =
             self.meta.read().queue_by_id(queue).filter(|known| known.group == group).map(|known| known.address());
         let address = address.ok_or("the queue was moved or deleted meanwhile")?;
-        if force && !entries.is_empty() {
+        // Any queue of the group will do: the one with the lost messages may be deleted already.
+        if force {
             bodies.faults().waive();
         }
         let mut dropped = 0;
