@@ -18,3 +18,4 @@ pub(crate) mod network;
 pub(crate) mod reconfigure;
 pub(crate) mod retained_vote;
 pub(crate) mod state_machine;
+pub(crate) mod terms;

@@ -146,6 +146,10 @@ where
         }
         if let Some(up_to) = up_to {
             self.duty.purge_at = Instant::now();
+            if let Err(error) = self.group.log.keep_terms(up_to).await {
+                tracing::warn!(group_id = %self.group.id, %error, "cannot save the terms of the log, it is purged later");
+                return;
+            }
             // A failed group says so elsewhere.
             self.group.raft.trigger().purge_log(up_to).await.ok();
         }

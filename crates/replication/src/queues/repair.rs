@@ -22,7 +22,6 @@ use self::search::{Search, Verdict, Wanted};
 use crate::{
     blocking,
     bodies::{BodyStore, Stored},
-    log_codec,
     meta::machine::MetaState,
     peers::{ask::Asking, liveness::Liveness},
     queues::{shard::ShardMachine, trim::LiveSlots},
@@ -261,16 +260,7 @@ fn check(group: &Group<ShardMachine>, due: Vec<u64>) -> (Vec<Checked>, u64) {
         index,
         stored,
         needed,
-        leader: leader_with(group, index),
+        leader: group.log.terms().leader_with(index),
     });
     (checked.collect(), queues.next_index())
-}
-
-/// Returns a leader whose log has an applied entry: the one that proposed it or, once it is purged, the last purged entry.
-fn leader_with(group: &Group<ShardMachine>, index: u64) -> Option<LeaderId> {
-    if let Some(purged) = group.log.last_purged().filter(|purged| purged.index >= index) {
-        return Some(purged.leader_id);
-    }
-    let head = group.bodies.store.read_heads(group.id, index..index + 1, usize::MAX).ok()?.pop()?;
-    log_codec::record_log_id(&head).ok().map(|id| id.leader_id)
 }

@@ -31,7 +31,7 @@ use crate::{
     bodies::BodyStore,
     log_codec,
     peers::delays::{Estimate, SYNC_MAX},
-    raft::{entry_cache::EntryCache, follower::Follower, log_size::LogSize},
+    raft::{entry_cache::EntryCache, follower::Follower, log_size::LogSize, terms::Terms},
     raft_types::{C, Entry, LogId, Vote},
 };
 
@@ -151,6 +151,21 @@ impl GroupLog {
     /// The log id of the last entry that was purged, or covered by a snapshot.
     pub(crate) fn last_purged(&self) -> Option<LogId> {
         self.state.lock().last_purged
+    }
+
+    /// Returns the terms of the log, including its purged part.
+    pub(crate) fn terms(&self) -> Terms<'_> {
+        Terms { store: &*self.store, group: self.group, last_purged: self.last_purged() }
+    }
+
+    /// Stores the terms that a purge up to this entry would forget. Only the repair of message bodies needs them.
+    pub(crate) async fn keep_terms(&self, up_to: u64) -> Result<(), io::Error> {
+        let leader = |id: Option<LogId>| id.map(|id| id.leader_id);
+        if self.group == GroupId::META || leader(self.last_purged()) == leader(self.last_log_id()) {
+            return Ok(());
+        }
+        let log = self.clone();
+        blocking::read(self.store.is_in_memory(), move || log.terms().keep(up_to)).await?.map_err(io::Error::other)
     }
 
     /// Sizes of what was appended since the start.
