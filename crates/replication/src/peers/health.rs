@@ -108,7 +108,7 @@ pub(crate) struct Health {
     pub findings: Arc<Findings>,
     /// This node's replicas that lack message bodies which no other replica has supplied.
     incomplete: Mutex<Vec<GroupId>>,
-    /// What this node can write before its disk alarm is raised. Unit: bytes.
+    /// The free disk space above the limit of this node's disk alarm. Unit: bytes.
     pub disk_room: Mutex<Option<u64>>,
 }
 
