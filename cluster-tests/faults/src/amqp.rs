@@ -1,8 +1,6 @@
 //! An AMQP client with one channel on a blocking socket. It hands on each method and message as it comes, so that a
 //! history shows what was seen, and nothing that a library made of it.
 
-mod link;
-
 use std::{
     net::SocketAddr,
     time::{Duration, Instant},
@@ -10,20 +8,19 @@ use std::{
 
 use amqp_codec::{
     EncodeMethod, Method,
-    content::{Content, encode_message},
-    methods::{basic, channel, confirm, connection, queue, tx},
+    methods::{basic, channel, confirm, queue, tx},
     properties::{BasicProperties, PERSISTENT},
-    protocol_header::AMQP_0_9_1,
 };
+/// The error that the broker closed the channel. The connection is then of no use any more: it has no other channel.
+pub use amqp091_client::CloseReason as Refused;
+use amqp091_client::{Config, Event, Message};
 use anyhow::{Context, Result, anyhow, bail};
 use bytes::Bytes;
 use types::{FieldTable, FieldValue, ShortStr};
 
-use self::link::Link;
+use crate::socket::Socket;
 
-/// The number of the client's only channel.
-const CHANNEL: u16 = 1;
-/// How long each step of opening or closing a connection may take.
+/// How long connecting, the handshake, opening the channel and closing may each take.
 pub(crate) const OPEN_TIME_MAX: Duration = Duration::from_secs(4);
 /// How long an answer to a synchronous method may take: declarations wait up to ten seconds for a majority.
 pub const ANSWER_TIME_MAX: Duration = Duration::from_secs(12);
@@ -47,27 +44,11 @@ pub enum Incoming {
     },
 }
 
-/// The error that the broker closed the channel. The connection is then of no use any more: it has no other channel.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refused {
-    /// The reply code.
-    pub code: u16,
-    /// The reply text.
-    pub text: String,
-}
-
-impl std::fmt::Display for Refused {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} {}", self.code, self.text)
-    }
-}
-
-impl std::error::Error for Refused {}
-
 /// A connection with an open channel.
 #[derive(Debug)]
 pub struct Client {
-    link: Link,
+    socket: Socket,
+    protocol: amqp091_client::Client,
     /// Deliveries and confirms that the server sent before the answer that the client waits for.
     early: std::collections::VecDeque<Incoming>,
 }
@@ -82,27 +63,12 @@ impl Client {
     /// # Errors
     /// When the broker cannot be reached, refuses, or takes too long.
     pub fn open(address: SocketAddr, name: &str) -> Result<Self> {
-        let link = Link::connect(address, OPEN_TIME_MAX)?;
-        let mut client = Client { link, early: std::collections::VecDeque::new() };
-        client.link.push_bytes(&AMQP_0_9_1);
-        match client.answer(OPEN_TIME_MAX)? {
-            Method::ConnectionStart(_) => client.link.push(0, &start_ok(name)),
-            other => return Err(unexpected(&other)),
-        }
-        match client.answer(OPEN_TIME_MAX)? {
-            Method::ConnectionTune(tune) => {
-                let (channel_max, frame_max) = (tune.channel_max, tune.frame_max);
-                client.link.agreed(frame_max, HEARTBEAT_S);
-                client.link.push(0, &connection::TuneOk { channel_max, frame_max, heartbeat: HEARTBEAT_S });
-            }
-            other => return Err(unexpected(&other)),
-        }
-        client.link.push(0, &connection::Open { virtual_host: ShortStr::from_static("/") });
-        match client.answer(OPEN_TIME_MAX)? {
-            Method::ConnectionOpenOk(_) => {}
-            other => return Err(unexpected(&other)),
-        }
-        client.link.push(CHANNEL, &channel::Open);
+        let mut socket = Socket::connect(address, OPEN_TIME_MAX)?;
+        let protocol = amqp091_client::Client::new(config(name), &mut socket.output);
+        let mut client = Client { socket, protocol, early: std::collections::VecDeque::new() };
+        client.next_event(Instant::now() + OPEN_TIME_MAX)?.context("no answer in time")?;
+        client.socket.heartbeat = Some(Duration::from_secs(HEARTBEAT_S.into()));
+        client.push(&channel::Open);
         match client.answer(OPEN_TIME_MAX)? {
             Method::ChannelOpenOk(_) => Ok(client),
             other => Err(unexpected(&other)),
@@ -117,7 +83,36 @@ impl Client {
     pub fn next(&mut self, until: Instant) -> Result<Option<Incoming>> {
         match self.early.pop_front() {
             Some(incoming) => Ok(Some(incoming)),
-            None => self.link.next(until),
+            None => self.receive(until),
+        }
+    }
+
+    fn receive(&mut self, until: Instant) -> Result<Option<Incoming>> {
+        match self.next_event(until)? {
+            None => Ok(None),
+            Some(Event::Method(method)) => Ok(Some(Incoming::Method(method))),
+            Some(Event::Message(Message { method, properties, body })) => {
+                Ok(Some(Incoming::Content { method, properties, body }))
+            }
+            Some(Event::ChannelClosed(refused)) => {
+                self.flush()?;
+                Err(refused.into())
+            }
+            Some(event @ (Event::Opened(_) | Event::Oversized(_))) => bail!("unexpected {event:?}"),
+        }
+    }
+
+    fn next_event(&mut self, until: Instant) -> Result<Option<Event>> {
+        loop {
+            if let Some(event) = self.protocol.poll_event(&mut self.socket.input, &mut self.socket.output)? {
+                return Ok(Some(event));
+            }
+            if self.socket.is_heartbeat_due()? {
+                self.protocol.heartbeat(&mut self.socket.output);
+            }
+            if !self.socket.exchange(until)? {
+                return Ok(None);
+            }
         }
     }
 
@@ -127,14 +122,14 @@ impl Client {
     /// # Errors
     /// As [`Client::next`], and when there is no answer in time.
     pub fn call(&mut self, method: &impl EncodeMethod) -> Result<Method> {
-        self.link.push(CHANNEL, method);
+        self.push(method);
         self.answer(ANSWER_TIME_MAX).with_context(|| format!("after {}", method.info().name))
     }
 
     fn answer(&mut self, limit: Duration) -> Result<Method> {
         let deadline = Instant::now() + limit;
         loop {
-            match self.link.next(deadline)?.context("no answer in time")? {
+            match self.receive(deadline)?.context("no answer in time")? {
                 Incoming::Method(
                     method @ (Method::BasicAck(_)
                     | Method::BasicNack(_)
@@ -222,8 +217,8 @@ impl Client {
     /// # Errors
     /// As [`Client::next`].
     pub fn get(&mut self, queue: &str) -> Result<Option<Incoming>> {
-        self.link.push(CHANNEL, &basic::Get { queue: ShortStr::copy_from(queue)?, no_ack: false });
-        match self.link.next(Instant::now() + ANSWER_TIME_MAX)?.context("no answer in time")? {
+        self.push(&basic::Get { queue: ShortStr::copy_from(queue)?, no_ack: false });
+        match self.receive(Instant::now() + ANSWER_TIME_MAX)?.context("no answer in time")? {
             Incoming::Method(Method::BasicGetEmpty(_)) => Ok(None),
             content @ Incoming::Content { .. } => Ok(Some(content)),
             Incoming::Method(other) => Err(unexpected(&other)),
@@ -253,10 +248,7 @@ impl Client {
     ) -> Result<()> {
         let (exchange, routing_key) = (ShortStr::copy_from(exchange)?, ShortStr::copy_from(routing_key)?);
         let method = basic::Publish { exchange, routing_key, mandatory, immediate: false };
-        let properties = properties.to_bytes();
-        let content = Content { properties: &properties, body: &[body] };
-        let frame_max = self.link.frame_max();
-        encode_message(self.link.output(), CHANNEL, frame_max, &method, &content);
+        self.protocol.publish(&mut self.socket.output, &method, &properties.to_bytes(), body);
         Ok(())
     }
 
@@ -273,7 +265,7 @@ impl Client {
 
     /// Adds a method that has no answer to what is written next.
     pub fn push(&mut self, method: &impl EncodeMethod) {
-        self.link.push(CHANNEL, method);
+        amqp091_client::send(&mut self.socket.output, method);
     }
 
     /// Writes what is pending.
@@ -281,7 +273,7 @@ impl Client {
     /// # Errors
     /// When the connection is lost.
     pub fn flush(&mut self) -> Result<()> {
-        self.link.flush()
+        self.socket.flush()
     }
 
     /// Makes the channel transactional: acknowledgements take effect with [`Client::fence`].
@@ -308,11 +300,10 @@ impl Client {
     /// # Errors
     /// When the broker does not answer in time, or the connection is lost.
     pub fn close(mut self) -> Result<()> {
-        let (reply_code, reply_text) = (200, ShortStr::from_static("done"));
-        self.link.push(0, &connection::Close { reply_code, reply_text, class_id: 0, method_id: 0 });
+        amqp091_client::close(&mut self.socket.output);
         let deadline = Instant::now() + OPEN_TIME_MAX;
         loop {
-            match self.link.next(deadline)?.context("no answer in time")? {
+            match self.receive(deadline)?.context("no answer in time")? {
                 Incoming::Method(Method::ConnectionCloseOk(_)) => return Ok(()),
                 Incoming::Method(_) | Incoming::Content { .. } => {}
             }
@@ -329,20 +320,10 @@ fn unexpected(method: &Method) -> anyhow::Error {
     anyhow!("the broker sent an unexpected {}", method.name())
 }
 
-fn start_ok(name: &str) -> connection::StartOk {
-    let mut capabilities = FieldTable::default();
-    for capability in ["publisher_confirms", "basic.nack", "consumer_cancel_notify", "connection.blocked"] {
-        capabilities.push(ShortStr::from_static(capability), FieldValue::Bool(true));
-    }
+fn config(name: &str) -> Config {
     let text = |text: &str| FieldValue::LongStr(Bytes::copy_from_slice(text.as_bytes()));
-    let mut client_properties = FieldTable::default();
-    client_properties.push(ShortStr::from_static("product"), text("quorate faults"));
-    client_properties.push(ShortStr::from_static("connection_name"), text(name));
-    client_properties.push(ShortStr::from_static("capabilities"), FieldValue::Table(capabilities));
-    connection::StartOk {
-        client_properties,
-        mechanism: ShortStr::from_static("PLAIN"),
-        response: Bytes::from_static(b"\0guest\0guest"),
-        locale: ShortStr::from_static("en_US"),
-    }
+    let mut properties = FieldTable::default();
+    properties.push(ShortStr::from_static("product"), text("quorate faults"));
+    properties.push(ShortStr::from_static("connection_name"), text(name));
+    Config { properties, heartbeat_s: HEARTBEAT_S, ..Config::default() }
 }

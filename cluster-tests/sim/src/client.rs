@@ -9,22 +9,18 @@ use std::{
 
 use amqp_codec::{
     BasicProperties, EncodeMethod,
-    content::ContentHeader,
-    frame::{self, FrameKind},
-    methods::{Method, basic, channel, confirm, connection, queue, tx},
+    methods::{Method, basic, channel, confirm, queue, tx},
 };
 use amqp_connection::Connection;
+use amqp091_client::{CloseReason, Config, Error, Event, Message};
 use broker_core::Broker;
 use bytes::{Bytes, BytesMut};
 use protocol_amqp091::ConnectionHandler;
 use tokio::time::Instant;
-use types::{FieldTable, FieldValue, ShortStr, Timestamp};
+use types::{FieldTable, ShortStr, Timestamp};
 
 /// How long an answer may take. Longer than any single fault.
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
-/// The class of `basic`, in content headers.
-const BASIC: u16 = 60;
-const FRAME_END: u8 = 0xCE;
 
 /// A method from the server, with its content if it has any.
 #[derive(Clone, Debug)]
@@ -52,7 +48,8 @@ pub(crate) struct Client {
     handler: ConnectionHandler,
     input: BytesMut,
     output: BytesMut,
-    heard: VecDeque<Heard>,
+    protocol: amqp091_client::Client,
+    heard: VecDeque<Result<Heard, CloseReason>>,
 }
 
 /// Makes a short string; cuts off what is too long.
@@ -64,41 +61,24 @@ impl Client {
     /// Logs in as guest and opens channel 1.
     pub(crate) async fn connect(broker: &Arc<Broker>) -> Result<Client, Gone> {
         let config = amqp_connection::Config { heartbeat_s: 0, ..amqp_connection::Config::default() };
+        let mut input = BytesMut::new();
+        let protocol = amqp091_client::Client::new(Config::default(), &mut input);
         let mut client = Client {
             connection: Connection::new(Arc::new(config), now()),
             handler: ConnectionHandler::new(broker, IpAddr::V4(Ipv4Addr::LOCALHOST)),
-            input: BytesMut::from(&b"AMQP\0\0\x09\x01"[..]),
+            input,
+            protocol,
             output: BytesMut::new(),
             heard: VecDeque::new(),
         };
         client.work();
-        client.wait_for(|method| matches!(method, Method::ConnectionStart(_))).await?;
-        let mut capabilities = FieldTable::default();
-        for name in ["consumer_cancel_notify", "basic.nack"] {
-            capabilities.push(ShortStr::from_static(name), FieldValue::Bool(true));
-        }
-        let mut client_properties = FieldTable::default();
-        client_properties.push(ShortStr::from_static("capabilities"), FieldValue::Table(capabilities));
-        let start_ok = connection::StartOk {
-            client_properties,
-            mechanism: ShortStr::from_static("PLAIN"),
-            response: Bytes::from_static(b"\0guest\0guest"),
-            locale: ShortStr::from_static("en_US"),
-        };
-        client.send(0, start_ok);
-        let tune = client.wait_for(|method| matches!(method, Method::ConnectionTune(_))).await?;
-        if let Method::ConnectionTune(connection::Tune { channel_max, frame_max, .. }) = tune.method {
-            client.send(0, connection::TuneOk { channel_max, frame_max, heartbeat: 0 });
-        }
-        client.send(0, connection::Open { virtual_host: ShortStr::from_static("/") });
-        client.wait_for(|method| matches!(method, Method::ConnectionOpenOk(_))).await?;
-        client.call(channel::Open {}, |method| matches!(method, Method::ChannelOpenOk(_))).await?;
+        client.wait_for(|method| matches!(method, Method::ChannelOpenOk(_))).await?;
         Ok(client)
     }
 
     /// Sends a method.
-    pub(crate) fn send(&mut self, channel: u16, method: impl EncodeMethod) {
-        frame::encode_method(&mut self.input, channel, &method);
+    pub(crate) fn send(&mut self, method: impl EncodeMethod) {
+        amqp091_client::send(&mut self.input, &method);
         self.work();
     }
 
@@ -108,7 +88,7 @@ impl Client {
         method: impl EncodeMethod,
         is_answer: impl Fn(&Method) -> bool,
     ) -> Result<Heard, Gone> {
-        self.send(1, method);
+        self.send(method);
         self.wait_for(is_answer).await
     }
 
@@ -122,12 +102,7 @@ impl Client {
 
     /// Adds a message on channel 1 to what is sent with the next method, or when the client next listens.
     pub(crate) fn push_message(&mut self, publish: &basic::Publish, properties: &BasicProperties, body: &str) {
-        frame::encode_method(&mut self.input, 1, publish);
-        let (size, length) = (u64::try_from(body.len()).unwrap_or(0), u32::try_from(body.len()).unwrap_or(0));
-        frame::encode_content_header(&mut self.input, 1, BASIC, size, &properties.to_bytes());
-        self.input.extend_from_slice(&frame::body_frame_prefix(1, length));
-        self.input.extend_from_slice(body.as_bytes());
-        self.input.extend_from_slice(&[FRAME_END]);
+        self.protocol.publish(&mut self.input, publish, &properties.to_bytes(), body.as_bytes());
     }
 
     /// Declares a durable queue.
@@ -175,8 +150,11 @@ impl Client {
         loop {
             self.take_mail();
             while seen < self.heard.len() {
-                let method = &self.heard[seen].method;
-                if is_answer(method) || matches!(method, Method::ChannelClose(_) | Method::ConnectionClose(_)) {
+                let ends_wait = match &self.heard[seen] {
+                    Ok(heard) => is_answer(&heard.method),
+                    Err(_) => true,
+                };
+                if ends_wait {
                     let heard = self.heard.remove(seen).ok_or(Gone::Silence)?;
                     return checked(heard);
                 }
@@ -205,42 +183,39 @@ impl Client {
             self.handler.on_event(&mut self.connection, event);
         }
         self.handler.flush(&mut self.connection);
+        let unsent = self.input.len();
         self.listen();
         // What was written gives room for more.
         self.handler.flush(&mut self.connection);
+        // No mail announces the client's own replies, such as those of the handshake.
+        if self.input.len() > unsent {
+            self.work();
+        }
     }
 
     fn listen(&mut self) {
         let mut pieces = Vec::new();
         self.connection.poll_transmit(&mut pieces);
         pieces.iter().for_each(|piece| self.output.extend_from_slice(piece));
-        while let Some(raw) = frame::decode_frame(&mut self.output, 0).expect("the server sends frames") {
-            match raw.kind {
-                FrameKind::Method => {
-                    let method = Method::decode(raw.payload).expect("the server sends methods");
-                    self.heard.push_back(Heard { method, properties: Bytes::new(), body: Bytes::new() });
+        while let Some(event) = self.protocol.poll_event(&mut self.output, &mut self.input).transpose() {
+            match event {
+                Ok(Event::Opened(_)) => amqp091_client::send(&mut self.input, &channel::Open),
+                Ok(Event::Method(method)) => {
+                    self.heard.push_back(Ok(Heard { method, properties: Bytes::new(), body: Bytes::new() }));
                 }
-                FrameKind::Header => {
-                    let header = ContentHeader::decode(raw.payload).expect("the server sends content headers");
-                    self.heard.back_mut().expect("a header has a method before it").properties = header.properties;
+                Ok(Event::Message(Message { method, properties, body })) => {
+                    self.heard.push_back(Ok(Heard { method, properties, body }));
                 }
-                FrameKind::Body => {
-                    let heard = self.heard.back_mut().expect("a body has a method before it");
-                    heard.body = [&heard.body[..], &raw.payload].concat().into();
-                }
-                FrameKind::Heartbeat => {}
+                Ok(Event::ChannelClosed(reason)) | Err(Error::Closed(reason)) => self.heard.push_back(Err(reason)),
+                other => panic!("the server sent invalid frames: {other:?}"),
             }
         }
     }
 }
 
 /// Turns the end of a channel or connection into an error.
-fn checked(heard: Heard) -> Result<Heard, Gone> {
-    match heard.method {
-        Method::ChannelClose(close) => Err(Gone::Closed(close.reply_code, close.reply_text.to_string())),
-        Method::ConnectionClose(close) => Err(Gone::Closed(close.reply_code, close.reply_text.to_string())),
-        method => Ok(Heard { method, properties: heard.properties, body: heard.body }),
-    }
+fn checked(heard: Result<Heard, CloseReason>) -> Result<Heard, Gone> {
+    heard.map_err(|reason| Gone::Closed(reason.code, reason.text))
 }
 
 /// Returns the time that connections are told. It is zero when the node starts.

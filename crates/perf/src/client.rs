@@ -5,9 +5,10 @@ use std::{future::poll_fn, time::Duration};
 use amqp_codec::{
     EncodeMethod, Method,
     frame::FrameKind,
-    methods::{basic, channel, connection},
-    protocol_header::AMQP_0_9_1,
+    methods::{basic, channel},
 };
+pub(crate) use amqp091_client::CHANNEL;
+use amqp091_client::{Config, Handshake, Login, scan::Frame};
 use anyhow::{Context, Result, anyhow, bail};
 use bytes::Bytes;
 use mqtt_codec::Packet;
@@ -20,11 +21,7 @@ use crate::{
     broker::Broker,
     link::Link,
     mqtt::{self, Mqtt, Session},
-    scan::Frame,
 };
-
-/// The channel that every connection of the generator uses.
-pub(crate) const CHANNEL: u16 = 1;
 
 /// How long TCP, login and opening may take together.
 pub(crate) const CONNECT_TIME_MAX: Duration = Duration::from_secs(10);
@@ -87,7 +84,7 @@ impl Client {
 
     async fn open(broker: &Broker, name: &str, options: ConnectOptions, session: &Session) -> Result<Self> {
         let ConnectOptions { protocol, heartbeat_s, .. } = options;
-        let (uri, link) = (&broker.uri, Link::connect(broker, broker.uri.port).await?);
+        let link = Link::connect(broker, broker.uri.port).await?;
         let mut client = Client { link, frame_max: FRAME_MAX, heartbeat_s, amqp10: None, mqtt: None };
         if protocol == Protocol::Mqtt {
             let mqtt = Mqtt::open(&mut client.link, broker, session, heartbeat_s).await?;
@@ -101,32 +98,18 @@ impl Client {
             client.amqp10 = Some(Box::new(Amqp10::open(&mut client.link, broker, name, heartbeat_s).await?));
             return Ok(client);
         }
-        client.link.push_bytes(&AMQP_0_9_1);
-        match client.receive().await? {
-            Method::ConnectionStart(_) => client.link.push_method(0, &start_ok(broker, name)),
-            other => return Err(unexpected(&other)),
-        }
-        match client.receive().await? {
-            Method::ConnectionTune(tune) => client.take_tune(&tune),
-            other => return Err(unexpected(&other)),
-        }
-        let virtual_host = ShortStr::copy_from(&uri.vhost)?;
-        match client.call(0, &connection::Open { virtual_host }).await? {
-            Method::ConnectionOpenOk(_) => Ok(client),
-            other => Err(unexpected(&other)),
+        let mut handshake = Handshake::new(config(broker, name, heartbeat_s)?, client.link.output());
+        loop {
+            let method = client.receive().await?;
+            if let Some(opened) = handshake.on_method(method, client.link.output())? {
+                return Ok(Client { frame_max: opened.frame_max, ..client });
+            }
         }
     }
 
     /// Returns the parts of a connection that was opened with MQTT.
     pub(crate) fn as_mqtt(&mut self) -> (&mut Mqtt, &mut Link) {
         (self.mqtt.as_mut().expect("the connection speaks MQTT"), &mut self.link)
-    }
-
-    fn take_tune(&mut self, tune: &connection::Tune) {
-        let frame_max = if tune.frame_max == 0 { FRAME_MAX } else { tune.frame_max.min(FRAME_MAX) };
-        self.frame_max = frame_max;
-        let heartbeat = self.heartbeat_s;
-        self.link.push_method(0, &connection::TuneOk { channel_max: tune.channel_max, frame_max, heartbeat });
     }
 
     /// Opens the connection's only channel.
@@ -197,9 +180,7 @@ impl Client {
             timeout(CLOSE_TIME_MAX, amqp10.close(&mut self.link)).await.ok();
             return;
         }
-        let method =
-            connection::Close { reply_code: 200, reply_text: ShortStr::from_static("done"), class_id: 0, method_id: 0 };
-        self.link.push_method(0, &method);
+        amqp091_client::close(self.link.output());
         let closing = async {
             // Whatever comes before the answer was under way already; an error is an end, too.
             while let Ok(method) = self.receive().await {
@@ -237,32 +218,17 @@ fn closed(what: &str, code: u16, text: &ShortStr) -> anyhow::Error {
     anyhow!("the broker closed the {what}: {code} {text}")
 }
 
-fn start_ok(broker: &Broker, name: &str) -> connection::StartOk {
-    let mut capabilities = FieldTable::default();
-    for capability in [
-        "publisher_confirms",
-        "basic.nack",
-        "consumer_cancel_notify",
-        "connection.blocked",
-        "authentication_failure_close",
-    ] {
-        capabilities.push(ShortStr::from_static(capability), FieldValue::Bool(true));
-    }
+fn config(broker: &Broker, name: &str, heartbeat_s: u16) -> Result<Config> {
     let text = |text: &str| FieldValue::LongStr(Bytes::copy_from_slice(text.as_bytes()));
-    let mut client_properties = FieldTable::default();
-    client_properties.push(ShortStr::from_static("product"), text("quorate perf"));
-    client_properties.push(ShortStr::from_static("version"), text(env!("CARGO_PKG_VERSION")));
-    client_properties.push(ShortStr::from_static("connection_name"), text(name));
-    client_properties.push(ShortStr::from_static("capabilities"), FieldValue::Table(capabilities));
+    let mut properties = FieldTable::default();
+    properties.push(ShortStr::from_static("product"), text("quorate perf"));
+    properties.push(ShortStr::from_static("version"), text(env!("CARGO_PKG_VERSION")));
+    properties.push(ShortStr::from_static("connection_name"), text(name));
     let Broker { uri, secure, .. } = broker;
-    let (mechanism, response) = match secure {
-        Some(secure) if secure.is_external => ("EXTERNAL", Bytes::new()),
-        _ => ("PLAIN", Bytes::from(format!("\0{}\0{}", uri.user, uri.password))),
+    let login = match secure {
+        Some(secure) if secure.is_external => Login::External,
+        _ => Login::Plain { user: uri.user.clone(), password: uri.password.clone() },
     };
-    connection::StartOk {
-        client_properties,
-        mechanism: ShortStr::from_static(mechanism),
-        response,
-        locale: ShortStr::from_static("en_US"),
-    }
+    let vhost = ShortStr::copy_from(&uri.vhost)?;
+    Ok(Config { login, vhost, properties, heartbeat_s, frame_max: Some(FRAME_MAX), ..Config::default() })
 }

@@ -14,6 +14,7 @@ use amqp_codec::{
     methods::{basic, connection},
 };
 use amqp10_client::{Event, Payload};
+use amqp091_client::scan::{Frequent, body_size, frequent};
 use anyhow::{Result, bail};
 use mqtt_codec::Packet;
 use parking_lot::MutexGuard;
@@ -30,7 +31,6 @@ use crate::{
     ledger::Received,
     link::Link,
     mqtt::{self, Mqtt},
-    scan::{Frequent, body_size, frequent},
     stats::{Interval, Recorder},
     worker::{Role, Worker},
 };

@@ -7,7 +7,7 @@
 //!
 //! The generator often shares two cores with three brokers, so a message may cost it well below a microsecond:
 //! publishes are encoded once and stamped in place (`burst`), confirms and deliveries are read in the receive buffer
-//! (`scan`), and clocks, locks and system calls are used once per batch. Over AMQP 1.0 (`amqp10`) a message is also
+//! (the client's `scan`), and clocks, locks and system calls are used once per batch. Over AMQP 1.0 (`amqp10`) a message is also
 //! copied once in each direction, and over MQTT (`mqtt`) once when it is delivered.
 //!
 //! Architecture invariant: the generator knows the broker only through public protocols. Nothing here depends on how
@@ -48,7 +48,6 @@ mod publisher;
 mod report;
 mod report_file;
 mod run;
-mod scan;
 mod schedule;
 mod secure;
 mod seq_set;

@@ -8,18 +8,14 @@ use std::{
 };
 
 use amqp_codec::{EncodeMethod, frame};
+use amqp091_client::scan::{self, Frame};
 use bytes::{Buf, BytesMut};
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
     net::TcpStream,
 };
 
-use crate::{
-    broker::Broker,
-    cipher::Cipher,
-    scan::{self, Frame},
-    secure::Secure,
-};
+use crate::{broker::Broker, cipher::Cipher, secure::Secure};
 
 /// Size of a receive buffer at first: a connection that only gets confirms needs no more.
 const INPUT_BYTES_MIN: usize = 16 * 1024;

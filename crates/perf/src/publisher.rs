@@ -13,6 +13,7 @@ use std::{
 
 use amqp_codec::{Method, frame::FrameKind, methods::connection};
 use amqp10_client::{Event, codec::Outcome};
+use amqp091_client::scan::{Frequent, frequent};
 use anyhow::Result;
 use mqtt_codec::Packet;
 use tokio::sync::Notify;
@@ -28,7 +29,6 @@ use crate::{
     link::Link,
     mqtt,
     progress::tell,
-    scan::{Frequent, frequent},
     schedule::Schedule,
     stats::Recorder,
     units::{count, index},

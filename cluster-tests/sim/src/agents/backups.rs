@@ -92,9 +92,9 @@ async fn work(agent: &Agent, client: &mut Client, stage: usize) -> Result<(), Go
         let (job, step) = parse(&heard.body).expect("only jobs are published");
         if let Some(next) = QUEUES.get(stage + 1) {
             pass(agent, client, next, (job, step + 1)).await?;
-            client.send(1, basic::Ack { delivery_tag, multiple: false });
+            client.send(basic::Ack { delivery_tag, multiple: false });
         } else {
-            client.send(1, basic::Reject { delivery_tag, requeue: false });
+            client.send(basic::Reject { delivery_tag, requeue: false });
         }
     }
 }

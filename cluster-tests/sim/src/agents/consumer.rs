@@ -117,7 +117,7 @@ async fn settle(
         agent.event(format_args!("gives {id} back"));
         // Under way it may be with somebody else already.
         agent.world.oracle.lock().requeued(&id, me);
-        client.send(1, basic::Nack { delivery_tag, multiple: false, requeue: true });
+        client.send(basic::Nack { delivery_tag, multiple: false, requeue: true });
         if in_transactions {
             commit(client).await?;
         }
@@ -131,7 +131,7 @@ async fn settle(
         agent.event(format_args!("acks {id}"));
         agent.world.oracle.lock().ack_sent(id, me);
     }
-    client.send(1, basic::Ack { delivery_tag: *delivery_tag, multiple });
+    client.send(basic::Ack { delivery_tag: *delivery_tag, multiple });
     if in_transactions {
         commit(client).await?;
         for (_, id) in &settled {

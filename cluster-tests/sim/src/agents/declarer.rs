@@ -88,7 +88,7 @@ async fn get_first(agent: &Agent, client: &mut Client, me: ConsumerId, key: &Que
     let verdict = agent.world.oracle.lock().delivered(&body, got.redelivered, me, now, was_calm);
     if let Some(id) = agent.verdict(verdict) {
         agent.world.oracle.lock().ack_sent(&id, me);
-        client.send(1, basic::Ack { delivery_tag: got.delivery_tag, multiple: false });
+        client.send(basic::Ack { delivery_tag: got.delivery_tag, multiple: false });
     }
     Ok(())
 }

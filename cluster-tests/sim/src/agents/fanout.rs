@@ -106,10 +106,10 @@ async fn declare(client: &mut Client, queues: usize) -> Result<(), Gone> {
     for number in 0..queues {
         let queue = short(&queue_name(number));
         let declare = queue::Declare { queue: queue.clone(), arguments: arguments.clone(), ..Default::default() };
-        client.send(1, queue::Declare { durable: true, no_wait: true, ..declare });
+        client.send(queue::Declare { durable: true, no_wait: true, ..declare });
         for key in ["all.*".to_owned(), format!("{}.*", number % PARTS)] {
             let (queue, exchange, routing_key) = (queue.clone(), short(EXCHANGE), short(&key));
-            client.send(1, queue::Bind { queue, exchange, routing_key, no_wait: true, ..Default::default() });
+            client.send(queue::Bind { queue, exchange, routing_key, no_wait: true, ..Default::default() });
         }
     }
     client.declare(&queue_name(0), arguments).await.map(drop)

@@ -139,7 +139,7 @@ async fn publish(client: &mut Client, count: u32, last: u64) -> Result<(), Gone>
 /// Declares `count` new durable queues, and waits for all answers.
 async fn declare(client: &mut Client, first: u32, count: u32) -> Result<(), Gone> {
     for number in first..first + count {
-        client.send(1, queue::Declare { queue: queue_name(number), durable: true, ..queue::Declare::default() });
+        client.send(queue::Declare { queue: queue_name(number), durable: true, ..queue::Declare::default() });
     }
     for _ in 0..count {
         client.wait_for(|method| matches!(method, Method::QueueDeclareOk(_))).await?;

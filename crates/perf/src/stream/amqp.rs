@@ -8,6 +8,7 @@ use amqp_codec::{
     methods::{basic, confirm},
     properties::PropertiesView,
 };
+use amqp091_client::scan;
 use anyhow::{Result, ensure};
 use bytes::Bytes;
 use types::ShortStr;
@@ -19,7 +20,6 @@ use super::{
 use crate::{
     burst::{Burst, Template},
     client::{CHANNEL, Client, notice, unexpected},
-    scan,
     topology::{consume, table},
 };
 

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 52] = [
+const LAYERS: [(&str, u8); 53] = [
     ("types", 0),
     ("patterns", 0),
     ("page", 0),
@@ -24,6 +24,7 @@ const LAYERS: [(&str, u8); 52] = [
     ("stream", 1),
     ("queue", 2),
     ("amqp-connection", 2),
+    ("amqp091-client", 2),
     ("auth", 2),
     ("origin", 2),
     ("message", 3),
@@ -75,7 +76,7 @@ const USERS: [(&str, &[&str]); 4] = [
 
 /// The crates of each wire protocol. Those of one may not depend on those of another.
 const PROTOCOLS: [&[&str]; 6] = [
-    &["amqp-codec", "amqp-connection", "protocol-amqp091"],
+    &["amqp-codec", "amqp-connection", "amqp091-client", "protocol-amqp091"],
     &["stream-codec", "protocol-stream"],
     &["amqp10-codec", "amqp10-connection", "amqp10-client", "protocol-amqp10"],
     &["mqtt-codec", "protocol-mqtt"],

@@ -98,7 +98,7 @@ async fn consume(agent: &Agent, client: &mut Client, stream: &Stream, reader: &s
             Some(offset) => stream.oracle.read(reader, offset.cast_unsigned(), &body),
             None => agent.world.violation(format!("stream {}: {body} is delivered without its offset", stream.name)),
         }
-        client.send(1, basic::Ack { delivery_tag: deliver.delivery_tag, multiple: false });
+        client.send(basic::Ack { delivery_tag: deliver.delivery_tag, multiple: false });
         received += 1;
     }
     Ok(())

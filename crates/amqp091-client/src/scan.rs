@@ -1,6 +1,6 @@
 //! Frames, read in place in the receive buffer.
 //!
-//! The codec's decoder is made for a broker and shares the bytes that it has read. The generator forgets a frame as
+//! The codec's decoder is made for a broker and shares the bytes that it has read. A load generator forgets a frame as
 //! soon as it has counted it, so it reads the three methods that come by the hundred thousand in place, and leaves all
 //! others to the codec.
 
@@ -8,21 +8,39 @@ use amqp_codec::frame::{FRAME_END, FRAME_HEADER_BYTES, FrameError, FrameKind};
 
 /// One whole frame in the buffer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Frame<'a> {
-    pub(crate) kind: FrameKind,
-    pub(crate) channel: u16,
-    pub(crate) payload: &'a [u8],
+pub struct Frame<'a> {
+    /// The frame type.
+    pub kind: FrameKind,
+    /// The channel number.
+    pub channel: u16,
+    /// The bytes between the header and the end byte.
+    pub payload: &'a [u8],
 }
 
 /// The methods that come often enough to be read in place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Frequent {
+pub enum Frequent {
     /// `basic.ack`
-    Ack { tag: u64, multiple: bool },
+    Ack {
+        /// The number of the publish.
+        tag: u64,
+        /// Set if it also covers all earlier publishes.
+        multiple: bool,
+    },
     /// `basic.nack`
-    Nack { tag: u64, multiple: bool },
+    Nack {
+        /// The number of the publish.
+        tag: u64,
+        /// Set if it also covers all earlier publishes.
+        multiple: bool,
+    },
     /// `basic.deliver`
-    Deliver { tag: u64, redelivered: bool },
+    Deliver {
+        /// The delivery tag.
+        tag: u64,
+        /// Set if the message may have been delivered before.
+        redelivered: bool,
+    },
 }
 
 /// Class and method ids (AMQP 0-9-1 §1.8.3) as they start a method's payload.
@@ -32,12 +50,15 @@ const BASIC_NACK: [u8; 4] = [0, 60, 0, 120];
 
 /// Reads the frame at the start of the buffer; returns it with its length, header and end byte included. `None` if the
 /// frame is not complete yet.
+///
+/// # Errors
+/// When the frame type or the end byte is invalid.
 #[inline]
-pub(crate) fn frame(buffer: &[u8]) -> Result<Option<(Frame<'_>, usize)>, FrameError> {
+pub fn frame(buffer: &[u8]) -> Result<Option<(Frame<'_>, usize)>, FrameError> {
     let Some(&[kind, channel_high, channel_low, a, b, c, d]) = buffer.first_chunk::<FRAME_HEADER_BYTES>() else {
         return Ok(None);
     };
-    let size = crate::units::index(u64::from(u32::from_be_bytes([a, b, c, d])));
+    let size = usize::try_from(u32::from_be_bytes([a, b, c, d])).unwrap_or(usize::MAX);
     let Some((payload, [end, ..])) = buffer[FRAME_HEADER_BYTES..].split_at_checked(size) else {
         return Ok(None);
     };
@@ -51,7 +72,7 @@ pub(crate) fn frame(buffer: &[u8]) -> Result<Option<(Frame<'_>, usize)>, FrameEr
 /// Reads a method from a frame's payload if it is one of the frequent ones; `None` for all others, which the codec
 /// decodes.
 #[inline]
-pub(crate) fn frequent(payload: &[u8]) -> Option<Frequent> {
+pub fn frequent(payload: &[u8]) -> Option<Frequent> {
     let (ids, arguments) = payload.split_first_chunk::<4>()?;
     match *ids {
         BASIC_DELIVER => {
@@ -67,7 +88,7 @@ pub(crate) fn frequent(payload: &[u8]) -> Option<Frequent> {
 
 /// The body size in a content header's payload: it follows class id and weight.
 #[inline]
-pub(crate) fn body_size(payload: &[u8]) -> Option<u64> {
+pub fn body_size(payload: &[u8]) -> Option<u64> {
     payload.get(4..)?.first_chunk().map(|size| u64::from_be_bytes(*size))
 }
 
