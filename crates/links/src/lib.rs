@@ -10,6 +10,7 @@
 mod config;
 mod definition;
 mod end;
+mod environment;
 mod hosts;
 pub mod metrics;
 mod plan;
@@ -27,6 +28,7 @@ mod window;
 
 pub use config::Config;
 pub use definition::{Checked, Component};
+pub use environment::{Environment, Network, Socket};
 pub use hosts::Hosts;
 pub use status::{Activity, EndStatus, Kind, LinkId, State, Status};
 pub use supervisor::Links;

@@ -20,7 +20,7 @@ use types::ShortStr;
 pub(crate) use self::control::{Control, Order};
 use self::pump::Pump;
 use crate::{
-    Config, LinkId, State, setup,
+    Config, Environment, LinkId, State, setup,
     spec::{Limit, Spec},
     store::{Definition, Progress, Start, stable_hash},
     tables,
@@ -34,6 +34,7 @@ const REMOVE_TRIES: u32 = 3;
 pub(crate) struct Node {
     pub(crate) broker: Arc<Broker>,
     pub(crate) config: Config,
+    pub(crate) environment: Environment,
     /// The memory of the messages in all their windows. Unit: bytes.
     pub(crate) held_bytes: AtomicUsize,
 }

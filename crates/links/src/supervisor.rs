@@ -22,7 +22,7 @@ use tokio::{
 use types::GroupId;
 
 use crate::{
-    Activity, Config, LinkId, State, metrics,
+    Activity, Config, Environment, LinkId, State, metrics,
     plan::{Plan, Planned},
     run::{Control, Link, Node, Order},
 };
@@ -53,9 +53,19 @@ struct Task {
 impl Links {
     /// Makes the links of a node. None runs before [`Links::run`].
     pub fn new(broker: Arc<Broker>, peers: Arc<dyn PeerAsk>, config: Config) -> Arc<Self> {
+        Links::with_environment(broker, peers, config, Environment::default())
+    }
+
+    /// As [`Links::new`], for a simulation.
+    pub fn with_environment(
+        broker: Arc<Broker>,
+        peers: Arc<dyn PeerAsk>,
+        config: Config,
+        environment: Environment,
+    ) -> Arc<Self> {
         metrics::count_states(std::iter::empty());
         Arc::new(Links {
-            node: Arc::new(Node { broker, config, held_bytes: AtomicUsize::new(0) }),
+            node: Arc::new(Node { broker, config, environment, held_bytes: AtomicUsize::new(0) }),
             peers,
             tasks: Mutex::default(),
         })
@@ -103,7 +113,7 @@ impl Links {
         }
         let node = Arc::clone(&self.node);
         let planning =
-            tokio::task::spawn_blocking(move || Plan::of(&node.broker.read_metadata(), node.config.count_max));
+            self.node.environment.compute(move || Plan::of(&node.broker.read_metadata(), node.config.count_max));
         // Links that a truncated plan lacks are stopped, and keep their queues.
         planning.await.unwrap_or_else(|_| Plan { is_truncated: true, ..Plan::default() })
     }

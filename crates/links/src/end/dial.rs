@@ -7,11 +7,19 @@ use tokio::net::{TcpStream, lookup_host};
 
 use super::Error;
 use crate::{
+    Socket,
     run::Link,
     uri::{Login, Uri},
 };
 
-pub(super) async fn connect(link: &Link, uri: &Uri) -> Result<Stream, Error> {
+pub(super) async fn connect(link: &Link, uri: &Uri) -> Result<Box<dyn Socket>, Error> {
+    match &link.node.environment.network {
+        Some(network) => network.connect(&uri.host, uri.port).await.map_err(Error::lost),
+        None => Ok(Box::new(connect_tcp(link, uri).await?)),
+    }
+}
+
+async fn connect_tcp(link: &Link, uri: &Uri) -> Result<Stream, Error> {
     let socket = TcpStream::connect(&*allowed_addresses(link, uri).await?).await.map_err(Error::lost)?;
     socket.set_nodelay(true).map_err(Error::lost)?;
     if !uri.is_tls {

@@ -9,14 +9,13 @@ use std::{
 };
 
 use bytes::{Buf, BytesMut};
-use tls::Stream;
 use tokio::{
     io::{AsyncReadExt, AsyncWrite},
     time::{Instant, sleep_until},
 };
 
 use super::{Error, Event, Events, Requests, amqp10::Amqp10, amqp091::Amqp091};
-use crate::{run::Link, spec::Protocol, uri::Uri};
+use crate::{Socket, run::Link, spec::Protocol, uri::Uri};
 
 /// The output at which publishing waits for the socket. Unit: bytes.
 pub(super) const OUTPUT_HIGH: usize = 256 * 1024;
@@ -38,7 +37,7 @@ pub(super) trait Wire: Requests {
 }
 
 pub(super) struct Remote {
-    stream: Stream,
+    stream: Box<dyn Socket>,
     wire: Box<dyn Wire>,
     input: BytesMut,
     /// Set after a message that was too large: all further input is discarded.
@@ -49,7 +48,7 @@ pub(super) struct Remote {
 }
 
 impl Remote {
-    pub(super) fn new(stream: Stream, link: &Link, uri: &Uri, protocol: Protocol) -> Self {
+    pub(super) fn new(stream: Box<dyn Socket>, link: &Link, uri: &Uri, protocol: Protocol) -> Self {
         // Without heartbeats a link would wait for ever after a network failure.
         let heartbeat_s = uri.options.heartbeat_s.filter(|seconds| *seconds > 0).unwrap_or(HEARTBEAT_S_DEFAULT);
         let wire: Box<dyn Wire> = match protocol {

@@ -101,9 +101,8 @@ impl PeerAnswer for Answers {
     fn answer(&self, from: NodeId, question: Bytes) -> BoxFuture<Bytes> {
         let Ok(question) = serde_json::from_slice(&question) else { return self.others.answer(from, question) };
         let links = Arc::clone(&self.links);
-        Box::pin(async move {
-            tokio::task::spawn_blocking(move || encode(&links.answer(&question))).await.unwrap_or_default()
-        })
+        let environment = links.node.environment.clone();
+        Box::pin(async move { environment.compute(move || encode(&links.answer(&question))).await.unwrap_or_default() })
     }
 }
 
