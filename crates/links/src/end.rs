@@ -104,6 +104,9 @@ pub(crate) trait Requests: Send {
     /// Acknowledges all deliveries up to this one.
     fn ack(&mut self, tag: u64);
 
+    /// Returns the deliveries that are not acknowledged. By default that is left to [`Requests::close`].
+    fn requeue(&mut self) {}
+
     /// Prepares for publishing with confirms. The answer is [`Event::Done`].
     fn begin_publishing(&mut self);
 
@@ -198,6 +201,16 @@ impl End {
     pub(crate) async fn answer(&mut self) -> Result<Event, Error> {
         let next = self.next(|event| !matches!(event, Event::Blocked(_)));
         timeout(CALL_TIMEOUT, next).await.map_err(|_| Error::Lost(format!("no answer within {CALL_TIMEOUT:?}")))?
+    }
+
+    /// Waits for the next [`Event::Depth`], and drops the events before it.
+    pub(crate) async fn skip_to_depth(&mut self) -> Result<(), Error> {
+        self.next(|event| matches!(event, Event::Depth { .. })).await.map(drop)
+    }
+
+    /// Returns whether no answer can arrive any more, because a message was too large.
+    pub(crate) fn discards_input(&self) -> bool {
+        matches!(&self.transport, Transport::Remote(remote) if remote.discards_input)
     }
 
     /// Closes in good order, as far as the broker answers in time.

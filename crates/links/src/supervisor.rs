@@ -3,6 +3,7 @@
 //! A link's owner is the leader of a shard group, so links fail over as queues do. If two nodes run a link for a moment,
 //! they are two consumers of its source, and nothing is lost.
 
+mod claims;
 mod peers;
 
 use std::{
@@ -17,10 +18,11 @@ use replication::{PeerAsk, clock};
 use telemetry::{Shutdown, TaskKind};
 use tokio::{
     task::JoinHandle,
-    time::{Instant, sleep},
+    time::{Instant, sleep, sleep_until},
 };
 use types::GroupId;
 
+use self::claims::Claims;
 use crate::{
     Activity, Config, Environment, LinkId, State, metrics,
     plan::{Plan, Planned},
@@ -31,13 +33,14 @@ use crate::{
 const INTERVAL: Duration = Duration::from_millis(100);
 /// Planning takes at most one part in this many of the time.
 const PLAN_TIME_SHARE: u32 = 20;
-/// The time that a link's last owner gets for returning its messages, so that they keep their order.
+/// The time that a link's last owner gets for returning its messages, even if it cannot be asked for its claim.
 const TAKEOVER_DELAY: Duration = Duration::from_secs(1);
 
 /// The shovels and federation links of a cluster, as one node runs and sees them.
 pub struct Links {
     node: Arc<Node>,
     peers: Arc<dyn PeerAsk>,
+    claims: Arc<Claims>,
     tasks: Mutex<BTreeMap<LinkId, Task>>,
 }
 
@@ -65,6 +68,7 @@ impl Links {
     ) -> Arc<Self> {
         metrics::count_states(std::iter::empty());
         Arc::new(Links {
+            claims: Arc::new(Claims::new(broker.config().node, Arc::clone(&peers))),
             node: Arc::new(Node { broker, config, environment, held_bytes: AtomicUsize::new(0) }),
             peers,
             tasks: Mutex::default(),
@@ -97,7 +101,9 @@ impl Links {
             shutdown.token().run_until_cancelled(next).await;
         }
         let tasks = std::mem::take(&mut *self.tasks.lock());
-        tasks.values().filter(|task| task.is_owned()).for_each(|task| task.control.give(Order::Stop));
+        for task in tasks.values().filter(|task| task.control.order() != Order::Remove) {
+            task.control.give(Order::Stop);
+        }
         metrics::count_states(std::iter::empty());
         futures_util::future::join_all(tasks.into_values().map(|task| task.handle)).await;
     }
@@ -136,7 +142,7 @@ impl Links {
         for (id, planned) in &plan.links {
             let is_here = home(groups, planned, &shards).is_some_and(|group| led.contains(&group));
             match tasks.get(id).filter(|task| task.is_owned()) {
-                Some(task) if !is_here => task.control.give(Order::Stop),
+                Some(task) if !is_here => task.control.give(Order::HandOver),
                 Some(task) if earlier.is_none() || task.planned == *planned => drop(task.control.update_demand(groups)),
                 _ if is_here => {
                     let previous = tasks.remove(id);
@@ -169,14 +175,15 @@ impl Links {
         };
         previous.iter().filter(|task| task.is_owned()).for_each(|task| task.control.give(Order::Stop));
         let (own_link, own_control) = (link.clone(), Arc::clone(&control));
+        let claims = Arc::clone(&self.claims);
+        let start_at = Instant::now() + if is_taken_over { TAKEOVER_DELAY } else { Duration::ZERO };
         let handle = telemetry::spawn(TaskKind::Background, "link", async move {
-            match previous {
-                Some(previous) => drop(previous.handle.await),
-                None if is_taken_over => sleep(TAKEOVER_DELAY).await,
-                None => {}
+            if let Some(previous) = previous {
+                drop(previous.handle.await);
             }
             match own_link {
-                Some(link) => link.run(&own_control).await,
+                Some(link) if link.start.is_stopped => link.run(&own_control).await,
+                Some(link) => run_claimed(link, &own_control, &claims, start_at).await,
                 None => own_control.ended().await,
             }
         });
@@ -188,6 +195,22 @@ impl Task {
     fn is_owned(&self) -> bool {
         self.control.order() == Order::Run
     }
+}
+
+/// Runs a link once its last owner has stopped it, and not before `start_at`.
+async fn run_claimed(link: Link, control: &Control, claims: &Claims, start_at: Instant) {
+    let id = link.id.clone();
+    let claiming = async {
+        let claim = claims.acquire(&id).await;
+        sleep_until(start_at).await;
+        claim
+    };
+    let _claim = tokio::select! {
+        claim = claiming => Some(claim),
+        // It then moves no messages, but may have to remove its queue.
+        () = control.ended() => None,
+    };
+    link.run(control).await;
 }
 
 /// Returns the group on whose leader a link runs.

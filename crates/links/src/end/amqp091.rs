@@ -197,12 +197,16 @@ impl Requests for Amqp091 {
         self.client.publish(&mut self.output, &method, properties, body);
     }
 
-    fn close(&mut self) {
-        self.cancel();
+    fn requeue(&mut self) {
         // In Quorate and RabbitMQ 4.3 a nack, unlike a closed channel, does not count towards the delivery limit.
         if let Some(delivery_tag) = self.last_unacked.take() {
             self.send(&basic::Nack { delivery_tag, multiple: true, requeue: true });
         }
+    }
+
+    fn close(&mut self) {
+        self.cancel();
+        self.requeue();
         self.send(&channel::Close { reply_code: 200, ..channel::Close::default() });
     }
 }

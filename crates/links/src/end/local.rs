@@ -82,7 +82,7 @@ impl Local {
                 self.connection.flush(&mut self.results);
             }
             if self.is_closing && self.results.calls == 0 {
-                self.settle(u64::MAX, Disposition::Requeue { failed: false });
+                self.requeue();
                 self.connection.flush(&mut self.results);
                 events.extend((self.connection.client().in_flight_bytes() == 0).then_some(Event::Closed));
             }
@@ -178,6 +178,11 @@ impl Requests for Local {
 
     fn ack(&mut self, tag: u64) {
         self.settle(tag, Disposition::Ack);
+    }
+
+    fn requeue(&mut self) {
+        self.results.forget_unlocated();
+        self.settle(u64::MAX, Disposition::Requeue { failed: false });
     }
 
     fn begin_publishing(&mut self) {

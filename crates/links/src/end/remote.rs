@@ -41,7 +41,7 @@ pub(super) struct Remote {
     wire: Box<dyn Wire>,
     input: BytesMut,
     /// Set after a message that was too large: all further input is discarded.
-    discards_input: bool,
+    pub(super) discards_input: bool,
     heartbeat: Duration,
     heartbeat_at: Instant,
     heard_at: Instant,

@@ -17,6 +17,8 @@ const REASON_MAX: usize = 1000;
 pub(crate) enum Order {
     Run,
     Stop,
+    /// The link stops, and another node continues it.
+    HandOver,
     /// The link is not defined any more.
     Remove,
 }

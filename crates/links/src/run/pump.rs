@@ -1,5 +1,6 @@
 //! The loop that takes a link's messages from its source to its destination. Each end fails and comes back by itself.
 
+mod handover;
 mod report;
 
 use std::{sync::atomic::Ordering, time::Duration};
@@ -99,6 +100,7 @@ impl<'a> Pump<'a> {
             }
         };
         timeout(STOP_TIMEOUT, last_confirms).await.ok();
+        self.hand_over().await;
         tokio::join!(self.source.close(), self.destination.close());
         is_complete
     }

@@ -143,6 +143,10 @@ impl Reader {
             (messages, consumers, Some(Instant::now() + PROBE_INTERVAL));
     }
 
+    pub(super) fn is_probing(&self) -> bool {
+        self.probe_at.is_none()
+    }
+
     pub(super) fn is_drained(&self) -> bool {
         self.empty_probes >= 2
     }

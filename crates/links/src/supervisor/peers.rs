@@ -15,12 +15,14 @@ use crate::{
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A question between nodes. The answer to each is a list of the node's links that it concerns.
+/// A question between nodes. Unless noted otherwise, the answer is a list of the node's links that it concerns.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Question {
+pub(super) enum Question {
     Links,
     RestartLink(LinkId),
+    /// Asks whether the node still runs a link. The answer is a boolean.
+    ClaimsLink(LinkId),
 }
 
 struct Answers {
@@ -89,7 +91,7 @@ impl Links {
                 Question::RestartLink(wanted) if wanted != id => continue,
                 // The supervisor then finds it missing, and starts it.
                 Question::RestartLink(_) => task.control.give(Order::Stop),
-                Question::Links => {}
+                Question::Links | Question::ClaimsLink(_) => {}
             }
             answer.push((id.clone(), task.control.activity.lock().clone()));
         }
@@ -100,12 +102,16 @@ impl Links {
 impl PeerAnswer for Answers {
     fn answer(&self, from: NodeId, question: Bytes) -> BoxFuture<Bytes> {
         let Ok(question) = serde_json::from_slice(&question) else { return self.others.answer(from, question) };
+        if let Question::ClaimsLink(id) = &question {
+            let answer = encode(&self.links.claims.contains(id));
+            return Box::pin(std::future::ready(answer));
+        }
         let links = Arc::clone(&self.links);
         let environment = links.node.environment.clone();
         Box::pin(async move { environment.compute(move || encode(&links.answer(&question))).await.unwrap_or_default() })
     }
 }
 
-fn encode(value: &impl Serialize) -> Bytes {
+pub(super) fn encode(value: &impl Serialize) -> Bytes {
     serde_json::to_vec(value).expect("texts and numbers have a JSON form").into()
 }

@@ -70,8 +70,19 @@ impl Results {
         runs(self.held.drain(..self.held.len().saturating_sub(kept)))
     }
 
+    /// Drops the deliveries that wait for their positions, because they are requeued.
+    pub(super) fn forget_unlocated(&mut self) {
+        for (_, delivery) in self.unlocated.drain(..) {
+            self.waiting_bytes -= delivery.bytes();
+        }
+    }
+
     fn located(&mut self, positions: &[SeqRange]) {
-        if positions.iter().map(|run| run.count()).sum::<u64>() != std::mem::take(&mut self.locating) {
+        let expected = std::mem::take(&mut self.locating);
+        if self.unlocated.is_empty() {
+            return;
+        }
+        if positions.iter().map(|run| run.count()).sum::<u64>() != expected {
             return self.end(Error::lost("the queue has taken its messages back"));
         }
         for position in positions.iter().flat_map(|run| run.first..=run.last) {
