@@ -6,6 +6,7 @@ mod bystander;
 mod consumer;
 mod declarer;
 mod fanout;
+mod links;
 mod mover;
 mod publisher;
 mod streams;
@@ -56,6 +57,12 @@ pub(crate) fn start(world: &Arc<World>, plan: &Arc<Plan>, at: usize, broker: &Ar
     if plan.has_backups {
         return backups::start(agent);
     }
+    if let Some(plan) = &plan.links {
+        links::start(plan, at, agent);
+        if plan.is_ordered {
+            return;
+        }
+    }
     for _ in 0..plan.publishers {
         tokio::task::spawn_local(publisher::run(agent()));
     }
@@ -92,12 +99,16 @@ impl Agent {
 
     /// Connects, and tries until it succeeds. Each connection has a number of its own.
     async fn connect(&mut self) -> Client {
+        self.connect_to("/").await
+    }
+
+    async fn connect_to(&mut self, vhost: &str) -> Client {
         loop {
             while !self.is_served() {
                 tokio::time::sleep(AGAIN).await;
             }
             self.number = self.world.oracle.lock().number();
-            match Client::connect(&self.broker).await {
+            match Client::connect_to(&self.broker, vhost).await {
                 Ok(client) => return client,
                 Err(gone) => self.lost(&gone),
             }
@@ -118,11 +129,12 @@ impl Agent {
         }
     }
 
-    /// Returns the names of all queues that this node knows, without the streams.
+    /// Returns the names of all queues of `/` that this node knows, without the streams.
     fn all_queues(&self) -> Vec<String> {
         let Some(running) = self.world.running(self.at) else { return Vec::new() };
         let metadata = running.replication.read();
-        metadata.queues().filter(|queue| !queue.is_stream()).map(|queue| queue.name.to_string()).collect()
+        let queues = metadata.queues().filter(|queue| queue.vhost == "/" && !queue.is_stream());
+        queues.map(|queue| queue.name.to_string()).collect()
     }
 
     /// Declares the queues that are there all the time.

@@ -60,9 +60,14 @@ pub(crate) fn short(text: &str) -> ShortStr {
 impl Client {
     /// Logs in as guest and opens channel 1.
     pub(crate) async fn connect(broker: &Arc<Broker>) -> Result<Client, Gone> {
+        Client::connect_to(broker, "/").await
+    }
+
+    /// As [`Client::connect`], in any virtual host.
+    pub(crate) async fn connect_to(broker: &Arc<Broker>, vhost: &str) -> Result<Client, Gone> {
         let config = amqp_connection::Config { heartbeat_s: 0, ..amqp_connection::Config::default() };
         let mut input = BytesMut::new();
-        let protocol = amqp091_client::Client::new(Config::default(), &mut input);
+        let protocol = amqp091_client::Client::new(Config { vhost: short(vhost), ..Config::default() }, &mut input);
         let mut client = Client {
             connection: Connection::new(Arc::new(config), now()),
             handler: ConnectionHandler::new(broker, IpAddr::V4(Ipv4Addr::LOCALHOST)),

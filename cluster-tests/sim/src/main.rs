@@ -19,6 +19,7 @@ mod disk;
 mod expectations;
 mod injected_bug;
 mod invariants;
+mod links;
 mod moves;
 mod net;
 mod network;
@@ -110,12 +111,16 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
         backups,
         moves,
         damage,
+        forwarded,
     } = outcome;
     if let (attempts @ 1.., moved) = moves {
         println!("seed {seed}: {moved} moves in {attempts} attempts");
     }
     if damage.damaged > 0 {
         println!("seed {seed}: {damage}");
+    }
+    if !forwarded.is_empty() {
+        println!("seed {seed}: links forwarded {forwarded:?}");
     }
     if backups > 0 {
         println!("seed {seed}: {backups} backups restored");

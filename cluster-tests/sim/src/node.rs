@@ -16,6 +16,7 @@ use crate::{
     agents, buggy_parts,
     disk::Disk,
     injected_bug::InjectedBug,
+    links,
     net::SimNetwork,
     plan::Plan,
     witness::NodeWitness,
@@ -76,6 +77,9 @@ pub(crate) async fn run(setup: Setup) -> turmoil::Result {
     telemetry::spawn(TaskKind::Background, "history watch", watch);
     running.replication.caught_up().await;
     world.trace.event(&name(at), format_args!("serves clients"));
+    if plan.links.is_some() {
+        links::start(&running, &root);
+    }
     agents::start(&world, &plan, at, &running.broker);
     root.triggered().await;
     world.fail(at, format!("{:?}", root.cause()));

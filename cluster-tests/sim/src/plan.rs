@@ -4,6 +4,7 @@
 mod damage;
 mod disks;
 mod fanout;
+mod links;
 mod streams;
 
 use std::time::Duration;
@@ -14,6 +15,7 @@ use types::{FieldTable, FieldValue, ShortStr};
 pub(crate) use self::{
     damage::{RepairPlan, SILENT_TIMEOUT},
     fanout::FanoutPlan,
+    links::{LinksPlan, Route, Source},
     streams::{Retention, StreamsPlan},
 };
 use crate::expectations::Expectation;
@@ -44,6 +46,7 @@ pub(crate) struct Plan {
     pub(crate) has_moves: bool,
     pub(crate) fanout: Option<FanoutPlan>,
     pub(crate) streams: Option<StreamsPlan>,
+    pub(crate) links: Option<LinksPlan>,
     pub(crate) repair: RepairPlan,
     /// How long clients work before everything is repaired.
     pub(crate) work: Duration,
@@ -139,6 +142,7 @@ impl Plan {
             plan.faults.retain(|(_, fault)| !matches!(fault, Fault::Expect(_)));
         }
         plan.draw_damage();
+        plan.draw_links();
         plan
     }
 
@@ -167,6 +171,7 @@ impl Plan {
             has_moves: MOVE_SEEDS.contains(&seed),
             fanout: FanoutPlan::draw(seed),
             streams: StreamsPlan::draw(seed, work),
+            links: None,
             repair: RepairPlan::draw(seed),
             work,
             latency_max: Duration::from_millis(*[1, 2, 5, 20].choose(random).unwrap_or(&1)),

@@ -3,6 +3,7 @@
 mod end;
 
 use std::{
+    collections::BTreeMap,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -57,6 +58,8 @@ pub(crate) struct Outcome {
     /// The number of attempts to move a queue, and of the moves that were seen.
     pub(crate) moves: (u64, u64),
     pub(crate) damage: damage::Counts,
+    /// The number of messages that have crossed each shovel or federation link.
+    pub(crate) forwarded: BTreeMap<&'static str, u64>,
 }
 
 /// Runs a seed. A process can do this once, since the seed takes the place of its randomness and its clocks.
@@ -86,6 +89,7 @@ pub(crate) fn run(seed: u64, bug: Option<InjectedBug>, is_printed: bool) -> Resu
     let damage = world.damage.lock().counts;
     Ok(Outcome {
         damage,
+        forwarded: world.links.lock().counts(),
         backups,
         moves: run.moves.counts(),
         violations: world.violations(),

@@ -25,6 +25,8 @@ const TWICE_FROM: &str = "40";
 const BACKUPS_FROM: &str = "1000000";
 /// The first seed whose plan moves queues.
 const MOVES_FROM: &str = "2000000";
+/// A seed in which a shovel reorders messages unless its new owner waits for the old one.
+const HANDOVER_SEED: &str = "334";
 
 /// What to run.
 #[derive(Debug, Args)]
@@ -100,10 +102,11 @@ pub(crate) fn ordinary_seeds() -> Result<()> {
     shell::run(sim()?.args(["batch", "--seeds", TEST_SEEDS, "--jobs", "1"]))
 }
 
-/// Runs the second part of [`bounded`]: the seeds with backups, with moves, and with the deliberate bugs.
+/// Runs the second part of [`bounded`]: the seeds with backups, moves, a link's handover, and the deliberate bugs.
 pub(crate) fn special_seeds(root: &Path) -> Result<()> {
     shell::run(sim()?.args(["batch", "--from", BACKUPS_FROM, "--seeds", "1", "--jobs", "1"]))?;
     shell::run(sim()?.args(["batch", "--from", MOVES_FROM, "--seeds", "2", "--jobs", "1"]))?;
+    shell::run(sim()?.args(["run", "--seed", HANDOVER_SEED]))?;
     mutations(root)
 }
 

@@ -39,7 +39,7 @@ pub(crate) struct Jobs {
 }
 
 /// Stands for the node's administration, which the simulation lacks.
-struct NoAnswers;
+pub(crate) struct NoAnswers;
 
 impl PeerAnswer for NoAnswers {
     fn answer(&self, _: NodeId, _: Bytes) -> BoxFuture<Bytes> {

@@ -50,6 +50,7 @@ impl Run {
                 }
             }
         }
+        what.extend(self.world.links.lock().missing());
         let publishing = self.world.publishing();
         if publishing > 0 {
             what.push(format!("{publishing} publishers wait for answers"));

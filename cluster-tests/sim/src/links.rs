@@ -1,0 +1,44 @@
+//! Runs the product's shovels and federation on a node, over the simulated network.
+
+mod ledger;
+mod listener;
+
+use std::{io, sync::Arc};
+
+use links::{Config, Environment, Hosts, Links, Network, Socket};
+use replication::BoxFuture;
+use telemetry::{Shutdown, TaskKind};
+use turmoil::net::TcpStream;
+
+pub(crate) use self::ledger::{Ledger, MessageId};
+use crate::{agents::backups::NoAnswers, world::Running};
+
+/// Starts the node's links, and the AMQP listener for their remote ends.
+pub(crate) fn start(running: &Running, shutdown: &Shutdown) {
+    let config = Config {
+        hosts: Hosts::default(),
+        count_max: 100,
+        message_bytes_max: 1 << 20,
+        cluster_name: "sim".to_owned(),
+        cluster_id: "0".to_owned(),
+    };
+    let environment = Environment { network: Some(Arc::new(SimulatedTcp)), is_single_threaded: true };
+    let peers = Arc::new(running.replication.clone());
+    let links = Links::with_environment(Arc::clone(&running.broker), peers, config, environment);
+    running.replication.answer_with(links.answering(Arc::new(NoAnswers)));
+    telemetry::spawn(TaskKind::Background, "links", links.run(shutdown.clone()));
+    tokio::task::spawn_local(listener::run(Arc::clone(&running.broker)));
+}
+
+#[derive(Debug)]
+struct SimulatedTcp;
+
+impl Network for SimulatedTcp {
+    fn connect(&self, host: &str, port: u16) -> BoxFuture<io::Result<Box<dyn Socket>>> {
+        let host = host.to_owned();
+        Box::pin(async move {
+            let socket: Box<dyn Socket> = Box::new(TcpStream::connect((host.as_str(), port)).await?);
+            Ok(socket)
+        })
+    }
+}
