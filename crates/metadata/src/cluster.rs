@@ -14,11 +14,13 @@ mod change;
 mod groups;
 mod leaders;
 mod plan;
+mod recovery;
 mod zones;
 
 pub use change::{Admission, ClusterCommand, ClusterRefusal};
 pub use groups::{GROUPS_MAX, Replicas};
 pub use plan::{Observed, Plan, Step};
+pub use recovery::{GroupRestart, Recovery, Restart, term_of_round};
 pub use zones::Zones;
 
 use crate::InvariantBroken;
@@ -89,6 +91,8 @@ pub struct Placement {
     pub moved_at: u64,
     /// Whether the voters have yet to create the group: no leader has reported. In a `round` above zero it replaces a lost one.
     pub is_new: bool,
+    /// The last forced recovery of the group. While `is_new` is set, its only voter has yet to carry it out.
+    pub restart: Option<Restart>,
 }
 
 impl Placement {
@@ -121,6 +125,10 @@ pub struct Cluster {
     pub added: BTreeMap<GroupId, Replicas>,
     /// The leaving members whose disks an operator has declared lost.
     pub forgotten: BTreeSet<NodeId>,
+    /// The members that a forced recovery has shut out. No node talks to them, and they cannot stay.
+    pub lost: BTreeSet<NodeId>,
+    /// Counts the forced recoveries, and the restores that lacked a group. A restored cluster keeps it.
+    pub generation: u64,
 }
 
 impl Cluster {

@@ -44,8 +44,8 @@ mod vhost;
 pub use arguments::{QueueArgument, check_queue_arguments, declared_queue_type, queue_arguments};
 pub use binding::{Binding, BindingRef, Destination};
 pub use cluster::{
-    Admission, Cluster, ClusterCommand, ClusterRefusal, GROUPS_MAX, Member, MemberState, Observed, Placement, Plan,
-    Replicas, Step, Zones,
+    Admission, Cluster, ClusterCommand, ClusterRefusal, GROUPS_MAX, GroupRestart, Member, MemberState, Observed,
+    Placement, Plan, Recovery, Replicas, Restart, Step, Zones, term_of_round,
 };
 pub use command::{
     Bind, Bootstrap, ClearPermissions, ClearTopicPermissions, Command, DeclareExchange, DeclareQueue, DeleteExchange,

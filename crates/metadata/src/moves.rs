@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use types::{GroupId, NodeId, QueueId};
 
-use crate::{Change, ClusterRefusal as Refusal, Event, Machine, Queue, Replicas, commands::cluster::group_for};
+use crate::{
+    Change, ClusterRefusal as Refusal, Event, GroupRestart, Machine, Queue, Replicas, commands::cluster::group_for,
+};
 
 /// The moves that are wanted or under way.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -114,6 +116,11 @@ impl Moves {
         self.attempts.values().any(|attempt| attempt.from == group || attempt.to == group)
     }
 
+    /// Returns whether a queue is to move into a group.
+    pub(crate) fn is_awaited_in(&self, group: GroupId) -> bool {
+        self.wanted.values().any(|wanted| wanted.to == group)
+    }
+
     /// Returns the attempt for which a queue may be inactive.
     pub fn pausing(&self, queue: QueueId) -> Option<&Attempt> {
         let pauses = |(number, attempt): &(&u64, &Attempt)| attempt.queue == queue && self.has_paused(**number);
@@ -156,6 +163,32 @@ impl Machine {
     pub fn resize_due(&self, queue: QueueId) -> Option<Replicas> {
         let queue = self.movable(queue).ok()?;
         self.target_replicas(queue).filter(|target| *target != self.cluster.size_of(self.destination(queue)))
+    }
+
+    /// Returns whether a shard group is retired: it was added for an unusual replica count, and no queue is in it or on its
+    /// way. Nothing waits for such a group. The next queue of its size may bring it back into use.
+    pub fn is_retired(&self, group: GroupId) -> bool {
+        self.cluster.size_of(group) != Replicas::USUAL
+            && self.queue_count_in_group(group) == 0
+            && !self.moves.is_awaited_in(group)
+            && !self.moves.is_busy(group)
+    }
+
+    /// Aborts the attempts of groups that restart, since their replicas may lack any step.
+    pub(crate) fn interrupt_moves(&mut self, restarts: &[GroupRestart], events: &mut Vec<Event>) {
+        // An untouched group has more of its log than a restarted one, and that has more than an empty one.
+        let damage = |group| restarts.iter().find(|restart| restart.group == group).map(|restart| restart.is_empty);
+        for (number, attempt) in self.moves.attempts.clone() {
+            let Attempt { queue, from, to, phase } = attempt;
+            match phase {
+                Phase::Copying | Phase::HandingOver if damage(from).is_some() || damage(to).is_some() => {}
+                // The source keeps its copy until the attempt ends, and no client has used the other one.
+                Phase::Committed if damage(to) > damage(from) => self.regroup_queue(queue, from),
+                _ => continue,
+            }
+            self.moves.attempts.insert(number, Attempt { phase: Phase::Aborted, ..attempt });
+            events.push(Event::MoveChanged { queue: Some(queue) });
+        }
     }
 
     pub(crate) fn apply_move(&mut self, command: &MoveCommand, events: &mut Vec<Event>) -> Result<Change, Refusal> {

@@ -49,6 +49,10 @@ impl Cluster {
                 self.restart_groups(*node, *to)?;
                 self.remove(*node)
             }
+            ClusterCommand::Recover(recovery) => self.recover(recovery).map(|()| Reply::Done(Change::Updated)),
+            ClusterCommand::MetadataRestarted(node) => {
+                self.metadata_restarted(*node).map(|()| Reply::Done(Change::Updated))
+            }
             // The machine keeps the feature level, the moves and the zones, beside the cluster.
             ClusterCommand::Move(_) | ClusterCommand::UseFeatureLevel { .. } => Ok(Reply::Done(Change::Unchanged)),
             ClusterCommand::SetZone { node, zone: _ } => {
@@ -77,7 +81,7 @@ impl Cluster {
         if self.is_recorded() || !founded.is_recorded() || founded.check().is_err() {
             return Change::Unchanged;
         }
-        *self = Cluster { added: std::mem::take(&mut self.added), ..founded.clone() };
+        *self = Cluster { added: std::mem::take(&mut self.added), generation: self.generation, ..founded.clone() };
         Change::Created
     }
 
@@ -114,6 +118,9 @@ impl Cluster {
         }
         if !self.placements.values().any(|placement| placement.concerns(old)) {
             self.members.remove(&old);
+            if self.lost.remove(&old) {
+                self.forgotten.remove(&old);
+            }
             return Ok(claim);
         }
         // A replacement that has died is replaced like any other member; its own claim stays until it is removed.
@@ -123,10 +130,13 @@ impl Cluster {
         Ok(Some(old))
     }
 
-    fn set_state(&mut self, node: NodeId, state: MemberState, force: bool) -> Outcome {
+    pub(super) fn set_state(&mut self, node: NodeId, state: MemberState, force: bool) -> Outcome {
         let member = self.members.get(&node).ok_or(Refusal::NoSuchNode)?;
         if member.state == state {
             return Ok(Reply::Done(Change::Unchanged));
+        }
+        if self.lost.contains(&node) {
+            return Err(Refusal::Lost);
         }
         let was_staying = self.staying().any(|member| member.node == node);
         if state == MemberState::Leaving && was_staying {
@@ -166,6 +176,7 @@ impl Cluster {
             return Err(Refusal::LastNode);
         }
         self.forgotten.remove(&node);
+        self.lost.remove(&node);
         let claim = self.members.remove(&node).and_then(|removed| removed.replaces);
         for member in self.members.values_mut().filter(|member| member.replaces == Some(node)) {
             member.replaces = claim;
@@ -176,7 +187,7 @@ impl Cluster {
         Ok(Reply::Done(Change::Deleted))
     }
 
-    fn need_members<'a>(&self, mut nodes: impl Iterator<Item = &'a NodeId>) -> Result<(), Refusal> {
+    pub(super) fn need_members<'a>(&self, mut nodes: impl Iterator<Item = &'a NodeId>) -> Result<(), Refusal> {
         if nodes.all(|node| self.members.contains_key(node)) { Ok(()) } else { Err(Refusal::NoSuchNode) }
     }
 

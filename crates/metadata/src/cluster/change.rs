@@ -98,6 +98,10 @@ pub enum ClusterCommand {
     Forget(NodeId),
     /// Changes the moves of queues between groups.
     Move(crate::MoveCommand),
+    /// Restarts groups that have lost their majority for good. From data format 4 on.
+    Recover(super::Recovery),
+    /// Notes that the metadata group has restarted from this node's replica, which may lack changes. From data format 4 on.
+    MetadataRestarted(NodeId),
 }
 
 /// A node that asks to be a member, for [`ClusterCommand::Admit`].
@@ -171,4 +175,7 @@ pub enum ClusterRefusal {
     /// The queue's policy or argument demands this other replica count.
     #[error("the queue's target-group-size demands {0} replicas: change its policy, or choose a group of that size")]
     OtherTarget(usize),
+    /// A forced recovery has shut the member out.
+    #[error("a recovery has declared the node lost: empty its data directory to let it join as a new one")]
+    Lost,
 }

@@ -11,6 +11,8 @@ use types::{GroupId, NodeId};
 
 use super::{Cluster, ClusterCommand, Member, MemberState, Placement, Replicas, Zones};
 
+const RECOVER_HINT: &str = "start them, or run `quorate ctl cluster recover` if they are lost for good";
+
 /// What a node knows of the others at the moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Observed {
@@ -55,7 +57,7 @@ pub struct Step {
 /// What plans rest on: what the node knows of the others, and where these are.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Seen<'a> {
-    observed: &'a Observed,
+    pub(super) observed: &'a Observed,
     pub(super) zones: &'a Zones,
 }
 
@@ -274,7 +276,11 @@ impl Cluster {
         observed: &Seen<'_>,
     ) -> Plan {
         if !has_majority(&now.voters, observed) {
-            return Plan::Wait(format!("{} has no majority of its voters: {}", named(group), self.names(&now.voters)));
+            return Plan::Wait(format!(
+                "{} has no majority of its voters: {}; {RECOVER_HINT}",
+                named(group),
+                self.names(&now.voters)
+            ));
         }
         if !has_majority(&wanted, observed) {
             let names = self.names(&wanted);
@@ -285,6 +291,9 @@ impl Cluster {
 
     /// Returns the plan to wait for a group that moves, with the move in words.
     fn moves(&self, group: GroupId, placement: &Placement) -> Plan {
+        if placement.pending_restart().is_some() {
+            return Plan::Wait(format!("{} is restarting on {}", named(group), self.names(&placement.voters)));
+        }
         if placement.is_new {
             return Plan::Wait(format!("{} is being created on {}", named(group), self.names(&placement.voters)));
         }

@@ -8,6 +8,9 @@ use crate::{
     Reply,
 };
 
+/// The queue ids that lost metadata may have given out, and that are never used.
+const SKIPPED_QUEUE_IDS: u64 = 1 << 24;
+
 pub(crate) fn apply(
     machine: &mut Machine,
     command: &ClusterCommand,
@@ -42,6 +45,11 @@ pub(crate) fn apply(
             replace_queues(machine, *group, now, events);
         }
     }
+    match command {
+        ClusterCommand::Recover(recovery) => machine.interrupt_moves(&recovery.groups, events),
+        ClusterCommand::MetadataRestarted(_) => machine.skip_queue_ids(SKIPPED_QUEUE_IDS),
+        _ => {}
+    }
     let heir = if let ClusterCommand::Remove { heir, .. } | ClusterCommand::Abandon { heir, .. } = command {
         *heir
     } else {
@@ -68,9 +76,7 @@ pub(crate) fn group_for(
 ) -> Option<GroupId> {
     let cluster = &machine.cluster;
     let groups: Vec<GroupId> = cluster.groups_of(replicas).collect();
-    let is_used = |group: &GroupId| {
-        machine.queue_count_in_group(*group) > 0 || machine.moves.wanted.values().any(|wanted| wanted.to == *group)
-    };
+    let is_used = |group: &GroupId| machine.queue_count_in_group(*group) > 0 || machine.moves.is_awaited_in(*group);
     let own = groups
         .iter()
         .copied()

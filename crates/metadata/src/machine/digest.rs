@@ -190,8 +190,15 @@ fn put_cluster(out: &mut BytesMut, cluster: &Cluster) {
         if placement.is_new {
             out.put_u8(1);
         }
+        if let Some(restart) = placement.restart {
+            out.put_u64_le(restart.generation);
+            out.put_u64_le(restart.term);
+        }
     }
-    cluster.forgotten.iter().for_each(|node| out.put_u64_le(node.0));
+    if cluster.generation > 0 {
+        out.put_u64_le(cluster.generation);
+    }
+    cluster.forgotten.iter().chain(&cluster.lost).for_each(|node| out.put_u64_le(node.0));
     for (group, replicas) in &cluster.added {
         out.put_u32_le(group.0);
         put_len(out, replicas.count());

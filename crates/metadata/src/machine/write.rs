@@ -22,6 +22,10 @@ impl Machine {
         QueueId(self.last_queue_id)
     }
 
+    pub(crate) fn skip_queue_ids(&mut self, count: u64) {
+        self.last_queue_id += count;
+    }
+
     /// Adds a vhost that does not exist.
     pub(crate) fn insert_vhost(&mut self, vhost: Vhost, events: &mut Vec<Event>) {
         events.push(Event::VhostCreated { vhost: vhost.name.clone() });

@@ -3,7 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use metadata::{Admission, Cluster, ClusterCommand, Member, MemberState, Placement, Replicas, Zones};
+use metadata::{
+    Admission, Cluster, ClusterCommand, GroupRestart, Member, MemberState, Placement, Recovery, Replicas, Restart,
+    Zones,
+};
 use types::{GroupId, NodeId, ShortStr};
 
 use super::names::{home_from_wire, home_to_wire, name};
@@ -40,6 +43,8 @@ pub(super) fn command_to_wire(command: &ClusterCommand) -> wire::ClusterCommand 
             W::Abandon(wire::Abandon { node: node.0, to: to.0, heir: heir.map(home_to_wire) })
         }
         ClusterCommand::Forget(node) => W::Forget(node.0),
+        ClusterCommand::Recover(recovery) => W::Recover(recovery_to_wire(recovery)),
+        ClusterCommand::MetadataRestarted(node) => W::MetadataRestarted(node.0),
         ClusterCommand::Move(command) => W::Move(super::moves::command_to_wire(command)),
     };
     wire::ClusterCommand { command: Some(command) }
@@ -74,6 +79,8 @@ pub(super) fn command_from_wire(command: wire::ClusterCommand) -> Option<Cluster
             ClusterCommand::Abandon { node: NodeId(c.node), to: NodeId(c.to), heir: c.heir.map(home_from_wire) }
         }
         W::Forget(node) => ClusterCommand::Forget(NodeId(node)),
+        W::Recover(recovery) => ClusterCommand::Recover(recovery_from_wire(recovery)),
+        W::MetadataRestarted(node) => ClusterCommand::MetadataRestarted(NodeId(node)),
         W::Move(c) => ClusterCommand::Move(super::moves::command_from_wire(c)?),
     })
 }
@@ -96,6 +103,7 @@ pub(super) fn to_wire(cluster: &Cluster) -> wire::Cluster {
         round: placement.round,
         moved_at: placement.moved_at,
         is_new: placement.is_new,
+        restart: placement.restart.map(|Restart { generation, term }| wire::Restart { generation, term }),
     });
     let added = cluster.added.iter().map(|(group, replicas)| wire::AddGroup {
         group: group.0,
@@ -106,6 +114,8 @@ pub(super) fn to_wire(cluster: &Cluster) -> wire::Cluster {
         last_node: cluster.last_node,
         added: added.collect(),
         forgotten: numbers(&cluster.forgotten),
+        lost: numbers(&cluster.lost),
+        generation: cluster.generation,
         members: members.collect(),
         placements: placements.collect(),
     }
@@ -134,6 +144,7 @@ pub(super) fn from_wire(cluster: wire::Cluster) -> Option<Cluster> {
             round: placement.round,
             moved_at: placement.moved_at,
             is_new: placement.is_new,
+            restart: placement.restart.map(|wire::Restart { generation, term }| Restart { generation, term }),
         };
         (group, placement)
     });
@@ -141,6 +152,8 @@ pub(super) fn from_wire(cluster: wire::Cluster) -> Option<Cluster> {
     Some(Cluster {
         added: added.collect::<Option<_>>()?,
         forgotten: nodes(cluster.forgotten),
+        lost: nodes(cluster.lost),
+        generation: cluster.generation,
         last_node: cluster.last_node,
         members: members.collect::<Option<_>>()?,
         placements: placements.collect(),
@@ -153,6 +166,30 @@ pub(super) fn zones_to_wire(zones: &Zones) -> wire::MemberZones {
 
 pub(super) fn zones_from_wire(zones: wire::MemberZones) -> Option<Zones> {
     zones.zones.into_iter().map(|zone| Some((NodeId(zone.node), name(zone.zone)?))).collect()
+}
+
+fn recovery_to_wire(recovery: &Recovery) -> wire::Recovery {
+    let groups = recovery.groups.iter().map(|restart| wire::GroupRestart {
+        group: restart.group.0,
+        round: restart.round,
+        term: restart.term,
+        node: restart.node.0,
+        is_empty: restart.is_empty,
+        wanted: numbers(&restart.wanted),
+    });
+    wire::Recovery { lost: numbers(&recovery.lost), groups: groups.collect() }
+}
+
+fn recovery_from_wire(recovery: wire::Recovery) -> Recovery {
+    let groups = recovery.groups.into_iter().map(|restart| GroupRestart {
+        group: GroupId(restart.group),
+        round: restart.round,
+        term: restart.term,
+        node: NodeId(restart.node),
+        is_empty: restart.is_empty,
+        wanted: nodes(restart.wanted),
+    });
+    Recovery { lost: nodes(recovery.lost), groups: groups.collect() }
 }
 
 fn zone_to_wire(node: NodeId, zone: &ShortStr) -> wire::MemberZone {

@@ -160,6 +160,8 @@ pub(crate) fn in_words(cluster: &Cluster, command: &ClusterCommand) -> String {
         ClusterCommand::Record(_)
         | ClusterCommand::Admit(_)
         | ClusterCommand::Forget(_)
+        | ClusterCommand::Recover(_)
+        | ClusterCommand::MetadataRestarted(_)
         | ClusterCommand::Move(_)
         | ClusterCommand::Moved { .. }
         | ClusterCommand::Prefer { .. }
