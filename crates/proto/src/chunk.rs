@@ -4,6 +4,7 @@ mod config;
 mod fan_out;
 mod keyed;
 mod moves;
+mod restart;
 
 use bytes::Bytes;
 use prost::Message;
@@ -117,6 +118,7 @@ fn command_to_wire(command: &Command) -> wire::Command {
         Command::ReleaseWithheld { queue, entries } => W::ReleaseWithheld(entries_to_wire(*queue, entries)),
         Command::DropLost { queue, entries } => W::DropLost(entries_to_wire(*queue, entries)),
         Command::WithholdEntries { queue, entries } => W::WithholdEntries(entries_to_wire(*queue, entries)),
+        Command::Restart(command) => W::Restart(restart::to_wire(command)),
         Command::NodeLoss => W::NodeLoss(wire::Nothing {}),
         Command::Tick => W::Tick(wire::Nothing {}),
         Command::Touch { queue } => W::Touch(wire::Queue { queue: queue.0 }),
@@ -268,6 +270,7 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
         W::WithholdEntries(c) => {
             entries_from_wire(c).map(|(queue, entries)| Command::WithholdEntries { queue, entries })?
         }
+        W::Restart(c) => Command::Restart(restart::from_wire(c)),
         W::NodeLoss(_) => Command::NodeLoss,
         W::Tick(_) => Command::Tick,
         W::Touch(c) => Command::Touch { queue: QueueId(c.queue) },

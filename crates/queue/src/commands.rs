@@ -23,6 +23,7 @@ mod peek;
 mod peek_held;
 mod purge;
 mod replace;
+pub(crate) mod restart;
 mod retry_dead;
 mod return_;
 mod settle;
@@ -121,6 +122,7 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         Command::WithholdEntries { queue, entries } => lost::withhold(machine, *queue, entries, out),
         Command::ReleaseWithheld { queue, entries } => lost::release(machine, *queue, entries, out),
         Command::DropLost { queue, entries } => lost::drop(machine, scope, *queue, entries, out),
+        Command::Restart(restart) => restart::apply(machine, restart, out),
         Command::NodeLoss => {
             machine.is_node_loss = true;
             Reply::Done

@@ -229,6 +229,16 @@ impl Letters {
         self.sum_withheld();
     }
 
+    /// Gives the pending letters new numbers from at least `first` on, and has them all sent again.
+    pub(crate) fn renumber_from(&mut self, first: u64) {
+        self.next_number = self.next_number.max(first);
+        self.told_up_to = self.next_number - 1;
+        for (_, letter) in std::mem::take(&mut self.pending).iter().map(Letter::from_row) {
+            self.push(letter);
+        }
+        (self.bytes, self.outstanding, self.outstanding_bytes) = self.sums();
+    }
+
     /// Drops all letters, after calling `on_reference` with the slot of each.
     pub(crate) fn clear(&mut self, on_reference: impl FnMut(Reference)) {
         self.for_each_reference(on_reference);

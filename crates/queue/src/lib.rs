@@ -45,6 +45,7 @@ mod streams;
 pub use command::{
     Chunk, Command, ConsumerOptions, DeadLetterSource, Delay, Enqueue, EnqueueOptions, EnqueueRun, Producer, Provenance,
 };
+pub use commands::restart::Restart;
 pub use config::{DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, RetryKind};
 pub use keyed::{Claim, Earlier, KeyedCommand, NewRetained, NewWill, Quota};
 pub use lanes::PEEKED_MAX;

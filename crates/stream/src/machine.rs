@@ -73,6 +73,11 @@ impl Machine {
         })
     }
 
+    /// Leaves a gap in a stream's offsets, so that the next message gets at least this one. It needs data format 4.
+    pub fn skip_to(&mut self, id: QueueId, offset: u64, cx: &mut Context<'_>) {
+        self.change(id, cx, |stream, _| stream.next_offset = stream.next_offset.max(offset));
+    }
+
     /// Deletes a stream with its entries, and releases its messages. Returns it as it was.
     pub fn delete(&mut self, id: QueueId, references: &mut dyn References) -> Option<Arc<Stream>> {
         let stream = self.remove(id)?;

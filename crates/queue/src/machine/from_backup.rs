@@ -4,12 +4,26 @@ use std::sync::Arc;
 
 use types::{MessageRef, QueueId, SeqRange, Timestamp};
 
-use crate::{At, Chunk, Command, Machine, Outcome, producers::Producers};
+use crate::{
+    At, Chunk, Command, Machine, Outcome,
+    commands::{self, Scope},
+    producers::Producers,
+};
 
 impl Machine {
     /// Ends all sessions and forgets all nodes, in an entry of its own. Unlike the loss of a node, that counts as no
     /// failed delivery, and ends no auto-delete queue that has messages. Each queue's time to expire starts at `now`.
     pub fn leave_cluster(&mut self, now: Timestamp) {
+        let out = &mut Outcome::default();
+        self.live.open(self.next_index);
+        self.next_index += 1;
+        self.resume_without_sessions(now, out);
+        self.live.close(false, &mut out.dead);
+        self.producers = Producers::default();
+    }
+
+    /// Does as [`Machine::leave_cluster`] within an entry, and keeps the nodes.
+    pub(crate) fn resume_without_sessions(&mut self, now: Timestamp, out: &mut Outcome) {
         let mut kept = Vec::new();
         for (id, queue) in &mut self.queues {
             let (queue, mut has_messages) = (Arc::make_mut(queue), false);
@@ -21,18 +35,19 @@ impl Machine {
                 kept.push(*id);
             }
         }
-        let chunk = |session, command| Chunk { session, commands: vec![command], ..Chunk::default() };
         let consumers = self.queues.keys().flat_map(|id| self.consumers(*id).map(|consumer| (*id, consumer.key)));
         let returns = consumers.map(|(queue, key)| {
             let ranges = vec![SeqRange { first: 0, last: u64::MAX }];
-            chunk(key.session, Command::Return { queue, number: key.number, ranges, failed: false })
+            (key.session, Command::Return { queue, number: key.number, ranges, failed: false })
         });
         let sessions = self.nodes().into_iter().flat_map(|known| self.sessions_of(known.node));
-        let chunks: Vec<_> =
-            returns.chain(sessions.map(|(session, _)| chunk(session, Command::CloseSession))).collect();
-        self.apply_own(self.time, &chunks);
+        let commands: Vec<_> = returns.chain(sessions.map(|(session, _)| (session, Command::CloseSession))).collect();
+        for (session, command) in commands {
+            commands::apply(self, &Scope { session, ..Scope::default() }, &command, out);
+        }
+        self.serve_waiting(out);
         let age_ms = now.0.saturating_sub(self.time.0);
-        (self.producers, self.time) = (Producers::default(), self.time.max(now));
+        self.time = self.time.max(now);
         for (id, queue) in &mut self.queues {
             let queue = Arc::make_mut(queue);
             queue.used_at = self.time;

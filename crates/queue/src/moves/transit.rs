@@ -102,7 +102,7 @@ impl Machine {
         Ok(())
     }
 
-    pub(super) fn end_attempt(&mut self, attempt: u64, keep: bool, out: &mut Outcome) {
+    pub(crate) fn end_attempt(&mut self, attempt: u64, keep: bool, out: &mut Outcome) {
         if attempt < self.moves.attempt {
             return;
         }

@@ -762,6 +762,7 @@ impl Model {
             | Command::WithholdEntries { .. }
             | Command::ReleaseWithheld { .. }
             | Command::DropLost { .. }
+            | Command::Restart(_)
             | Command::NodeLoss => {
                 unreachable!("tests/lost.rs tests these")
             }

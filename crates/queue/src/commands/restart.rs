@@ -1,0 +1,80 @@
+//! `Restart` continues from a state that may lack committed entries (ADR 0064).
+//!
+//! Other groups, links and clients remember numbers that the lost entries gave out. So each queue continues far above them.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use types::{QueueId, Timestamp};
+
+use super::Scope;
+use crate::{Command, Machine, Outcome, Producer, Reply};
+
+/// A generation has this many bits for the positions, offsets and dead letter numbers of one queue.
+const GENERATION_SHIFT: u32 = 44;
+/// Snapshots refuse the numbers of later generations.
+const GENERATION_MAX: u64 = (1 << 16) - 1;
+
+/// The metadata's knowledge of a group that restarts.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Restart {
+    /// The cluster's generation, which is above that of all earlier restarts.
+    pub generation: u64,
+    /// The time of the restart.
+    pub now: Timestamp,
+    /// The group's epoch.
+    pub epoch: u64,
+    /// The last attempt to move a queue. It and all earlier ones end in this group.
+    pub attempt: u64,
+    /// The first id that the metadata has not given out.
+    pub next_queue: QueueId,
+    /// The queues and streams of the group. Others below `next_queue` are dropped.
+    pub queues: BTreeSet<QueueId>,
+    /// Those that have moved at some time.
+    pub moved: BTreeSet<QueueId>,
+}
+
+pub(super) fn apply(machine: &mut Machine, restart: &Restart, out: &mut Outcome) -> Reply {
+    machine.adopt_stream_format(out);
+    follow_moves(machine, restart, out);
+    machine.resume_without_sessions(restart.now, out);
+    for Producer { node, boot } in machine.producers() {
+        machine.producers.fence(node, boot);
+    }
+    let first = restart.generation.min(GENERATION_MAX) << GENERATION_SHIFT;
+    for id in &restart.queues {
+        if let Some(queue) = machine.queues.get_mut(id).map(Arc::make_mut) {
+            queue.next_position = queue.next_position.max(first);
+            queue.letters.get_or_insert_default().renumber_from(first);
+            // The letters are sent at the end of the entry.
+            machine.with_queue(*id, out, |_, _| ());
+        } else {
+            machine.with_streams(&Scope::default(), out, |streams, cx| streams.skip_to(*id, first, cx));
+        }
+    }
+    Reply::Done
+}
+
+fn follow_moves(machine: &mut Machine, restart: &Restart, out: &mut Outcome) {
+    if let Some((attempt, inactive)) = machine.transit() {
+        machine.end_attempt(attempt, inactive.is_some_and(|queue| restart.queues.contains(&queue)), out);
+    }
+    machine.moves.epoch = machine.moves.epoch.max(restart.epoch);
+    machine.moves.attempt = machine.moves.attempt.max(restart.attempt).max(restart.epoch);
+    let gone: Vec<QueueId> =
+        machine.queues().filter(|queue| *queue < restart.next_queue && !restart.queues.contains(queue)).collect();
+    for queue in gone {
+        super::apply(
+            machine,
+            &Scope::default(),
+            &Command::DeleteQueue { queue, if_unused: false, if_empty: false },
+            out,
+        );
+    }
+    // A tombstone would end a queue that has moved to another group.
+    machine.ended.retain(|queue| restart.queues.contains(queue));
+    for queue in &restart.moved {
+        if machine.has_queue(*queue) {
+            machine.moves.tables.entry(*queue).or_default();
+        }
+    }
+}
