@@ -4,15 +4,20 @@
 use std::{process::ExitCode, sync::Arc};
 
 use anyhow::{Context, bail};
-use replication::{Environment, Founder, Recovered};
+use replication::Recovered;
 use storage::{LogStore, RocksStore, damage};
 use types::GroupId;
 
 use crate::{
+    certificates::Certificates,
     config::Config,
     keys::Flags,
     predecessor::{self, Held},
+    server,
 };
+
+/// In a large cluster the metadata has five voters, so the loss of this many nodes may cost it its majority.
+const METADATA_MAJORITY: usize = 3;
 
 /// What the command takes.
 #[derive(Debug, clap::Args)]
@@ -29,9 +34,9 @@ pub(crate) fn main(args: &Args) -> anyhow::Result<ExitCode> {
     let config = Config::load(&args.flags)?;
     if !args.i_accept_data_loss {
         bail!(
-            "this makes node '{}' a cluster of its own with the data in {}. Confirmed messages that only other nodes have are LOST, and those \
-             nodes can join again only with empty data directories. If a majority of nodes can still be started, start them instead. \
-             To continue, add --i-accept-data-loss",
+            "this recovers the cluster from node '{}', with the data in {}, and from all other nodes that are running. Start every other \
+             survivor first: nodes that are down can join again only with empty data directories, and confirmed messages that only they \
+             have are LOST. If a majority of nodes can still be started, start them instead. To continue, add --i-accept-data-loss",
             config.node.name,
             config.node.data_dir.display()
         );
@@ -46,7 +51,20 @@ pub(crate) fn main(args: &Args) -> anyhow::Result<ExitCode> {
     let store = RocksStore::open(&path, options)
         .with_context(|| format!("cannot open {}: is the node still running? Stop it first", path.display()))?;
     let store: Arc<dyn LogStore> = store;
-    refuse_if_not_lost(&config, &store)?;
+    let survivors = other_survivors(&config, &store)?;
+    if !survivors.is_empty() {
+        replication::recover_with_survivors(&store, &survivors)?;
+        println!(
+            "node {} recovers the cluster at its next start, together with {}",
+            config.node.name,
+            survivors.join(", ")
+        );
+        println!(
+            "each group continues from its best replica on these nodes, and all nodes that are down then are removed"
+        );
+        println!("leave the others running and start this one; it is ready when the recovery is done");
+        return Ok(ExitCode::SUCCESS);
+    }
     let Recovered { node, kept, emptied } = replication::recover_lost_majority(&store)?;
     let list = |groups: &[GroupId]| groups.iter().map(GroupId::to_string).collect::<Vec<_>>().join(", ");
     println!("node {} (id {node}) is now a cluster of its own", config.node.name);
@@ -60,21 +78,20 @@ pub(crate) fn main(args: &Args) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// While a majority runs nothing is lost: there would be two clusters that confirm, and one of them would have to be thrown away.
-fn refuse_if_not_lost(config: &Config, store: &Arc<dyn LogStore>) -> anyhow::Result<()> {
-    let nodes = config.cluster.nodes.iter();
-    let founders: Vec<Founder> =
-        nodes.map(|node| Founder { name: node.name.clone(), address: node.peer.clone() }).collect();
-    let network = Environment::default().network;
-    let asking = replication::members_up_in(&config.cluster.name, store, &founders, &*network);
+/// Returns the other members that are running. It fails if the metadata has a majority for certain.
+fn other_survivors(config: &Config, store: &Arc<dyn LogStore>) -> anyhow::Result<Vec<String>> {
+    let cluster = server::replication_config(config, &Certificates::load(config)?);
+    let asking =
+        replication::members_up_in(&config.cluster.name, store, &cluster.founders, &*cluster.environment.network);
     let (up, members) = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(asking)?;
-    if 2 * (up.len() + 1) > members {
+    let running = up.len() + 1;
+    if 2 * running > members && members < running + METADATA_MAJORITY {
         bail!(
             "the majority is not lost: of {members} nodes, these are running: {}. Start node '{}' normally instead, and remove permanently \
-             lost nodes with 'quorate ctl cluster forget'",
+             lost nodes with 'quorate ctl cluster forget', or with 'quorate ctl cluster recover' if some groups have no majority",
             up.join(", "),
             config.node.name
         );
     }
-    Ok(())
+    Ok(up)
 }

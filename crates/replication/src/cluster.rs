@@ -11,3 +11,4 @@ pub(crate) mod moves;
 pub(crate) mod rebuild;
 pub(crate) mod recover;
 pub mod restore;
+pub(crate) mod survey;

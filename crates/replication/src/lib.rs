@@ -57,7 +57,7 @@ pub use cluster::{
     founding::{FoundingError, Identity},
     majority::LostMajority,
     rebuild::{Replaceable, is_replaceable, references_of},
-    recover::{RecoverError, Recovered, members_up, members_up_in, recover_lost_majority},
+    recover::{RecoverError, Recovered, members_up, members_up_in, recover_lost_majority, recover_with_survivors},
     restore::{self},
 };
 pub use config::{Checkpoints, Config, Founder, Hints, Scrub, Timers};
@@ -66,9 +66,10 @@ pub use environment::{Environment, Listening, Network, PeerTls, Tcp};
 pub use injected_bugs as mutation;
 pub use meta::members::OwnState;
 pub use node::{
-    Amount, Backup, BackupError, ClusterError, ClusterStatus, CriticalGroup, DiskReport, Disks, GroupStatus,
-    IncompleteReplicas, Joined, LimitBytes, LogFigures, LostMessages, MoveTarget, NodeStatus, ReplicaState,
-    ReplicaView, Replication, ResourceLimits, Resources, ScrubProgress, ScrubStatus, StartError, StuckReplicas,
+    Amount, Backup, BackupError, ClusterError, ClusterStatus, CriticalGroup, DiskReport, Disks, GroupRecovery,
+    GroupStatus, IncompleteReplicas, Joined, LimitBytes, LogFigures, LostMessages, MoveTarget, NodeStatus,
+    RecoveryPlan, ReplicaState, ReplicaView, Replication, ResourceLimits, Resources, ScrubProgress, ScrubStatus,
+    StartError, StuckReplicas,
 };
 pub use peers::history::Reverted;
 pub use queues::settings::{create_command, queue_config};

@@ -20,6 +20,7 @@ mod peer_service;
 mod progress;
 mod quorum;
 mod reconciler;
+mod recovery;
 mod replaceable;
 mod replicas;
 mod resources;
@@ -55,6 +56,7 @@ pub use self::{
     join::{Joined, StartError},
     progress::StuckReplicas,
     quorum::CriticalGroup,
+    recovery::{GroupRecovery, RecoveryPlan},
     replicas::ReplicaState,
     resources::{Amount, LimitBytes, ResourceLimits, Resources},
     scrub::{ScrubProgress, ScrubStatus},
@@ -142,6 +144,7 @@ struct Inner {
     forwarded: AtomicU64,
     looks: Looks,
     backups: backup::Tasks,
+    recovery: recovery::State,
     streams: streams::Streams,
     scrubber: scrub::Scrubber,
     /// Whether the data directory is marked as of format 4.
@@ -203,7 +206,7 @@ impl Replication {
     pub async fn caught_up(&self) {
         self.levels_known().await;
         loop {
-            if !self.0.is_behind() && self.0.meta.read().is_bootstrapped() {
+            if !self.0.recovery.is_ordered() && !self.0.is_behind() && self.0.meta.read().is_bootstrapped() {
                 return;
             }
             tokio::time::sleep(Duration::from_millis(20)).await;

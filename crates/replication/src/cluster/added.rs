@@ -30,7 +30,8 @@ pub(crate) fn remember_shard_count(store: &dyn LogStore, count: u32) -> Result<(
 /// Returns the term in which a group begins again after its only replica was lost. It is above all terms of the lost one,
 /// which other nodes remember.
 pub(crate) fn restart_term(placement: &Placement) -> Option<u64> {
-    (placement.is_new && placement.round > 0).then_some(placement.round << 32)
+    (placement.is_new && placement.round > 0 && placement.restart.is_none())
+        .then(|| metadata::term_of_round(placement.round))
 }
 
 /// Queues the first entry of such a group, unless this node has a replica or has begun it before.

@@ -1,21 +1,16 @@
-//! The last resort when a majority of the nodes is lost for ever: one of the remaining nodes becomes a cluster of its
-//! own, with the data that it has.
+//! The offline part of a forced recovery (ADR 0064): it leaves an order in a stopped node's store, which the node carries out
+//! at its next start.
 //!
-//! Messages that were confirmed and are only on the lost disks are lost. The cluster gets another id. Otherwise lost
-//! nodes that come back after all would be taken for members: they would have a majority of the old groups among
-//! themselves, and two clusters would act as one.
+//! A node that goes on alone gets another cluster id. Nodes with old data are then refused, but stay members until an operator
+//! forgets or replaces them.
 
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, mpsc},
-};
+use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
-use openraft::EntryPayload;
 use prost::Message as _;
-use proto::generated::peer::{FoundReply, FoundRequest, Members};
+use proto::generated::peer::{FoundReply, FoundRequest, Member, Members};
 use sha2::{Digest, Sha256};
-use storage::{Completion, GroupState, LogStore};
+use storage::{GroupState, LogStore};
 use telemetry::BoxFuture;
 use types::{GroupId, NodeId};
 
@@ -25,9 +20,13 @@ use crate::{
     environment::Network,
     log_codec,
     peers::found_at,
-    raft::retained_vote::{Promise, PromiseError},
-    raft_types::{Entry, LogId, Membership, Vote},
+    raft_types::LogId,
 };
+
+/// Key of the survivors with which this node has to recover the cluster. It is empty when that is done.
+pub(crate) const ORDER: &str = "recover-with";
+/// Key of the nodes that this node has shut out.
+pub(crate) const SHUT_OUT: &str = "shut-out";
 
 /// The result of a recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,11 +92,7 @@ async fn ask_members(
     configured: &[Founder],
     network: &dyn Network,
 ) -> Result<(Vec<String>, usize), RecoverError> {
-    let uuid = store.read_node_value(UUID)?.ok_or(RecoverError::NoCluster)?;
-    let record = store.read_node_value(CLUSTER)?.ok_or(RecoverError::NoCluster)?;
-    let record = FoundReply::decode(record).map_err(|_| proto::DecodeError::new("founding record"))?;
-    let known = store.read_node_value(MEMBERS)?.map(Members::decode).transpose();
-    let known = known.map_err(|_| proto::DecodeError::new("members"))?.map_or(record.members, |known| known.members);
+    let (uuid, cluster_id, known) = known_members(&**store)?;
     let name = store.read_node_value(NAME)?;
     let name = name.map_or_else(|| cluster_name.to_owned(), |name| String::from_utf8_lossy(&name).into_owned());
     let request = FoundRequest { cluster_name: name, ..FoundRequest::default() };
@@ -107,7 +102,7 @@ async fn ask_members(
         let founder = configured.iter().find(|founder| founder.name == member.name);
         for address in founder.map(|founder| &founder.address).into_iter().chain([&member.address]) {
             let reply = found_at(network, address, request.clone()).await;
-            if reply.is_some_and(|reply| reply.cluster_id == record.cluster_id) {
+            if reply.is_some_and(|reply| reply.cluster_id == cluster_id) {
                 up.extend(answered.insert(address).then(|| member.name.clone()));
                 break;
             }
@@ -127,18 +122,62 @@ pub fn recover_lost_majority(store: &Arc<dyn LogStore>) -> Result<Recovered, Rec
     let mut record = FoundReply::decode(record).map_err(|_| proto::DecodeError::new("founding record"))?;
     let own = record.members.iter().find(|member| member.uuid == uuid).ok_or(RecoverError::NoCluster)?.clone();
     let mut recovered = Recovered { node: NodeId(own.node), kept: Vec::new(), emptied: Vec::new() };
-    if store.recover(GroupId::META)? == GroupState::default() {
-        return Err(RecoverError::NoMetadata);
-    }
+    check_metadata(&**store)?;
     // Another cluster from the first change on: halfway through, it can only be done again.
     record.cluster_id = other_id(&record.cluster_id);
     store.write_node_value(CLUSTER, record.encode_to_vec().into())?;
-    store.write_node_value(MEMBERS, Members { members: vec![own.clone()] }.encode_to_vec().into())?;
+    store.write_node_value(MEMBERS, Members { members: vec![own] }.encode_to_vec().into())?;
     for group in (0..=super::added::shard_count(&**store, record.shards)?).map(GroupId) {
-        let had_data = go_on_alone(store, group, own.node)?;
+        let had_data = last_log_id(&store.recover(group)?)?.is_some();
         if had_data { recovered.kept.push(group) } else { recovered.emptied.push(group) }
     }
+    write_nodes(&**store, ORDER, &BTreeSet::from([recovered.node]))?;
     Ok(recovered)
+}
+
+/// Has a node that is not running recover the cluster at its next start, as soon as the members of these names are up. All
+/// members that are down then are lost.
+///
+/// # Errors
+/// When the data directory belongs to no cluster or has no metadata, or the disk fails.
+pub fn recover_with_survivors(store: &Arc<dyn LogStore>, names: &[String]) -> Result<(), RecoverError> {
+    let (uuid, _, members) = known_members(&**store)?;
+    check_metadata(&**store)?;
+    let own = members.iter().find(|member| member.uuid == uuid).ok_or(RecoverError::NoCluster)?;
+    // Of two members with one name, the later has replaced the other.
+    let others = names.iter().filter_map(|name| members.iter().rfind(|member| member.name == *name));
+    let survivors: BTreeSet<NodeId> = others.chain([own]).map(|member| NodeId(member.node)).collect();
+    if survivors.len() == 1 {
+        return recover_lost_majority(store).map(drop);
+    }
+    Ok(write_nodes(&**store, ORDER, &survivors)?)
+}
+
+/// Reads a node value that lists node ids, as little-endian 64-bit numbers.
+pub(crate) fn read_nodes(store: &dyn LogStore, key: &str) -> Result<BTreeSet<NodeId>, storage::Error> {
+    let bytes = store.read_node_value(key)?.unwrap_or_default();
+    Ok(bytes.as_chunks().0.iter().map(|node| NodeId(u64::from_le_bytes(*node))).collect())
+}
+
+/// Writes such a value. Blocks until it is durable.
+pub(crate) fn write_nodes(store: &dyn LogStore, key: &str, nodes: &BTreeSet<NodeId>) -> Result<(), storage::Error> {
+    // An older version would ignore it.
+    store.mark_format_4()?;
+    store.write_node_value(key, nodes.iter().flat_map(|node| node.0.to_le_bytes()).collect())
+}
+
+fn check_metadata(store: &dyn LogStore) -> Result<(), RecoverError> {
+    if store.recover(GroupId::META)? == GroupState::default() { Err(RecoverError::NoMetadata) } else { Ok(()) }
+}
+
+/// Returns the store's uuid, its cluster's id, and the members that it knew last.
+fn known_members(store: &dyn LogStore) -> Result<(Bytes, Bytes, Vec<Member>), RecoverError> {
+    let uuid = store.read_node_value(UUID)?.ok_or(RecoverError::NoCluster)?;
+    let record = store.read_node_value(CLUSTER)?.ok_or(RecoverError::NoCluster)?;
+    let record = FoundReply::decode(record).map_err(|_| proto::DecodeError::new("founding record"))?;
+    let known = store.read_node_value(MEMBERS)?.map(Members::decode).transpose();
+    let known = known.map_err(|_| proto::DecodeError::new("members"))?.map_or(record.members, |known| known.members);
+    Ok((uuid, record.cluster_id, known))
 }
 
 fn other_id(id: &[u8]) -> Bytes {
@@ -149,27 +188,6 @@ fn other_id(id: &[u8]) -> Bytes {
     Bytes::copy_from_slice(&hash.finalize()[..16])
 }
 
-/// Appends a membership of this node alone to the group's log. Returns whether the node had any data of the group.
-pub(super) fn go_on_alone(store: &Arc<dyn LogStore>, group: GroupId, node: u64) -> Result<bool, RecoverError> {
-    let state = store.recover(group)?;
-    let vote = state.vote.clone().map(log_codec::vote).transpose()?;
-    let last = last_log_id(&state)?;
-    // What an earlier replica promised is over with it.
-    let promise = Promise::read(store, group).map_err(|error| match error {
-        PromiseError::Store(error) => RecoverError::Store(error),
-        PromiseError::Damaged(error) => RecoverError::Damaged(error),
-    })?;
-    let promise = promise.and(vote, last);
-    let term =
-        promise.vote.map_or(0, |vote| vote.leader_id.term).max(promise.last.map_or(0, |id| id.leader_id.term)) + 1;
-    let index = last.map_or(0, |id| id.index + 1);
-    let alone = Membership::new_with_defaults(vec![BTreeSet::from([node])], [node]);
-    let entry = Entry { log_id: log_codec::log_id(term, node, index), payload: EntryPayload::Membership(alone) };
-    wait(|done| store.save_vote(group, log_codec::vote_bytes(&Vote::new(term, node)), done))?;
-    wait(|done| store.append(group, vec![log_codec::record(&entry)], done))?;
-    Ok(last.is_some())
-}
-
 /// Returns the last log id that is known of the group: that of an entry, a purge or a checkpoint.
 fn last_log_id(state: &GroupState) -> Result<Option<LogId>, proto::DecodeError> {
     let last = state.last.as_ref().map(log_codec::record_log_id).transpose()?;
@@ -178,8 +196,19 @@ fn last_log_id(state: &GroupState) -> Result<Option<LogId>, proto::DecodeError> 
     Ok(last.max(purged).max(checkpoint.and_then(|meta| meta.last_log_id)))
 }
 
-pub(super) fn wait(queue: impl FnOnce(Completion)) -> Result<(), storage::Error> {
-    let (sender, done) = mpsc::sync_channel(1);
-    queue(Box::new(move |result| drop(sender.send(result))));
-    done.recv().map_err(|_| storage::Error::Closed)?
+#[cfg(test)]
+mod tests {
+    use storage::sim::{SimStore, SyncMode};
+
+    use super::*;
+
+    #[test]
+    fn lists_of_nodes_are_stored_as_ever() {
+        let (store, nodes) = (SimStore::new(SyncMode::Immediate), BTreeSet::from([NodeId(2), NodeId(260)]));
+        for (key, stored) in [(ORDER, "recover-with"), (SHUT_OUT, "shut-out")] {
+            write_nodes(&store, key, &nodes).unwrap();
+            assert_eq!(store.read_node_value(stored).unwrap().unwrap(), b"\x02\0\0\0\0\0\0\0\x04\x01\0\0\0\0\0\0"[..]);
+            assert_eq!(read_nodes(&store, key).unwrap(), nodes);
+        }
+    }
 }

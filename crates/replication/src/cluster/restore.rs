@@ -2,25 +2,29 @@
 
 mod contents;
 
-use std::{collections::BTreeSet, io::Read, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    io::Read,
+    sync::{Arc, mpsc},
+};
 
 use bytes::Bytes;
 use metadata::{Cluster, Command, Home, Moves, NodeGone, Record};
 use proto::generated::peer::FoundRequest;
-use storage::{Checkpoint, InstalledSnapshot, LogStore};
+use storage::{Checkpoint, Completion, InstalledSnapshot, LogStore};
 use types::{GroupId, NodeId, Timestamp};
 
 pub use self::contents::{Contents, Part, Totals};
 use super::{
     founding::{Founding, FoundingError},
-    recover::{RecoverError, go_on_alone, wait},
+    recover::RecoverError,
 };
 use crate::{
     api::BoxFuture,
     config::Config,
     log_codec,
     peers::found_at,
-    raft_types::{Membership, SnapshotMeta, StoredMembership},
+    raft_types::{Entry, Membership, Payload, SnapshotMeta, StoredMembership, Vote},
 };
 
 /// The size of the blobs that are given to the store at once. Unit: bytes.
@@ -98,7 +102,9 @@ pub fn into_store(
 fn without_members(metadata: &metadata::Machine, node: NodeId, now: Timestamp) -> Result<metadata::Machine, Error> {
     let records = metadata.records().filter_map(|record| match record {
         Record::Zones(_) => None,
-        Record::Cluster(Cluster { added, .. }) => Some(Record::Cluster(Cluster { added, ..Cluster::default() })),
+        Record::Cluster(Cluster { added, generation, .. }) => {
+            Some(Record::Cluster(Cluster { added, generation, ..Cluster::default() }))
+        }
         Record::Moves(Moves { last_attempt, epochs, .. }) => {
             Some(Record::Moves(Moves { last_attempt, epochs, ..Moves::default() }))
         }
@@ -121,9 +127,17 @@ fn install(
 ) -> Result<(), RecoverError> {
     let last_log_id = Some(log_codec::log_id(1, node.0, up_to));
     let alone = Membership::new_with_defaults(vec![BTreeSet::from([node.0])], [node.0]);
-    let meta = SnapshotMeta { last_log_id, last_membership: StoredMembership::new(last_log_id, alone) };
+    let meta = SnapshotMeta { last_log_id, last_membership: StoredMembership::new(last_log_id, alone.clone()) };
     let checkpoint = Checkpoint { meta: log_codec::snapshot_meta_bytes(&meta), segments };
     let last_purged = log_codec::log_id_bytes(last_log_id.as_ref());
     wait(|done| store.install_snapshot(group, InstalledSnapshot { up_to, last_purged, checkpoint, live }, done))?;
-    go_on_alone(store, group, node.0).map(drop)
+    let entry = Entry { log_id: log_codec::log_id(2, node.0, up_to + 1), payload: Payload::Membership(alone) };
+    wait(|done| store.save_vote(group, log_codec::vote_bytes(&Vote::new(2, node.0)), done))?;
+    Ok(wait(|done| store.append(group, vec![log_codec::record(&entry)], done))?)
+}
+
+fn wait(queue: impl FnOnce(Completion)) -> Result<(), storage::Error> {
+    let (sender, done) = mpsc::sync_channel(1);
+    queue(Box::new(move |result| drop(sender.send(result))));
+    done.recv().map_err(|_| storage::Error::Closed)?
 }

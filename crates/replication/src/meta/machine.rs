@@ -141,17 +141,28 @@ impl MetaState {
         }
         pending.next += 1;
         let id = pending.next;
-        let mut chunk = BytesMut::with_capacity(ORIGIN_BYTES + command.len());
-        chunk.put_u64_le(self.node.0);
-        chunk.put_u64_le(self.boot);
-        chunk.put_u64_le(id);
-        chunk.put_slice(&command);
-        let chunk = chunk.freeze();
+        let chunk = self.chunk(id, &command);
         pending.waiting.insert(id, (chunk.clone(), sender));
         if let Some((leader, _)) = pending.leader {
             self.route.submit(leader, GroupId::META, Submission { chunk, blob: Blob::default() });
         }
         Ok(id)
+    }
+
+    /// Encodes a proposal of this node for which nobody waits.
+    pub(crate) fn unawaited(&self, command: &metadata::Command) -> Bytes {
+        let mut pending = self.pending.lock();
+        pending.next += 1;
+        self.chunk(pending.next, &proto::metadata::encode_command(command))
+    }
+
+    fn chunk(&self, id: u64, command: &[u8]) -> Bytes {
+        let mut chunk = BytesMut::with_capacity(ORIGIN_BYTES + command.len());
+        chunk.put_u64_le(self.node.0);
+        chunk.put_u64_le(self.boot);
+        chunk.put_u64_le(id);
+        chunk.put_slice(command);
+        chunk.freeze()
     }
 
     fn live_peers(&self) -> impl Iterator<Item = NodeId> {

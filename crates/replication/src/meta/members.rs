@@ -3,7 +3,7 @@
 //!
 //! Until members are recorded in the metadata, those of the founding record are used.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::{Cluster, Member, MemberState, Placement};
 use parking_lot::RwLock;
@@ -15,6 +15,8 @@ use types::{GroupId, NodeId};
 pub(crate) struct Members {
     node: NodeId,
     table: RwLock<Table>,
+    /// The nodes that a forced recovery has shut out. The metadata learns of them later.
+    shut_out: RwLock<BTreeSet<NodeId>>,
     version: watch::Sender<u64>,
 }
 
@@ -51,7 +53,7 @@ impl Members {
     pub(crate) fn new(node: NodeId, founded: Cluster) -> Self {
         let leaders = founded.leaders();
         let table = Table { cluster: founded, is_recorded: false, leaders };
-        Members { node, table: RwLock::new(table), version: watch::Sender::new(0) }
+        Members { node, table: RwLock::new(table), shut_out: RwLock::default(), version: watch::Sender::new(0) }
     }
 
     /// Takes the members and placements from the metadata, once they are recorded there.
@@ -167,6 +169,18 @@ impl Members {
     pub(crate) fn is_gone(&self, node: NodeId) -> bool {
         let table = self.table.read();
         table.is_recorded && table.cluster.is_gone(node)
+    }
+
+    /// Returns whether this node must not talk to another one: it is gone, or a forced recovery has shut it out.
+    pub(crate) fn is_refused(&self, node: NodeId) -> bool {
+        self.is_gone(node) || self.table.read().cluster.lost.contains(&node) || self.shut_out.read().contains(&node)
+    }
+
+    /// Shuts nodes out. Returns all that this node has shut out.
+    pub(crate) fn shut_out(&self, nodes: impl IntoIterator<Item = NodeId>) -> BTreeSet<NodeId> {
+        let mut all = self.shut_out.write();
+        all.extend(nodes);
+        all.clone()
     }
 
     /// Returns what this node is to the cluster.

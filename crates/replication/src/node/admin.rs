@@ -267,7 +267,7 @@ impl Inner {
 
     /// Describes the step that the leader of the metadata group would take next, as far as this node can tell.
     fn under_way(&self) -> Option<String> {
-        let cluster = self.members.recorded()?;
+        let cluster = self.members.cluster();
         let mut observed = observe(self.identity.node, &cluster, &self.liveness, &self.health, &self.config.timers);
         // Whether a newcomer has caught up only the leader knows.
         observed.caught_up.clear();
@@ -366,6 +366,9 @@ impl Inner {
         if Features(request.features) < self.used_features() {
             return refused("the cluster is of a newer version: upgrade this node".to_owned());
         }
+        if self.recovery.is_ordered() {
+            return refused("it is recovering from a lost majority".to_owned());
+        }
         let is_address = request.address.len() <= ADDRESS_BYTES_MAX && request.address.contains(':');
         if request.uuid.len() != founding::UUID_BYTES || !is_address || ShortStr::copy_from(&request.name).is_err() {
             return refused("the request lacks the node's name or address".to_owned());
@@ -404,7 +407,7 @@ impl Inner {
     }
 
     /// Returns for how many more seconds nothing may be heard of a node before it is taken for gone; `None` when it is.
-    fn silence_lacking(&self, node: NodeId) -> Option<u64> {
+    pub(super) fn silence_lacking(&self, node: NodeId) -> Option<u64> {
         let silent_for = if node == self.identity.node { Duration::ZERO } else { self.liveness.silent_for(node) };
         let lacking = self.config.timers.replace_after.checked_sub(silent_for)?;
         (!lacking.is_zero()).then(|| lacking.as_secs() + 1)

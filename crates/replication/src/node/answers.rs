@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use types::NodeId;
 
-use super::{Inner, backup, disks, figures, quorum};
+use super::{Inner, backup, disks, figures, quorum, recovery};
 use crate::api::{BoxFuture, PeerAnswer};
 
 /// Answers the questions of other nodes.
@@ -25,6 +25,11 @@ impl PeerAnswer for Answers {
             && let Some(inner) = self.inner.upgrade()
         {
             return Box::pin(disks::answer(inner, question));
+        }
+        if question.starts_with(recovery::QUESTION)
+            && let Some(inner) = self.inner.upgrade()
+        {
+            return Box::pin(recovery::answer(inner, question));
         }
         let answer: fn(&Inner, &[u8]) -> Bytes = if question == quorum::QUESTION {
             |inner, _| inner.tell_caught_up()

@@ -97,8 +97,10 @@ impl Inner {
     /// the store instead.
     pub(super) async fn prepare_new_group(&self, group: GroupId) -> io::Result<Option<BTreeSet<NodeId>>> {
         let (node, store) = (self.identity.node, Arc::clone(&self.store));
-        let placement =
-            self.members.placement(group).filter(|placement| placement.is_new && placement.voters.contains(&node));
+        let placement = self
+            .members
+            .placement(group)
+            .filter(|placement| placement.is_new && placement.restart.is_none() && placement.voters.contains(&node));
         let Some(term) = placement.as_ref().and_then(added::restart_term) else {
             return Ok(placement.map(|placement| placement.voters));
         };

@@ -8,7 +8,7 @@ use types::{Blob, GroupId, NodeId};
 use super::Inner;
 use crate::{
     features::Features,
-    peers::{Down, LinkEvents, LinkKind, wire},
+    peers::{Down, LinkEvents, LinkKind, PeerAddress, wire},
     raft::batcher::{Route, Submission},
 };
 
@@ -44,6 +44,19 @@ impl Inner {
             _ => tracing::debug!(peer = %from, "ignored a message of an unknown kind"),
         }
         Ok(())
+    }
+
+    /// Opens and closes links, so that there is one to each other member that is not shut out.
+    pub(super) fn link_members(&self) {
+        let cluster = self.members.cluster();
+        // Two members with one name have one address, and only the newer one answers there.
+        let is_peer = |node| node != self.identity.node && !self.members.is_refused(node);
+        let addresses = cluster.members.values().filter(|member| is_peer(member.node)).map(|member| PeerAddress {
+            node: member.node,
+            name: member.name.to_string(),
+            address: self.config.address_of(member, &self.identity.founded),
+        });
+        self.peers.set(&addresses.collect::<Vec<_>>());
     }
 
     fn learn_leader(&self, group: GroupId, node: NodeId, term: u64) {

@@ -151,6 +151,6 @@ impl Node for PeerService {
     }
 
     fn is_gone(&self, peer: NodeId) -> bool {
-        self.inner.get().is_some_and(|inner| inner.members.is_gone(peer))
+        self.inner.get().is_some_and(|inner| inner.members.is_refused(peer))
     }
 }

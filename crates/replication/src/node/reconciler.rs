@@ -11,7 +11,6 @@ use super::Inner;
 use crate::{
     blocking,
     cluster::{added, founding},
-    peers::PeerAddress,
     queues::shard::ShardMachine,
     raft::group::{Context, Group},
 };
@@ -36,7 +35,7 @@ impl Reconciler {
         let (mut unwanted, mut shards) = (BTreeMap::new(), self.inner.identity.shards);
         loop {
             if let Some(cluster) = self.inner.members.recorded() {
-                self.link(&cluster);
+                self.inner.link_members();
                 let count = cluster.shard_count();
                 if count > shards && self.remember_shards(count).await {
                     shards = count;
@@ -45,6 +44,7 @@ impl Reconciler {
                     remembered = cluster;
                 }
                 self.groups(shards.min(count), &mut unwanted).await;
+                self.inner.restart_groups().await;
                 self.say_where().await;
             }
             self.inner.say_zone().await;
@@ -52,18 +52,6 @@ impl Reconciler {
             // The sender is as old as the node: it is not dropped.
             tokio::time::timeout_at(self.inner.rounds.after(Instant::now(), ROUND), changes.changed()).await.ok();
         }
-    }
-
-    fn link(&self, cluster: &Cluster) {
-        let inner = &self.inner;
-        // Two members with one name have one address, and only the newer one answers there.
-        let others = cluster.members.values().filter(|member| member.node != inner.identity.node);
-        let addresses = others.map(|member| PeerAddress {
-            node: member.node,
-            name: member.name.to_string(),
-            address: inner.config.address_of(member, &inner.identity.founded),
-        });
-        inner.peers.set(&addresses.collect::<Vec<_>>());
     }
 
     /// Stores the members for the next start. Returns whether that succeeded.

@@ -80,6 +80,7 @@ impl Replication {
     ) -> Result<Self, StartError> {
         let inner = Arc::new(Inner::new(&joined, sessions, observer));
         inner.restore_positions()?;
+        let order = inner.restore_recovery()?;
         inner.health.set_needs_peers(inner.identity.members.len() > 1);
         drop(joined.peer_service.inner.set(Arc::clone(&inner)));
         let context = Context {
@@ -143,6 +144,10 @@ impl Replication {
         let reconciler = Reconciler { inner: Arc::clone(&inner), context: context.clone() };
         let kind = TaskKind::Critical(context.shutdown.clone());
         telemetry::task::spawn(kind, "reconciler of groups", until(reconciler.run(), context.shutdown.clone()));
+        if let Some(survivors) = order {
+            let recovering = until(Arc::clone(&inner).recover_as_ordered(survivors), context.shutdown.clone());
+            telemetry::task::spawn(TaskKind::Background, "recovery", recovering);
+        }
         Ok(Replication(inner))
     }
 }
@@ -214,6 +219,7 @@ impl Inner {
             forwarded: AtomicU64::new(0),
             looks: Looks::default(),
             backups: super::backup::Tasks::default(),
+            recovery: super::recovery::State::default(),
             streams: super::streams::Streams::default(),
             scrubber: super::scrub::Scrubber::default(),
             has_format_4: AtomicBool::new(false),

@@ -109,6 +109,11 @@ impl History {
         peers.get(&peer).into_iter().flatten().map(|(group, position)| position.to_wire(*group)).collect()
     }
 
+    /// Returns the last entry of a group that any peer has reported.
+    pub(crate) fn highest_committed(&self, group: GroupId) -> Option<LogId> {
+        self.peers.lock().values().filter_map(|positions| positions.get(&group)?.log).max()
+    }
+
     /// Returns the record of these peers' positions, for the store.
     pub(crate) fn record(&self, cluster_id: &Bytes, peers: &[NodeId]) -> p::PeerPositions {
         let peers = peers.iter().map(|peer| p::NodePositions { node: peer.0, positions: self.of(*peer) });

@@ -86,7 +86,8 @@ impl Peers {
         }
     }
 
-    fn hang_up(&self, node: NodeId) {
+    /// Closes the links to a node.
+    pub(crate) fn hang_up(&self, node: NodeId) {
         let Some(links) = self.peers.write().remove(&node) else { return };
         links.stop.request("the peer was removed or changed its address");
         if let Some(events) = self.events.get().and_then(Weak::upgrade) {

@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Most commands of one chunk that a leader proposes.
-const COMMANDS_MAX: usize = 1000;
+pub(crate) const COMMANDS_MAX: usize = 1000;
 /// Session serials begin at the incarnation's number, which is a time in milliseconds, shifted by this many bits. That
 /// leaves room for a million sessions per millisecond of a node's uptime.
 const SERIALS_PER_MS_BITS: u32 = 20;
@@ -106,7 +106,7 @@ impl Supervisor<ShardMachine, Reconcile> {
     fn node_status(&self, node: NodeId) -> NodeStatus {
         let verdict = match node == self.node {
             true => Verdict::Here { boot: self.boot },
-            false if self.meta.members().is_gone(node) => Verdict::Gone,
+            false if self.meta.members().is_refused(node) => Verdict::Gone,
             // The grace period is applied for each queue.
             false => self.liveness.verdict(node, Duration::MAX),
         };

@@ -2,7 +2,7 @@
 //! that.
 
 use queue::{Command, DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, Retention, RetryKind};
-use types::QueueId;
+use types::{GroupId, QueueId, Timestamp};
 
 /// Returns the command that creates a queue or a stream in its group, in the cluster's data format.
 pub fn create_command(machine: &metadata::Machine, queue: QueueId) -> Command {
@@ -12,6 +12,36 @@ pub fn create_command(machine: &metadata::Machine, queue: QueueId) -> Command {
         }
         Some(_) | None => Command::CreateQueue { queue, config: queue_config(machine, queue) },
     }
+}
+
+/// Returns the commands with which a group continues from any earlier state, or from none.
+pub(crate) fn restart_commands(
+    meta: &metadata::Machine,
+    group: GroupId,
+    generation: u64,
+    now: Timestamp,
+) -> Vec<Command> {
+    let queues = || meta.queues_in_group(group);
+    let restart = queue::Restart {
+        generation,
+        now,
+        epoch: meta.moves().epoch(group),
+        attempt: meta.moves().last_attempt,
+        next_queue: meta.next_queue_id(),
+        queues: queues().map(|queue| queue.id).collect(),
+        moved: queues().filter(|queue| queue.first_group.is_some()).map(|queue| queue.id).collect(),
+    };
+    let mut commands = Vec::new();
+    for queue in queues() {
+        commands.push(create_command(meta, queue.id));
+        // A time to live that has been lifted since must not expire the messages.
+        commands.push(match retention(meta, queue) {
+            Some(retention) => Command::Stream(stream::Command::Configure { stream: queue.id, retention }),
+            None => Command::ConfigureQueue { queue: queue.id, config: queue_config(meta, queue.id) },
+        });
+    }
+    commands.push(Command::Restart(Box::new(restart)));
+    commands
 }
 
 /// Returns the command that updates the settings of a queue or a stream, if they differ from those in the metadata.

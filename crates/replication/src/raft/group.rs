@@ -6,6 +6,7 @@ mod leadership;
 mod port;
 mod progress;
 mod pulse;
+mod restart;
 mod take_over;
 mod voter;
 

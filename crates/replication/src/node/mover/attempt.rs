@@ -47,7 +47,8 @@ impl Inner {
             tracing::warn!(queue = ?self.name_of_queue(queue), %from, %to, error, "aborted an attempt to move a queue, which stays in use");
             metrics::move_aborted();
         }
-        let group = match self.known_attempt(number) {
+        let decided = self.known_attempt(number);
+        let group = match decided {
             Some(Attempt { to, phase: Phase::Committed, .. }) => to,
             Some(Attempt { from, phase: Phase::Aborted, .. }) => from,
             Some(_) | None => return Ok(()),
@@ -55,6 +56,9 @@ impl Inner {
         let has_paused = self.meta.read().moves().has_paused(number);
         if has_paused {
             self.step(group, Move::End { attempt: number, keep: true }, Blob::default()).await?;
+        }
+        if self.known_attempt(number).is_some_and(|now| Some(now) != decided) {
+            return Err("a recovery has given the queue back to its source".to_owned());
         }
         self.decide(MoveCommand::End(number)).await.map(drop)
     }

@@ -1,0 +1,233 @@
+//! Directs a forced recovery from this node (ADR 0064). Each [`survivor`] does its part.
+//!
+//! 1. All survivors shut the lost nodes out. Groups without a majority cannot change after that.
+//! 2. If the metadata group is one of them, it restarts from its best replica.
+//! 3. The metadata names the best replica of each other such group, whose node restarts it.
+//!
+//! A recovery that is interrupted can be repeated from any node.
+
+mod plan;
+mod survivor;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use futures_util::future::join_all;
+use metadata::{ClusterCommand, Command, GroupRestart, MemberState, Recovery, Reply, Restart, term_of_round};
+use proto::generated::peer::RecoveryRequest;
+use tokio::{sync::Mutex, time::sleep};
+use types::{GroupId, NodeId};
+
+pub use self::plan::{GroupRecovery, RecoveryPlan};
+pub(super) use self::survivor::{QUESTION, answer};
+use super::{ClusterError, Inner, Replication};
+use crate::{
+    api::BoxFuture,
+    cluster::{recover::ORDER, survey::Survey},
+};
+
+const RETRY_DELAY: Duration = Duration::from_secs(1);
+
+/// This node's state in recoveries.
+#[derive(Debug, Default)]
+pub(super) struct State {
+    /// Set until the order of `recover-lost-majority` is carried out.
+    is_ordered: AtomicBool,
+    /// Held while a request is served.
+    serving: Mutex<()>,
+}
+
+/// The way in which the lost nodes are kept from returning.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fence {
+    ShutOut,
+    /// This node has gone on alone under a new cluster id.
+    ClusterId,
+}
+
+impl State {
+    pub(super) fn is_ordered(&self) -> bool {
+        self.is_ordered.load(Ordering::Relaxed)
+    }
+}
+
+impl Replication {
+    /// Returns what a recovery would do if all members that are down now were lost for good. It changes nothing.
+    ///
+    /// # Errors
+    /// When a member that is up does not answer.
+    pub fn plan_recovery(&self) -> BoxFuture<Result<RecoveryPlan, ClusterError>> {
+        let inner = Arc::clone(&self.0);
+        Box::pin(async move {
+            let lost = inner.members_down();
+            let survey = inner.survey(&lost, RecoveryRequest::default()).await?;
+            Ok(inner.describe(&lost, &survey))
+        })
+    }
+
+    /// Gives up the members of these names for good, and restarts each group without a majority from its best surviving
+    /// replica. Returns what was done. Messages that only the lost nodes have are lost.
+    ///
+    /// # Errors
+    /// When these are not exactly the members that are down, one of them was heard a moment ago, another member does not
+    /// answer, or the metadata group has no majority and `with_metadata` is not set.
+    pub fn recover(
+        &self,
+        names: BTreeSet<String>,
+        with_metadata: bool,
+    ) -> BoxFuture<Result<RecoveryPlan, ClusterError>> {
+        let inner = Arc::clone(&self.0);
+        Box::pin(async move {
+            let lost = inner.members_down();
+            let down: BTreeSet<String> = lost.iter().map(|node| inner.members.name(*node)).collect();
+            if let Some(name) = down.difference(&names).next() {
+                return refused(format!("node {name} is down too: start it, or name it as lost"));
+            }
+            let cluster = inner.members.cluster();
+            // A name that is no member's may be of a node that an earlier run has removed.
+            if let Some(name) = names.difference(&down).find(|name| cluster.by_name(name.as_bytes()).is_some()) {
+                return refused(format!("node {name} is running, so it is not lost"));
+            }
+            inner.recover(&lost, Fence::ShutOut, with_metadata).await
+        })
+    }
+}
+
+impl Inner {
+    /// Carries out the order of `recover-lost-majority`, once these survivors are up.
+    pub(super) async fn recover_as_ordered(self: Arc<Self>, survivors: BTreeSet<NodeId>) {
+        let mut logged = None;
+        while let Err(error) = self.try_order(&survivors).await {
+            if logged.as_ref() != Some(&error) {
+                tracing::warn!(reason = %error, "the recovery from a lost majority has to wait");
+            }
+            logged = Some(error);
+            sleep(RETRY_DELAY).await;
+        }
+        self.recovery.is_ordered.store(false, Ordering::Relaxed);
+    }
+
+    async fn try_order(&self, survivors: &BTreeSet<NodeId>) -> Result<(), ClusterError> {
+        let lost = self.members_down();
+        if let Some(node) = lost.intersection(survivors).find(|node| !self.members.is_refused(**node)) {
+            let name = self.members.name(*node);
+            return refused(format!("node {name} is down: start it, or run recover-lost-majority again without it"));
+        }
+        let fence = if survivors.len() == 1 { Fence::ClusterId } else { Fence::ShutOut };
+        self.recover(&lost, fence, true).await?;
+        self.store_nodes(ORDER, BTreeSet::new()).await.map_err(ClusterError::Refused)
+    }
+
+    async fn recover(
+        &self,
+        lost: &BTreeSet<NodeId>,
+        fence: Fence,
+        with_metadata: bool,
+    ) -> Result<RecoveryPlan, ClusterError> {
+        let survey = self.survey(lost, RecoveryRequest::default()).await?;
+        let plan = self.describe(lost, &survey);
+        if !plan.is_needed {
+            return Ok(plan);
+        }
+        if fence == Fence::ShutOut {
+            self.check_silence(lost, &survey)?;
+        }
+        self.checked_restarts(&survey, with_metadata)?;
+        tracing::warn!(lost = plan.lost.join(", "), groups = plan.groups.len(), "recovering from the loss of nodes");
+
+        let shut_out = if fence == Fence::ShutOut { lost.clone() } else { BTreeSet::new() };
+        let request = RecoveryRequest { shut_out: shut_out.iter().map(|node| node.0).collect(), metadata_term: 0 };
+        let survey = self.survey(lost, request.clone()).await?;
+        let restarts = self.checked_restarts(&survey, with_metadata)?;
+        if let Some(restart) = restarts.first().filter(|restart| restart.group == GroupId::META) {
+            let metadata_term = term_of_round(Restart::round_after(restart.term));
+            self.ask_survivor(restart.node, RecoveryRequest { metadata_term, ..request.clone() }).await?;
+        }
+
+        // The answer also shows that this node has the current placements.
+        self.meta.propose(&Command::adopt_format_4()).await?;
+        if let Some(record) = self.members.record_command() {
+            self.meta.propose(&Command::Cluster(record)).await?;
+        }
+        for &node in lost.difference(&shut_out) {
+            // No new group may be placed on it. One that is joining or leaving refuses this, and gets none either.
+            let drain = ClusterCommand::SetState { node, state: MemberState::Draining, force: false };
+            self.meta.propose(&Command::Cluster(drain)).await?;
+        }
+        let groups = self.checked_restarts(&self.survey(lost, request).await?, false)?;
+        let decision = Command::Cluster(ClusterCommand::Recover(Recovery { lost: shut_out, groups }));
+        if let Reply::Refused(refusal) = self.meta.propose(&decision).await? {
+            return refused(format!("{}: run the recovery again", refusal.reply_text()));
+        }
+        self.until(|inner| inner.members.cluster().placements.values().all(|group| group.pending_restart().is_none()))
+            .await;
+        Ok(plan)
+    }
+
+    /// Returns the members that this node cannot reach.
+    fn members_down(&self) -> BTreeSet<NodeId> {
+        let is_down = |node: &NodeId| *node != self.identity.node && !self.liveness.is_up(*node);
+        self.members.nodes().into_iter().filter(is_down).collect()
+    }
+
+    async fn survey(&self, lost: &BTreeSet<NodeId>, request: RecoveryRequest) -> Result<Survey, ClusterError> {
+        if self.expelled.load(Ordering::Relaxed) {
+            return refused("this node is no longer a member of the cluster: ask one that is".to_owned());
+        }
+        let cluster = self.members.cluster();
+        if cluster.placements.is_empty() {
+            return refused("this node has not copied the metadata: use another of the remaining nodes".to_owned());
+        }
+        let survivors: Vec<NodeId> = cluster.members.keys().copied().filter(|node| !lost.contains(node)).collect();
+        let answers = join_all(survivors.iter().map(|node| self.ask_survivor(*node, request.clone()))).await;
+        let mut replies = BTreeMap::new();
+        for (node, answer) in survivors.into_iter().zip(answers) {
+            replies.insert(node, answer?);
+        }
+        Ok(Survey { cluster, replies })
+    }
+
+    fn check_silence(&self, lost: &BTreeSet<NodeId>, survey: &Survey) -> Result<(), ClusterError> {
+        for (witness, reply) in &survey.replies {
+            if let Some(node) = lost.iter().find(|node| reply.heard.contains(&node.0)) {
+                return refused(format!(
+                    "node {} has not been silent for {} seconds (cluster.replace_after_ms), as node {} sees it: try again then",
+                    self.members.name(*node),
+                    self.config.timers.replace_after.as_secs(),
+                    self.members.name(*witness)
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn checked_restarts(&self, survey: &Survey, with_metadata: bool) -> Result<Vec<GroupRestart>, ClusterError> {
+        let restarts = survey.restarts(self.meta.read().zones());
+        for GroupRestart { group, node, .. } in &restarts {
+            if *group == GroupId::META && !with_metadata {
+                return refused(
+                    "the metadata group has no majority either, so the missing nodes may be running as a cluster without these: \
+                     make sure that they are gone, then add --metadata, or use `quorate recover-lost-majority`"
+                        .to_owned(),
+                );
+            }
+            if survey.replicas(*group).iter().any(|(there, replica)| there == node && replica.has_failed) {
+                let name = self.members.name(*node);
+                return refused(format!(
+                    "the best replica of group {group}, on node {name}, has failed: restart that node first"
+                ));
+            }
+        }
+        Ok(restarts)
+    }
+}
+
+fn refused<T>(why: String) -> Result<T, ClusterError> {
+    Err(ClusterError::Refused(why))
+}

@@ -1,0 +1,62 @@
+//! Describes a recovery for operators.
+
+use std::collections::BTreeSet;
+
+use metadata::GroupRestart;
+use types::{GroupId, NodeId, Timestamp};
+
+use crate::{cluster::survey::Survey, node::Inner};
+
+/// The effects of a forced recovery.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RecoveryPlan {
+    /// The names of the members that are down, and are given up.
+    pub lost: Vec<String>,
+    /// The groups without a majority.
+    pub groups: Vec<GroupRecovery>,
+    /// Set if there are such groups, or an earlier recovery was interrupted. Otherwise a recovery does nothing.
+    pub is_needed: bool,
+}
+
+/// The restart of one group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupRecovery {
+    /// The group.
+    pub group: GroupId,
+    /// The node with the best surviving replica; `None` if there is none, and the group's queues start empty.
+    pub survivor: Option<String>,
+    /// The messages in the state that this replica has applied. Its log may have more.
+    pub messages: u64,
+    /// The time of that state; `None` for the metadata, and for a group that was never used.
+    pub time: Option<Timestamp>,
+    /// The committed log entries that it is known to lack. Nodes report once a second, so it may lack more.
+    pub entries_behind: u64,
+    /// The log entries whose message bodies it is known to lack.
+    pub entries_without_bodies: u64,
+}
+
+impl Inner {
+    pub(super) fn describe(&self, lost: &BTreeSet<NodeId>, survey: &Survey) -> RecoveryPlan {
+        let restarts = survey.restarts(self.meta.read().zones());
+        let mut shut_out = survey.replies.values().flat_map(|reply| &reply.shut_out);
+        let is_interrupted = shut_out.any(|node| !survey.cluster.lost.contains(&NodeId(*node)));
+        RecoveryPlan {
+            lost: lost.iter().map(|node| self.members.name(*node)).collect(),
+            groups: restarts.iter().map(|restart| self.describe_group(restart, survey)).collect(),
+            is_needed: is_interrupted || !restarts.is_empty(),
+        }
+    }
+
+    fn describe_group(&self, restart: &GroupRestart, survey: &Survey) -> GroupRecovery {
+        let best = survey.replicas(restart.group).first().map(|(_, best)| (*best).clone()).unwrap_or_default();
+        let heard = self.peers.history().highest_committed(restart.group).map_or(0, |id| id.index);
+        GroupRecovery {
+            group: restart.group,
+            survivor: (!restart.is_empty).then(|| self.members.name(restart.node)),
+            messages: best.messages,
+            time: (best.time > 0).then_some(Timestamp(best.time)),
+            entries_behind: best.committed.max(heard).saturating_sub(best.last.map_or(0, |last| last.index)),
+            entries_without_bodies: best.lacking,
+        }
+    }
+}

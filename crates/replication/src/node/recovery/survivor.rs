@@ -1,0 +1,143 @@
+//! A surviving node's part in a recovery: it shuts the lost nodes out, reports its replicas, and restarts groups from them.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use metadata::{ClusterCommand, Command};
+use prost::Message as _;
+use proto::generated::peer::{RecoveryReply, RecoveryRequest, SurvivingReplica};
+use types::NodeId;
+
+use crate::{
+    blocking,
+    cluster::{
+        founding::FoundingError,
+        recover::{ORDER, SHUT_OUT, read_nodes, write_nodes},
+    },
+    features::Features,
+    node::{ClusterError, Inner},
+    queues::{
+        chores::{COMMANDS_MAX, system_chunk},
+        settings::restart_commands,
+    },
+};
+
+/// The beginning of the questions of a recovery.
+pub(in crate::node) const QUESTION: &[u8] = b"\0recovery";
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Answers a question that begins with [`QUESTION`].
+pub(in crate::node) async fn answer(inner: Arc<Inner>, question: Bytes) -> Bytes {
+    let Ok(request) = RecoveryRequest::decode(question.slice(QUESTION.len()..)) else { return Bytes::new() };
+    let reply =
+        inner.serve_recovery(request).await.unwrap_or_else(|error| RecoveryReply { error, ..RecoveryReply::default() });
+    RecoveryReply { is_known: true, ..reply }.encode_to_vec().into()
+}
+
+impl Inner {
+    /// Reads what recoveries have stored, before any link opens. Returns the survivors of an order that is not carried out.
+    pub(in crate::node) fn restore_recovery(&self) -> Result<Option<BTreeSet<NodeId>>, FoundingError> {
+        for node in self.members.shut_out(read_nodes(&*self.store, SHUT_OUT)?) {
+            self.peers.hang_up(node);
+        }
+        let order = Some(read_nodes(&*self.store, ORDER)?).filter(|survivors| !survivors.is_empty());
+        self.recovery.is_ordered.store(order.is_some(), Ordering::Relaxed);
+        Ok(order)
+    }
+
+    /// Restarts the groups for which the metadata has chosen this node's replica. The next call repeats what has failed.
+    pub(in crate::node) async fn restart_groups(&self) {
+        let replicas: Vec<_> = self.shards.read().values().cloned().collect();
+        for replica in replicas {
+            let own =
+                self.members.placement(replica.id).filter(|placement| placement.voters.contains(&self.identity.node));
+            let Some(restart) = own.and_then(|placement| placement.pending_restart()) else { continue };
+            if replica.has_reached(restart.term) || !self.health.knows_time() {
+                continue;
+            }
+            let now = self.health.time();
+            let commands = restart_commands(&self.meta.read(), replica.id, restart.generation, now);
+            let chunks: Vec<Bytes> =
+                commands.chunks(COMMANDS_MAX).map(|some| system_chunk(some.to_vec()).chunk).collect();
+            if let Err(error) = replica.restart_alone(restart.term, &chunks).await {
+                tracing::error!(group_id = %replica.id, error, "cannot restart the group from this node's replica, trying again");
+            }
+        }
+    }
+
+    pub(super) async fn ask_survivor(
+        &self,
+        node: NodeId,
+        request: RecoveryRequest,
+    ) -> Result<RecoveryReply, ClusterError> {
+        let reply = if node == self.identity.node {
+            self.serve_recovery(request).await
+        } else {
+            self.ask_peer(node, request).await
+        };
+        let name = self.members.name(node);
+        reply.map_err(|why| ClusterError::Refused(format!("node {name} cannot take part in the recovery: {why}")))
+    }
+
+    pub(super) async fn store_nodes(&self, key: &'static str, nodes: BTreeSet<NodeId>) -> Result<(), String> {
+        let store = Arc::clone(&self.store);
+        let written = blocking::read(store.is_in_memory(), move || write_nodes(&*store, key, &nodes)).await;
+        written.unwrap_or(Err(storage::Error::Closed)).map_err(|error| error.to_string())
+    }
+
+    async fn ask_peer(&self, node: NodeId, request: RecoveryRequest) -> Result<RecoveryReply, String> {
+        const OLDER: &str = "it runs an older version; upgrade it first";
+        if self.liveness.is_up(node) && !self.liveness.understands(node, Features::FORMAT_4) {
+            return Err(OLDER.to_owned());
+        }
+        let question = [QUESTION, &request.encode_to_vec()].concat().into();
+        let answer = self.asking.ask(node, question, ANSWER_TIMEOUT).await.map_err(|error| error.to_string())?;
+        let reply = RecoveryReply::decode(answer).ok().filter(|reply| reply.is_known).ok_or(OLDER)?;
+        if reply.error.is_empty() { Ok(reply) } else { Err(reply.error) }
+    }
+
+    async fn serve_recovery(&self, request: RecoveryRequest) -> Result<RecoveryReply, String> {
+        let _turn = self.recovery.serving.lock().await;
+        if !request.shut_out.is_empty() {
+            let all = self.members.shut_out(request.shut_out.into_iter().map(NodeId));
+            all.iter().for_each(|node| self.peers.hang_up(*node));
+            self.store_nodes(SHUT_OUT, all).await?;
+        }
+        if request.metadata_term > 0 {
+            self.restart_metadata(request.metadata_term).await?;
+        }
+        let (shut_out, others): (Vec<_>, Vec<_>) =
+            self.members.nodes().into_iter().partition(|node| self.members.is_refused(*node));
+        let heard = others.into_iter().filter(|node| self.silence_lacking(*node).is_some());
+        Ok(RecoveryReply {
+            replicas: self.surviving_replicas(),
+            heard: heard.map(|node| node.0).collect(),
+            shut_out: shut_out.into_iter().map(|node| node.0).collect(),
+            ..RecoveryReply::default()
+        })
+    }
+
+    async fn restart_metadata(&self, term: u64) -> Result<(), String> {
+        let changes =
+            self.members.record_command().into_iter().chain([ClusterCommand::MetadataRestarted(self.identity.node)]);
+        let commands = [Command::adopt_format_4()].into_iter().chain(changes.map(Command::Cluster));
+        let chunks: Vec<Bytes> = commands.map(|command| self.meta.unawaited(&command)).collect();
+        self.meta_group.get().ok_or("it is starting")?.restart_alone(term, &chunks).await
+    }
+
+    fn surviving_replicas(&self) -> Vec<SurvivingReplica> {
+        let mut replicas = Vec::from_iter(self.meta_group.get().map(|group| group.as_survivor()));
+        let shards: Vec<_> = self.shards.read().values().cloned().collect();
+        for shard in shards {
+            let replica = shard.as_survivor();
+            let machine = shard.machine.lock();
+            let queues = machine.queues();
+            replicas.push(SurvivingReplica { messages: queues.live_messages(), time: queues.time().0, ..replica });
+        }
+        replicas
+    }
+}
