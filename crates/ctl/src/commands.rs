@@ -9,6 +9,7 @@ mod disks;
 mod links;
 mod migrate;
 mod moves;
+mod recovery;
 mod senders;
 mod status;
 mod streams;

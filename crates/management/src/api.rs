@@ -36,6 +36,7 @@ mod permissions;
 mod policies;
 mod policy_preview;
 mod queues;
+mod recovery;
 mod replicas;
 mod resources;
 mod rights;
@@ -75,6 +76,7 @@ pub(crate) fn routes() -> Routes {
         cluster::routes(),
         moves::routes(),
         disks::routes(),
+        recovery::routes(),
         vhosts::routes(),
         users::routes(),
         permissions::routes(),

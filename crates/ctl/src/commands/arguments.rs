@@ -24,6 +24,8 @@ pub(crate) enum Cluster {
     },
     /// Removes a permanently lost node; its replicas are recreated on other nodes where possible
     Forget { name: String },
+    /// Shows the groups without a majority and what survives of them; when confirmed, restarts them from their best replicas
+    Recover(super::recovery::Options),
     /// Prepares a node for maintenance: transfers leadership to other nodes and disconnects its clients
     Drain { name: String },
     /// Undoes drain, or cancels a decommission in progress

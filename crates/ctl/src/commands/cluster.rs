@@ -3,7 +3,7 @@
 use anyhow::{Result, bail};
 use serde_json::{Value, json};
 
-use super::{arguments::Cluster, moves};
+use super::{arguments::Cluster, moves, recovery};
 use crate::{
     client::{Client, part},
     output::{self, Format, columns, titled},
@@ -34,6 +34,7 @@ pub(super) fn act(client: &Client, command: &Cluster, format: Format) -> Result<
         Cluster::Join { name } => joining(&client.get("cluster")?, name),
         Cluster::Decommission { name, force } => order(name, "decommission", json!({ "force": force })),
         Cluster::Forget { name } => order(name, "forget", json!({})),
+        Cluster::Recover(options) => recovery::act(client, options, format),
         Cluster::Drain { name } => order(name, "drain", json!({})),
         Cluster::Undrain { name } => order(name, "undrain", json!({})),
         Cluster::Rebalance { apply } => moves::rebalance(client, *apply, format),
@@ -98,7 +99,7 @@ fn lost_majority(lost: &Value) -> String {
     };
     let (groups, missing, refused) = (names("groups"), names("missing"), output::text(&lost["refused"]));
     format!(
-        "MAJORITY LOST in groups {groups}\n  nodes that do not answer: {missing}\n  unavailable until they are back: {refused}\n"
+        "MAJORITY LOST in groups {groups}\n  nodes that do not answer: {missing}\n  unavailable until they are back: {refused}\n  if they are lost for good: quorate ctl cluster recover\n"
     )
 }
 
@@ -158,7 +159,7 @@ mod tests {
         let mut cluster = cluster("up", Value::Null);
         cluster["lost_majority"] = json!({"groups": [0, 1], "missing": ["b", "c"], "refused": "everything"});
         let shown = status(&cluster, Format::Tabs).unwrap();
-        let expected = "no change in progress\nMAJORITY LOST in groups 0, 1\n  nodes that do not answer: b, c\n  unavailable until they are back: everything\n";
+        let expected = "no change in progress\nMAJORITY LOST in groups 0, 1\n  nodes that do not answer: b, c\n  unavailable until they are back: everything\n  if they are lost for good: quorate ctl cluster recover\n";
         assert!(shown.ends_with(expected), "{shown}");
     }
 

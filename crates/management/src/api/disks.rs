@@ -133,6 +133,6 @@ async fn drop_lost(
     with_detail(found(&json!({"dropped": dropped})), format!("dropped={dropped} force={force}"))
 }
 
-fn replication(app: &App) -> Result<&replication::Replication, Failure> {
+pub(super) fn replication(app: &App) -> Result<&replication::Replication, Failure> {
     app.replication.as_ref().ok_or_else(|| Failure::bad_request("this server has no store"))
 }

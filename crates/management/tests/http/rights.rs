@@ -276,6 +276,8 @@ const TABLE: &[(Access, &[&str])] = &[
             "POST /api/queues/{vhost}/{name}/move",
             "DELETE /api/queues/{vhost}/{name}/move",
             "POST /api/cluster/disks/scrub",
+            "GET /api/cluster/recovery",
+            "POST /api/cluster/recovery",
             "DELETE /api/queues/{vhost}/{name}/lost",
             "PUT /api/cluster/groups/{group}/leader",
             "PUT /api/cluster-name",
