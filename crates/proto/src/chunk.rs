@@ -119,6 +119,7 @@ fn command_to_wire(command: &Command) -> wire::Command {
         Command::DropLost { queue, entries } => W::DropLost(entries_to_wire(*queue, entries)),
         Command::WithholdEntries { queue, entries } => W::WithholdEntries(entries_to_wire(*queue, entries)),
         Command::Restart(command) => W::Restart(restart::to_wire(command)),
+        Command::AdoptFormat4 => W::AdoptFormat4(wire::Nothing {}),
         Command::NodeLoss => W::NodeLoss(wire::Nothing {}),
         Command::Tick => W::Tick(wire::Nothing {}),
         Command::Touch { queue } => W::Touch(wire::Queue { queue: queue.0 }),
@@ -271,6 +272,7 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
             entries_from_wire(c).map(|(queue, entries)| Command::WithholdEntries { queue, entries })?
         }
         W::Restart(c) => Command::Restart(restart::from_wire(c)),
+        W::AdoptFormat4(_) => Command::AdoptFormat4,
         W::NodeLoss(_) => Command::NodeLoss,
         W::Tick(_) => Command::Tick,
         W::Touch(c) => Command::Touch { queue: QueueId(c.queue) },

@@ -307,6 +307,8 @@ pub enum Command {
     /// Says that the rest of this chunk ends consumers because their node is lost. It is not known which of their messages
     /// were sent, so none of them dies of the delivery limit. Proposed by the group's leader. Reply: `Done`.
     NodeLoss,
+    /// Begins to keep the state of data format 4: which deduplication rows concern each queue. Reply: `Done`.
+    AdoptFormat4,
     /// Continues from a state that may lack committed entries, after a forced recovery. From data format 4 on. Reply: `Done`.
     Restart(Box<crate::Restart>),
 }
@@ -441,6 +443,7 @@ impl Command {
             Command::CloseSession
             | Command::NodeDown { .. }
             | Command::NodeLoss
+            | Command::AdoptFormat4
             | Command::Restart(_)
             | Command::Tick
             | Command::Forget { .. }

@@ -68,9 +68,7 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
             delete_queue::apply(machine, *queue, *if_unused, *if_empty, out)
         }
         Command::Enqueue(enqueue @ Enqueue { source: Some(source), .. }) => {
-            moves::for_each_table(machine, enqueue, |machine, part| {
-                enqueue_dead::apply(machine, scope, part, source, out)
-            })
+            enqueue_dead::apply(machine, scope, enqueue, source, out)
         }
         Command::Enqueue(enqueue) => enqueue::apply(machine, scope, enqueue, out),
         Command::Attach { queue, number, options } => attach::apply(machine, scope, *queue, *number, *options, out),
@@ -99,15 +97,14 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
             machine.adopt_stream_format(out);
             Reply::Done
         }
+        Command::AdoptFormat4 => machine.adopt_format_4(out),
         Command::Stream(command) => streams::apply(machine, scope, command, out),
         Command::StopDeliveries { queue, number, keep_up_to } => {
             stop_deliveries::apply(machine, scope, *queue, *number, *keep_up_to, out)
         }
         Command::PeekHeld { queue, number, seq } => peek_held::apply(machine, scope, *queue, *number, *seq, out),
         Command::Locate { queue, number, range } => locate::apply(machine, scope, *queue, *number, *range, out),
-        Command::EnqueueOnce(enqueue, provenance) => moves::for_each_table(machine, enqueue, |machine, part| {
-            enqueue_once::apply(machine, scope, part, provenance, out)
-        }),
+        Command::EnqueueOnce(enqueue, provenance) => enqueue_once::apply(machine, scope, enqueue, provenance, out),
         Command::Keyed { queue, number, command } => keyed::apply(machine, scope, (*queue, *number), command, out),
         &Command::Lease { queue, number, ms, evicts } => {
             lease::apply(machine, queue, scope.consumer(number), ms, evicts, out)

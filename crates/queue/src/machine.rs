@@ -283,7 +283,7 @@ impl Machine {
         }
         self.deadlines.change(id, queue.registered, NEVER);
         self.ended.insert(id);
-        self.moves.tables.remove(&id);
+        self.moves.forget(id);
         queue.depth()
     }
 

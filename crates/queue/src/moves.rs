@@ -4,6 +4,7 @@
 //! which of the two is kept. Until then both are inactive: no command and no tick changes them.
 
 mod export;
+mod offers;
 mod tables;
 mod transit;
 
@@ -14,6 +15,7 @@ use types::QueueId;
 
 pub use self::export::Export;
 pub(crate) use self::{
+    offers::{Offers, Row},
     tables::{Tables, for_each_table},
     transit::Transit,
 };
@@ -84,6 +86,18 @@ pub(crate) struct Moves {
     pub(crate) transit: Option<Transit>,
     /// The tables of the queues that have been inactive.
     pub(crate) tables: BTreeMap<QueueId, Arc<Tables>>,
+    /// `None` before data format 4.
+    pub(crate) offers: Option<Offers>,
+}
+
+impl Moves {
+    /// Drops the deduplication state of a queue that is no longer here.
+    pub(crate) fn forget(&mut self, queue: QueueId) {
+        self.tables.remove(&queue);
+        if let Some(offers) = &mut self.offers {
+            offers.rows.remove(&queue);
+        }
+    }
 }
 
 impl Move {

@@ -51,6 +51,21 @@ impl Receipts {
         self.0.insert(source, Arc::new(receipt));
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(crate) fn contains(&self, source: u64) -> bool {
+        self.0.contains_key(&source)
+    }
+
+    /// Takes over another table's receipt of a source.
+    pub(crate) fn copy_row(&mut self, other: &Receipts, source: u64) {
+        if let Some(receipt) = other.0.get(&source) {
+            self.0.insert(source, Arc::clone(receipt));
+        }
+    }
+
     /// Returns all receipts with their sources, ascending.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, &Receipt)> {
         self.0.iter().map(|(source, receipt)| (*source, &**receipt))

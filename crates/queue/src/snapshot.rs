@@ -15,6 +15,8 @@
 //! state    = tag 19 | length | bytes of a segment that has arrived
 //! inactive = tag 20 | length | bytes of a segment of the snapshot of a machine with one queue, then
 //! tables   = tag 21 | id (3), followed by the sources and receipts of that queue, then
+//! offers   = tag 27 | complete at, only in data format 4, then
+//! offered  = tag 28 | queue | 0 and the id of a source, or 1 and that of a receipt, then
 //! queue    = tag 1 | id | enqueued | delivered | settled | returned | discarded | purged
 //!          | used at (2) | next position (2) | expired (2) | dropped (2) | given up (2) | rejected (2)
 //!          | next consumer's order (2), then in this order its
@@ -99,6 +101,8 @@ const TAG_QUOTA: u8 = 23;
 const TAG_RETAINED: u8 = 24;
 const TAG_CLIENT: u8 = 25;
 const TAG_WITHHELD: u8 = 26;
+const TAG_OFFERS: u8 = 27;
+const TAG_OFFERED: u8 = 28;
 
 const FLAG_ATTACHED: u64 = 1;
 const FLAG_NO_ACK: u64 = 2;

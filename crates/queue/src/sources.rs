@@ -74,6 +74,17 @@ impl Sources {
         self.queues.retain(|queue, _| exists(*queue));
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.queues.len()
+    }
+
+    /// Takes over what another table knows of a queue.
+    pub(crate) fn copy_row(&mut self, other: &Sources, queue: QueueId) {
+        if let Some(source) = other.queues.get(&queue) {
+            self.restore(queue, source.clone());
+        }
+    }
+
     /// Drops all marks.
     pub(crate) fn forget_marks(&mut self) {
         self.queues.retain(|row, _| !Mark::is_row(*row));

@@ -161,5 +161,5 @@ fn delete(machine: &mut Machine, id: QueueId, out: &mut Outcome) {
         machine.sessions.remove(consumer.session, id);
     }
     machine.ended.insert(id);
-    machine.moves.tables.remove(&id);
+    machine.moves.forget(id);
 }

@@ -6,9 +6,24 @@ use super::{
     Scope,
     enqueue::{NotTaken, apply_run, slot_in_entry},
 };
-use crate::{DeadLetterSource, Enqueue, EnqueueRun, Machine, Outcome, Reply, SlotRange};
+use crate::{
+    DeadLetterSource, Enqueue, EnqueueRun, Machine, Outcome, Reply, SlotRange,
+    moves::{Row, for_each_table},
+};
 
 pub(super) fn apply(
+    machine: &mut Machine,
+    scope: &Scope,
+    enqueue: &Enqueue,
+    source: &DeadLetterSource,
+    out: &mut Outcome,
+) -> Reply {
+    for_each_table(machine, enqueue, Row::Source(source.queue), |machine, part| {
+        apply_part(machine, scope, part, source, out)
+    })
+}
+
+fn apply_part(
     machine: &mut Machine,
     scope: &Scope,
     enqueue: &Enqueue,

@@ -8,7 +8,11 @@ use super::{
     Scope,
     enqueue::{NotTaken, apply_run, slot_in_entry},
 };
-use crate::{Enqueue, EnqueueRun, Machine, Outcome, Provenance, Reply, SlotRange, number};
+use crate::{
+    Enqueue, EnqueueRun, Machine, Outcome, Provenance, Reply, SlotRange,
+    moves::{Row, for_each_table},
+    number,
+};
 
 /// The outcome of one message in the queues of this group.
 #[derive(Clone, Debug, Default)]
@@ -19,6 +23,17 @@ struct Fate {
 }
 
 pub(super) fn apply(
+    machine: &mut Machine,
+    scope: &Scope,
+    enqueue: &Enqueue,
+    provenance: &Provenance,
+    out: &mut Outcome,
+) -> Reply {
+    let row = Row::Receipt(provenance.source);
+    for_each_table(machine, enqueue, row, |machine, part| apply_part(machine, scope, part, provenance, out))
+}
+
+fn apply_part(
     machine: &mut Machine,
     scope: &Scope,
     enqueue: &Enqueue,

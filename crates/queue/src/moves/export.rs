@@ -17,7 +17,7 @@ impl Machine {
     pub fn export(&self, id: QueueId) -> Option<Export> {
         let Tables { sources, receipts } = match self.moves.tables.get(&id) {
             Some(own) => Tables::clone(own),
-            None => Tables { sources: self.sources.clone(), receipts: self.receipts.clone() },
+            None => self.shared_rows_of(id),
         };
         self.has_queue(id).then(|| {
             Export(Machine {

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use super::Row;
 use crate::{Enqueue, Machine, Reply, receipts::Receipts, sources::Sources};
 
 /// The dead letters and the messages of links that one queue has been offered.
@@ -25,8 +26,10 @@ impl Tables {
 pub(crate) fn for_each_table(
     machine: &mut Machine,
     enqueue: &Enqueue,
+    row: Row,
     mut apply: impl FnMut(&mut Machine, &Enqueue) -> Reply,
 ) -> Reply {
+    machine.note_offer(enqueue, row);
     // A queue that is missing may have moved here before it was deleted.
     let owner = |queue| (machine.moves.tables.contains_key(&queue) || !machine.has_queue(queue)).then_some(queue);
     if machine.moves.epoch == 0 || enqueue.runs.iter().all(|run| owner(run.queue).is_none()) {

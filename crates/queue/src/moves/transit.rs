@@ -78,7 +78,7 @@ impl Machine {
             self.deadlines.change(id, queue.registered, NEVER);
         }
         self.streams.remove(id);
-        self.moves.tables.remove(&id);
+        self.moves.forget(id);
         self.hold(inactive, out);
         Ok(())
     }

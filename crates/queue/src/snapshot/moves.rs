@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use types::QueueId;
+use types::{QueueId, Timestamp};
 
 use super::{
-    RestoreError, TAG_INACTIVE, TAG_MOVES, TAG_STAGED, TAG_STATE, TAG_TABLES,
+    RestoreError, TAG_INACTIVE, TAG_MOVES, TAG_OFFERED, TAG_OFFERS, TAG_STAGED, TAG_STATE, TAG_TABLES,
     decode::{self, refer},
     encode::Segments,
     values::{Parsed, Values},
 };
 use crate::{
     Machine, Reference,
-    moves::{Moves, Transit},
+    moves::{Moves, Offers, Row, Transit},
     receipts::Receipts,
     sources::Sources,
 };
@@ -34,6 +34,16 @@ pub(super) fn write(segments: &mut Segments<'_>, moves: &Moves) {
     for (queue, tables) in &moves.tables {
         segments.item(TAG_TABLES, &[queue.0]);
         segments.tables(&tables.sources, &tables.receipts);
+    }
+    let Some(offers) = &moves.offers else { return };
+    segments.item(TAG_OFFERS, &[offers.complete_at.0]);
+    for (queue, rows) in &offers.rows {
+        for row in rows.iter() {
+            match *row {
+                Row::Source(source) => segments.item(TAG_OFFERED, &[queue.0, 0, source.0]),
+                Row::Receipt(source) => segments.item(TAG_OFFERED, &[queue.0, 1, source]),
+            }
+        }
     }
 }
 
@@ -67,6 +77,16 @@ pub(super) fn read(tag: u8, values: &mut Values<'_>, machine: &mut Machine, inac
                 return Err("the tables of queues are out of order");
             }
             moves.tables.insert(queue, Arc::default());
+        }
+        (TAG_OFFERS, _) if moves.offers.is_none() => {
+            moves.offers = Some(Offers { complete_at: Timestamp(values.value()?), ..Offers::default() });
+        }
+        (TAG_OFFERED, _) => {
+            let offers = moves.offers.as_mut().ok_or("an offer comes before data format 4")?;
+            let rows = offers.rows.entry(QueueId(values.value()?)).or_default();
+            let row =
+                if values.flag()? { Row::Receipt(values.value()?) } else { Row::Source(QueueId(values.value()?)) };
+            Arc::make_mut(rows).insert(row);
         }
         _ => return Err("the items of a move are out of order"),
     }

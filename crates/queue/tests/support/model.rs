@@ -763,6 +763,7 @@ impl Model {
             | Command::ReleaseWithheld { .. }
             | Command::DropLost { .. }
             | Command::Restart(_)
+            | Command::AdoptFormat4
             | Command::NodeLoss => {
                 unreachable!("tests/lost.rs tests these")
             }

@@ -74,6 +74,9 @@ impl Reconcile {
             if meta.has_stream_format() && !queues.has_stream_format() {
                 round.commands.push(Command::AdoptStreamFormat);
             }
+            if meta.has_format_4() && !queues.has_format_4() {
+                round.commands.push(Command::AdoptFormat4);
+            }
             // With older metadata, a queue that has arrived would be deleted, and one that has left created.
             if meta.moves().epoch(group) >= queues.epoch()
                 && queues.transit().is_none_or(|(_, inactive)| inactive.is_none())

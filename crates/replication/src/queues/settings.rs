@@ -31,7 +31,7 @@ pub(crate) fn restart_commands(
         queues: queues().map(|queue| queue.id).collect(),
         moved: queues().filter(|queue| queue.first_group.is_some()).map(|queue| queue.id).collect(),
     };
-    let mut commands = Vec::new();
+    let mut commands = vec![Command::AdoptFormat4];
     for queue in queues() {
         commands.push(create_command(meta, queue.id));
         // A time to live that has been lifted since must not expire the messages.
