@@ -94,7 +94,7 @@ pub enum Command {
         up_to: u64,
     },
     /// Settles messages that a consumer holds (`basic.ack`): they leave the queue. Numbers that the consumer does not
-    /// hold are passed over. Reply: `Done`.
+    /// hold are passed over. Reply: `Done`; in a queue that has moved, a refusal `NoSuchConsumer` if it holds none of them.
     Settle {
         /// The queue.
         queue: QueueId,

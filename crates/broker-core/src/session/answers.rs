@@ -1,6 +1,6 @@
 //! Answers of groups to the chunks of a channel.
 
-use queue::{Overflow, Reply, SlotRange};
+use queue::{Overflow, Refusal, Reply, SlotRange};
 use replication::{Answer, ChunkReplies, queue_config};
 
 use super::{
@@ -12,6 +12,9 @@ use super::{
     shared::Context,
 };
 use crate::failure::Failure;
+
+const LOST_ACKS: &str =
+    "the queue has taken back messages that the transaction acknowledges: reconnect and consume again";
 
 impl Session {
     /// Takes the answers to a chunk: publishes are confirmed, the channel's operations go on.
@@ -30,6 +33,7 @@ impl Session {
             ChunkReplies::Unavailable => Fate::Unknown,
         };
         let (group, is_done) = (chunk.group, fate == Fate::Applied(&[]));
+        let has_lost_acks = chunk.is_commit && has_lost_acks(&replies);
         let is_missing = !missing.is_empty() && MissingQueue::concerns(&chunk);
         // When a queue was not there, the publisher is answered later, and so is a commit.
         let is_commit = chunk.is_commit && !is_missing;
@@ -48,8 +52,11 @@ impl Session {
             self.fail(cx, &Failure::internal(text), Caller::default());
             return;
         }
+        if has_lost_acks && !self.endpoint.has_failed {
+            self.fail(cx, &Failure::internal(LOST_ACKS), Caller::default());
+        }
         if is_commit {
-            self.commit_answered(cx, is_done);
+            self.commit_answered(cx, is_done && !has_lost_acks);
         }
         self.go_on(cx, &expected, replies);
     }
@@ -105,6 +112,11 @@ impl Session {
             self.commit_answered(cx, is_done);
         }
     }
+}
+
+fn has_lost_acks(replies: &ChunkReplies) -> bool {
+    let refusal = Answer::Reply(Reply::Refused(Refusal::NoSuchConsumer));
+    matches!(replies, ChunkReplies::Applied(answers) if answers.contains(&refusal))
 }
 
 /// Whether a queue that the chunk's messages went to refuses messages when it is full.
