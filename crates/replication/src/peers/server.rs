@@ -52,6 +52,8 @@ pub(crate) trait Port: Send + Sync + 'static {
     fn heartbeat(self: Arc<Self>, request: AppendEntriesRequest<C>) -> BoxFuture<Option<StreamAppendResult<C>>>;
     fn vote(self: Arc<Self>, request: VoteRequest<C>, pre_vote: bool) -> BoxFuture<Option<VoteResponse<C>>>;
     fn transfer(&self, request: TransferLeaderRequest<C>) -> BoxFuture<Option<TransferLeaderResponse<C>>>;
+    /// Returns whether the replica has applied this entry, and so has the bodies that are still needed up to it.
+    fn has_applied(&self, index: u64) -> bool;
     /// Notes that the part of a snapshot with this number, counted from 1, has arrived.
     fn snapshot_part(&self, number: u64);
     fn install(self: Arc<Self>, vote: Vote, snapshot: SnapshotOf<C, SnapshotData>) -> BoxFuture<Result<Vote, String>>;

@@ -1,5 +1,5 @@
 //! Snapshots on their way to a replica that is behind. A snapshot is sent in parts: first its description, then the
-//! blobs that are still needed, then the machine's state.
+//! blobs that are still needed and that the replica lacks, then the machine's state.
 //!
 //! The end of the stream does not show that the snapshot is whole: a sender that gives up, because it no longer leads
 //! or cannot read on, ends the stream in the same way. So the start says how many segments will come, and nothing is
@@ -13,7 +13,7 @@ use openraft::type_config::alias::SnapshotOf;
 use proto::generated::peer::{self as p, snapshot_part::Part};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::Status;
+use tonic::{Code, Status};
 use types::{GroupId, NodeId};
 
 use crate::peers::{
@@ -91,6 +91,9 @@ pub(crate) async fn receive(
     let group = GroupId(start.group);
     let vote = wire::vote_from(start.vote).map_err(invalid)?;
     let meta = log_codec::snapshot_meta(start.meta).map_err(invalid)?;
+    if start.kept_below.checked_sub(1).is_some_and(|last| !port.has_applied(last)) {
+        return Err(Status::failed_precondition("the replica has been restarted since the sender asked for its state"));
+    }
     let mut live = start.live;
     let (mut segments, mut received, mut number) = (Vec::new(), BTreeSet::<u64>::new(), 0);
     while let Some(part) = parts.next().await.transpose()? {
@@ -118,7 +121,7 @@ pub(crate) async fn receive(
         tracing::info!(group_id = %group, came, expected = start.segments, "the sender aborted a snapshot");
         return Err(Status::aborted("the snapshot transfer was interrupted"));
     }
-    let unsent = live.iter().copied().filter(|index| !received.contains(index)).collect();
+    let unsent = live.iter().copied().filter(|index| *index >= start.kept_below && !received.contains(index)).collect();
     let snapshot =
         SnapshotOf::<C, SnapshotData> { meta, snapshot: SnapshotData { segments: Arc::new(segments), live } };
     let vote = Arc::clone(&port).install(vote, snapshot).await.map_err(Status::internal)?;
@@ -142,19 +145,29 @@ pub(crate) async fn send(
     snapshot: SnapshotOf<C, SnapshotData>,
     source: &Live,
 ) -> Result<Vote, String> {
-    let lost = source.bodies.faults().lost();
-    if let Some(index) = lost.first()
-        && !source.bodies.faults().is_waived()
-    {
-        return Err(incomplete(*index));
-    }
     let address = peers.address(to).ok_or_else(|| format!("node {to} has no address"))?;
     let endpoint = link::endpoint(&address).map_err(|e| e.to_string())?;
     let channel = peers.network().connect(endpoint).await.map_err(|e| e.to_string())?;
+    let mut client = link::client(channel);
+    let hello = Some(link::hello(peers.local(), to));
+    let question = p::BodiesRequest { hello: hello.clone(), group: group.0, indexes: Vec::new() };
+    let kept_below = match client.bodies(question).await {
+        Ok(reply) => reply.into_inner().next_index,
+        // An older version, or the metadata group, which has no bodies.
+        Err(status) if matches!(status.code(), Code::Unimplemented | Code::NotFound) => 0,
+        Err(status) => return Err(status.to_string()),
+    };
+    let lost = source.bodies.faults().lost();
+    if let Some(index) = lost.into_iter().find(|index| *index >= kept_below)
+        && !source.bodies.faults().is_waived()
+    {
+        return Err(incomplete(index));
+    }
     let last = snapshot.meta.last_log_id.map_or(0, |id| id.index);
     let live: Vec<u64> = source.indexes().into_iter().filter(|index| *index <= last).collect();
     let start = p::SnapshotStart {
-        hello: Some(link::hello(peers.local(), to)),
+        hello,
+        kept_below,
         group: group.0,
         vote: Some(wire::vote(&vote)),
         meta: log_codec::snapshot_meta_bytes(&snapshot.meta),
@@ -163,7 +176,6 @@ pub(crate) async fn send(
     };
     let (sender, parts) = mpsc::channel(PARTS_AHEAD);
     let feed = feed(sender, start, live, &snapshot.snapshot.segments, source);
-    let mut client = link::client(channel);
     let call = async { client.snapshot(ReceiverStream::new(parts)).await.map_err(|status| status.to_string()) };
     let (fed, done) = tokio::join!(feed, call);
     fed?;
@@ -178,13 +190,14 @@ async fn feed(
     state: &[(u64, Bytes)],
     source: &Live,
 ) -> Result<(), String> {
+    let kept_below = start.kept_below;
     send_part(&sender, Part::Start(start)).await?;
     for indexes in live.chunks(PART_INDEXES).skip(1) {
         send_part(&sender, Part::Live(p::SnapshotLive { indexes: indexes.to_vec() })).await?;
     }
     let mut blobs = p::SnapshotBlobs::default();
     let mut bytes = 0;
-    for index in live {
+    for index in live.into_iter().filter(|index| *index >= kept_below) {
         let blob = match source.bodies.read_repaired(index, REPAIR_TIMEOUT).await {
             Body::Found(blob) => blob.as_bytes().clone(),
             // It was consumed after the list was made, by an entry that the receiver applies later.

@@ -45,6 +45,10 @@ impl Port for Group {
         Box::pin(async { None })
     }
 
+    fn has_applied(&self, index: u64) -> bool {
+        index <= LIVE[0]
+    }
+
     fn snapshot_part(&self, _: u64) {}
 
     fn vote(self: Arc<Self>, _: VoteRequest<C>, _: bool) -> BoxFuture<Option<VoteResponse<C>>> {
@@ -84,6 +88,10 @@ fn segments() -> Vec<(u64, Bytes)> {
 
 /// Returns what a leader sends, with this damage to the first of its blobs.
 async fn sent(damage: Option<BlobDamage>) -> Vec<Received> {
+    sent_from(0, damage).await
+}
+
+async fn sent_from(kept_below: u64, damage: Option<BlobDamage>) -> Vec<Received> {
     let (group, store) = (GroupId(1), Arc::new(SimStore::new(SyncMode::Immediate)));
     let record = |index| LogRecord { index, head: "head".into(), blob: bytes(index) };
     store.append(group, LIVE.map(record).to_vec(), Box::new(drop));
@@ -103,6 +111,7 @@ async fn sent(damage: Option<BlobDamage>) -> Vec<Received> {
         meta: log_codec::snapshot_meta_bytes(&meta),
         live: LIVE.to_vec(),
         segments: Some(SEGMENTS),
+        kept_below,
     };
     let (sender, parts) = mpsc::channel(100);
     feed(sender, start, LIVE.to_vec(), &segments(), &source).await.ok();
@@ -143,7 +152,7 @@ async fn a_snapshot_whose_sender_lacks_a_body_is_not_installed() {
     for damage in [BlobDamage::Unreadable, BlobDamage::Missing] {
         let group = Arc::new(Group::default());
         let error = take(sent(Some(damage)).await, &group).await.unwrap_err();
-        assert_eq!(error.code(), tonic::Code::Aborted);
+        assert_eq!(error.code(), Code::Aborted);
         assert!(group.installed.lock().is_empty());
     }
 }
@@ -163,4 +172,14 @@ async fn a_snapshot_of_a_version_that_does_not_say_how_much_comes_is_installed_a
 fn a_part_with_as_many_indexes_as_there_may_be_fits_into_a_message() {
     let part = p::SnapshotLive { indexes: vec![u64::MAX; PART_INDEXES] };
     assert!(part.encoded_len() < MESSAGE_BYTES_MAX / 2, "the start has the membership besides");
+}
+
+#[tokio::test]
+async fn bodies_that_the_receiver_has_are_kept_and_not_sent() {
+    let group = Arc::new(Group::default());
+    assert!(take(sent_from(6, None).await, &group).await.is_err(), "it has not applied entry 5");
+    take(sent_from(5, None).await, &group).await.unwrap();
+    assert_eq!(group.installed.lock()[0].snapshot.live, LIVE);
+    assert_eq!(*group.blobs.lock(), [(6, bytes(6))]);
+    assert_eq!(*group.checked.lock(), [5]);
 }

@@ -140,6 +140,10 @@ impl<M: Machine> Port for Group<M> {
         Box::pin(async move { raft.handle_transfer_leader(request).await.ok() })
     }
 
+    fn has_applied(&self, index: u64) -> bool {
+        self.machine.lock().is_referenced(index).is_some()
+    }
+
     fn snapshot_part(&self, number: u64) {
         self.snapshots.received(number);
     }
