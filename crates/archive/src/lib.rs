@@ -5,6 +5,7 @@
 //! group    = segment* | blob* | end
 //! frame    = kind u8 | key u64 | length u32 | CRC-32 of the payload | CRC-32 of the chain | payload
 //! manifest = kind 1, key: version, payload: id u64 | time u64 | shards u32 | blobs u64 | pause u64 | cluster name
+//!            version 2 has before the name: count u32 | group u32, for each that is left out
 //! segment  = kind 2, key and payload: a segment of the machine's snapshot
 //! blob     = kind 3, key: log index, payload: the entry's message records
 //! end      = kind 4
@@ -24,6 +25,8 @@ pub use write::{GroupWriter, failure};
 
 const MAGIC: &[u8; 16] = b"quorate backup\n\0";
 const VERSION: u64 = 1;
+/// The version of an archive that leaves groups out, so that older readers do not take it for complete.
+const VERSION_PARTIAL: u64 = 2;
 const HEAD_BYTES: usize = 21;
 /// The part of a head that the chain covers.
 const CHAINED_BYTES: usize = 17;
@@ -49,6 +52,8 @@ pub struct Manifest {
     pub pause_us: u64,
     /// The cluster's name.
     pub cluster_name: String,
+    /// The groups that had queues but were unavailable. The archive has them without any state.
+    pub left_out: Vec<u32>,
 }
 
 /// The running checksum of frame heads.

@@ -4,7 +4,9 @@ use std::io::{self, Read};
 
 use bytes::{Buf, Bytes};
 
-use crate::{BLOB, CHAINED_BYTES, Chain, END, FAILURE, HEAD_BYTES, MAGIC, MANIFEST, Manifest, SEGMENT, VERSION};
+use crate::{
+    BLOB, CHAINED_BYTES, Chain, END, FAILURE, HEAD_BYTES, MAGIC, MANIFEST, Manifest, SEGMENT, VERSION, VERSION_PARTIAL,
+};
 
 /// The most memory that is reserved for a payload before it has come. Unit: bytes.
 const RESERVED_MAX: usize = 4 * 1024 * 1024;
@@ -66,7 +68,9 @@ impl<R: Read> Reader<R> {
             return Err(Error::NoArchive);
         }
         this.manifest = match this.frame()? {
-            (MANIFEST, VERSION, payload) => manifest(payload).ok_or(Error::Damaged(0))?,
+            (MANIFEST, version @ (VERSION | VERSION_PARTIAL), payload) => {
+                manifest(version, payload).ok_or(Error::Damaged(0))?
+            }
             (MANIFEST, version, _) => return Err(Error::Version(version)),
             _ => return Err(Error::Damaged(0)),
         };
@@ -137,13 +141,18 @@ impl<R: Read> Reader<R> {
     }
 }
 
-fn manifest(mut payload: Bytes) -> Option<Manifest> {
+fn manifest(version: u64, mut payload: Bytes) -> Option<Manifest> {
     Some(Manifest {
         id: payload.try_get_u64_le().ok()?,
         time_ms: payload.try_get_u64_le().ok()?,
         shards: payload.try_get_u32_le().ok()?,
         blobs: payload.try_get_u64_le().ok()?,
         pause_us: payload.try_get_u64_le().ok()?,
+        left_out: if version == VERSION_PARTIAL { groups(&mut payload)? } else { Vec::new() },
         cluster_name: String::from_utf8(payload.into()).ok()?,
     })
+}
+
+fn groups(payload: &mut Bytes) -> Option<Vec<u32>> {
+    (0..payload.try_get_u32_le().ok()?).map(|_| payload.try_get_u32_le().ok()).collect()
 }

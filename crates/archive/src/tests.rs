@@ -59,6 +59,14 @@ fn a_failure_and_a_later_version_are_named() {
     let failed = [frames(1)[..2].concat(), failure("why").into()].concat();
     assert!(matches!(read(&failed), Err(Error::Failed(why)) if why == "why"));
     let mut later = BytesMut::from(&MAGIC[..]);
-    write::frame(&mut Chain::default(), MANIFEST, 2, &[], &mut later);
-    assert!(matches!(read(&later), Err(Error::Version(2))));
+    write::frame(&mut Chain::default(), MANIFEST, 3, &[], &mut later);
+    assert!(matches!(read(&later), Err(Error::Version(3))));
+}
+
+#[test]
+fn the_groups_that_are_left_out_are_written_and_read_as_ever() {
+    let golden = &include_bytes!("../golden/manifest-2.bin")[..];
+    let manifest = Manifest { shards: 5, cluster_name: "c".to_owned(), left_out: vec![2, 5], ..Manifest::default() };
+    assert_eq!(manifest.encode(), golden);
+    assert_eq!(*Reader::open(golden).unwrap().manifest(), manifest);
 }

@@ -2,7 +2,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use crate::{BLOB, Chain, END, FAILURE, MAGIC, MANIFEST, Manifest, SEGMENT, VERSION};
+use crate::{BLOB, Chain, END, FAILURE, MAGIC, MANIFEST, Manifest, SEGMENT, VERSION, VERSION_PARTIAL};
 
 /// Writes one group: its segments, then its blobs, then its end.
 #[derive(Debug)]
@@ -17,8 +17,13 @@ impl Manifest {
         payload.put_u32_le(self.shards);
         payload.put_u64_le(self.blobs);
         payload.put_u64_le(self.pause_us);
+        let version = if self.left_out.is_empty() { VERSION } else { VERSION_PARTIAL };
+        if version == VERSION_PARTIAL {
+            payload.put_u32_le(u32::try_from(self.left_out.len()).expect("groups have 32-bit numbers"));
+            self.left_out.iter().for_each(|group| payload.put_u32_le(*group));
+        }
         payload.put_slice(self.cluster_name.as_bytes());
-        frame(&mut Chain::default(), MANIFEST, VERSION, &payload, &mut out);
+        frame(&mut Chain::default(), MANIFEST, version, &payload, &mut out);
         out.freeze()
     }
 }

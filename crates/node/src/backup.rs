@@ -64,9 +64,11 @@ fn verify(path: &Path, lists: bool) -> Result<()> {
         }
         Ok(())
     })?;
-    let row = |(id, depth)| {
+    let row = |(id, depth): (_, u64)| {
         let queue = contents.metadata.queue_by_id(id).filter(|queue| !queue.is_history)?;
         let [vhost, name] = [&queue.vhost, &queue.name].map(|name| name.to_string().escape_debug().to_string());
+        let is_left_out = contents.manifest().left_out.contains(&queue.group.0);
+        let depth = if is_left_out { "left out".to_owned() } else { depth.to_string() };
         Some(format!("{vhost}\t{name}\t{}\t{depth}\n", queue.type_name()))
     };
     let mut rows: Vec<_> = depths.into_iter().filter_map(row).collect();
@@ -74,7 +76,8 @@ fn verify(path: &Path, lists: bool) -> Result<()> {
     if lists {
         rows.insert(0, "vhost\tname\ttype\tmessages\n".to_owned());
     }
-    let text = format!("{}{}The backup is complete and undamaged.\n", rows.concat(), describe(&contents, totals));
+    let verdict = if contents.manifest().left_out.is_empty() { "complete and undamaged" } else { "undamaged" };
+    let text = format!("{}{}The backup is {verdict}.\n", rows.concat(), describe(&contents, totals));
     // A reader such as `head` may stop early.
     io::Write::write_all(&mut io::stdout(), text.as_bytes()).ok();
     Ok(())
@@ -90,6 +93,13 @@ fn describe(contents: &Contents<impl Read>, Totals { bytes, messages, overdue }:
     text += &format!(
         "Virtual hosts: {vhosts}, users: {users}, durable queues: {queues}, streams: {streams}, messages: {messages}\n"
     );
+    if !manifest.left_out.is_empty() {
+        let groups = &manifest.left_out;
+        let count = durable().filter(|queue| groups.contains(&queue.group.0)).count();
+        text += &format!(
+            "INCOMPLETE: the unavailable groups {groups:?} are left out. Queues and streams without their messages: {count}\n"
+        );
+    }
     if overdue > 0 {
         text +=
             &format!("Messages past their TTL or maximum age, which expire when a restored node starts: {overdue}\n");

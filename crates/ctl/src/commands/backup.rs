@@ -36,6 +36,9 @@ pub(crate) enum Backup {
         /// Seconds after which the command gives up
         #[arg(long, default_value_t = 43_200, value_name = "SECONDS")]
         timeout: u32,
+        /// Leave out the messages of groups without a majority. Such a backup says so, and makes --keep delete nothing
+        #[arg(long)]
+        skip_unavailable: bool,
     },
 }
 
@@ -43,15 +46,19 @@ pub(crate) enum Backup {
 struct Copying<'a, R>(R, &'a mut Destination);
 
 /// Prints nothing to standard output, where the archive may be.
-pub(super) fn act(client: &Client, Backup::Create { path, rate, keep, timeout }: &Backup) -> Result<String> {
+pub(super) fn act(
+    client: &Client,
+    Backup::Create { path, rate, keep, timeout, skip_unavailable }: &Backup,
+) -> Result<String> {
     ensure!(keep.is_none() || path.is_dir(), "--keep needs a directory, and {} is none", path.display());
     let cannot_write = || format!("cannot write the backup to {}", path.display());
     let mut destination = Destination::open(path).with_context(cannot_write)?;
-    let download = match client.download(&format!("quorate/backup?rate={rate}"), Duration::from_secs((*timeout).into()))
-    {
-        Err(Error::NotFound(_)) => return Err(anyhow!("the node's version has no online backups: upgrade it")),
-        download => download?,
-    };
+    let skip = if *skip_unavailable { "&skip_unavailable=true" } else { "" };
+    let download =
+        match client.download(&format!("quorate/backup?rate={rate}{skip}"), Duration::from_secs((*timeout).into())) {
+            Err(Error::NotFound(_)) => return Err(anyhow!("the node's version has no online backups: upgrade it")),
+            download => download?,
+        };
     let (mut progress, mut blobs) = (Progress::start(), 0);
     let mut reader = Reader::open(BufReader::with_capacity(128 * 1024, Copying(download, &mut destination)))?;
     while let Some(item) = reader.next_item()? {
@@ -60,10 +67,17 @@ pub(super) fn act(client: &Client, Backup::Create { path, rate, keep, timeout }:
     }
     let (manifest, size) = (reader.manifest().clone(), reader.position());
     drop(reader);
-    let written = destination.complete(manifest.time_ms).with_context(cannot_write)?;
+    let written = destination.complete(manifest.time_ms, manifest.left_out.is_empty()).with_context(cannot_write)?;
     let (summary, pause_ms) = (progress.summary(size), manifest.pause_us.div_ceil(1000));
     drop(progress);
     terminal::complain(&format!("Wrote {}: {summary}. Queues were paused for {pause_ms} ms.", written.display()));
+    if !manifest.left_out.is_empty() {
+        terminal::complain(&format!(
+            "INCOMPLETE: the unavailable groups {:?} are left out. `quorate backup verify --list` names their queues.",
+            manifest.left_out
+        ));
+        return Ok(String::new());
+    }
     keep.map(|keep| destination::prune(path, &written, keep)).transpose().context("cannot delete an old backup")?;
     Ok(String::new())
 }

@@ -37,8 +37,10 @@ const RATE_DEFAULT: u64 = 20 * 1024 * 1024;
 const RATE_MIN: u64 = 1_000_000;
 
 #[derive(Deserialize)]
-struct Limit {
+struct Options {
     rate: Option<u64>,
+    #[serde(default)]
+    skip_unavailable: bool,
 }
 
 /// Identifies the first message of a request, so that it can be repeated.
@@ -63,16 +65,22 @@ pub(super) fn routes() -> Routes {
         .post(Administrator, "Adds messages from a backup to a queue; used by `quorate backup restore-queue`", restore)
         .with_bodies_of(RESTORE_BYTES_MAX)
         .at("/quorate/backup")
-        .post(Administrator, "Streams a backup of the cluster, at `?rate=` bytes per second. Only `quorate backup verify` shows that it is complete", create)
+        .post(Administrator, "Streams a backup of the cluster, at `?rate=` bytes per second; `skip_unavailable=true` leaves out groups without a majority. Only `quorate backup verify` shows that it is complete", create)
 }
 
-async fn create(State(app): State<App>, ConnectInfo(peer): ConnectInfo<Peer>, Query(limit): Query<Limit>) -> Outcome {
-    let rate = limit.rate.unwrap_or(RATE_DEFAULT);
+async fn create(
+    State(app): State<App>,
+    ConnectInfo(peer): ConnectInfo<Peer>,
+    Query(options): Query<Options>,
+) -> Outcome {
+    let rate = options.rate.unwrap_or(RATE_DEFAULT);
     if (1..RATE_MIN).contains(&rate) {
         return Err(Failure::bad_request("the rate must be at least 1MB per second, or 0 for no limit"));
     }
     peer.extend();
-    let backup = app.replication.as_ref().ok_or_else(Failure::not_found)?.backup().await;
+    let replication = app.replication.as_ref().ok_or_else(Failure::not_found)?;
+    let backup =
+        if options.skip_unavailable { replication.backup_of_available().await } else { replication.backup().await };
     let backup = backup.map_err(|error| Failure::unavailable(format!("cannot take a backup now: {error}")))?;
     let manifest = stream::iter([backup.manifest().encode()]);
     let download = Some(Download { backup, peer, rate, next_at: Instant::now() });

@@ -1,6 +1,6 @@
 //! `quorate backup restore-queue`: checks the whole archive, then sends one queue's messages to a running cluster.
 
-use std::{fs::File, os::unix::fs::FileExt, path::PathBuf, time::Duration};
+use std::{fs::File, io::Read, os::unix::fs::FileExt, path::PathBuf, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use bytes::BufMut;
@@ -51,15 +51,7 @@ impl Args {
         let (client, source) = (Client::new(&self.target, TIMEOUT)?, super::open(file)?);
         let mut blobs = Blobs { file: source.get_ref().file.try_clone()?, places: Vec::new(), last: None };
         let mut contents = Contents::open(source)?;
-        let queue =
-            contents.metadata.queue(vhost.as_bytes(), name.as_bytes()).filter(|queue| !queue.is_local()).cloned();
-        let queue = queue.with_context(|| {
-            format!(
-                "the backup has no durable queue '{name}' in virtual host '{vhost}'; see `quorate backup verify --list`"
-            )
-        })?;
-        ensure!(!queue.is_state(), "'{name}' is the state of MQTT, which only `quorate restore` brings back");
-        ensure!(!queue.is_stream(), "'{name}' is a stream, which keeps its offsets only through `quorate restore`");
+        let queue = self.find_queue(&contents)?;
         ensure!(
             exists(&client, &format!("vhosts/{}", part(vhost)))?,
             "the cluster has no virtual host '{vhost}': add it first"
@@ -101,6 +93,23 @@ impl Args {
         let count = sent.context("not all messages are restored; fix the cause and repeat the command")?;
         println!("Messages sent to '{name}': {count}. It skips those of an earlier run, and its length limit applies.");
         bound.map(drop).context("cannot restore all bindings")
+    }
+
+    fn find_queue(&self, contents: &Contents<impl Read>) -> Result<metadata::Queue> {
+        let Args { queue: name, vhost, .. } = self;
+        let queue = contents.metadata.queue(vhost.as_bytes(), name.as_bytes()).filter(|queue| !queue.is_local());
+        let queue = queue.with_context(|| {
+            format!(
+                "the backup has no durable queue '{name}' in virtual host '{vhost}'; see `quorate backup verify --list`"
+            )
+        })?;
+        ensure!(!queue.is_state(), "'{name}' is the state of MQTT, which only `quorate restore` brings back");
+        ensure!(!queue.is_stream(), "'{name}' is a stream, which keeps its offsets only through `quorate restore`");
+        ensure!(
+            !contents.manifest().left_out.contains(&queue.group.0),
+            "the backup has left out the messages of '{name}', whose group was unavailable: use an earlier backup"
+        );
+        Ok(queue.clone())
     }
 }
 

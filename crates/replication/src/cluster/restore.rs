@@ -77,7 +77,10 @@ pub fn into_store(
 ) -> Result<Totals, Error> {
     let (node, now) =
         (Founding::found_alone(config, contents.manifest().shards, store)?, config.environment.clock.now());
-    let metadata = without_members(&contents.metadata, node, now)?;
+    let mut metadata = without_members(&contents.metadata, contents.generation(), node, now)?;
+    if !contents.manifest().left_out.is_empty() {
+        metadata.apply(&Command::adopt_format_4(), now);
+    }
     install(store, (GroupId::META, node), 0, proto::metadata::encode_snapshot(&metadata), Vec::new())?;
     let (mut batch, mut bytes) = (Vec::new(), 0);
     contents.read_shards(now, &mut |group, part| {
@@ -99,16 +102,23 @@ pub fn into_store(
 }
 
 /// Returns the metadata without the old cluster's nodes. The queues in their memory end, or begin anew on this one.
-fn without_members(metadata: &metadata::Machine, node: NodeId, now: Timestamp) -> Result<metadata::Machine, Error> {
+fn without_members(
+    metadata: &metadata::Machine,
+    generation: u64,
+    node: NodeId,
+    now: Timestamp,
+) -> Result<metadata::Machine, Error> {
     let records = metadata.records().filter_map(|record| match record {
-        Record::Zones(_) => None,
-        Record::Cluster(Cluster { added, generation, .. }) => {
-            Some(Record::Cluster(Cluster { added, generation, ..Cluster::default() }))
-        }
+        Record::Zones(_) | Record::Cluster(_) => None,
         Record::Moves(Moves { last_attempt, epochs, .. }) => {
             Some(Record::Moves(Moves { last_attempt, epochs, ..Moves::default() }))
         }
         other => Some(other),
+    });
+    let cluster = Cluster { added: metadata.cluster().added.clone(), generation, ..Cluster::default() };
+    let records = records.flat_map(|record| {
+        let is_head = matches!(record, Record::Head { .. });
+        [record].into_iter().chain(is_head.then(|| Record::Cluster(cluster.clone())))
     });
     let mut machine =
         metadata::Machine::from_records(records).map_err(|why| contents::unreadable(GroupId::META, why))?;

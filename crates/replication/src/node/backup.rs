@@ -45,9 +45,16 @@ pub struct BackupError(String);
 pub struct Backup {
     replication: Replication,
     manifest: Manifest,
-    /// The node that has each of the groups that are left.
-    sources: VecDeque<NodeId>,
+    /// The source of each of the groups that are left.
+    sources: VecDeque<Source>,
     _keep_alive: oneshot::Sender<()>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Source {
+    Leader(NodeId),
+    /// This group is unavailable, and is written without state.
+    Absent(u32),
 }
 
 impl Replication {
@@ -56,29 +63,58 @@ impl Replication {
     /// # Errors
     /// When a group has no leader that can take part, in several attempts.
     pub fn backup(&self) -> BoxFuture<Result<Backup, BackupError>> {
+        self.take_backup(false)
+    }
+
+    /// Does as [`Replication::backup`], but leaves out the shard groups that have no majority. The manifest names them.
+    ///
+    /// # Errors
+    /// When another group has no leader that can take part, in several attempts.
+    pub fn backup_of_available(&self) -> BoxFuture<Result<Backup, BackupError>> {
+        self.take_backup(true)
+    }
+
+    fn take_backup(&self, may_leave_out: bool) -> BoxFuture<Result<Backup, BackupError>> {
         let this = self.clone();
         Box::pin(async move {
             let [earlier @ .., last] = PAUSES_MS;
             for pause_ms_max in earlier {
-                match this.cut(pause_ms_max).await {
+                match this.cut(pause_ms_max, may_leave_out).await {
                     Ok(backup) => return Ok(backup),
                     Err(error) => tracing::info!(%error, "cannot take the cut of a backup, trying again"),
                 }
                 sleep(RETRY_DELAY).await;
             }
-            this.cut(last).await
+            this.cut(last, may_leave_out).await
         })
     }
 
-    async fn cut(&self, pause_ms_max: u64) -> Result<Backup, BackupError> {
+    fn source_of(&self, group: GroupId, may_leave_out: bool) -> Result<Source, BackupError> {
+        let is_lost = self.lost_majority().is_some_and(|lost| lost.groups.contains(&group));
+        if let Some(leader) = self.leader(group).filter(|node| self.is_node_up(*node) && !is_lost) {
+            return Ok(Source::Leader(leader));
+        }
+        let advice = match group {
+            GroupId::META => "",
+            _ if self.0.is_empty(group) || (is_lost && may_leave_out) => return Ok(Source::Absent(group.0)),
+            _ if is_lost => ": start its nodes, or leave its messages out with --skip-unavailable",
+            _ => "",
+        };
+        Err(BackupError(format!("group {group} has no leader{advice}")))
+    }
+
+    async fn cut(&self, pause_ms_max: u64, may_leave_out: bool) -> Result<Backup, BackupError> {
         let (inner, id) = (&self.0, rand::random::<u64>() | 1);
         let (mut sources, mut led) = (VecDeque::new(), BTreeMap::<NodeId, Vec<u32>>::new());
         let shards = inner.shard_count();
+        let mut left_out = Vec::new();
         for group in 0..=shards {
-            let leader = self.leader(GroupId(group)).filter(|node| self.is_node_up(*node));
-            let leader = leader.ok_or_else(|| BackupError(format!("group {group} has no leader")))?;
-            sources.push_back(leader);
-            led.entry(leader).or_default().push(group);
+            let source = self.source_of(GroupId(group), may_leave_out)?;
+            match source {
+                Source::Leader(leader) => led.entry(leader).or_default().push(group),
+                Source::Absent(_) => left_out.push(group),
+            }
+            sources.push_back(source);
         }
         let (_keep_alive, ended) = oneshot::channel();
         let keeping = keep_alive(Arc::clone(inner), id, led.keys().copied().collect(), ended);
@@ -100,7 +136,12 @@ impl Replication {
         if cuts.iter().any(|cut| cut.shards > shards) {
             return Err(BackupError("a group was added meanwhile".to_owned()));
         }
+        left_out.retain(|group| !cuts.iter().any(|cut| cut.empty_groups.contains(group)));
+        if let Some(group) = left_out.first().filter(|_| !may_leave_out) {
+            return Err(BackupError(format!("group {group} has no leader")));
+        }
         let manifest = Manifest {
+            left_out,
             id,
             time_ms,
             shards,
@@ -123,7 +164,15 @@ impl Backup {
     /// # Errors
     /// When a node has stopped, or has given the backup up. It cannot be continued then.
     pub async fn next_frames(&mut self) -> Result<Option<Bytes>, BackupError> {
-        let (Some(&node), mut pages) = (self.sources.front(), Vec::new()) else { return Ok(None) };
+        let node = match self.sources.front().copied() {
+            None => return Ok(None),
+            Some(Source::Leader(node)) => node,
+            Some(Source::Absent(group)) => {
+                self.sources.pop_front();
+                return Ok(Some(pages::without_state(self.manifest.id, group)));
+            }
+        };
+        let mut pages = Vec::new();
         loop {
             let reply =
                 self.replication.0.ask_backup(node, request(self.manifest.id, Step::Read), ANSWER_TIMEOUT).await?;
@@ -139,6 +188,10 @@ impl Backup {
 }
 
 impl Inner {
+    fn is_empty(&self, group: GroupId) -> bool {
+        self.meta.read().queue_count_in_group(group) == 0
+    }
+
     async fn ask_backup(
         &self,
         node: NodeId,

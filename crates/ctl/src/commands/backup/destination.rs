@@ -62,10 +62,11 @@ impl Destination {
         self.file.write_all(bytes)
     }
 
-    /// Returns the final path.
-    pub(super) fn complete(mut self, time_ms: u64) -> io::Result<PathBuf> {
+    /// Returns the final path. In a directory, a backup that leaves groups out gets a name that [`prune`] does not count.
+    pub(super) fn complete(mut self, time_ms: u64, has_all_groups: bool) -> io::Result<PathBuf> {
         let Some(partial) = &self.partial else { return Ok(self.path.clone()) };
-        let path = if self.path.is_dir() { self.path.join(file_name(time_ms)) } else { self.path.clone() };
+        let name = if has_all_groups { file_name(time_ms) } else { format!("incomplete-{}", file_name(time_ms)) };
+        let path = if self.path.is_dir() { self.path.join(name) } else { self.path.clone() };
         self.file.sync_all()?;
         fs::rename(partial, &path)?;
         self.partial = None;
@@ -102,11 +103,13 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path();
         fs::write(path.join("quorate-mine.backup"), "").unwrap();
-        let [.., last] = [2000, 3000, 1000].map(|time| Destination::open(path).unwrap().complete(time).unwrap());
+        let [.., last] = [2000, 3000, 1000].map(|time| Destination::open(path).unwrap().complete(time, true).unwrap());
+        let incomplete = Destination::open(path).unwrap().complete(4000, false).unwrap();
         let failed = Destination::open(path).unwrap();
         assert!(Destination::open(path).is_err());
         drop(failed);
         prune(path, &last, NonZeroUsize::new(2).unwrap()).unwrap();
+        fs::remove_file(incomplete).unwrap();
         let mut left: Vec<_> = fs::read_dir(path).unwrap().map(|entry| entry.unwrap().file_name()).collect();
         left.sort();
         assert_eq!(left, ["quorate-19700101T000001Z.backup", "quorate-19700101T000003Z.backup", "quorate-mine.backup"]);

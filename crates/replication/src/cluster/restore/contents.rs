@@ -3,9 +3,11 @@
 use std::io::Read;
 
 use archive::{Item, Manifest, Reader};
+use queue::{At, Chunk, Outcome};
 use types::{Blob, GroupId, Timestamp};
 
 use super::Error;
+use crate::queues::settings::restart_commands;
 
 /// An archive whose shard groups are yet to be read.
 #[derive(Debug)]
@@ -68,6 +70,11 @@ impl<R: Read> Contents<R> {
         self.reader.manifest()
     }
 
+    /// Returns the generation of the restored cluster.
+    pub(super) fn generation(&self) -> u64 {
+        self.metadata.cluster().generation + u64::from(!self.manifest().left_out.is_empty())
+    }
+
     /// Reads the rest of the archive. Only its success shows that the parts are whole.
     ///
     /// # Errors
@@ -99,6 +106,12 @@ impl<R: Read> Contents<R> {
                 return Err(unreadable(group, "it has an unknown layout"));
             }
             queues.end_move(|queue| self.metadata.queue_by_id(queue).is_some_and(|queue| queue.group == group));
+            if self.manifest().left_out.contains(&group.0) {
+                // The other groups remember the numbers that its queues had reached.
+                let commands = restart_commands(&self.metadata, group, self.generation(), now);
+                let at = At { index: queues.next_index(), proposed_at: now };
+                queues.apply_entry(at, &[Chunk { commands, ..Chunk::default() }], &mut Outcome::default());
+            }
             queues.leave_cluster(now);
             totals.messages += queues.live_messages();
             totals.overdue += queues.overdue_messages();

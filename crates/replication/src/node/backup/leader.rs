@@ -153,8 +153,10 @@ impl Task {
             groups.push_back(Pages::of_shard(id, shard.group.id, queues, Arc::clone(&view)));
         }
         let pause_us = u64::try_from(begin.elapsed().as_micros()).unwrap_or(u64::MAX);
+        let mut empty_groups = Vec::new();
         // Large metadata takes a while to encode. Only declarations wait for that.
         if let Some(meta) = &mut meta {
+            empty_groups.extend((1..=inner.shard_count()).filter(|group| inner.is_empty(GroupId(*group))));
             let segments = self.blocking(move || proto::metadata::encode_snapshot(&inner.meta.read())).await?;
             meta.resume(|_| ())?;
             groups.push_front(Pages::of_segments(id, GroupId::META, segments, view));
@@ -164,7 +166,13 @@ impl Task {
         if of_meta.contains(&false) || of_shards.contains(&false) {
             return Err(NOT_LEADER.to_owned());
         }
-        self.reply(Ok(BackupReply { blobs, pause_us, shards: self.inner.shard_count(), ..BackupReply::default() }));
+        self.reply(Ok(BackupReply {
+            blobs,
+            pause_us,
+            empty_groups,
+            shards: self.inner.shard_count(),
+            ..BackupReply::default()
+        }));
         Ok(groups)
     }
 

@@ -99,3 +99,13 @@ impl Pages {
         Ok(out.freeze())
     }
 }
+
+/// Returns all frames of a shard group that has never had a queue.
+pub(super) fn without_state(id: u64, group: u32) -> Bytes {
+    let (mut writer, mut out) = (GroupWriter::new(id, group), BytesMut::new());
+    for (key, segment) in queue::Machine::new().snapshot() {
+        writer.segment(key, &segment, &mut out);
+    }
+    writer.end(&mut out);
+    out.freeze()
+}
