@@ -32,6 +32,9 @@ pub(crate) struct Args {
     /// Accept that delayed messages are delivered at once
     #[arg(long)]
     ignore_delays: bool,
+    /// Also add the messages that an earlier run has restored into this queue, as after a purge; once for each number
+    #[arg(long, value_name = "NUMBER", num_args = 0..=1, require_equals = true, default_missing_value = "1")]
+    again: Option<u16>,
     #[command(flatten)]
     target: ctl::Target,
 }
@@ -86,12 +89,15 @@ impl Args {
             );
         }
         bindings.retain(|_| self.into.is_none());
-        let path = format!("quorate/restore/{path}?source={}", contents.manifest().id ^ queue.id.0);
+        let run = u64::from(self.again.unwrap_or(0));
+        let path =
+            format!("quorate/restore/{path}?source={}", contents.manifest().id ^ queue.id.0 ^ run.reverse_bits());
         let sent = send(&client, &path, &mut blobs, messages);
         // Late, so that new messages come behind the old ones. But also after a failure: the next run finds the queue.
         let bound = is_new.then(|| client.post_for("definitions", &json!({"bindings": bindings}))).transpose();
         let count = sent.context("not all messages are restored; fix the cause and repeat the command")?;
         println!("Messages sent to '{name}': {count}. It skips those of an earlier run, and its length limit applies.");
+        println!("If they were purged or consumed since such a run, --again={} adds them once more.", run + 1);
         bound.map(drop).context("cannot restore all bindings")
     }
 
