@@ -83,7 +83,9 @@ impl Node {
         let mut lost = self.replication.lost_majority()?;
         let machine = self.replication.read();
         lost.groups.retain(|group| machine.cluster().size_of(*group) != Replicas::ONE);
-        lost.of = lost.of.saturating_sub(machine.cluster().groups_of(Replicas::ONE).count());
+        lost.of = lost.of.saturating_sub(
+            machine.cluster().groups_of(Replicas::ONE).filter(|group| !machine.is_retired(*group)).count(),
+        );
         (!lost.groups.is_empty()).then_some(lost)
     }
 

@@ -171,16 +171,14 @@ impl Replication {
     }
 
     /// Returns the groups of which this node knows no leader. The node is not ready while there are any. Groups
-    /// that are being created, and those of one replica, do not count.
+    /// that are being created, or are retired, and those of one replica, do not count.
     pub fn leaderless(&self) -> Vec<GroupId> {
         let mut groups: Vec<GroupId> = Vec::new();
         if self.0.meta.known_leader().is_none() {
             groups.push(GroupId::META);
         }
         groups.extend(
-            self.shards()
-                .into_iter()
-                .filter(|group| !self.0.members.is_optional(*group) && self.leader(*group).is_none()),
+            self.shards().into_iter().filter(|group| !self.0.is_optional(*group) && self.leader(*group).is_none()),
         );
         groups
     }
@@ -248,6 +246,11 @@ impl Replication {
 impl Inner {
     fn client(&self, group: GroupId) -> Arc<GroupClient> {
         self.router.client(group)
+    }
+
+    /// Returns whether the cluster is ready without this group.
+    fn is_optional(&self, group: GroupId) -> bool {
+        self.members.is_optional(group) || self.meta.read().is_retired(group)
     }
 
     /// Returns whether this node lacks metadata that its leader had applied when it last reported.

@@ -38,9 +38,10 @@ pub(super) fn act(client: &Client, command: &Cluster, format: Format) -> Result<
         Cluster::Drain { name } => order(name, "drain", json!({})),
         Cluster::Undrain { name } => order(name, "undrain", json!({})),
         Cluster::Rebalance { apply } => moves::rebalance(client, *apply, format),
-        Cluster::Shards { count: None, .. } => {
-            list("cluster/shards", &["id", "replicas", "leader", "members", "queues", "message_rate", "bytes"])
-        }
+        Cluster::Shards { count: None, .. } => list(
+            "cluster/shards",
+            &["id", "replicas", "leader", "members", "queues", "message_rate", "bytes", "retired"],
+        ),
         Cluster::Shards { count: Some(count), replicas } => {
             answer(&client.put_for("cluster/shards", &json!({"count": count, "replicas": replicas}))?)
         }

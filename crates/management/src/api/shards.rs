@@ -31,12 +31,15 @@ pub(super) struct Wanted {
 }
 
 pub(super) async fn list(State(app): State<App>) -> Outcome {
-    with_survey(app, Moving::InSource, |_, survey| {
+    with_survey(app, Moving::InSource, |app, survey| {
         let loads = group_loads(&survey.groups, &survey.queues);
         let shards = survey.views.iter().zip(&survey.groups).zip(loads).map(|((view, group), load)| {
             let mut shard =
                 json!({"id": view.id, "replicas": group.replicas, "leader": view.leader, "members": view.members});
             merge(&mut shard, json!(load));
+            if app.broker.read_metadata().is_retired(types::GroupId(view.id)) {
+                shard["retired"] = json!(true);
+            }
             shard
         });
         shards.collect()

@@ -114,9 +114,10 @@ impl Majorities {
         self.state.lock().lost.clone()
     }
 
-    /// Checks all groups, and logs what has changed.
-    pub(crate) fn look(&self, health: &Health) {
-        let cluster = self.members.cluster();
+    /// Checks all groups but the retired ones, and logs what has changed.
+    pub(crate) fn look(&self, health: &Health, is_retired: impl Fn(GroupId) -> bool) {
+        let mut cluster = self.members.cluster();
+        cluster.placements.retain(|group, _| !is_retired(*group));
         let away: BTreeSet<NodeId> =
             cluster.members.keys().copied().filter(|node| self.is_away(*node, health)).collect();
         let takes_part = |node: NodeId, group| !away.contains(&node) && health.takes_part(self.node, node, group);
@@ -159,11 +160,12 @@ pub(crate) async fn watch(
     majorities: Arc<Majorities>,
     rounds: Rounds,
     may_have_clients: impl Fn() -> bool,
+    is_retired: impl Fn(GroupId) -> bool,
 ) {
     loop {
         rounds.next(ROUND).await;
         health.round(&peers, may_have_clients());
-        majorities.look(&health);
+        majorities.look(&health, &is_retired);
     }
 }
 

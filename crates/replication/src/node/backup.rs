@@ -90,13 +90,16 @@ impl Replication {
     }
 
     fn source_of(&self, group: GroupId, may_leave_out: bool) -> Result<Source, BackupError> {
+        if self.0.is_empty(group) && group != GroupId::META && !self.is_available(group) {
+            return Ok(Source::Absent(group.0));
+        }
         let is_lost = self.lost_majority().is_some_and(|lost| lost.groups.contains(&group));
         if let Some(leader) = self.leader(group).filter(|node| self.is_node_up(*node) && !is_lost) {
             return Ok(Source::Leader(leader));
         }
         let advice = match group {
             GroupId::META => "",
-            _ if self.0.is_empty(group) || (is_lost && may_leave_out) => return Ok(Source::Absent(group.0)),
+            _ if is_lost && may_leave_out => return Ok(Source::Absent(group.0)),
             _ if is_lost => ": start its nodes, or leave its messages out with --skip-unavailable",
             _ => "",
         };

@@ -72,8 +72,7 @@ impl Replication {
             let is_up = |node| inner.liveness.is_up(node) && inner.health.could_lead(node, standing.group);
             needs(own, &standing.voters, |node| is_up(node) && told.has(standing.group, node))
         };
-        let critical =
-            standings.iter().filter(|standing| !inner.members.is_optional(standing.group) && is_critical(standing));
+        let critical = standings.iter().filter(|standing| !inner.is_optional(standing.group) && is_critical(standing));
         let view = |standing: &Standing| CriticalGroup {
             group: standing.group,
             is_temporary: !needs(own, &standing.voters, |_| true),

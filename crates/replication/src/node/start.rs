@@ -97,14 +97,7 @@ impl Replication {
         let counts = Arc::clone(&inner.counts);
         let telling = until(async move { counts.run().await }, context.shutdown.clone());
         telemetry::task::spawn(TaskKind::Critical(context.shutdown.clone()), "counts", telling);
-        let may_have_clients = {
-            let inner = Arc::clone(&inner);
-            move || inner.members.own_state().serves_clients() || inner.counts.is_any_here()
-        };
-        let (peers, majorities) = (Arc::clone(&inner.peers), Arc::clone(&inner.majorities));
-        let telling = majority::watch(Arc::clone(&inner.health), peers, majorities, inner.rounds, may_have_clients);
-        let telling = until(telling, context.shutdown.clone());
-        telemetry::task::spawn(TaskKind::Critical(context.shutdown.clone()), "health", telling);
+        inner.start_health(&context.shutdown);
         let begun = with_store(&context, |store| store.read_node_value(BEGUN)).await?.is_some();
         let founding = |group: GroupId| {
             let placement = inner.identity.founded.placements.get(&group).filter(|_| !begun);
@@ -228,6 +221,17 @@ impl Inner {
             rounds: Rounds::begin(),
             paced: Mutex::default(),
         }
+    }
+
+    /// Starts the task that reports this node's health, and looks for lost majorities.
+    fn start_health(self: &Arc<Self>, shutdown: &Shutdown) {
+        let (inner, meta) = (Arc::clone(self), Arc::clone(&self.meta));
+        let may_have_clients = move || inner.members.own_state().serves_clients() || inner.counts.is_any_here();
+        let is_retired = move |group| meta.read().is_retired(group);
+        let (peers, majorities) = (Arc::clone(&self.peers), Arc::clone(&self.majorities));
+        let watch =
+            majority::watch(Arc::clone(&self.health), peers, majorities, self.rounds, may_have_clients, is_retired);
+        telemetry::task::spawn(TaskKind::Critical(shutdown.clone()), "health", until(watch, shutdown.clone()));
     }
 
     /// Starts the tasks that follow the progress of this node's replicas, of its peers', and of moves.

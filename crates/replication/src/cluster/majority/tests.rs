@@ -79,7 +79,7 @@ fn a_node_is_away_when_neither_of_the_two_reaches_the_other_for_longer_than_an_e
             away_after,
             ..Majorities::new(NodeId(1), &Timers::default(), Arc::clone(&members), Arc::default())
         };
-        majorities.look(&health);
+        majorities.look(&health, |_| false);
         majorities.lost()
     };
     assert_eq!(look(AWAY_AFTER), None, "nobody had the time to say anything");
