@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use broker_core::request::{Call, Disposition, Settled};
 use mqtt_codec::{Ack, AckKind, Error, Packet, Qos, Reason};
-use types::SeqRange;
+use types::{QueueId, SeqRange};
 
 use crate::{
     MqttConnection,
@@ -40,6 +40,7 @@ struct Flight {
     awaits: Option<AckKind>,
     held: Option<Settled>,
     position: Option<u64>,
+    queue: Option<QueueId>,
     /// Set if this connection has sent its PUBLISH.
     is_in_window: bool,
 }
@@ -130,9 +131,11 @@ impl MqttConnection {
     }
 
     /// Goes on with a delivery of an earlier connection.
-    pub(crate) fn restore_flight(&mut self, id: u16, Sent { is_released, position }: Sent) {
+    pub(crate) fn restore_flight(&mut self, id: u16, Sent { is_released, position, queue }: Sent) {
         let awaits = if is_released || position.is_none() { AckKind::PubComp } else { AckKind::PubRec };
-        self.flights.by_id.insert(id, Flight { awaits: Some(awaits), held: None, position, is_in_window: false });
+        self.flights
+            .by_id
+            .insert(id, Flight { awaits: Some(awaits), held: None, position, queue, is_in_window: false });
         self.flights.interrupted.extend(position.map(|position| (position, id)));
         if awaits == AckKind::PubComp {
             self.release(id);
@@ -175,13 +178,14 @@ impl MqttConnection {
     }
 
     fn send_as(&mut self, id: u16, Outgoing { mut publish, held }: Outgoing, position: Option<u64>) {
+        let queue = held.map(|held| held.queue);
         let is_exact = publish.qos == Qos::ExactlyOnce;
         let awaits = Some(if is_exact { AckKind::PubRec } else { AckKind::PubAck });
-        self.flights.by_id.insert(id, Flight { awaits, held, position, is_in_window: true });
+        self.flights.by_id.insert(id, Flight { awaits, held, position, queue, is_in_window: true });
         self.flights.in_window += 1;
         publish.id = id;
         self.after(
-            is_exact.then_some(Note::Sent(id, Some(Sent { is_released: false, position }))),
+            is_exact.then_some(Note::Sent(id, Some(Sent { is_released: false, position, queue }))),
             Action::Deliver(publish),
         );
     }
@@ -189,7 +193,7 @@ impl MqttConnection {
     fn note_released(&mut self, id: u16) {
         let Some(flight) = self.flights.by_id.get_mut(&id) else { return };
         flight.awaits = Some(AckKind::PubComp);
-        let sent = Sent { is_released: true, position: flight.position };
+        let sent = Sent { is_released: true, position: flight.position, queue: flight.queue };
         self.after(Some(Note::Sent(id, Some(sent))), Action::Release(id));
     }
 

@@ -5,13 +5,14 @@
 //! q, QoS (1)        1
 //! s, filter         options (1) | subscription identifier or 0 (4)
 //! i, packet id (2)  1 if routed, or 0 | source (8) | position (8)
-//! o, packet id (2)  1 if released, or 0 | position (8), unless the message is in no queue
+//! o, packet id (2)  1 if released, or 0 | position (8) and queue (8), unless the message is in no queue
 //! ```
+//! A restore or a forced recovery drops the notes `i`, since the client may have released their packet ids since.
 
 use broker_core::request::ForwardId;
 use bytes::{Buf, BufMut, Bytes};
 use mqtt_codec::{Options, Qos};
-use types::ShortStr;
+use types::{QueueId, ShortStr};
 
 use crate::subscriptions::Terms;
 
@@ -41,6 +42,8 @@ pub(crate) struct Sent {
     pub(crate) is_released: bool,
     /// The message's position in the session's queue; `None` for a retained message.
     pub(crate) position: Option<u64>,
+    /// The queue in which the position counts. Notes of data format 3 lack it.
+    pub(crate) queue: Option<QueueId>,
 }
 
 impl Note {
@@ -61,9 +64,12 @@ impl Note {
             Note::Received(_, Some(Received::InDoubt(id))) => {
                 value = [&[0][..], &id.source.to_be_bytes(), &id.position.to_be_bytes()].concat()
             }
-            Note::Sent(_, Some(Sent { is_released, position })) => {
+            Note::Sent(_, Some(Sent { is_released, position, queue })) => {
                 value.put_u8((*is_released).into());
-                position.iter().for_each(|position| value.put_u64(*position));
+                if let Some(position) = position {
+                    value.put_u64(*position);
+                    queue.iter().for_each(|queue| value.put_u64(queue.0));
+                }
             }
             Note::Shared(_, None) | Note::Received(_, None) | Note::Sent(_, None) => {}
         }
@@ -86,7 +92,11 @@ impl Note {
             }
             b'o' => Note::Sent(
                 name.try_get_u16().ok()?,
-                Some(Sent { is_released: first == 1, position: value.try_get_u64().ok() }),
+                Some(Sent {
+                    is_released: first == 1,
+                    position: value.try_get_u64().ok(),
+                    queue: value.try_get_u64().ok().map(QueueId),
+                }),
             ),
             _ => return None,
         })
@@ -100,7 +110,7 @@ mod tests {
     #[test]
     fn stored_notes_keep_their_bytes() {
         let terms = Terms { options: Options { qos: Qos::AtLeastOnce, ..Options::default() }, id: Some(7) };
-        let golden: [(Note, &[u8], &[u8]); 6] = [
+        let golden: [(Note, &[u8], &[u8]); 7] = [
             (Note::Queue(Qos::AtLeastOnce), b"q\x01", &[1]),
             (Note::Shared("$share/g/t".into(), Some(terms)), b"s$share/g/t", &[1, 0, 0, 0, 7]),
             (Note::Received(258, Some(Received::Routed)), b"i\x01\x02", &[1]),
@@ -110,11 +120,16 @@ mod tests {
                 &[0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0, 0, 0, 0, 3],
             ),
             (
-                Note::Sent(1, Some(Sent { is_released: true, position: Some(9) })),
+                Note::Sent(1, Some(Sent { is_released: true, position: Some(9), queue: None })),
                 b"o\0\x01",
                 &[1, 0, 0, 0, 0, 0, 0, 0, 9],
             ),
-            (Note::Sent(1, Some(Sent { is_released: false, position: None })), b"o\0\x01", &[0]),
+            (Note::Sent(1, Some(Sent { is_released: false, position: None, queue: None })), b"o\0\x01", &[0]),
+            (
+                Note::Sent(1, Some(Sent { is_released: true, position: Some(9), queue: Some(QueueId(4)) })),
+                b"o\0\x01",
+                &[1, 0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 0, 0, 0, 0, 0, 4],
+            ),
         ];
         for (note, name, value) in golden {
             let encoded = note.encode();

@@ -2,12 +2,12 @@
 
 use broker_core::request::{Call, Cancel, Earlier, StateCall, SurveyedQueue};
 use bytes::Bytes;
-use types::ShortStr;
+use types::{QueueId, ShortStr};
 
 use crate::{
     MqttConnection,
     job::{Item, drop_queue},
-    notes::Note,
+    notes::{Note, Sent},
     progress::state,
     subscriptions::Subscription,
 };
@@ -18,6 +18,7 @@ pub(crate) struct Found {
     earlier: Option<Earlier>,
     notes: Vec<(ShortStr, Bytes)>,
     is_present: bool,
+    queues: Vec<QueueId>,
 }
 
 impl Found {
@@ -39,8 +40,9 @@ impl MqttConnection {
             Some(Earlier::Unknown) => self.session.queues.own.iter().any(exists),
             Some(Earlier::Ended) | None => false,
         };
+        found.queues = queues.iter().map(|queue| queue.id).collect();
         let (mut items, mut changes) = (Vec::new(), Vec::new());
-        for SurveyedQueue { name, is_durable, bindings } in queues {
+        for SurveyedQueue { name, is_durable, bindings, .. } in queues {
             let Some(qos) = self.session.queues.qos_of(&name).filter(|_| found.is_present && is_durable) else {
                 items.push(drop_queue(name));
                 continue;
@@ -88,6 +90,10 @@ impl MqttConnection {
         for note in found.notes.iter().filter_map(Note::decode) {
             match note {
                 Note::Received(id, Some(received)) => self.inbound.restore(id, received),
+                // The queue was declared again, and another message may have that position now.
+                Note::Sent(id, Some(one)) if one.queue.is_some_and(|queue| !found.queues.contains(&queue)) => {
+                    sent.push((id, Sent { position: None, ..one }));
+                }
                 Note::Sent(id, Some(one)) => sent.push((id, one)),
                 _ => {}
             }

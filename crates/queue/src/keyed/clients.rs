@@ -17,6 +17,8 @@ const NOTE_WEIGHT: usize = 96;
 
 /// The time for which a session is known after it has expired, while its queues end in other groups. Unit: milliseconds.
 const ENDED_MS: u64 = 10_000;
+/// The prefix of the notes by which a protocol takes a client's message for a duplicate. Outdated ones would drop new messages.
+const INBOUND: &[u8] = b"i";
 
 /// All sessions of a queue.
 #[derive(Clone, Debug, Default)]
@@ -181,9 +183,10 @@ impl Clients {
         Some(*will)
     }
 
-    /// Postpones all that is due. Unit: milliseconds.
-    pub(crate) fn postpone(&mut self, ms: u64) {
+    /// Continues from a state of this age: postpones all that is due, and drops the [`INBOUND`] notes. Unit: milliseconds.
+    pub(crate) fn resume_after(&mut self, ms: u64) {
         for (id, mut client) in std::mem::take(self).by_id {
+            client.notes.retain(|name, _| !name.as_bytes().starts_with(INBOUND));
             if let Presence::Away { since } = &mut client.presence {
                 *since = since.plus_ms(ms);
             }

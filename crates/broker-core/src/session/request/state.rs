@@ -133,6 +133,8 @@ pub enum StateResponse {
 /// A queue that a survey has found.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SurveyedQueue {
+    /// Its id, which an earlier queue of its name did not have.
+    pub id: types::QueueId,
     /// Its name.
     pub name: ShortStr,
     /// Set if it outlives connections and restarts.

@@ -84,7 +84,7 @@ pub(super) fn survey(
             let destination = Destination::Queue(queue.id);
             let bindings = machine.bindings_between(vhost, exchange, &destination);
             let bindings = bindings.map(|binding| (binding.routing_key.clone(), binding.arguments.clone())).collect();
-            SurveyedQueue { name: queue.name.clone(), is_durable: queue.durable, bindings }
+            SurveyedQueue { id: queue.id, name: queue.name.clone(), is_durable: queue.durable, bindings }
         };
         names.iter().filter_map(|name| machine.queue(vhost, name.as_bytes())).map(describe).collect()
     };
