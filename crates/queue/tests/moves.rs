@@ -16,6 +16,8 @@ mod group;
 #[path = "support/plans.rs"]
 #[allow(dead_code, unreachable_pub, reason = "shared by tests only")]
 mod plans;
+#[path = "moves/positions.rs"]
+mod positions;
 
 use group::*;
 
@@ -182,7 +184,8 @@ fn dead_letters_and_messages_of_links_reach_a_moved_queue_and_its_new_neighbour_
     let of_link = |enqueue, position| {
         Command::EnqueueOnce(enqueue, Box::new(Provenance { source: 9, positions: vec![position] }))
     };
-    for command in [letter, of_link] {
+    for (command, has_format_4) in [letter, of_link].into_iter().flat_map(|command| [(command, false), (command, true)])
+    {
         let offer = |group: &mut Group, offers: &[(QueueId, u64)]| {
             for (queue, number) in offers {
                 let Command::Enqueue(enqueue) = publish(&[*queue], 1) else { unreachable!() };
@@ -191,6 +194,9 @@ fn dead_letters_and_messages_of_links_reach_a_moved_queue_and_its_new_neighbour_
         };
         let (mut from, mut to) = (Group::new(), empty(1000));
         to.run(Command::CreateQueue { queue: GONE, config: QueueConfig::default() });
+        if has_format_4 {
+            from.run(Command::AdoptFormat4);
+        }
         offer(&mut from, &[(QUEUE, 1)]);
         move_queue(&mut from, &mut to, 1, QUEUE);
         offer(&mut to, &[(GONE, 3), (QUEUE, 1), (QUEUE, 2), (QUEUE, 3), (QUEUE, 4), (QUEUE, 4), (GONE, 4)]);
@@ -199,4 +205,32 @@ fn dead_letters_and_messages_of_links_reach_a_moved_queue_and_its_new_neighbour_
         offer(&mut to, &[(QUEUE, 5), (GONE, 5)]);
         assert_eq!(to.ready(GONE), 3);
     }
+}
+
+#[test]
+fn a_move_copies_no_rows_of_other_queues_once_those_from_before_format_4_are_settled() {
+    let size = |group: &Group| group.machine.export(QUEUE).unwrap().encode(|_, _| None).unwrap().concat().len();
+    for is_upgraded in [false, true] {
+        let mut group = Group::new();
+        group.run(if is_upgraded { Command::Tick } else { Command::AdoptFormat4 });
+        for source in 100..600 {
+            group.run(positions::letter(OTHER, QueueId(source), 1));
+        }
+        group.run(Command::AdoptFormat4);
+        assert_eq!(size(&group) > 2000, is_upgraded);
+        group.wait(300_000);
+        assert!(size(&group) < 100);
+    }
+}
+
+#[test]
+fn a_cancelled_consumer_cannot_settle_what_the_destination_has_taken_back() {
+    let (mut from, mut to) = (Group::new(), empty(1000));
+    from.publish(2);
+    from.run(attach(1, prefetch(2)));
+    from.run(Command::Detach { queue: QUEUE, number: 1 });
+    move_queue(&mut from, &mut to, 1, QUEUE);
+    assert_eq!(to.run(settle(1, 1, 1)), Reply::Done);
+    to.run(Command::NodeDown { node: me().node, boot: 0, sessions_up_to: me().serial });
+    assert_eq!(to.run(settle(1, 2, 2)), Reply::Refused(Refusal::NoSuchConsumer));
 }

@@ -1,8 +1,8 @@
 //! Replica counts of queues, and the decisions about their moves.
 
 use metadata::{
-    Cluster, ClusterCommand, ClusterRefusal, Command, DeclareQueue, Machine, Member, MemberState, MoveCommand as Step,
-    Refusal, Replicas, Reply,
+    Cluster, ClusterCommand, ClusterRefusal, Command, DeclareQueue, GroupRestart, Machine, Member, MemberState,
+    MoveCommand as Step, Recovery, Refusal, Replicas, Reply,
 };
 use types::{FieldValue, GroupId, NodeId, QueueId};
 
@@ -95,4 +95,55 @@ fn only_a_target_size_binds_a_queue_that_exists() {
         [false, false, true, true]
     );
     assert_eq!((world.machine.resize_due(queue), world.machine.cluster().shard_count()), (None, 4));
+}
+
+fn recover(groups: &[(u32, bool)]) -> Command {
+    let restart = |&(group, is_empty)| GroupRestart {
+        group: GroupId(group),
+        node: NodeId(1),
+        wanted: [NodeId(1)].into(),
+        is_empty,
+        ..GroupRestart::default()
+    };
+    Command::Cluster(ClusterCommand::Recover(Recovery {
+        lost: [NodeId(5)].into(),
+        groups: groups.iter().map(restart).collect(),
+    }))
+}
+
+#[test]
+fn a_recovery_gives_a_queue_that_is_being_handed_over_to_the_group_that_has_lost_less() {
+    let cases: [(&[(u32, bool)], u32); 4] =
+        [(&[(1, false)], 3), (&[(3, false)], 1), (&[(1, false), (3, false)], 1), (&[(1, true), (3, false)], 3)];
+    for (restarts, expected) in cases {
+        let mut world = world(5);
+        let queue = world.declare(queue("q"));
+        let begin = Step::Begin { attempt: 1, queue };
+        accepted(&mut world, [Step::Request { queue, to: GroupId(1) }, begin, Step::HandOver(1), Step::Commit(1)]);
+        world.apply(recover(restarts));
+        assert_eq!((accepted(&mut world, [Step::End(1)]), group_of(&world, queue)), ([true], expected), "{restarts:?}");
+    }
+}
+
+#[test]
+fn a_recovery_touches_no_other_group_applies_once_and_lets_no_lost_node_stay() {
+    let mut world = world(5);
+    let untouched = world.machine.cluster().placements[&GroupId(2)].clone();
+    world.apply(recover(&[(3, false)]));
+    assert_eq!(world.refused(recover(&[(2, false), (3, false)])), Refusal::Cluster(ClusterRefusal::Outdated));
+    assert_eq!(world.machine.cluster().placements[&GroupId(2)], untouched);
+    let stay = ClusterCommand::SetState { node: NodeId(5), state: MemberState::Up, force: true };
+    assert_eq!(world.refused(Command::Cluster(stay)), Refusal::Cluster(ClusterRefusal::Lost));
+}
+
+#[test]
+fn an_added_group_is_retired_while_it_has_no_queue() {
+    let mut world = world(3);
+    let retired = |world: &World| Vec::from_iter((0..=5).filter(|group| world.machine.is_retired(GroupId(*group))));
+    for _ in 0..2 {
+        let queue = world.declare(DeclareQueue { replicas: Some(Replicas::ONE), ..queue("q") });
+        assert!(retired(&world).is_empty());
+        world.apply(Command::DeleteQueue { queue });
+        assert_eq!(retired(&world), [4]);
+    }
 }
