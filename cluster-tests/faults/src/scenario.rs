@@ -19,6 +19,7 @@ mod partitions;
 mod pauses;
 mod power;
 mod races;
+mod recovery;
 mod replicas;
 mod restarts;
 mod single;
@@ -235,4 +236,6 @@ pub const ALL: &[Scenario] = &[
     mqtt::KILL,
     mqtt::ROLLING,
     mqtt::PARTITION,
+    recovery::FIVE,
+    recovery::SEVEN,
 ];

@@ -212,7 +212,7 @@ impl Load {
     /// Returns when the last confirm came to the queue that has waited for one longest, by the run's clock. Unit:
     /// nanoseconds.
     pub fn oldest_confirm(&self) -> u64 {
-        self.shared.last_confirm.iter().map(|at| at.load(Ordering::Relaxed)).min().unwrap_or(0)
+        self.shared.last_confirm.iter().map(|at| at.load(Ordering::Relaxed)).min().unwrap_or(u64::MAX)
     }
 
     /// Tells clients that are connected to other nodes than their own to go back.

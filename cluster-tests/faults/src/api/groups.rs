@@ -90,6 +90,18 @@ impl Api {
         self.post(&format!("/api/cluster/nodes/node{number}/decommission"), &json!({"force": force}))
     }
 
+    /// Returns the number of members that are not leaving.
+    pub(crate) fn staying(&self) -> Result<usize> {
+        let cluster = self.get("/quorate/v1/cluster")?;
+        Ok(cluster["nodes"].as_array().into_iter().flatten().filter(|node| node["state"] != "leaving").count())
+    }
+
+    /// Gives nodes up for good, and restarts the groups that have no majority without them.
+    pub(crate) fn recover(&self, lost: &[usize]) -> Result<()> {
+        let names: Vec<String> = lost.iter().map(|number| format!("node{number}")).collect();
+        self.post("/api/cluster/recovery", &json!({"lost": names, "metadata": true}))
+    }
+
     pub(super) fn post(&self, path: &str, body: &Value) -> Result<()> {
         let request = self.patient.post(format!("{}{path}", self.node)).header("authorization", AUTHORIZATION);
         let request = request.header("content-type", "application/json").config().http_status_as_error(false).build();
