@@ -11,7 +11,8 @@ use std::{collections::VecDeque, ops::RangeInclusive, time::Duration};
 
 use broker_core::request::{Call, ForwardId};
 use message::Stored;
-use routing::Site;
+use routing::{Properties, Site};
+use sha2::{Digest, Sha256};
 use tokio::time::timeout;
 use types::{FieldTable, ShortStr};
 
@@ -40,6 +41,9 @@ pub(crate) enum Error {
     Refused { code: u16, text: String },
     #[error("{0}")]
     Lost(String),
+    /// The broker has ended the consumer, as it does when the queue is deleted.
+    #[error("{0}")]
+    Cancelled(String),
 }
 
 #[derive(Debug)]
@@ -143,6 +147,19 @@ impl Error {
 }
 
 impl Delivery {
+    /// Hashes the message's id, and the size and both ends of its body.
+    pub(crate) fn fingerprint(&self) -> u64 {
+        const END_BYTES: usize = 1024;
+        let body = &self.stored.message.body;
+        let (head, rest) = body.split_at(body.len().min(END_BYTES));
+        let mut hash = Sha256::new();
+        hash.update(u64::try_from(body.len()).unwrap_or(u64::MAX).to_le_bytes());
+        hash.update(head);
+        hash.update(&rest[rest.len().saturating_sub(END_BYTES)..]);
+        hash.update(self.stored.view().message_id().unwrap_or_default().as_bytes());
+        u64::from_be_bytes(*hash.finalize().first_chunk().expect("the hash has 32 bytes"))
+    }
+
     /// Returns about how much memory it takes. Unit: bytes.
     pub(crate) fn bytes(&self) -> usize {
         size_of::<Self>() + self.stored.message.properties.len() + self.stored.message.body.len()

@@ -3,6 +3,7 @@
 mod control;
 mod pump;
 mod reader;
+mod resume;
 mod saver;
 mod slot;
 

@@ -63,6 +63,19 @@ pub(crate) struct Progress {
     pub(crate) remaining: Option<u64>,
     /// The exchange and the routing key with which its own queue is bound.
     pub(crate) binding: Option<(String, String)>,
+    /// Identifies the stream in which the offset counts. Records of data format 3 lack it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) stream: Option<StreamIdentity>,
+}
+
+/// Tells a stream from another one of the same name (ADR 0065).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum StreamIdentity {
+    /// The id of a stream in this cluster.
+    Id(u64),
+    /// A hash of the message before the offset, and of the other cluster's id if it tells one.
+    LastMessage(u64),
 }
 
 impl Owner {
@@ -244,6 +257,10 @@ mod tests {
         assert_eq!(serde_json::to_string(&serde_json::from_str::<Start>(start).unwrap()).unwrap(), start);
         let progress = r#"{"course":1,"next_offset":2,"since_s":3,"remaining":4,"binding":["x","k"]}"#;
         assert_eq!(serde_json::to_string(&serde_json::from_str::<Progress>(progress).unwrap()).unwrap(), progress);
+        for stream in [r#"{"id":5}"#, r#"{"last_message":6}"#] {
+            let progress = progress.replace("]}", &format!(r#"],"stream":{stream}}}"#));
+            assert_eq!(serde_json::to_string(&serde_json::from_str::<Progress>(&progress).unwrap()).unwrap(), progress);
+        }
         assert_eq!(stable_hash(&1), 0x6b86_b273_ff34_fce1);
     }
 }

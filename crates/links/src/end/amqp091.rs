@@ -101,7 +101,7 @@ impl Amqp091 {
             Method::BasicNack(nack) => Event::Confirm(numbers(nack.delivery_tag, nack.multiple), Outcome::Rejected),
             Method::BasicConsumeOk(_) => Event::Subscribed,
             Method::BasicCancel(_) => {
-                return Err(Error::lost("the broker cancelled the consumer; its queue may be deleted"));
+                return Err(Error::Cancelled("the broker cancelled the consumer; its queue may be deleted".to_owned()));
             }
             Method::QueueDeclareOk(ok) => {
                 Event::Depth { messages: ok.message_count.into(), consumers: ok.consumer_count }

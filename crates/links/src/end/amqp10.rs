@@ -129,7 +129,7 @@ impl Wire for Amqp10 {
     fn receive(&mut self, input: &mut BytesMut, events: &mut Events) -> Result<(), Error> {
         self.client.receive(input);
         input.clear();
-        while let Some(event) = self.client.poll_event().map_err(|error| classified(&error))? {
+        while let Some(event) = self.client.poll_event().map_err(|error| classified(&error, self.receiver.is_some()))? {
             events.extend(self.on_event(event));
         }
         if self
@@ -216,10 +216,13 @@ impl Requests for Amqp10 {
     }
 }
 
-fn classified(error: &client::Error) -> Error {
+fn classified(error: &client::Error, is_source: bool) -> Error {
     let client::Error::Closed { cause: Some(cause), .. } = error else { return Error::lost(error) };
     if [condition::CONNECTION_FORCED, condition::DETACH_FORCED].contains(&cause.condition) {
         return Error::lost(error);
+    }
+    if is_source && cause.condition == condition::RESOURCE_DELETED {
+        return Error::Cancelled(error.to_string());
     }
     // RabbitMQ reports an offset for a queue that is no stream as an internal error.
     let text = error.to_string();

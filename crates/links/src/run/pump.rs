@@ -2,8 +2,9 @@
 
 mod handover;
 mod report;
+mod source;
 
-use std::{sync::atomic::Ordering, time::Duration};
+use std::{collections::VecDeque, sync::atomic::Ordering, time::Duration};
 
 use broker_core::{TimeSlice, request::ForwardId};
 use metrics::Counter;
@@ -12,6 +13,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::{
     Control, Link, Order,
     reader::{BindingWatch, Reader},
+    resume::Approach,
     saver::Saver,
     slot::{Side, Slot},
 };
@@ -42,6 +44,9 @@ pub(super) struct Pump<'a> {
     bindings: BindingWatch,
     /// Set while the source is known not to be a stream, because it has refused an offset.
     is_offset_refused: bool,
+    approach: Approach,
+    /// The offset and the hash of each message of a remote stream in the window.
+    fingerprints: VecDeque<(u64, u64)>,
     /// The id for the next message that has none. With ids, a message that one queue behind an exchange has rejected
     /// is not repeated in the others.
     next_id: Option<ForwardId>,
@@ -67,6 +72,8 @@ impl<'a> Pump<'a> {
             saver: Saver::new(link),
             bindings: BindingWatch::new(link),
             is_offset_refused: false,
+            approach: Approach::default(),
+            fingerprints: VecDeque::new(),
             next_id: matches!(link.spec.target, Target::Exchange { .. })
                 .then(|| ForwardId { source: rand::random(), position: 0 }),
             alarm: None,
@@ -130,32 +137,6 @@ impl<'a> Pump<'a> {
         self.on_time(Instant::now());
     }
 
-    fn take_source_events(&mut self) {
-        let Some(reader) = self.source.get() else { return };
-        while let Some(event) = reader.end().events.pop_front() {
-            match event {
-                Event::Delivery(mut delivery) => {
-                    let found = reader.source.rewriter.apply(&mut delivery);
-                    let offset = found.offset.filter(|_| reader.source.is_stream != Some(false));
-                    reader.delivered(offset.is_some(), &mut self.saver.progress);
-                    // Messages beyond the limit return to the source when the link closes.
-                    if self.window.len() >= room(&self.saver) {
-                        continue;
-                    }
-                    if let (None, Some(next)) = (delivery.id, &mut self.next_id) {
-                        delivery.id = Some(*next);
-                        next.position += 1;
-                    }
-
-                    self.window.push(delivery, offset, found.has_skipped_mark && offset.is_some());
-                }
-                Event::Subscribed => reader.is_accepted = true,
-                Event::Depth { messages, consumers } => reader.probed(messages, consumers, self.window.is_empty()),
-                _ => {}
-            }
-        }
-    }
-
     fn take_destination_events(&mut self) {
         let mut last_return = None;
         for event in self.destination.get().into_iter().flat_map(|end| end.events.drain(..)) {
@@ -171,17 +152,6 @@ impl<'a> Pump<'a> {
                 Event::Blocked(reason) => self.alarm = reason,
                 _ => {}
             }
-        }
-    }
-
-    fn source_failed(&mut self, error: Error) {
-        self.window.source_lost();
-        self.saver.forget_tags();
-        self.is_offset_refused = self.source.get().is_some_and(|reader| reader.is_offset_refused(&error));
-        if self.is_offset_refused {
-            self.source.reopen(self.link, Duration::ZERO);
-        } else {
-            self.source.fail(self.link, error);
         }
     }
 
@@ -213,6 +183,7 @@ impl<'a> Pump<'a> {
             self.saver.forget_tags();
             self.ack(done.tag);
         }
+        self.follow_stream(done.last_offset);
         self.saver.save(self.link, self.link.spec.prefetch.min(1000).div_ceil(2).into());
     }
 
@@ -238,6 +209,9 @@ impl<'a> Pump<'a> {
             self.source.get().into_iter().for_each(|reader| reader.probe(self.link));
             self.saver.save(self.link, 0);
             self.window.trim();
+            if let Some(approach) = self.source.get().and_then(|reader| reader.check.as_ref()?.overdue(now)) {
+                self.resubscribe(approach);
+            }
         }
     }
 
@@ -257,7 +231,7 @@ impl<'a> Pump<'a> {
             if self.is_offset_refused {
                 reader.source.is_stream = Some(false);
             }
-            reader.subscribe(self.link, &mut self.saver.progress);
+            reader.subscribe(self.link, &mut self.saver.progress, std::mem::take(&mut self.approach));
             self.saver.save(self.link, 0);
         }
     }

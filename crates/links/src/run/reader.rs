@@ -6,12 +6,16 @@ use replication::{BoxFuture, clock};
 use tokio::{sync::watch, time::Instant};
 use types::FieldValue;
 
-use super::{Link, slot::Side};
+use super::{
+    Link,
+    resume::{Approach, Check, rewind},
+    slot::Side,
+};
 use crate::{
-    end::{End, Error, PRECONDITION_FAILED},
+    end::{Delivery, End, Error, PRECONDITION_FAILED},
     setup::{self, Opened},
     spec::{Limit, Source},
-    store::Progress,
+    store::{Progress, StreamIdentity, stable_hash},
     tables,
 };
 
@@ -28,6 +32,9 @@ pub(super) struct Reader {
     /// The number of answers in a row that have found the source empty, with no delivery between them.
     pub(super) empty_probes: u32,
     pub(super) consumers: u32,
+    /// Set until a remote stream is known to be the one that was read before.
+    pub(super) check: Option<Check>,
+    cluster_hash: u64,
     /// Set if the last message had an offset.
     has_offsets: bool,
     /// The limit that `queue-length` sets if the source turns out to be a queue.
@@ -47,11 +54,13 @@ impl Side for Reader {
         Box::pin(async move {
             let (source, probe_at) = (setup::open_source(link).await?, Some(Instant::now()));
             Ok(Reader {
+                cluster_hash: stable_hash(&source.end.site.cluster_id),
                 source,
                 is_subscribed: false,
                 is_accepted: false,
                 empty_probes: 0,
                 consumers: 0,
+                check: None,
                 has_offsets: false,
                 limit_of_queue: None,
                 probe_at,
@@ -69,7 +78,8 @@ impl Side for Reader {
 }
 
 impl Reader {
-    pub(super) fn subscribe(&mut self, link: &Link, progress: &mut Progress) {
+    pub(super) fn subscribe(&mut self, link: &Link, progress: &mut Progress, approach: Approach) {
+        self.identify_stream(link, progress, approach);
         let (mut arguments, source) = (link.spec.consumer_arguments.clone(), &mut self.source);
         let asked = arguments.get(OFFSET).cloned();
         if asked.is_some() {
@@ -81,6 +91,7 @@ impl Reader {
                 (None, Some(seconds)) => FieldValue::Timestamp(seconds),
                 (None, None) => asked.unwrap_or_else(|| tables::text("first")),
             };
+            let offset = self.check.as_ref().map_or(offset, Check::start);
             if offset.as_str() == Some("next") {
                 progress.since_s = Some(clock::now().0 / 1000);
             }
@@ -101,6 +112,33 @@ impl Reader {
             source.end.requests().subscribe(&source.queue, arguments, link.spec.prefetch.min(wanted));
             self.is_subscribed = true;
         }
+    }
+
+    /// Sets the offset back if it counts in another stream, or prepares the check of that.
+    fn identify_stream(&mut self, link: &Link, progress: &mut Progress, approach: Approach) {
+        let local = link.spec.from.local_vhost().and_then(|vhost| {
+            let machine = link.node.broker.read_metadata();
+            let stream =
+                machine.queue(vhost.as_bytes(), self.source.queue.as_bytes()).filter(|queue| queue.is_stream())?;
+            Some(StreamIdentity::Id(stream.id.0))
+        });
+        let has_other_id = local.zip(progress.stream).is_some_and(|(now, before)| now != before);
+        if has_other_id || approach == Approach::FromStart {
+            rewind(link, progress);
+        }
+        progress.stream = local.or(progress.stream);
+        let hash = if let Some(StreamIdentity::LastMessage(hash)) = progress.stream { Some(hash) } else { None };
+        let last = progress.next_offset.and_then(|next| next.checked_sub(1));
+        self.check = last.filter(|_| self.may_be_remote_stream(link)).map(|last| Check::new(approach, last, hash));
+    }
+
+    /// Hashes a message as it has come, together with the id of its cluster, if it may be from a remote stream.
+    pub(super) fn fingerprint(&self, link: &Link, delivery: &Delivery) -> Option<u64> {
+        self.may_be_remote_stream(link).then(|| delivery.fingerprint() ^ self.cluster_hash)
+    }
+
+    fn may_be_remote_stream(&self, link: &Link) -> bool {
+        link.spec.from.local_vhost().is_none() && self.source.is_stream != Some(false)
     }
 
     /// Notes a delivery. Some queues accept an offset and ignore it, so only their messages show that they are no streams.
