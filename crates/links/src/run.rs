@@ -8,7 +8,7 @@ mod saver;
 mod slot;
 
 use std::{
-    sync::{Arc, atomic::AtomicUsize},
+    sync::{Arc, OnceLock, atomic::AtomicUsize},
     time::Duration,
 };
 
@@ -48,9 +48,17 @@ pub(crate) struct Link {
     pub(crate) definition: Definition,
     pub(crate) start: Start,
     pub(crate) spec: Arc<Spec>,
+    /// The cluster in the name of its own queue, once it has run. So a link that a restore has stopped cannot delete the
+    /// queue of the original cluster, which may still be in use.
+    pub(crate) first_cluster: Arc<OnceLock<String>>,
 }
 
 impl Node {
+    /// Returns the cluster's name with the start of its id. Two clusters with the same name must not share a queue.
+    pub(crate) fn label(&self) -> String {
+        format!("{}-{:.8}", self.config.cluster_name, self.config.cluster_id)
+    }
+
     pub(crate) fn site(&self, vhost: &ShortStr) -> Site {
         let Config { cluster_name, cluster_id, .. } = &self.config;
         Site { cluster_name: cluster_name.clone(), cluster_id: Some(cluster_id.clone()), vhost: vhost.to_string() }

@@ -47,6 +47,11 @@ pub(crate) async fn open_destination(link: Link) -> Result<End, Error> {
 }
 
 pub(crate) async fn open_source(link: Link) -> Result<Opened, Error> {
+    if matches!(link.spec.source, Source::Exchange { .. } | Source::Federated(_)) {
+        // A restore changes the cluster's id, and the backlog waits under the old one.
+        let label = link.definition.first_cluster(&link.node.broker, link.node.label()).await.map_err(Error::lost)?;
+        link.first_cluster.get_or_init(|| label);
+    }
     let end = End::open(&link, &link.spec.from).await?;
     let rewriter = Rewriter::new(&link, &end);
     let mut opened =
@@ -72,8 +77,7 @@ pub(crate) async fn remove(link: &Link) -> Result<(), Error> {
 
 /// Returns the name of the queue in which messages from an exchange wait for the link.
 pub(crate) fn own_queue(link: &Link) -> ShortStr {
-    // Two clusters with the same name must not share a queue.
-    let cluster = format!("{}-{:.8}", link.node.config.cluster_name, link.node.config.cluster_id);
+    let cluster = link.first_cluster.get().cloned().unwrap_or_else(|| link.node.label());
     let name = match &link.spec.source {
         Source::Federated(federated) => {
             format!("federation: {} -> {cluster}:{}:{}", federated.name, link.id.vhost, link.id.name)

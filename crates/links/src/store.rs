@@ -1,6 +1,7 @@
-//! Changes the definitions of links, and keeps beside each who has started it and how far it has come.
+//! Changes the definitions of links, and keeps beside each who has started it, how far it has come, and in which cluster
+//! it first ran.
 //!
-//! Both records are parameters of hidden components, so they are replicated and deleted with their virtual host, and
+//! These records are parameters of hidden components, so they are replicated and deleted with their virtual host, and
 //! are never exported. A definition without a start record does not run.
 
 use broker_core::{AdminError, Broker};
@@ -14,6 +15,7 @@ use crate::{Component, secrets};
 
 const START: &str = "start";
 const PROGRESS: &str = "progress";
+const CLUSTER: &str = "cluster";
 /// AMQP's reply code.
 const PRECONDITION_FAILED: u16 = 406;
 
@@ -188,8 +190,17 @@ impl Definition {
         self.write(broker, PROGRESS, progress).await
     }
 
+    /// Returns the label of the cluster in which it first declared a queue. Stores `own` if there is none yet.
+    pub(crate) async fn first_cluster(&self, broker: &Broker, own: String) -> Result<String, AdminError> {
+        let stored = self.read(&broker.read_metadata(), CLUSTER);
+        if stored.is_none() && self.value(&broker.read_metadata()).is_some() {
+            self.write(broker, CLUSTER, &own).await?;
+        }
+        Ok(stored.unwrap_or(own))
+    }
+
     async fn forget(&self, broker: &Broker) -> Result<(), AdminError> {
-        for record in [START, PROGRESS] {
+        for record in [START, PROGRESS, CLUSTER] {
             if self.read::<Value>(&broker.read_metadata(), record).is_some() {
                 self.remove(broker, self.component_of(record)).await?;
             }

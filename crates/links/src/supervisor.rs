@@ -166,7 +166,10 @@ impl Links {
         let control = Arc::new(Control::new(id, planned, Activity { node, ..initial(planned) }));
         let link = match planned.clone() {
             Planned { definition, start: Some(start), spec: Ok(spec), .. } => {
-                Some(Link { node: Arc::clone(&self.node), id: id.clone(), definition, start, spec })
+                let earlier = previous.as_ref().and_then(|task| task.link.as_ref());
+                let earlier = earlier.filter(|link| link.start.incarnation == start.incarnation);
+                let first_cluster = earlier.map(|link| Arc::clone(&link.first_cluster)).unwrap_or_default();
+                Some(Link { node: Arc::clone(&self.node), id: id.clone(), definition, start, spec, first_cluster })
             }
             _ => previous.as_ref().and_then(|task| task.link.clone()).map(|mut link| {
                 link.start.is_stopped = true;

@@ -54,8 +54,14 @@ impl Links {
             let spec = planned.spec.ok();
             let mut activity = activities.remove(&id).filter(is_current).unwrap_or(expected);
             if let (State::Stopped, Some(start), Some(spec)) = (activity.state, planned.start.clone(), spec.clone()) {
-                let link =
-                    Link { node: Arc::clone(&self.node), id: id.clone(), definition: planned.definition, start, spec };
+                let link = Link {
+                    first_cluster: Arc::default(),
+                    node: Arc::clone(&self.node),
+                    id: id.clone(),
+                    definition: planned.definition,
+                    start,
+                    spec,
+                };
                 activity.next_offset = link.stored_progress().next_offset;
             }
             Status {
