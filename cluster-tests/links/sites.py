@@ -31,10 +31,13 @@ class Site:
     def __init__(self, broker: Broker) -> None:
         self.broker, self.name = broker, "site-" + uuid.uuid4().hex[:8]
         self.local, self.login = f"amqp:///{self.name}", f"{self.name}:{PASSWORD}"
-        broker.api("PUT", f"vhosts/{self.name}", {})
+        self.create()
+
+    def create(self) -> None:
+        self.broker.api("PUT", f"vhosts/{self.name}", {})
         self.tag_user("")
         for user in "guest", self.name:
-            broker.api("PUT", f"permissions/{self.name}/{user}", ALL_RIGHTS)
+            self.broker.api("PUT", f"permissions/{self.name}/{user}", ALL_RIGHTS)
 
     def close(self) -> None:
         for kind in "vhosts", "users":
