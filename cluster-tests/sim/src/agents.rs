@@ -5,6 +5,7 @@ pub(crate) mod backups;
 mod bystander;
 mod consumer;
 mod declarer;
+pub(crate) mod disaster;
 mod fanout;
 mod links;
 mod mover;
@@ -53,6 +54,9 @@ pub(crate) fn start(world: &Arc<World>, plan: &Arc<Plan>, at: usize, broker: &Ar
     };
     if plan.has_moves {
         tokio::task::spawn_local(mover::run(agent()));
+    }
+    if let Some(plan) = &plan.disaster {
+        return disaster::start(plan, at, agent);
     }
     if plan.has_backups {
         return backups::start(agent);

@@ -21,6 +21,8 @@ pub(crate) mod redelivery_is_flagged;
 mod replicas_are_equal;
 mod state_machine_safety;
 
+use std::collections::BTreeMap;
+
 use replication::{EntryId, ReplicaView};
 use types::GroupId;
 
@@ -91,6 +93,22 @@ impl Raft {
     /// Notes that a node has a new disk: it is a new member, without a past.
     pub(crate) fn wiped(&mut self, node: usize) {
         self.progress.wiped(node);
+    }
+
+    /// Returns the last index of each group that any node has applied.
+    pub(crate) fn ends(&self) -> BTreeMap<GroupId, u64> {
+        self.applied.ends()
+    }
+
+    pub(crate) fn is_committed(&self, group: GroupId, entry: EntryId) -> bool {
+        self.applied.has(group, entry)
+    }
+
+    /// Forgets the entries after these, which a disaster has destroyed.
+    pub(crate) fn rewind(&mut self, ends: &BTreeMap<GroupId, u64>) {
+        let is_kept = |group: GroupId, index: u64| ends.get(&group).is_some_and(|end| (1..=*end).contains(&index));
+        self.applied.retain(is_kept);
+        self.digests.retain(is_kept);
     }
 
     /// Returns the last entry of a group that any node has applied.

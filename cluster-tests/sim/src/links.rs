@@ -13,19 +13,24 @@ use turmoil::net::TcpStream;
 pub(crate) use self::ledger::{Ledger, MessageId};
 use crate::{agents::backups::NoAnswers, world::Running};
 
-/// Starts the node's links, and the AMQP listener for their remote ends.
-pub(crate) fn start(running: &Running, shutdown: &Shutdown) {
+/// Makes the node's links, and has the node answer its peers' questions.
+pub(crate) fn open(running: &Running) -> Arc<Links> {
     let config = Config {
         hosts: Hosts::default(),
         count_max: 100,
         message_bytes_max: 1 << 20,
         cluster_name: "sim".to_owned(),
-        cluster_id: "0".to_owned(),
+        cluster_id: running.replication.cluster_id().iter().map(|byte| format!("{byte:02x}")).collect(),
     };
     let environment = Environment { network: Some(Arc::new(SimulatedTcp)), is_single_threaded: true };
     let peers = Arc::new(running.replication.clone());
     let links = Links::with_environment(Arc::clone(&running.broker), peers, config, environment);
     running.replication.answer_with(links.answering(Arc::new(NoAnswers)));
+    links
+}
+
+/// Starts the links, and the AMQP listener for their remote ends.
+pub(crate) fn start(links: Arc<Links>, running: &Running, shutdown: &Shutdown) {
     telemetry::spawn(TaskKind::Background, "links", links.run(shutdown.clone()));
     tokio::task::spawn_local(listener::run(Arc::clone(&running.broker)));
 }

@@ -15,6 +15,7 @@ mod buggy_parts;
 mod client;
 mod damage;
 mod determinism;
+mod disaster;
 mod disk;
 mod expectations;
 mod injected_bug;
@@ -112,6 +113,7 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
         moves,
         damage,
         forwarded,
+        disaster,
     } = outcome;
     if let (attempts @ 1.., moved) = moves {
         println!("seed {seed}: {moved} moves in {attempts} attempts");
@@ -121,6 +123,9 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
     }
     if !forwarded.is_empty() {
         println!("seed {seed}: links forwarded {forwarded:?}");
+    }
+    if let Some(disaster) = disaster {
+        println!("seed {seed}: {disaster}");
     }
     if backups > 0 {
         println!("seed {seed}: {backups} backups restored");

@@ -18,7 +18,7 @@ use crate::{
     injected_bug::InjectedBug,
     links,
     net::SimNetwork,
-    plan::Plan,
+    plan::{Plan, Remedy},
     witness::NodeWitness,
     world::{Phase, Repairs, Running, World, name},
 };
@@ -75,12 +75,20 @@ pub(crate) async fn run(setup: Setup) -> turmoil::Result {
     telemetry::spawn(TaskKind::Background, "membership watch", watch);
     let watch = watch_history(Arc::clone(&world), at, running.replication.clone());
     telemetry::spawn(TaskKind::Background, "history watch", watch);
-    running.replication.caught_up().await;
-    world.trace.event(&name(at), format_args!("serves clients"));
-    if plan.links.is_some() {
-        links::start(&running, &root);
+    let links = (plan.links.is_some() || plan.disaster.is_some()).then(|| links::open(&running));
+    if let Some(disaster) =
+        plan.disaster.clone().filter(|plan| plan.remedy == Remedy::Online && plan.survivors[0] == at)
+    {
+        tokio::task::spawn_local(agents::disaster::recover(Arc::clone(&world), disaster, running.replication.clone()));
     }
-    agents::start(&world, &plan, at, &running.broker);
+    running.replication.caught_up().await;
+    if !world.left().contains(&at) {
+        world.trace.event(&name(at), format_args!("serves clients"));
+        if let Some(links) = links {
+            links::start(links, &running, &root);
+        }
+        agents::start(&world, &plan, at, &running.broker);
+    }
     root.triggered().await;
     world.fail(at, format!("{:?}", root.cause()));
     std::future::pending().await
@@ -147,7 +155,8 @@ pub(crate) fn config(world: &Arc<World>, plan: &Plan, disk: &Disk, at: usize) ->
         environment: Environment {
             network: Arc::new(SimNetwork { world: Arc::clone(world) }),
             clock,
-            witness: Some(Arc::new(witness)),
+            // A lost node that returns has another history.
+            witness: if world.left().contains(&at) { None } else { Some(Arc::new(witness)) },
         },
     }
 }

@@ -2,6 +2,7 @@
 //! when.
 
 mod damage;
+mod disaster;
 mod disks;
 mod fanout;
 mod links;
@@ -14,6 +15,7 @@ use types::{FieldTable, FieldValue, ShortStr};
 
 pub(crate) use self::{
     damage::{RepairPlan, SILENT_TIMEOUT},
+    disaster::{DisasterPlan, Remedy},
     fanout::FanoutPlan,
     links::{LinksPlan, Route, Source},
     streams::{Retention, StreamsPlan},
@@ -25,6 +27,7 @@ const CHANGES: u64 = 0x6d65_6d62_6572_7321;
 
 const BACKUP_SEEDS: std::ops::Range<u64> = 1_000_000..2_000_000;
 const MOVE_SEEDS: std::ops::Range<u64> = 2_000_000..3_000_000;
+const DISASTER_SEEDS: std::ops::Range<u64> = 3_000_000..4_000_000;
 
 /// The plan of one run.
 #[derive(Clone, Debug)]
@@ -47,6 +50,7 @@ pub(crate) struct Plan {
     pub(crate) fanout: Option<FanoutPlan>,
     pub(crate) streams: Option<StreamsPlan>,
     pub(crate) links: Option<LinksPlan>,
+    pub(crate) disaster: Option<DisasterPlan>,
     pub(crate) repair: RepairPlan,
     /// How long clients work before everything is repaired.
     pub(crate) work: Duration,
@@ -131,6 +135,10 @@ pub(crate) enum Fault {
 impl Plan {
     pub(crate) fn draw(seed: u64) -> Plan {
         let mut plan = Plan::draw_without_backups(seed);
+        if DISASTER_SEEDS.contains(&seed) {
+            plan.draw_disaster();
+            return plan;
+        }
         if plan.has_moves {
             plan.shards = plan.shards.max(2);
             // A group that a queue returns to has been idle meanwhile.
@@ -172,6 +180,7 @@ impl Plan {
             fanout: FanoutPlan::draw(seed),
             streams: StreamsPlan::draw(seed, work),
             links: None,
+            disaster: None,
             repair: RepairPlan::draw(seed),
             work,
             latency_max: Duration::from_millis(*[1, 2, 5, 20].choose(random).unwrap_or(&1)),

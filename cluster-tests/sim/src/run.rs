@@ -1,5 +1,6 @@
 //! Runs one seed: carries out its plan step by step, and gathers what is found.
 
+mod disaster;
 mod end;
 
 use std::{
@@ -58,6 +59,8 @@ pub(crate) struct Outcome {
     /// The number of attempts to move a queue, and of the moves that were seen.
     pub(crate) moves: (u64, u64),
     pub(crate) damage: damage::Counts,
+    /// The fate of the messages, if there was a disaster.
+    pub(crate) disaster: Option<String>,
     /// The number of messages that have crossed each shovel or federation link.
     pub(crate) forwarded: BTreeMap<&'static str, u64>,
 }
@@ -79,6 +82,9 @@ pub(crate) fn run(seed: u64, bug: Option<InjectedBug>, is_printed: bool) -> Resu
     }
     let mut run = Run::new(&plan, &world);
     run.work()?;
+    if let Some(disaster) = &plan.disaster {
+        run.disaster(disaster)?;
+    }
     if world.violations().is_empty() {
         run.converge()?;
     }
@@ -88,6 +94,7 @@ pub(crate) fn run(seed: u64, bug: Option<InjectedBug>, is_printed: bool) -> Resu
     let backups = world.jobs.lock().backups;
     let damage = world.damage.lock().counts;
     Ok(Outcome {
+        disaster: plan.disaster.as_ref().map(|plan| format!("{:?}: {}", plan.remedy, world.disaster.lock().summary())),
         damage,
         forwarded: world.links.lock().counts(),
         backups,
@@ -245,7 +252,7 @@ impl Run {
                 }
                 // Who left while it was still joining finds that it belongs to nobody.
                 let is_leaving = self.world.leaving().is_some_and(|(leaving, _)| leaving == node);
-                if (is_leaving && why == NO_MEMBER) || self.world.who_left() == Some(node) {
+                if ((is_leaving || self.left[node]) && why == NO_MEMBER) || self.world.who_left() == Some(node) {
                     self.leaves(node);
                 } else if !self.stores[node].has_failed() {
                     self.world.violation(format!("node {} stopped by itself: {why}", node + 1));
@@ -344,9 +351,12 @@ impl Run {
     }
 
     fn start(&mut self, node: usize) {
-        if self.world.is_up(node) || self.left[node] {
-            return;
+        if !self.world.is_up(node) && !self.left[node] {
+            self.power_on(node);
         }
+    }
+
+    fn power_on(&mut self, node: usize) {
         self.links.set_dark(&self.sim, node, false);
         self.world.started(node);
         self.sim.bounce(name(node));

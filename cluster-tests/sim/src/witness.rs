@@ -9,6 +9,7 @@ use types::GroupId;
 
 use crate::{
     damage::has_body,
+    disaster::Stage,
     invariants::{Found, bodies_are_there, log_matching, nothing_is_given_up},
     world::{World, name},
 };
@@ -83,20 +84,26 @@ impl Witness for NodeWitness {
 /// Checks all replicas of the nodes that run, from outside.
 pub(crate) fn look(world: &World, stores: &[Arc<SimStore>]) {
     world.damage.lock().look(world, stores);
+    // The entries that consumed the messages of a survivor's snapshot may be lost.
+    let is_after_disaster = matches!(world.disaster.lock().stage, Stage::Struck | Stage::Recovered);
     let mut logs: std::collections::BTreeMap<GroupId, Vec<(usize, log_matching::Log)>> = Default::default();
     for (at, store) in stores.iter().enumerate() {
         let Some(running) = world.running(at) else { continue };
-        if store.has_failed() {
+        if store.has_failed() || world.left().contains(&at) {
             // It takes nothing any more, and its node is about to stop.
             continue;
         }
         let damaged_for = world.damage.lock().since.map(|since| world.trace.elapsed().saturating_sub(since));
-        nothing_is_given_up::check(&running.replication.incomplete_replicas(), damaged_for)
-            .unwrap_or_else(|what| world.violation(what));
+        if !is_after_disaster {
+            nothing_is_given_up::check(&running.replication.incomplete_replicas(), damaged_for)
+                .unwrap_or_else(|what| world.violation(what));
+        }
         for view in running.replication.inspect() {
             let last = world.raft.lock().last_applied(view.group);
             let bodies = bodies_are_there::check(at, &view, last, |index| {
-                has_body(store, view.group, index) || world.damage.lock().explains(at, view.group, index)
+                is_after_disaster
+                    || has_body(store, view.group, index)
+                    || world.damage.lock().explains(at, view.group, index)
             });
             let seen = world.raft.lock().seen(at, &view);
             for verdict in [bodies, seen] {

@@ -16,8 +16,8 @@ use replication::{Metadata as _, Replication};
 use types::NodeId;
 
 use crate::{
-    agents::backups::Jobs, damage::Damage, injected_bug::InjectedBug, invariants::Raft, links::Ledger, oracle::Oracle,
-    plan::Plan, streams::Streams, trace::Trace,
+    agents::backups::Jobs, damage::Damage, disaster, injected_bug::InjectedBug, invariants::Raft, links::Ledger,
+    oracle::Oracle, plan::Plan, streams::Streams, trace::Trace,
 };
 
 /// The parts of a node's process that runs.
@@ -58,6 +58,7 @@ pub(crate) struct World {
     pub(crate) streams: Streams,
     pub(crate) jobs: Mutex<Jobs>,
     pub(crate) links: Mutex<Ledger>,
+    pub(crate) disaster: Mutex<disaster::Ledger>,
     pub(crate) raft: Mutex<Raft>,
     pub(crate) damage: Mutex<Damage>,
     pub(crate) repairs: Mutex<Repairs>,
@@ -121,6 +122,7 @@ impl World {
             streams: Streams::new(plan),
             jobs: Mutex::default(),
             links: Mutex::default(),
+            disaster: Mutex::default(),
             raft: Mutex::default(),
             damage: Mutex::default(),
             repairs: Mutex::new(if plan.repair.scrub_interval.is_zero() {

@@ -25,6 +25,8 @@ const TWICE_FROM: &str = "40";
 const BACKUPS_FROM: &str = "1000000";
 /// The first seed whose plan moves queues.
 const MOVES_FROM: &str = "2000000";
+/// The first seed whose plan ends in a forced recovery or a restore.
+const DISASTERS_FROM: &str = "3000000";
 /// A seed in which a shovel reorders messages unless its new owner waits for the old one.
 const HANDOVER_SEED: &str = "334";
 
@@ -105,7 +107,8 @@ pub(crate) fn ordinary_seeds() -> Result<()> {
 /// Runs the second part of [`bounded`]: the seeds with backups, moves, a link's handover, and the deliberate bugs.
 pub(crate) fn special_seeds(root: &Path) -> Result<()> {
     shell::run(sim()?.args(["batch", "--from", BACKUPS_FROM, "--seeds", "1", "--jobs", "1"]))?;
-    shell::run(sim()?.args(["batch", "--from", MOVES_FROM, "--seeds", "2", "--jobs", "1"]))?;
+    shell::run(sim()?.args(["batch", "--from", MOVES_FROM, "--seeds", "1", "--jobs", "1"]))?;
+    shell::run(sim()?.args(["batch", "--from", DISASTERS_FROM, "--seeds", "2", "--jobs", "1"]))?;
     shell::run(sim()?.args(["run", "--seed", HANDOVER_SEED]))?;
     mutations(root)
 }
@@ -115,6 +118,7 @@ pub(crate) fn full(root: &Path) -> Result<()> {
     build(root)?;
     shell::run(sim()?.args(["batch", "--from", BACKUPS_FROM, "--seeds", "64"]))?;
     shell::run(sim()?.args(["batch", "--from", MOVES_FROM, "--seeds", "128"]))?;
+    shell::run(sim()?.args(["batch", "--from", DISASTERS_FROM, "--seeds", "128"]))?;
     shell::run(sim()?.args(["batch", "--seeds", FULL_SEEDS]))
 }
 

@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use bytes::Bytes;
 use rand::Rng;
 use replication::{
-    BackupError, BoxFuture, PeerAnswer, Replication,
+    Backup, BackupError, BoxFuture, PeerAnswer,
     restore::{self, Contents},
 };
 use storage::{
@@ -118,7 +118,7 @@ async fn operator(mut agent: Agent) {
     while agent.world.phase() == Phase::Work {
         sleep(Duration::from_millis(agent.random.random_range(0..500))).await;
         let confirmed = agent.world.jobs.lock().confirmed.clone();
-        match download(&running.replication).await {
+        match download(running.replication.backup()).await {
             Ok(archive) if agent.world.phase() == Phase::Work => {
                 let Some(found) = agent
                     .verdict(restored(&agent, &archive).map_err(|why| format!("cannot restore a backup: {why:#}")))
@@ -138,8 +138,8 @@ async fn operator(mut agent: Agent) {
     }
 }
 
-async fn download(replication: &Replication) -> Result<Vec<u8>, BackupError> {
-    let mut backup = replication.backup().await?;
+pub(super) async fn download(cut: BoxFuture<Result<Backup, BackupError>>) -> Result<Vec<u8>, BackupError> {
+    let mut backup = cut.await?;
     let mut archive = backup.manifest().encode().to_vec();
     while let Some(frames) = backup.next_frames().await? {
         archive.extend(frames);

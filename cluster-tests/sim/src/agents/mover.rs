@@ -11,7 +11,7 @@ use replication::{Groups, Metadata, MoveTarget, Replication};
 use tokio::time::sleep;
 use types::QueueId;
 
-use super::Agent;
+use super::{Agent, disaster::BACKLOGS};
 use crate::{expectations::Expectation, plan::Fault, world::Phase};
 
 pub(super) async fn run(mut agent: Agent) {
@@ -33,7 +33,11 @@ fn draw(Agent { random, plan, .. }: &mut Agent, replication: &Replication) -> Op
         let is_of_link = queue.vhost != "/";
         is_of_link || queue.is_stream() || plan.queues.iter().any(|busy| queue.name.as_bytes() == busy.name.as_bytes())
     };
-    let queue = metadata.queues().filter(|queue| takes_any || is_busy(queue)).choose(random)?;
+    let may_move = |queue: &&metadata::Queue| match plan.disaster {
+        Some(_) => !BACKLOGS.iter().any(|name| queue.name == *name),
+        None => takes_any || is_busy(queue),
+    };
+    let queue = metadata.queues().filter(may_move).choose(random)?;
     let has = |is_it: fn(&Fault) -> bool| plan.faults.iter().any(|(_, fault)| is_it(fault));
     let loses_disk = has(|fault| matches!(fault, Fault::Wipe { .. } | Fault::Revert { .. }));
     // A node saves the number of groups with a blocking write. The simulated store cannot block, and would sync a disk that hangs.

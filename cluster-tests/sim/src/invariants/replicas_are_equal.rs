@@ -11,6 +11,10 @@ use crate::oracle::Verdict;
 pub(crate) struct Digests(BTreeMap<(GroupId, u64), (usize, u64)>);
 
 impl Digests {
+    pub(crate) fn retain(&mut self, is_kept: impl Fn(GroupId, u64) -> bool) {
+        self.0.retain(|(group, index), _| is_kept(*group, *index));
+    }
+
     pub(crate) fn at(&mut self, node: usize, group: GroupId, index: u64, digest: u64) -> Verdict {
         let (first, known) = *self.0.entry((group, index)).or_insert((node, digest));
         if known != digest {

@@ -36,6 +36,20 @@ impl Applied {
         }
     }
 
+    pub(crate) fn has(&self, group: GroupId, entry: EntryId) -> bool {
+        self.0.get(&group).and_then(|entries| entries.get(&entry.index)).is_some_and(|(known, _)| *known == entry)
+    }
+
+    pub(crate) fn ends(&self) -> BTreeMap<GroupId, u64> {
+        self.0.keys().filter_map(|group| Some((*group, self.last(*group)?.index))).collect()
+    }
+
+    pub(crate) fn retain(&mut self, is_kept: impl Fn(GroupId, u64) -> bool) {
+        for (group, entries) in &mut self.0 {
+            entries.retain(|index, _| is_kept(*group, *index));
+        }
+    }
+
     /// Returns the last entry that any node has applied.
     pub(crate) fn last(&self, group: GroupId) -> Option<EntryId> {
         let (_, (entry, _)) = self.0.get(&group)?.last_key_value()?;

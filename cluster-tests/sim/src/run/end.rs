@@ -29,7 +29,10 @@ impl Run {
             }
             for view in replication.inspect() {
                 let last = self.world.raft.lock().last_applied(view.group);
-                if view.applied != last {
+                // A disaster makes the run forget entries that survivors have only in their checkpoints.
+                let is_forgotten =
+                    self.plan.disaster.is_some() && view.applied.map(|id| id.index) > last.map(|id| id.index);
+                if view.applied != last && !is_forgotten {
                     what.push(format!(
                         "{} has applied group {} up to {:?} of {last:?}",
                         name(at),
@@ -51,6 +54,7 @@ impl Run {
             }
         }
         what.extend(self.world.links.lock().missing());
+        what.extend(self.world.disaster.lock().missing());
         let publishing = self.world.publishing();
         if publishing > 0 {
             what.push(format!("{publishing} publishers wait for answers"));
