@@ -33,8 +33,8 @@ class Reader:
                 self.cluster.start_spare(command)
             return
         script = partial(run, ["sh", "-ec", self.exports + block.text])
-        # A node can only be forgotten after it has been down for a while.
-        if "cluster forget" in block.text:
+        # A node can only be given up after it has been down for a while.
+        if "cluster forget" in block.text or "cluster recover node" in block.text:
             retry(script)
         else:
             script()

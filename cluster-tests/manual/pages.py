@@ -71,8 +71,6 @@ PAGES: dict[str, dict[str, Step]] = {
     "how-to/change-the-cluster.md": {
         "queues move greetings": shell(ADD_GREETINGS),
         "forget node3": lose_node3,
-        "recover-lost-majority": lose_majority,
-        "forget node2": lambda cluster: cluster.start(1),
     },
     "how-to/deploy.md": {},
     "how-to/link-clusters.md": {},
@@ -81,6 +79,11 @@ PAGES: dict[str, dict[str, Step]] = {
         "definitions import": shell("quorate ctl definitions export definitions.json"),
     },
     "how-to/monitor.md": {},
+    "how-to/recover.md": {
+        "--metadata": lambda cluster: cluster.kill(2, 3),
+        "recover-lost-majority": lose_majority,
+        "forget node2": lambda cluster: cluster.start(1),
+    },
     "how-to/run-openstack.md": {},
     "how-to/secure-a-cluster.md": {},
     "how-to/troubleshoot.md": {},
