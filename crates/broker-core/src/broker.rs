@@ -43,7 +43,10 @@ use crate::{
     dead_letter::{Inbox, Input},
     events::{self, Events},
     metrics, reply_to,
-    services::{Backend, Services, mailbox::Mail},
+    services::{
+        Backend, Services,
+        mailbox::{Affected, Mail},
+    },
 };
 
 /// The node's broker. Made first, then [attached](Broker::attach) to replication, which needs it as [`Sessions`] and
@@ -247,7 +250,13 @@ impl Sessions for Broker {
 
     fn sessions_lost(&self, group: GroupId) {
         warn!(%group, "a group ended the sessions of this node, closing their connections");
-        self.services.registry().broadcast(|| Mail::SessionsLost(group));
+        self.services.registry().broadcast(|| Mail::SessionsLost(group, Affected::All));
+    }
+
+    fn some_sessions_lost(&self, group: GroupId, sessions: &[SessionId]) {
+        warn!(%group, "a group ended the sessions of this node, closing their connections");
+        let affected = Affected::Only(sessions.into());
+        self.services.registry().broadcast(|| Mail::SessionsLost(group, affected.clone()));
     }
 }
 

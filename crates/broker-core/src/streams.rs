@@ -86,7 +86,11 @@ impl Streams {
                 Mail::Resume { .. } => self.retry(None),
                 Mail::Completed { completion, .. } => self.retry(Some(completion.is_ok())),
                 Mail::Cancelled { number, .. } => self.close_streams(|there, _| there == number),
-                Mail::SessionsLost(group) => self.close_streams(|_, stream| stream.group == group),
+                Mail::SessionsLost(group, affected) => {
+                    if affected.includes(self.gateway.session) {
+                        self.close_streams(|_, stream| stream.group == group);
+                    }
+                }
                 other => client.on_mail(other),
             }
         }

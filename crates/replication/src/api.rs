@@ -199,6 +199,12 @@ pub trait Sessions: Send + Sync + 'static {
     /// Reports that the group has ended the sessions of this node, because it took the node for dead. Sessions that
     /// have consumers or unanswered chunks in the group must end.
     fn sessions_lost(&self, group: GroupId);
+
+    /// Does as [`Sessions::sessions_lost`] for these sessions, which are sorted. Others that use this address have their queues
+    /// in other groups.
+    fn some_sessions_lost(&self, address: GroupId, _sessions: &[SessionId]) {
+        self.sessions_lost(address);
+    }
 }
 
 /// The answers to one chunk.

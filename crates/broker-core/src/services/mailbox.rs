@@ -31,6 +31,23 @@ pub(crate) struct Address {
     pub(crate) session: SessionId,
 }
 
+/// The sessions that a mail to all connections is for.
+#[derive(Clone, Debug)]
+pub(crate) enum Affected {
+    All,
+    /// Sorted.
+    Only(Arc<[SessionId]>),
+}
+
+impl Affected {
+    pub(crate) fn includes(&self, session: SessionId) -> bool {
+        match self {
+            Affected::All => true,
+            Affected::Only(sessions) => sessions.binary_search(&session).is_ok(),
+        }
+    }
+}
+
 /// One thing that came in for a connection.
 #[derive(Debug)]
 pub(crate) enum Mail {
@@ -69,7 +86,7 @@ pub(crate) enum Mail {
         reason: CancelReason,
     },
     /// The group has ended this node's sessions.
-    SessionsLost(GroupId),
+    SessionsLost(GroupId, Affected),
     /// A change of metadata that a channel waits for is done.
     Completed {
         /// The channel.

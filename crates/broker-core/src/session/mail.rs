@@ -7,7 +7,7 @@ use types::{ConsumerKey, GroupId};
 use super::{Connection, Protocol, caller::Caller, order::Session, shared::Context};
 use crate::{
     failure::Failure,
-    services::mailbox::{Address, Mail},
+    services::mailbox::{Address, Affected, Mail},
 };
 
 const SESSION_LOST: &str = "the cluster considered this node down and ended its sessions: reconnect and consume again";
@@ -58,7 +58,7 @@ impl Connection {
             }
             Mail::Resume { to } => self.with_channel(protocol, to, Session::unpause),
             Mail::NextSlice => self.next_slice(protocol),
-            Mail::SessionsLost(group) => self.on_sessions_lost(protocol, group),
+            Mail::SessionsLost(group, affected) => self.on_sessions_lost(protocol, group, &affected),
             Mail::Released => protocol.released(),
             Mail::LoginChecked(_) | Mail::Backend(_) | Mail::AlarmChanged | Mail::ForceClose(_) | Mail::Wake => {
                 self.shared.client.on_mail(mail);
@@ -84,10 +84,11 @@ impl Connection {
     }
 
     /// Ends the channels whose consumers or unanswered chunks were lost with their group's sessions.
-    fn on_sessions_lost(&mut self, protocol: &mut impl Protocol, group: GroupId) {
+    fn on_sessions_lost(&mut self, protocol: &mut impl Protocol, group: GroupId, affected: &Affected) {
         let mut cx = Context::new(&mut self.shared, protocol);
         for channel in self.channels.values_mut().chain(&mut self.lingering) {
-            if channel.endpoint.is_concerned_by(group) && !channel.endpoint.has_failed {
+            let endpoint = &channel.endpoint;
+            if affected.includes(endpoint.session) && endpoint.is_concerned_by(group) && !endpoint.has_failed {
                 channel.fail(&mut cx, &Failure::internal(SESSION_LOST), Caller::default());
             }
         }

@@ -61,6 +61,7 @@ pub(crate) struct GroupClient {
     inner: Mutex<Inner>,
     /// Wakes the router.
     wake: Arc<Notify>,
+    holders: Option<epoch::FindHolders>,
 }
 
 struct Inner {
@@ -131,7 +132,7 @@ impl GroupClient {
             epoch: epoch::Epoch::default(),
             unclosed: None,
         };
-        GroupClient { group, node, route, sessions, inner: Mutex::new(inner), wake: Arc::default() }
+        GroupClient { group, node, route, sessions, inner: Mutex::new(inner), wake: Arc::default(), holders: None }
     }
 
     /// Sends commands to the group. The session gets an answer with its token in any case.
@@ -340,8 +341,14 @@ impl GroupClient {
         }
         if let Some(fenced) = fenced {
             tracing::warn!(group_id = %self.group, chunks = fenced.len(), "the group considered this node down and ended its sessions");
+            let holders = self.holders.as_ref().and_then(|find| find(self.group));
+            let senders: Vec<_> =
+                fenced.iter().map(|pending| (pending.origin.session, pending.origin.address)).collect();
             Waiter::fail_all(fenced.into_iter().filter_map(|pending| pending.origin.waiter), &*self.sessions);
-            self.sessions.sessions_lost(self.group);
+            match holders {
+                Some(holders) => self.end_sessions(holders.into_iter().chain(senders)),
+                None => self.sessions.sessions_lost(self.group),
+            }
         }
     }
 

@@ -45,9 +45,9 @@ pub(crate) struct Router {
     /// The data directory has format 3, so chunks may have target sets.
     pub is_format_marked: AtomicBool,
     /// Locked before the clients and the holdings.
-    state: RwLock<State>,
+    state: Arc<RwLock<State>>,
     clients: RwLock<BTreeMap<GroupId, Arc<GroupClient>>>,
-    holdings: Mutex<Holdings>,
+    holdings: Arc<Mutex<Holdings>>,
     wake: Arc<Notify>,
     changes: watch::Sender<()>,
 }
@@ -76,9 +76,9 @@ impl Router {
             sessions,
             observer,
             is_format_marked: AtomicBool::new(false),
-            state: RwLock::default(),
+            state: Arc::default(),
             clients: RwLock::default(),
-            holdings: Mutex::default(),
+            holdings: Arc::default(),
             wake: Arc::default(),
             changes: watch::Sender::default(),
         }
@@ -91,7 +91,13 @@ impl Router {
         Arc::clone(self.clients.write().entry(group).or_insert_with(|| {
             let client =
                 GroupClient::new(group, self.node, self.boot, Arc::clone(&self.route), Arc::clone(&self.sessions));
-            Arc::new(client.waking(Arc::clone(&self.wake)))
+            let (state, holdings) = (Arc::clone(&self.state), Arc::clone(&self.holdings));
+            let holders = move |group| {
+                let places = &state.read().places;
+                let is_here = |address, queue| places.group_of(address, queue) == group;
+                places.has_epoch(group).then(|| holdings.lock().holders(is_here))
+            };
+            Arc::new(client.of_router(Arc::clone(&self.wake), Box::new(holders)))
         }))
     }
 
@@ -259,20 +265,10 @@ impl Router {
         })
     }
 
-    /// Ends the sessions that a group has ended, though they know their queues by another address.
+    /// Repeats the ends of sessions that a fence has dropped.
     fn follow_fences(&self) {
-        let clients = self.clients();
-        for (group, unclosed) in
-            clients.into_iter().filter_map(|(group, client)| Some((group, client.take_unclosed()?)))
-        {
-            unclosed.into_iter().for_each(|request| self.accept(request));
-            let arrived: Vec<QueueId> = self.state.read().places.moved_to(group).collect();
-            let holdings = arrived.into_iter().flat_map(|queue| self.holdings.lock().of_queue(queue));
-            let addresses: BTreeSet<GroupId> = holdings.map(|holding| holding.address).collect();
-            addresses
-                .into_iter()
-                .filter(|address| *address != group)
-                .for_each(|address| self.sessions.sessions_lost(address));
+        for client in self.clients().values() {
+            client.take_unclosed().into_iter().flatten().for_each(|request| self.accept(request));
         }
     }
 

@@ -1,12 +1,19 @@
 //! Changes the epoch of a group's client, for the router (ADR 0061).
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use queue::Command;
 use tokio::sync::Notify;
+use types::{GroupId, SessionId};
 
 use super::{GroupClient, Inner, Pending};
 use crate::queues::request::Request;
+
+/// Returns the sessions that hold something in a group, each with its address; `None` if no queue has moved in or out.
+pub(super) type FindHolders = Box<dyn Fn(GroupId) -> Option<Vec<(SessionId, GroupId)>> + Send + Sync>;
 
 /// The epoch of all chunks in flight.
 #[derive(Debug, Default)]
@@ -28,9 +35,20 @@ impl Epoch {
 }
 
 impl GroupClient {
-    /// Sets what is notified when [`GroupClient::enter_epoch`] or [`GroupClient::take_unclosed`] may have a result.
-    pub(crate) fn waking(self, wake: Arc<Notify>) -> Self {
-        GroupClient { wake, ..self }
+    /// Sets what is notified when [`GroupClient::enter_epoch`] or [`GroupClient::take_unclosed`] may have a result, and
+    /// what finds the sessions that a fence ends.
+    pub(crate) fn of_router(self, wake: Arc<Notify>, holders: FindHolders) -> Self {
+        GroupClient { wake, holders: Some(holders), ..self }
+    }
+
+    pub(super) fn end_sessions(&self, sessions: impl Iterator<Item = (SessionId, GroupId)>) {
+        let mut by_address = BTreeMap::<GroupId, BTreeSet<SessionId>>::new();
+        for (session, address) in sessions {
+            by_address.entry(address).or_default().insert(session);
+        }
+        for (address, sessions) in by_address {
+            self.sessions.some_sessions_lost(address, &Vec::from_iter(sessions));
+        }
     }
 
     /// Enters a later epoch, once each chunk in flight is known to be applied or refused. Returns the refused ones.

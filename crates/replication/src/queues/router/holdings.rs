@@ -65,6 +65,15 @@ impl Holdings {
         Some(Holding { consumers: now & &holding.consumers, ..holding })
     }
 
+    /// Returns the sessions in the queues that `is_meant` holds for, given their address and id.
+    pub(super) fn holders(&self, is_meant: impl Fn(GroupId, QueueId) -> bool) -> Vec<Holder> {
+        self.queues
+            .iter()
+            .filter(|((_, address), queue)| is_meant(*address, *queue))
+            .map(|(holder, _)| *holder)
+            .collect()
+    }
+
     pub(super) fn queues(&self) -> Vec<QueueId> {
         self.consumers.keys().map(|(queue, _)| *queue).collect()
     }

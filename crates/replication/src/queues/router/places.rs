@@ -36,8 +36,9 @@ impl Places {
         self.groups.contains_key(&queue)
     }
 
-    pub(super) fn moved_to(&self, group: GroupId) -> impl Iterator<Item = QueueId> {
-        self.groups.iter().filter(move |(_, there)| **there == group).map(|(queue, _)| *queue)
+    /// Returns whether a queue may have moved into a group, or out of it.
+    pub(super) fn has_epoch(&self, group: GroupId) -> bool {
+        self.epochs.contains_key(&group)
     }
 
     /// Returns whether no request has to wait. Only [`Places::advance`] makes that true.

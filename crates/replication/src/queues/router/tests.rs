@@ -24,6 +24,7 @@ struct Ends {
     replies: Mutex<BTreeMap<u64, ChunkReplies>>,
     cancelled: Mutex<Vec<CancelReason>>,
     lost: Mutex<Vec<GroupId>>,
+    ended: Mutex<Vec<SessionId>>,
 }
 
 impl Route for Ends {
@@ -41,6 +42,10 @@ impl Sessions for Ends {
     }
     fn sessions_lost(&self, group: GroupId) {
         self.lost.lock().push(group);
+    }
+    fn some_sessions_lost(&self, address: GroupId, sessions: &[SessionId]) {
+        self.lost.lock().push(address);
+        self.ended.lock().extend(sessions);
     }
     fn deliver(&self, _: SessionDelivery) {}
     fn dead_letters(&self, _: GroupId, _: DeadLetterBatch) {}
@@ -271,7 +276,7 @@ fn the_end_of_a_session_reaches_the_destination_when_the_source_has_fenced_the_n
 
 #[test]
 fn a_session_that_the_destination_has_ended_is_told_with_or_without_a_fence() {
-    for (boot, lost) in [(0, vec![]), (1, vec![TO, FROM])] {
+    for (boot, lost) in [(0, vec![]), (1, vec![FROM])] {
         let mut world = World::moved_with_consumer();
         world.node_down(TO, boot);
         world.hear();
@@ -288,4 +293,15 @@ fn a_consumer_that_is_attached_during_the_pause_is_not_taken_for_lost() {
     world.tell(FROM, vec![Command::Attach { queue: MOVING, number: 2, options: ConsumerOptions::default() }]);
     world.hear();
     assert_eq!((world.moved(), world.ends.cancelled.lock().len()), ((2, 0, 0), 0));
+}
+
+#[test]
+fn a_fence_spares_the_sessions_whose_queue_has_left_the_group() {
+    let mut world = World::moved_with_consumer();
+    world.hear();
+    world.node_down(FROM, 1);
+    let other = SessionId { node: NodeId(1), serial: 77 };
+    world.router.submit(FROM, other, 0, vec![Command::Tick], Blob::default());
+    world.run();
+    assert_eq!((&*world.ends.ended.lock(), world.ends.lost.lock().len()), (&vec![other], 1));
 }
