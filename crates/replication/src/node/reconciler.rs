@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use metadata::{Admission, Cluster, ClusterCommand, Command};
+use metadata::{Admission, Cluster, ClusterCommand, Command, MemberState};
 use tokio::time::Instant;
 use types::GroupId;
 
@@ -110,7 +110,7 @@ impl Reconciler {
                         tracing::error!(group_id = %group, %error, "cannot open the group's replica on this node");
                     }
                 }
-                Some(replica) if is_unwanted && self.is_needed(group, &replica) => {
+                Some(replica) if is_unwanted && (self.is_needed(group, &replica) || self.may_be_last(group)) => {
                     unwanted.remove(&group);
                 }
                 Some(_) if since.is_some_and(|since| since.elapsed() >= UNWANTED_FOR) => self.close(group).await,
@@ -131,6 +131,13 @@ impl Reconciler {
         let leader_term = self.inner.client(group).known_leader_term();
         replica.is_plain_voter(node, self.inner.members.moved_at(group))
             && leader_term.is_none_or(|term| term == replica.term())
+    }
+
+    /// Returns whether a group has no majority, so that a replica which it has left behind may be the best one to recover from.
+    fn may_be_last(&self, group: GroupId) -> bool {
+        let Inner { members, identity, liveness, .. } = &*self.inner;
+        let stays = members.get(identity.node).is_some_and(|own| own.state != MemberState::Leaving);
+        stays && !members.has_majority(group, |node| liveness.is_up(node))
     }
 
     /// Reports this node's address to the cluster when it has changed.
