@@ -84,6 +84,9 @@ fn other_survivors(config: &Config, store: &Arc<dyn LogStore>) -> anyhow::Result
     let asking =
         replication::members_up_in(&config.cluster.name, store, &cluster.founders, &*cluster.environment.network);
     let (up, members) = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(asking)?;
+    if members == 1 {
+        bail!("the majority is not lost: node '{}' is a cluster of its own. Start it normally", config.node.name);
+    }
     let running = up.len() + 1;
     if 2 * running > members && members < running + METADATA_MAJORITY {
         bail!(

@@ -59,8 +59,17 @@ fn describe(plan: &Value, is_done: bool) -> String {
             + "The nodes are shut out, and these groups restart. `quorate ctl cluster status` shows the copying of replicas.\n";
     }
     let flag = if groups.iter().any(|group| group["id"] == 0) { " --metadata" } else { "" };
-    text += "Nothing has changed. If these nodes can be started with their disks, do that: nothing is lost then.\n";
-    text += "Otherwise make sure that they are not running, and give them up for good:\n";
+    if let Some(behind @ 1..) = plan["metadata_behind"].as_u64() {
+        text += &format!(
+            "This plan lacks the last {behind} log entries of the metadata, so more queues may be affected.\n"
+        );
+    }
+    if plan["interrupted"] == true {
+        text += "An interrupted recovery has shut nodes out for good. Finish it:\n";
+    } else {
+        text += "Nothing has changed. If these nodes can be started with their disks, do that: nothing is lost then.\n";
+        text += "Otherwise make sure that they are not running, and give them up for good:\n";
+    }
     text + &format!("  quorate ctl cluster recover {}{flag} --i-accept-data-loss\n", lost.join(" "))
 }
 
@@ -75,6 +84,9 @@ fn describe_group(group: &Value) -> String {
     } else {
         let time = group["state_at"].as_u64().map(|ms| format!(" at {}", utc(ms))).unwrap_or_default();
         lines.push(format!("Group {id} restarts from {survivor}, which had {} messages{time}", group["messages"]));
+        if let Some(later @ 1..) = group["entries_unapplied"].as_u64() {
+            lines.push(format!("also kept: {later} later log entries, whose messages are not counted"));
+        }
         lines.push(describe_loss(group));
     }
     if group["entries_without_bodies"] != 0 {

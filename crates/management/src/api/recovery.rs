@@ -63,7 +63,10 @@ async fn recover(State(app): State<App>, Body(Order { lost, metadata }): Body<Or
 fn view(machine: &Machine, plan: &RecoveryPlan) -> Value {
     let listed_max = LISTED_MAX / plan.groups.len().max(1);
     let groups: Value = plan.groups.iter().map(|group| group_view(machine, group, listed_max)).collect();
-    json!({"needed": plan.is_needed, "lost": plan.lost, "groups": groups})
+    json!({
+        "needed": plan.is_needed, "interrupted": plan.is_interrupted, "metadata_behind": plan.metadata_behind,
+        "lost": plan.lost, "groups": groups,
+    })
 }
 
 fn group_view(machine: &Machine, group: &GroupRecovery, listed_max: usize) -> Value {
@@ -74,6 +77,6 @@ fn group_view(machine: &Machine, group: &GroupRecovery, listed_max: usize) -> Va
         "id": group.group.0, "survivor": group.survivor, "state_at": group.time.map(|time| time.0),
         "messages": (group.group != GroupId::META).then_some(group.messages),
         "entries_behind": group.entries_behind, "entries_without_bodies": group.entries_without_bodies,
-        "queue_count": queues().count(), "queues": listed,
+        "entries_unapplied": group.entries_unapplied, "queue_count": queues().count(), "queues": listed,
     })
 }

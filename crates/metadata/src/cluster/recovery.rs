@@ -86,6 +86,12 @@ impl Cluster {
 
     pub(super) fn recover(&mut self, Recovery { lost, groups }: &Recovery) -> Result<(), Refusal> {
         let mut next = self.clone();
+        if self.staying().all(|member| lost.contains(&member.node)) {
+            // The survivors that were leaving are all that is left.
+            for node in self.members.keys().filter(|node| !lost.contains(node) && !self.lost.contains(node)) {
+                next.set_state(*node, MemberState::Up, true)?;
+            }
+        }
         for node in lost.iter().filter(|node| self.members.contains_key(node)) {
             next.set_state(*node, MemberState::Leaving, true)?;
             next.forgotten.insert(*node);

@@ -147,3 +147,13 @@ fn an_added_group_is_retired_while_it_has_no_queue() {
         assert_eq!(retired(&world), [4]);
     }
 }
+
+#[test]
+fn survivors_that_were_leaving_stay_if_no_other_is_left() {
+    let mut world = world(5);
+    for node in (1..=4).map(NodeId) {
+        world.apply(Command::Cluster(ClusterCommand::SetState { node, state: MemberState::Leaving, force: true }));
+    }
+    world.apply(recover(&[(3, false)]));
+    assert_eq!(Vec::from_iter(world.machine.cluster().nodes_up().map(|node| node.0)), [1, 2, 3, 4]);
+}

@@ -126,12 +126,12 @@ pub fn recover_lost_majority(store: &Arc<dyn LogStore>) -> Result<Recovered, Rec
     // Another cluster from the first change on: halfway through, it can only be done again.
     record.cluster_id = other_id(&record.cluster_id);
     store.write_node_value(CLUSTER, record.encode_to_vec().into())?;
+    write_nodes(&**store, ORDER, &BTreeSet::from([recovered.node]))?;
     store.write_node_value(MEMBERS, Members { members: vec![own] }.encode_to_vec().into())?;
     for group in (0..=super::added::shard_count(&**store, record.shards)?).map(GroupId) {
         let had_data = last_log_id(&store.recover(group)?)?.is_some();
         if had_data { recovered.kept.push(group) } else { recovered.emptied.push(group) }
     }
-    write_nodes(&**store, ORDER, &BTreeSet::from([recovered.node]))?;
     Ok(recovered)
 }
 

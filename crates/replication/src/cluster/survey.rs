@@ -50,6 +50,12 @@ impl Survey {
         restarts
     }
 
+    /// Returns a running node with replicas that has joined after the metadata of this survey.
+    pub(crate) fn stranger(&self) -> Option<u64> {
+        let mut peers = self.replies.values().flat_map(|reply| reply.peers_with_data.iter().copied());
+        peers.find(|node| *node > self.cluster.last_node)
+    }
+
     /// Returns a group's replicas, the best first. By Raft's order of logs, it has all that the others have committed.
     pub(crate) fn replicas(&self, group: GroupId) -> Vec<(NodeId, &SurvivingReplica)> {
         let mut replicas = Vec::new();
@@ -134,6 +140,15 @@ mod tests {
         );
         let bound = SurvivingReplica { promised: replica(3, 20, &[]).last, ..plain.clone() };
         assert!(restart(&[plain, bound]).is_some(), "node 2 may not vote for so short a log");
+    }
+
+    #[test]
+    fn a_peer_that_the_metadata_has_never_had_is_noticed() {
+        let stranger = |peers_with_data| {
+            let replies = [(NodeId(1), RecoveryReply { peers_with_data, ..RecoveryReply::default() })].into();
+            Survey { cluster: Cluster { last_node: 5, ..Cluster::default() }, replies }.stranger()
+        };
+        assert_eq!([vec![2, 5], vec![2, 6]].map(stranger), [None, Some(6)]);
     }
 
     #[test]

@@ -115,13 +115,23 @@ impl Inner {
 
     async fn try_order(&self, survivors: &BTreeSet<NodeId>) -> Result<(), ClusterError> {
         let lost = self.members_down();
-        if let Some(node) = lost.intersection(survivors).find(|node| !self.members.is_refused(**node)) {
-            let name = self.members.name(*node);
+        match lost.intersection(survivors).find(|node| !self.members.is_refused(**node)) {
+            Some(node) => self.check_order_is_obsolete(*node, &lost).await?,
+            None if survivors.len() == 1 => drop(self.recover(&lost, Fence::ClusterId, true).await?),
+            None => drop(self.recover(&lost, Fence::ShutOut, true).await?),
+        }
+        self.store_nodes(ORDER, BTreeSet::new()).await.map_err(ClusterError::Refused)
+    }
+
+    /// Fails while the order has to wait for a survivor. It need not if the metadata has a majority again.
+    async fn check_order_is_obsolete(&self, awaited: NodeId, down: &BTreeSet<NodeId>) -> Result<(), ClusterError> {
+        let plan = self.describe(down, &self.survey(down, RecoveryRequest::default()).await?);
+        let name = self.members.name(awaited);
+        if self.silence_lacking(awaited).is_some() || plan.groups.iter().any(|group| group.group == GroupId::META) {
             return refused(format!("node {name} is down: start it, or run recover-lost-majority again without it"));
         }
-        let fence = if survivors.len() == 1 { Fence::ClusterId } else { Fence::ShutOut };
-        self.recover(&lost, fence, true).await?;
-        self.store_nodes(ORDER, BTreeSet::new()).await.map_err(ClusterError::Refused)
+        tracing::warn!(down = name, "the metadata has a majority again, so the ordered recovery is not carried out");
+        Ok(())
     }
 
     async fn recover(
@@ -131,7 +141,7 @@ impl Inner {
         with_metadata: bool,
     ) -> Result<RecoveryPlan, ClusterError> {
         let survey = self.survey(lost, RecoveryRequest::default()).await?;
-        let plan = self.describe(lost, &survey);
+        let mut plan = self.describe(lost, &survey);
         if !plan.is_needed {
             return Ok(plan);
         }
@@ -160,7 +170,11 @@ impl Inner {
             let drain = ClusterCommand::SetState { node, state: MemberState::Draining, force: false };
             self.meta.propose(&Command::Cluster(drain)).await?;
         }
-        let groups = self.checked_restarts(&self.survey(lost, request).await?, false)?;
+        let survey = self.survey(lost, request).await?;
+        let groups = self.checked_restarts(&survey, false)?;
+        plan.groups.retain(|group| group.group == GroupId::META);
+        plan.groups.extend(self.describe(lost, &survey).groups);
+        plan.metadata_behind = 0;
         let decision = Command::Cluster(ClusterCommand::Recover(Recovery { lost: shut_out, groups }));
         if let Reply::Refused(refusal) = self.meta.propose(&decision).await? {
             return refused(format!("{}: run the recovery again", refusal.reply_text()));
@@ -190,7 +204,14 @@ impl Inner {
         for (node, answer) in survivors.into_iter().zip(answers) {
             replies.insert(node, answer?);
         }
-        Ok(Survey { cluster, replies })
+        let survey = Survey { cluster, replies };
+        if let Some(node) = survey.stranger() {
+            return refused(format!(
+                "this node's list of members is outdated, and lacks the running node with id {node}: \
+                 run the recovery on the survivor that joined last"
+            ));
+        }
+        Ok(survey)
     }
 
     fn check_silence(&self, lost: &BTreeSet<NodeId>, survey: &Survey) -> Result<(), ClusterError> {

@@ -214,6 +214,16 @@ impl Health {
         self.heard.lock().get(&node).filter(|heard| heard.is_fresh())?.replicas.get(&group).copied()
     }
 
+    /// Returns the peers that report a replica with a log, whether or not this node knows them as members.
+    pub(crate) fn peers_with_data(&self) -> Vec<NodeId> {
+        let heard = self.heard.lock();
+        let fresh = heard.iter().filter(|(_, heard)| heard.is_fresh());
+        fresh
+            .filter(|(_, heard)| heard.replicas.values().any(|report| report.last.is_some()))
+            .map(|(node, _)| *node)
+            .collect()
+    }
+
     fn is_peer_stuck(&self, node: NodeId, group: GroupId) -> bool {
         self.heard.lock().get(&node).is_some_and(|heard| heard.is_fresh() && heard.stuck.contains(&group))
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use metadata::GroupRestart;
+use metadata::{GroupRestart, Replicas};
 use types::{GroupId, NodeId, Timestamp};
 
 use crate::{cluster::survey::Survey, node::Inner};
@@ -16,6 +16,10 @@ pub struct RecoveryPlan {
     pub groups: Vec<GroupRecovery>,
     /// Set if there are such groups, or an earlier recovery was interrupted. Otherwise a recovery does nothing.
     pub is_needed: bool,
+    /// Set if an earlier recovery has shut nodes out and has not finished.
+    pub is_interrupted: bool,
+    /// The entries of a metadata group without a majority that this node has not applied. The plan lacks their queues and groups.
+    pub metadata_behind: u64,
 }
 
 /// The restart of one group.
@@ -27,6 +31,8 @@ pub struct GroupRecovery {
     pub survivor: Option<String>,
     /// The messages in the state that this replica has applied. Its log may have more.
     pub messages: u64,
+    /// The entries in its log after that state.
+    pub entries_unapplied: u64,
     /// The time of that state; `None` for the metadata, and for a group that was never used.
     pub time: Option<Timestamp>,
     /// The committed log entries that it is known to lack. Nodes report once a second, so it may lack more.
@@ -37,13 +43,20 @@ pub struct GroupRecovery {
 
 impl Inner {
     pub(super) fn describe(&self, lost: &BTreeSet<NodeId>, survey: &Survey) -> RecoveryPlan {
-        let restarts = survey.restarts(self.meta.read().zones());
+        let mut restarts = survey.restarts(self.meta.read().zones());
         let mut shut_out = survey.replies.values().flat_map(|reply| &reply.shut_out);
         let is_interrupted = shut_out.any(|node| !survey.cluster.lost.contains(&NodeId(*node)));
+        // `forget` replaces these, and nothing is lost by that.
+        let is_spare = |group| survey.cluster.size_of(group) == Replicas::ONE && self.meta.read().is_retired(group);
+        restarts.retain(|restart| !is_spare(restart.group));
+        let lost_metadata = restarts.first().filter(|restart| restart.group == GroupId::META);
+        let latest = lost_metadata.and_then(|_| survey.replicas(GroupId::META).first()?.1.last);
         RecoveryPlan {
             lost: lost.iter().map(|node| self.members.name(*node)).collect(),
             groups: restarts.iter().map(|restart| self.describe_group(restart, survey)).collect(),
             is_needed: is_interrupted || !restarts.is_empty(),
+            is_interrupted,
+            metadata_behind: latest.map_or(0, |last| last.index).saturating_sub(self.meta_applied().unwrap_or(0)),
         }
     }
 
@@ -54,6 +67,7 @@ impl Inner {
             group: restart.group,
             survivor: (!restart.is_empty).then(|| self.members.name(restart.node)),
             messages: best.messages,
+            entries_unapplied: best.last.map_or(0, |last| last.index).saturating_sub(best.applied),
             time: (best.time > 0).then_some(Timestamp(best.time)),
             entries_behind: best.committed.max(heard).saturating_sub(best.last.map_or(0, |last| last.index)),
             entries_without_bodies: best.lacking,

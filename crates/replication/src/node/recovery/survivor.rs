@@ -115,6 +115,7 @@ impl Inner {
         let heard = others.into_iter().filter(|node| self.silence_lacking(*node).is_some());
         Ok(RecoveryReply {
             replicas: self.surviving_replicas(),
+            peers_with_data: self.health.peers_with_data().iter().map(|node| node.0).collect(),
             heard: heard.map(|node| node.0).collect(),
             shut_out: shut_out.into_iter().map(|node| node.0).collect(),
             ..RecoveryReply::default()

@@ -63,6 +63,7 @@ impl<M: Machine> Group<M> {
         SurvivingReplica {
             group: self.id.0,
             term: self.term(),
+            applied: self.applied(),
             last: self.log.last_log_id().as_ref().map(wire::log_id),
             promised: self.promise.last.as_ref().map(wire::log_id),
             configs: configs.map(|voters| Voters { nodes: voters.iter().map(|node| node.0).collect() }).collect(),
