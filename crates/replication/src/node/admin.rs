@@ -31,6 +31,10 @@ const LEVELS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often an order checks whether it has taken effect.
 const LOOK: Duration = Duration::from_millis(50);
 
+/// The next step for an operator whose order has found no majority.
+pub(super) const NO_MAJORITY_ADVICE: &str =
+    "start the nodes that `quorate ctl cluster status` shows as down, or see `quorate ctl cluster recover`";
+
 /// The state of a group, as this node sees it.
 #[derive(Clone, Debug)]
 pub struct GroupStatus {
@@ -78,7 +82,7 @@ pub struct ClusterStatus {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ClusterError {
     /// No majority of the metadata group answered in time.
-    #[error(transparent)]
+    #[error("{0}; {NO_MAJORITY_ADVICE}")]
     Unavailable(#[from] MetadataUnavailable),
     /// The cluster has no member of that name.
     #[error("the cluster has no node '{0}'")]
@@ -219,6 +223,9 @@ impl Replication {
     /// When the node has no replica of the group, or no majority answers.
     pub async fn transfer_leader(&self, group: GroupId, name: &str) -> Result<String, ClusterError> {
         let node = self.0.named(name).await?;
+        if self.lost_majority().is_some_and(|lost| lost.groups.contains(&group)) {
+            return Err(ClusterError::Refused(format!("group {group} has no majority: {NO_MAJORITY_ADVICE}")));
+        }
         self.0.change(ClusterCommand::Prefer { group, leader: Some(node) }).await?;
         self.0.until(|_| self.leader(group) == Some(node)).await;
         Ok(match self.leader(group) {

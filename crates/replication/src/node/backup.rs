@@ -24,7 +24,7 @@ use tokio::{
 use types::{GroupId, NodeId};
 
 pub(super) use self::leader::{Tasks, answer};
-use super::{Inner, Replication};
+use super::{Inner, Replication, admin::NO_MAJORITY_ADVICE};
 use crate::api::{BoxFuture, Groups};
 
 /// The beginning of the questions of a backup.
@@ -98,12 +98,12 @@ impl Replication {
             return Ok(Source::Leader(leader));
         }
         let advice = match group {
-            GroupId::META => "",
+            GroupId::META => NO_MAJORITY_ADVICE,
             _ if is_lost && may_leave_out => return Ok(Source::Absent(group.0)),
-            _ if is_lost => ": start its nodes, or leave its messages out with --skip-unavailable",
-            _ => "",
+            _ if is_lost => "start its nodes, or leave its messages out with --skip-unavailable",
+            _ => "try again in a moment",
         };
-        Err(BackupError(format!("group {group} has no leader{advice}")))
+        Err(BackupError(format!("group {group} has no leader: {advice}")))
     }
 
     async fn cut(&self, pause_ms_max: u64, may_leave_out: bool) -> Result<Backup, BackupError> {
