@@ -64,6 +64,7 @@ pub fn encode_answer(answer: &Answer) -> Bytes {
         Answer::NoSuchStream => A::NoSuchStream(wire::Nothing {}),
         Answer::State(state) => A::State(wire::StreamState {
             first_offset: state.first_offset,
+            skipped_from: state.skipped_from,
             last_batch: state.last_batch,
             next_offset: state.next_offset,
             size_bytes: state.bytes,
@@ -93,6 +94,7 @@ pub fn decode_answer(bytes: Bytes) -> Result<Answer, DecodeError> {
         A::NoSuchStream(_) => Answer::NoSuchStream,
         A::State(state) => Answer::State(StreamState {
             first_offset: state.first_offset,
+            skipped_from: state.skipped_from,
             last_batch: state.last_batch,
             next_offset: state.next_offset,
             bytes: state.size_bytes,

@@ -8,7 +8,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use types::{MessageRef, Timestamp};
 
-pub use self::read::{StreamPart, StreamStart, StreamState};
+pub use self::read::{GENERATION_SIZE, StreamPart, StreamStart, StreamState, generation_start};
 
 /// Runs in a block. A checkpoint shares the blocks, so a change beside it copies 12 KiB.
 const BLOCK_RUNS: usize = 256;
@@ -167,6 +167,13 @@ impl Index {
         self.boundaries -= u64::from(run.begins_segment);
         self.open_weight = self.open_weight.min(self.weight());
         Some(run)
+    }
+
+    /// Returns the last run that begins before an offset, by binary search.
+    fn last_run_before(&self, offset: u64) -> Option<&Run> {
+        let blocks = self.blocks.partition_point(|block| block.front().is_some_and(|run| run.offset < offset));
+        let block = self.blocks.get(blocks.checked_sub(1)?)?;
+        block.get(block.partition_point(|run| run.offset < offset) - 1)
     }
 
     /// Returns the runs after all that `is_before` holds for, by binary search.

@@ -24,7 +24,7 @@ mod state;
 pub use command::{Append, Batch, Command, Context, Membership, Messages, References, Refusal, Reply};
 pub use entries::{ENTRIES_MAX, Entry, EntryKind, EntryPage};
 pub use group::{ConsumerGroup, Role};
-pub use index::{Index, Retention, Run, StreamPart, StreamStart, StreamState};
+pub use index::{GENERATION_SIZE, Index, Retention, Run, StreamPart, StreamStart, StreamState, generation_start};
 pub use legacy::NameHash;
 pub use machine::Machine;
 pub use name::{Key, Name, NameTooLong};

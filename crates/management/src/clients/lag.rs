@@ -22,18 +22,34 @@ pub(crate) struct Reader<'a> {
     pub(crate) lag: u64,
 }
 
+/// The offsets of a stream's messages.
+#[derive(Clone, Debug)]
+pub(crate) struct Retained {
+    offsets: Range<u64>,
+    /// Those among them that the last forced recovery has skipped.
+    skipped: Range<u64>,
+}
+
+impl Retained {
+    pub(crate) fn of(state: &stream::StreamState) -> Self {
+        let skipped = state.skipped_from.map_or(0..0, |from| from..stream::generation_start(state.next_offset));
+        Retained { offsets: state.first_offset..state.next_offset, skipped }
+    }
+}
+
 /// Returns the offsets that a stream retains: from this node's replica, or else as other nodes have last reported them.
-pub(crate) fn retained(broker: &Broker, statistics: Option<&Statistics>, stream: QueueId) -> Option<Range<u64>> {
+pub(crate) fn retained(broker: &Broker, statistics: Option<&Statistics>, stream: QueueId) -> Option<Retained> {
     let group = broker.read_metadata().queue_by_id(stream)?.group;
     match broker.local_stream_state(group, stream) {
-        Some(state) => Some(state.first_offset..state.next_offset),
-        None => statistics?.offsets_of_stream(stream),
+        Some(state) => Some(Retained::of(&state)),
+        None => statistics?.offsets_of_stream(stream).map(|offsets| Retained { offsets, skipped: 0..0 }),
     }
 }
 
 /// Returns the number of retained messages from the offset `next` on.
-pub(crate) fn behind(retained: &Range<u64>, next: u64) -> u64 {
-    retained.end.saturating_sub(next.max(retained.start))
+pub(crate) fn behind(retained: &Retained, next: u64) -> u64 {
+    let rest = |offsets: &Range<u64>| offsets.end.saturating_sub(next.max(offsets.start));
+    rest(&retained.offsets).saturating_sub(rest(&retained.skipped))
 }
 
 /// Returns RabbitMQ's field `offset` for a consumer whose next offset is `next`; null at the stream's first message.
@@ -71,6 +87,9 @@ mod tests {
 
     #[test]
     fn lag_counts_only_retained_messages_and_is_never_negative() {
-        assert_eq!([0, 10, 14, 15, u64::MAX].map(|next| behind(&(10..15), next)), [5, 5, 1, 0, 0]);
+        let whole = Retained { offsets: 10..15, skipped: 0..0 };
+        assert_eq!([0, 10, 14, 15, u64::MAX].map(|next| behind(&whole, next)), [5, 5, 1, 0, 0]);
+        let recovered = Retained { offsets: 10..102, skipped: 15..100 };
+        assert_eq!([0, 15, 20, 101].map(|next| behind(&recovered, next)), [7, 2, 2, 1]);
     }
 }

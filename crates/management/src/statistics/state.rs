@@ -262,8 +262,8 @@ impl State {
             let mut done = self.sources.queue(*queue);
             let Some(group) = machine.queue_by_id(*queue).map(|queue| queue.group) else { continue };
             let Some(entry) = self.entry(machine, group, *queue) else { continue };
-            // The queue itself counts what comes in, whoever published it.
-            done.add(Count::Publish, entry.levels.enqueued);
+            // The queue itself counts what comes in, whoever published it. A forced recovery restarts that count.
+            done.add(Count::Publish, entry.levels.enqueued % stream::GENERATION_SIZE);
             entry.tracked.update(tick, values(&done, entry.levels.ready, entry.levels.unacked));
         }
     }

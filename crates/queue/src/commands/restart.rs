@@ -9,8 +9,6 @@ use types::{QueueId, Timestamp};
 use super::Scope;
 use crate::{Command, Machine, Outcome, Producer, Reply};
 
-/// A generation has this many bits for the positions, offsets and dead letter numbers of one queue.
-const GENERATION_SHIFT: u32 = 44;
 /// Snapshots refuse the numbers of later generations.
 const GENERATION_MAX: u64 = (1 << 16) - 1;
 
@@ -40,7 +38,7 @@ pub(super) fn apply(machine: &mut Machine, restart: &Restart, out: &mut Outcome)
     for Producer { node, boot } in machine.producers() {
         machine.producers.fence(node, boot);
     }
-    let first = restart.generation.min(GENERATION_MAX) << GENERATION_SHIFT;
+    let first = restart.generation.min(GENERATION_MAX) * stream::GENERATION_SIZE;
     for id in &restart.queues {
         if let Some(queue) = machine.queues.get_mut(id).map(Arc::make_mut) {
             queue.next_position = queue.next_position.max(first);

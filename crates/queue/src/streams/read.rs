@@ -13,6 +13,8 @@ impl Machine {
 
     /// Returns where the messages of a stream lie, in order, from a place on: nothing while this replica has none there.
     pub fn read_stream(&self, queue: QueueId, start: StreamStart) -> impl Iterator<Item = StreamPart> + '_ {
+        let start =
+            self.streams.get(queue).map_or(start, |stream| stream.index().without_gap(start, stream.next_offset()));
         self.stream_index(queue).into_iter().flat_map(move |index| index.read(start))
     }
 
@@ -45,7 +47,7 @@ pub(crate) fn stats(stream: &Stream) -> QueueStats {
         consumers: u32::try_from(stream.consumers().len()).unwrap_or(u32::MAX),
         enqueued: state.next_offset,
         expired: stream.expired(),
-        dropped: state.first_offset.saturating_sub(stream.expired()),
+        dropped: (state.first_offset % stream::GENERATION_SIZE).saturating_sub(stream.expired()),
         ..QueueStats::default()
     }
 }

@@ -227,3 +227,19 @@ fn a_restart_keeps_a_frozen_queue_only_if_it_belongs_here_and_leaves_no_tombston
         assert_eq!((group.machine.transit(), group.machine.ended().count()), (None, 0));
     }
 }
+
+#[test]
+fn the_last_batch_of_a_stream_is_the_one_before_the_gap() {
+    let mut group = Group::new();
+    let retention = Retention { age_ms: None, bytes: None, segment_bytes: 1000 };
+    group.run(Command::Stream(stream::Command::Create { stream: GONE, retention }));
+    [3, 2].into_iter().for_each(|count| drop(group.run(publish(&[GONE], count))));
+    group.run(restart(&[GONE]));
+    let end = group.machine.stream_state(GONE).unwrap().next_offset;
+    group.run(publish(&[GONE], 1));
+    let offsets = group.machine.read_stream(GONE, StreamStart::Last { end }).map(|part| part.offset);
+    assert_eq!(
+        (Vec::from_iter(offsets), group.machine.stream_state(GONE).unwrap().skipped_from),
+        (vec![3, end], Some(5))
+    );
+}

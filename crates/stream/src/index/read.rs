@@ -7,6 +7,14 @@ use types::Timestamp;
 
 use super::{Index, Run};
 
+/// The numbers that one queue or stream may use between two forced recoveries (ADR 0065).
+pub const GENERATION_SIZE: u64 = 1 << 44;
+
+/// Returns the first offset of the generation that has this one.
+pub fn generation_start(offset: u64) -> u64 {
+    offset - offset % GENERATION_SIZE
+}
+
 /// The extent of a stream.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StreamState {
@@ -24,6 +32,9 @@ pub struct StreamState {
     pub oldest: Option<Timestamp>,
     /// The time at which the newest message was appended.
     pub newest: Option<Timestamp>,
+    /// The offset after the last message from before the latest forced recovery, if there is such a message. The offsets from
+    /// there to the [start of the generation](generation_start) were skipped. Only the replica's own node knows it.
+    pub skipped_from: Option<u64>,
 }
 
 /// The place from which a reader wants messages. `end` is the stream's next offset when the reader was attached, so
@@ -93,12 +104,24 @@ impl Index {
             segments: self.boundaries + u64::from(first.is_some_and(|run| !run.begins_segment)),
             oldest: first.map(|run| run.time),
             newest: last.map(|run| run.time),
+            skipped_from: self.last_run_before(generation_start(next_offset)).map(Run::end),
         }
     }
 
     /// Returns the offset at which a reader from that place would begin now.
     pub fn locate(&self, start: StreamStart, next_offset: u64) -> u64 {
-        self.offset_of(start.before(next_offset)).max(self.state(next_offset).first_offset)
+        self.offset_of(self.without_gap(start.before(next_offset), next_offset))
+            .max(self.state(next_offset).first_offset)
+    }
+
+    /// Moves the end of [`StreamStart::Last`] back to the last message before it, once this replica has come so far.
+    pub fn without_gap(&self, start: StreamStart, next_offset: u64) -> StreamStart {
+        match start {
+            StreamStart::Last { end } if end <= next_offset => {
+                StreamStart::Last { end: self.last_run_before(end).map_or(end, |run| run.end().min(end)) }
+            }
+            StreamStart::Last { .. } | StreamStart::Offset(_) | StreamStart::Time { .. } => start,
+        }
     }
 
     /// Returns where the messages lie, in order, from a place on: nothing while this replica has none there.

@@ -116,6 +116,7 @@ impl Model {
     pub fn state(&self) -> StreamState {
         let offset = |batch: Option<&Batch>| batch.map_or(self.next_offset, |batch| batch.messages[0].0);
         StreamState {
+            skipped_from: None,
             first_offset: offset(self.batches().next()),
             last_batch: offset(self.batches().next_back()),
             next_offset: self.next_offset,

@@ -19,6 +19,9 @@ pub(super) fn add_known(app: &App, group: GroupId, stream: QueueId, view: &mut V
 
 pub(super) fn add(state: &StreamState, view: &mut Value) {
     add_offsets(&(state.first_offset..state.next_offset), view);
+    if state.next_offset == stream::generation_start(state.next_offset) {
+        view["committed_offset"] = json!(state.skipped_from.map(|from| from - 1));
+    }
     view["segments"] = json!(state.segments);
     view["first_timestamp"] = json!(state.oldest.map(|time| time.0));
     view["last_timestamp"] = json!(state.newest.map(|time| time.0));

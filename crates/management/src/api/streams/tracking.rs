@@ -116,7 +116,7 @@ async fn offsets(State(app): State<App>, Names([vhost, name]): Names<2>, Query(q
         item["offset"] = json!(entry.value);
         // An entry without a name may be a publishing id. A consumer stores the last offset that it has processed.
         if matches!(entry.key, Key::Name(_)) {
-            let retained = state.first_offset..state.next_offset;
+            let retained = lag::Retained::of(&state);
             item["offset_lag"] = json!(lag::behind(&retained, entry.value.saturating_add(1)));
         }
     })
