@@ -9,6 +9,11 @@ impl Session {
     /// Does what was gathered. The answer comes when all groups have answered. Until then the client sends nothing on
     /// the channel.
     pub(crate) fn commit(&mut self, cx: &mut Context<'_, impl Protocol>, caller: Caller) {
+        if self.publishing.transaction.acknowledging().any(|number| self.consuming.consumers.has_timed_out(number)) {
+            self.publishing.transaction.forget(cx.shared);
+            let text = "the transaction was rolled back: a consumer timeout has requeued messages that it acknowledges";
+            return self.fail(cx, &Failure::precondition(text), caller);
+        }
         self.declaring.operations.set(caller, Step::Commit);
         self.submit_commit(cx);
         if self.publishing.transaction.is_answered() {

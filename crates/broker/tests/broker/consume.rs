@@ -3,7 +3,7 @@
 use ::queue::{CancelReason, Cancelled, Command, ConsumerOptions};
 use amqp_codec::{
     ReplyCode,
-    methods::{Method, basic, queue},
+    methods::{Method, basic, queue, tx},
 };
 use replication::Sessions;
 use types::{ConsumerKey, FieldTable, FieldValue};
@@ -184,6 +184,29 @@ async fn a_consumer_that_held_a_message_for_too_long_is_over_and_its_late_acks_a
     client.consume("other", "next").await;
     client.publish("", "other", "m");
     client.expect_delivery().await;
+}
+
+#[tokio::test]
+async fn a_transaction_that_acknowledges_a_timed_out_delivery_publishes_nothing() {
+    let (fake, broker) = Fake::start();
+    let mut client = Client::connect(&broker).await;
+    client.declare("q").await;
+    client.declare("results").await;
+    client.consume("q", "slow").await;
+    let consumer = attached(&fake).1;
+    client.publish("", "q", "held");
+    let (held, _) = client.expect_delivery().await;
+    client.send(1, tx::Select {});
+    client.expect::<tx::SelectOk>().await;
+    let reason = CancelReason::Timeout { after_ms: 500 };
+    broker.cancelled(Cancelled { consumer, queue: types::QueueId(1), reason });
+    client.expect::<basic::Cancel>().await;
+    client.publish("", "results", "done");
+    client.ack(held.delivery_tag, false);
+    client.send(1, tx::Commit {});
+    let text = "the transaction was rolled back: a consumer timeout has requeued messages that it acknowledges";
+    client.expect_channel_error(ReplyCode::PreconditionFailed, text).await;
+    assert_eq!(Client::connect(&broker).await.declare("results").await.message_count, 0);
 }
 
 #[tokio::test]

@@ -105,6 +105,12 @@ impl Transaction {
         self.settlements.push((disposition, deliveries));
     }
 
+    /// Returns the consumers whose messages it acknowledges.
+    pub(crate) fn acknowledging(&self) -> impl Iterator<Item = u32> {
+        let acks = self.settlements.iter().filter(|(disposition, _)| *disposition == Disposition::Ack);
+        acks.flat_map(|(_, deliveries)| deliveries.iter().map(|settled| settled.consumer))
+    }
+
     /// Drops what was gathered and is not submitted.
     pub(crate) fn forget(&mut self, shared: &mut Shared) {
         shared.transaction_bytes -= mem::take(&mut self.bytes);
