@@ -81,7 +81,14 @@ impl<'a> Message<'a> {
 
     /// All routing keys of the message.
     pub(crate) fn keys(&self) -> impl Iterator<Item = &'a [u8]> {
-        std::iter::once(self.routing_key).chain(self.more_keys.iter().map(|key| &key[..]))
+        self.keys_after(0)
+    }
+
+    /// The routing keys without the first `count`. Unlike `skip`, it takes no time in `count`.
+    pub(crate) fn keys_after(&self, count: usize) -> impl Iterator<Item = &'a [u8]> {
+        let first = (count == 0).then_some(self.routing_key);
+        let more = self.more_keys.get(count.saturating_sub(1)..).unwrap_or_default();
+        first.into_iter().chain(more.iter().map(|key| &key[..]))
     }
 }
 

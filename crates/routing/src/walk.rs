@@ -82,7 +82,7 @@ impl<'m> Walk<'m> {
         routes: &mut Routes,
         look_up: impl Fn(&[u8], &mut Routes),
     ) -> bool {
-        for key in self.message.keys().skip(visit.keys_done) {
+        for key in self.message.keys_after(visit.keys_done) {
             routes.count(LOOKUP_STEPS + key.len() / 2);
             look_up(key, routes);
             visit.keys_done += 1;

@@ -32,6 +32,9 @@ pub(crate) struct Routed {
     pub(crate) properties: Option<Bytes>,
 }
 
+/// The options of a message, kept over a pause: to read its routing keys in each time slice would take quadratic time.
+pub(super) type ReadOptions = Result<MessageOptions, Failure>;
+
 /// The routing of a message that has taken the steps of one time slice.
 #[derive(Debug)]
 pub(super) struct Paused {
@@ -40,6 +43,7 @@ pub(super) struct Paused {
     pub(super) version: TablesVersion,
     /// If set, the node asks for the newest metadata before it says that no queue takes the message.
     pub(super) is_in_doubt: bool,
+    pub(super) options: Option<Box<ReadOptions>>,
 }
 
 /// Where routing begins, and how far it may go.
@@ -49,6 +53,8 @@ pub(super) struct Pace {
     /// The version of the tables.
     pub(super) now: TablesVersion,
     pub(super) paused: Option<Box<Paused>>,
+    /// Given when routing resumes, and left here when it pauses.
+    pub(super) options: Option<Box<ReadOptions>>,
 }
 
 impl Publishing {
@@ -58,7 +64,7 @@ impl Publishing {
         shared: &mut Shared,
         publish: &Publish,
         reply_name: Option<&ShortStr>,
-        pace: Pace,
+        pace: &mut Pace,
     ) -> Result<Option<Routed>, Failure> {
         if let Some(queue) = publish.forward.as_ref().and_then(|forward| forward.queue.as_ref()) {
             return self.forwarded_to(shared, publish, queue, pace);
@@ -78,14 +84,20 @@ impl Publishing {
         publish: &Publish,
         cached: Option<Arc<Route>>,
         reply_name: Option<&ShortStr>,
-        pace: Pace,
+        pace: &mut Pace,
     ) -> Result<Option<Routed>, Failure> {
         // What is wrong with the exchange is told before what is wrong with the properties.
-        let options = MessageOptions::read(publish.view(), reply_name);
+        let options = match pace.options.take() {
+            Some(options) => *options,
+            None => MessageOptions::read(publish.view(), reply_name),
+        };
         let more_keys = options.as_ref().map_or(&[][..], |options| &options.more_keys);
         let cached = cached.filter(|_| more_keys.is_empty());
         let route = if cached.is_some() { cached } else { self.find_route(shared, publish, more_keys, pace)? };
-        let Some(route) = route else { return Ok(None) };
+        let Some(route) = route else {
+            pace.options = Some(Box::new(options));
+            return Ok(None);
+        };
         apply_options(shared, publish, route, options?).map(Some)
     }
 
@@ -95,7 +107,7 @@ impl Publishing {
         shared: &mut Shared,
         publish: &Publish,
         queue: &ShortStr,
-        pace: Pace,
+        pace: &mut Pace,
     ) -> Result<Option<Routed>, Failure> {
         let mut route = self.routes.get(pace.now, &ShortStr::EMPTY, queue);
         if route.is_none() {
@@ -114,10 +126,11 @@ impl Publishing {
         shared: &mut Shared,
         publish: &Publish,
         more_keys: &[Bytes],
-        Pace { steps, now, paused }: Pace,
+        pace: &mut Pace,
     ) -> Result<Option<Arc<Route>>, Failure> {
         shared.client.check(Access::Write, Kind::Exchange, &publish.exchange)?;
-        let is_of_one_version = paused.as_ref().is_none_or(|paused| paused.version == now);
+        let paused = pace.paused.take();
+        let is_of_one_version = paused.as_ref().is_none_or(|paused| paused.version == pace.now);
         if let Some(paused) = paused {
             shared.routes = paused.routes;
         }
@@ -132,7 +145,7 @@ impl Publishing {
         };
         let table = shared.client.services.tables().read();
         let (vhost, exchange) = (shared.client.vhost.as_bytes(), publish.exchange.as_bytes());
-        let outcome = table.route_part(vhost, exchange, &message, &mut shared.routes, steps);
+        let outcome = table.route_part(vhost, exchange, &message, &mut shared.routes, pace.steps);
         drop(table);
         let Some(outcome) = outcome else { return Ok(None) };
         let named = || failure::exchange(&publish.exchange, &shared.client.vhost);

@@ -41,17 +41,19 @@ impl Publishing {
         if take(&mut self.was_wide) && cx.shared.time_slices.current.is_over() {
             return Ok(Taken::Paused(Until::NextSlice));
         }
-        let paused = self.paused.take();
+        let mut paused = self.paused.take();
         let was_in_doubt = paused.as_ref().map(|paused| paused.is_in_doubt);
         let now = cx.shared.client.tables_version();
         let version = paused.as_ref().map_or(now, |paused| paused.version);
-        let pace = Pace { steps: ROUTING_STEPS, now, paused };
-        let routed = self.routed(cx.shared, publish, endpoint.reply_name.as_ref(), pace)?;
+        let options = paused.as_mut().and_then(|paused| paused.options.take());
+        let mut pace = Pace { steps: ROUTING_STEPS, now, paused, options };
+        let routed = self.routed(cx.shared, publish, endpoint.reply_name.as_ref(), &mut pace)?;
         // What counts is what the node knew when routing began.
         let is_in_doubt = || was_in_doubt.unwrap_or_else(|| retry::is_in_doubt(cx, publish));
         let Some(routed) = routed else {
             let is_in_doubt = is_in_doubt();
-            self.paused = Some(Box::new(Paused { routes: take(&mut cx.shared.routes), version, is_in_doubt }));
+            let routes = take(&mut cx.shared.routes);
+            self.paused = Some(Box::new(Paused { routes, version, is_in_doubt, options: pace.options }));
             return Ok(Taken::Paused(Until::NextSlice));
         };
         if !routed.route.is_routed && is_in_doubt() {
@@ -110,8 +112,8 @@ impl Publishing {
     ) {
         cx.shared.client.set_rechecking(true);
         // Without an exchange that the client may publish to, no queue takes it.
-        let pace = Pace { steps: usize::MAX, now: cx.shared.client.tables_version(), paused: None };
-        let routed = self.routed(cx.shared, publish, endpoint.reply_name.as_ref(), pace);
+        let mut pace = Pace { steps: usize::MAX, now: cx.shared.client.tables_version(), paused: None, options: None };
+        let routed = self.routed(cx.shared, publish, endpoint.reply_name.as_ref(), &mut pace);
         let mut routed = routed.ok().flatten().unwrap_or_default();
         cx.shared.client.set_rechecking(false);
         if let Some(gone) = gone
