@@ -22,6 +22,16 @@ pub struct TopicContext<'a> {
     pub client_id: Option<&'a [u8]>,
 }
 
+impl TopicContext<'_> {
+    /// Replaces the variables in a pattern and compiles it, or takes it from the cache.
+    pub fn compile(&self, cache: &PatternCache, pattern: &str) -> Arc<Pattern> {
+        match expand(pattern, self) {
+            Some(pattern) => cache.get(&pattern),
+            None => Arc::new(Pattern::Nothing),
+        }
+    }
+}
+
 /// A user's permissions for the routing keys of one topic exchange, as compiled patterns. A user without topic
 /// permissions for an exchange may use all routing keys; that is for the caller to decide.
 #[derive(Clone, Debug)]
@@ -33,11 +43,7 @@ pub struct TopicGrants {
 impl TopicGrants {
     /// Replaces the variables in a user's patterns and compiles them, or takes them from the cache.
     pub fn new(cache: &PatternCache, context: &TopicContext<'_>, write: &str, read: &str) -> Self {
-        let compile = |pattern: &str| match expand(pattern, context) {
-            Some(pattern) => cache.get(&pattern),
-            None => Arc::new(Pattern::Nothing),
-        };
-        TopicGrants { write: compile(write), read: compile(read) }
+        TopicGrants { write: context.compile(cache, write), read: context.compile(cache, read) }
     }
 
     /// Whether the user may publish with the routing key ([`Access::Write`]) or bind with it ([`Access::Read`]).

@@ -14,6 +14,7 @@ mod protocol_connection;
 mod rights;
 mod scram;
 mod stamp;
+mod topic_cache;
 mod vhost;
 
 use std::{collections::VecDeque, net::SocketAddr, sync::Arc};
@@ -117,6 +118,7 @@ pub struct Client {
     rights_version: u64,
     /// The permissions of an internal user, and the version at which they were looked up.
     grants: Option<(u64, Option<Arc<Grants>>)>,
+    topic_cache: Option<Box<topic_cache::TopicCache>>,
 }
 
 impl Client {
@@ -165,6 +167,7 @@ impl Client {
             has_all_rights: false,
             rights_version: 0,
             grants: None,
+            topic_cache: None,
         }
     }
 

@@ -1,6 +1,6 @@
 //! What users may do outside of AMQP: the same permissions hold.
 
-use auth::{Access, Kind, text};
+use auth::{Access, Kind, Variables, text};
 use routing::ExchangeKind;
 use types::ShortStr;
 
@@ -36,12 +36,14 @@ impl Broker {
         (exchange, key): (&ShortStr, &ShortStr),
     ) -> Result<(), String> {
         let found = self.services.tables().read().exchange(vhost.as_bytes(), exchange.as_bytes()).map(|info| info.kind);
-        match found {
-            Some(ExchangeKind::Topic) => self
-                .services
-                .check_topic(user, vhost, access, (exchange, key), (&[], None))
-                .map_err(|failure| failure.text),
-            Some(_) | None => Ok(()),
+        if found != Some(ExchangeKind::Topic) {
+            return Ok(());
         }
+        let who = Variables { username: user.as_bytes(), vhost: vhost.as_bytes(), hosts: &[] };
+        let pattern = self.services.topic_pattern(&who, None, access, exchange);
+        if pattern.is_none_or(|pattern| pattern.matches(key.as_bytes())) {
+            return Ok(());
+        }
+        Err(text::topic_refused(access, key.as_bytes(), exchange, vhost, user))
     }
 }

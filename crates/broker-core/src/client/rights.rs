@@ -4,7 +4,7 @@ use auth::{Access, Kind, Variables, text};
 use identity::Question;
 use types::ShortStr;
 
-use super::{Client, login::User};
+use super::{Client, login::User, topic_cache::TopicCache};
 use crate::{failure::Failure, names};
 
 /// The state of the tables by which routes were found and checked.
@@ -45,17 +45,12 @@ impl Client {
 
     /// Refuses with 403 unless the user may use that routing key with that topic exchange.
     pub(crate) fn check_topic(&mut self, access: Access, exchange: &ShortStr, key: &ShortStr) -> Result<(), Failure> {
-        let user = self.user_name();
-        match self.backend_allows(None, || Question::Topic(access, exchange.clone(), key.clone())) {
-            Some(true) => Ok(()),
-            Some(false) => {
-                Err(Failure::access_refused(text::topic_refused(access, key.as_bytes(), exchange, &self.vhost, &user)))
-            }
-            None => {
-                let variables = (self.variables().hosts, self.client_id.as_ref().map(ShortStr::as_bytes));
-                self.services.check_topic(&user, &self.vhost, access, (exchange, key), variables)
-            }
+        let answer = self.backend_allows(None, || Question::Topic(access, exchange.clone(), key.clone()));
+        if answer.unwrap_or_else(|| self.allows_topic(access, exchange, key)) {
+            return Ok(());
         }
+        let text = text::topic_refused(access, key.as_bytes(), exchange, &self.vhost, &self.user_name());
+        Err(Failure::access_refused(text))
     }
 
     /// Refuses with 530 unless the user may enter the virtual host.
@@ -95,6 +90,7 @@ impl Client {
     /// Forgets what the user may do, and the routes that were allowed, to look them up anew.
     pub(crate) fn forget_grants(&mut self) {
         self.grants = None;
+        self.topic_cache = None;
         self.rights_version += 1;
     }
 
@@ -117,6 +113,20 @@ impl Client {
         }
         let grants = self.grants.as_ref().and_then(|(_, grants)| grants.as_ref());
         grants.is_some_and(|grants| grants.allows(access, kind, name.as_bytes()))
+    }
+
+    fn allows_topic(&mut self, access: Access, exchange: &ShortStr, key: &ShortStr) -> bool {
+        let version = self.services.access().version();
+        self.topic_cache.take_if(|cache| cache.version != version);
+        if let Some(answer) = self.topic_cache.as_ref().and_then(|cache| cache.get(access, exchange, key)) {
+            return answer;
+        }
+        let client_id = self.client_id.as_ref().map(ShortStr::as_bytes);
+        let Some(pattern) = self.services.topic_pattern(&self.variables(), client_id, access, exchange) else {
+            return true;
+        };
+        let cache = self.topic_cache.get_or_insert_with(|| Box::new(TopicCache::new(version)));
+        cache.decide(access, exchange, key, pattern)
     }
 
     /// Returns the back end's answer for that virtual host, or the open one; `None`: internal permissions decide. An

@@ -8,12 +8,11 @@ use std::{
     },
 };
 
-use auth::{Access, Grants, PatternCache, TopicContext, TopicGrants, Variables, text};
+use auth::{Access, Grants, Pattern, PatternCache, TopicContext, Variables};
 use parking_lot::Mutex;
 use types::ShortStr;
 
 use super::Services;
-use crate::failure::Failure;
 
 /// The compiled permissions that connections of this node use.
 #[derive(Debug, Default)]
@@ -62,27 +61,24 @@ impl Services {
         grants
     }
 
-    /// Checks that a user may use a routing key with an exchange, where topic permissions are set.
-    ///
-    /// # Errors
-    /// When the user may not.
-    pub(crate) fn check_topic(
+    /// Returns the pattern of the routing keys that a user may use with an exchange; `None`: all.
+    pub(crate) fn topic_pattern(
         &self,
-        user: &ShortStr,
-        vhost: &ShortStr,
+        who: &Variables<'_>,
+        client_id: Option<&[u8]>,
         access: Access,
-        (exchange, key): (&ShortStr, &ShortStr),
-        (hosts, client_id): (&[String], Option<&[u8]>),
-    ) -> Result<(), Failure> {
+        exchange: &ShortStr,
+    ) -> Option<Arc<Pattern>> {
         let machine = self.metadata().read();
-        let permissions = machine.topic_permissions(user.as_bytes(), vhost.as_bytes(), exchange.as_bytes());
-        let Some(permissions) = permissions else { return Ok(()) };
-        let who = TopicContext { username: user.as_bytes(), vhost: vhost.as_bytes(), client_id };
-        let variables = Variables { username: who.username, vhost: who.vhost, hosts };
-        let [write, read] = [&permissions.write, &permissions.read].map(|pattern| variables.expand(pattern));
-        if TopicGrants::new(&self.access().patterns, &who, &write, &read).allows(access, key.as_bytes()) {
-            return Ok(());
-        }
-        Err(Failure::access_refused(text::topic_refused(access, key.as_bytes(), exchange, vhost, user)))
+        let permissions = machine.topic_permissions(who.username, who.vhost, exchange.as_bytes())?;
+        let pattern = match access {
+            Access::Write => permissions.write.clone(),
+            Access::Read => permissions.read.clone(),
+            Access::Configure => return None,
+        };
+        // A change of metadata must not wait for the compilation.
+        drop(machine);
+        let context = TopicContext { username: who.username, vhost: who.vhost, client_id };
+        Some(context.compile(&self.access().patterns, &who.expand(&pattern)))
     }
 }
