@@ -14,6 +14,7 @@ mod queue_warnings;
 mod rights;
 mod streams;
 pub(crate) mod super_streams;
+mod watches;
 mod way;
 
 use std::{net::SocketAddr, sync::Arc};
@@ -23,7 +24,6 @@ use queue::{Cancelled, Command, DeathReason, QueueEnded};
 use replication::{
     AlarmKind, ChunkReplies, Counts, DeadLetterBatch, Groups, Metadata, MetadataObserver, SessionDelivery, Sessions,
 };
-use tokio::sync::watch;
 use tracing::{debug, info, warn};
 use types::{GroupId, NodeId, QueueId, SessionId, ShortStr};
 
@@ -58,7 +58,7 @@ pub struct Broker {
     dead_letters: Arc<Inbox>,
     drop_log: dropped::DropLog,
     events: Events,
-    metadata_changes: watch::Sender<()>,
+    watches: watches::Watches,
     queue_warnings: queue_warnings::QueueWarnings,
 }
 
@@ -82,7 +82,7 @@ impl Broker {
             dead_letters: Arc::default(),
             drop_log: dropped::DropLog::default(),
             events: Events::default(),
-            metadata_changes: watch::Sender::new(()),
+            watches: watches::Watches::default(),
             queue_warnings: queue_warnings::QueueWarnings::default(),
         })
     }
@@ -125,11 +125,6 @@ impl Broker {
     /// Returns the groups, through which queues are reached.
     pub fn groups(&self) -> &dyn Groups {
         &*self.services.backend().groups
-    }
-
-    /// Returns a receiver that is notified after this node has applied a change of metadata.
-    pub fn metadata_changes(&self) -> watch::Receiver<()> {
-        self.metadata_changes.subscribe()
     }
 
     /// Raises (or, with `None`, clears) the node's alarm: while it stands, connections that publish are told
@@ -276,7 +271,7 @@ impl MetadataObserver for Broker {
         }
         self.events.tell_changes(&self.services, machine, events);
         self.dead_letters.topology_changed();
-        self.metadata_changes.send_replace(());
+        self.watches.changed(events);
     }
 
     fn replaced(&self, machine: &Machine) {
@@ -288,7 +283,7 @@ impl MetadataObserver for Broker {
         self.services.traced_vhosts().follow(machine);
         self.events.rebuild(machine);
         self.dead_letters.topology_changed();
-        self.metadata_changes.send_replace(());
+        self.watches.replaced();
     }
 }
 

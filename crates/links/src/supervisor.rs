@@ -78,7 +78,7 @@ impl Links {
     /// Runs this node's links until the shutdown, and then waits for them to stop. The node has to have caught up
     /// with the metadata.
     pub async fn run(self: Arc<Self>, shutdown: Shutdown) {
-        let mut changes = self.node.broker.metadata_changes();
+        let mut changes = self.node.broker.changes_except_bindings();
         let (mut plan, mut plan_at) = (self.plan().await, Instant::now());
         while !shutdown.is_triggered() {
             let mut earlier = None;

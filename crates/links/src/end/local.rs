@@ -61,7 +61,7 @@ impl Local {
             results,
             published: 0,
             is_consuming: false,
-            metadata_changes: link.node.broker.metadata_changes(),
+            metadata_changes: link.node.broker.changes_except_bindings(),
             is_closing: false,
         }
     }

@@ -45,7 +45,8 @@ pub(super) struct Reader {
 
 /// Tells a federation link when to compare its bindings.
 pub(super) struct BindingWatch {
-    changes: watch::Receiver<()>,
+    /// Only a federated exchange has bindings to watch.
+    changes: Option<watch::Receiver<()>>,
     not_before: Instant,
 }
 
@@ -192,7 +193,13 @@ impl Reader {
 
 impl BindingWatch {
     pub(super) fn new(link: &Link) -> Self {
-        BindingWatch { changes: link.node.broker.metadata_changes(), not_before: Instant::now() }
+        let changes = match &link.spec.source {
+            Source::Federated(federated) => {
+                Some(link.node.broker.binding_changes(&federated.downstream.vhost, &federated.downstream.name))
+            }
+            Source::Queue(_) | Source::Exchange { .. } | Source::Address(_) => None,
+        };
+        BindingWatch { changes, not_before: Instant::now() }
     }
 
     /// Waits until the bindings may have changed. Cancel safe.
@@ -200,8 +207,9 @@ impl BindingWatch {
         if Instant::now() < self.not_before {
             tokio::time::sleep_until(self.not_before).await;
         }
+        let Some(changes) = &mut self.changes else { return std::future::pending().await };
         // The link keeps the broker alive, which has the sender.
-        self.changes.changed().await.ok();
+        changes.changed().await.ok();
     }
 
     pub(super) fn update(&mut self, link: &Link, Opened { end, bindings, .. }: &mut Opened) {
