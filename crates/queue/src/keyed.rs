@@ -4,6 +4,7 @@
 mod clients;
 mod command;
 mod retained;
+mod seek;
 
 use types::{ConsumerKey, MessageRef, ShortStr, Timestamp};
 

@@ -163,7 +163,9 @@ fn a_scan_matches_words_and_is_bounded() {
     }
     keyed(&mut group, 1, retain((0..4200).map(|n| message(&format!("z.{}.{n}", n / 100), n)).collect()));
     let mut sizes = |pattern| Vec::from_iter(scan(&mut group, 1, pattern).iter().map(Vec::len));
-    assert_eq!((sizes("z.7.*"), sizes("*.*.999")), (vec![64, 36], vec![0, 1]));
+    assert_eq!(sizes("z.7.*"), [64, 36]);
+    assert_eq!(sizes("*.*.999"), [1], "it seeks over the siblings of a literal word");
+    assert_eq!(sizes("z.*.*.x"), [0, 0], "it has to look at every key, in two pages");
 }
 
 #[test]

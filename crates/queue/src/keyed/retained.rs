@@ -7,7 +7,10 @@ use std::{
 
 use types::{ShortStr, Timestamp};
 
-use super::{Quota, Record};
+use super::{
+    Quota, Record,
+    seek::{Comparison, compare},
+};
 use crate::{PEEKED_MAX, Peeked, machine::NEVER, number, queue::Work};
 
 /// The most keys that one scan looks at.
@@ -93,23 +96,25 @@ impl Retention {
         }
     }
 
+    /// Returns the next page of matches. It seeks over the keys that cannot match, as a walk of a trie would.
     pub(crate) fn scan(&self, pattern: &[u8], from: &[u8]) -> Peeked {
-        let literal: usize =
-            words(pattern).take_while(|word| !matches!(*word, b"*" | b"#")).map(|word| word.len() + 1).sum();
-        let (prefix, is_exact) = (&pattern[..literal.saturating_sub(1)], literal > pattern.len());
-        let candidates = self.by_key.range::<[u8], _>((Bound::Included(prefix.max(from)), Bound::Unbounded));
-        let candidates = candidates.take_while(|(key, _)| {
-            key.as_bytes().strip_prefix(prefix).is_some_and(|rest| !is_exact || rest.is_empty())
-        });
+        let seek = |from: &[u8]| self.by_key.range::<[u8], _>((Bound::Included(from), Bound::Unbounded));
+        let mut candidates = seek(from);
         let (mut page, mut bytes) = (Peeked::default(), 0);
-        for (scanned, (key, Retained { record, .. })) in candidates.enumerate() {
-            if scanned == SCANNED_MAX || page.messages.len() == PEEKED_MAX || bytes >= PAGE_BYTES {
-                page.next_key = Some(key.clone());
-                break;
-            }
-            if matches(pattern, key.as_bytes()) {
-                bytes += u64::from(record.size);
-                page.messages.push(record.at);
+        for scanned in 0..=SCANNED_MAX {
+            let Some((key, Retained { record, .. })) = candidates.next() else { break };
+            match compare(pattern, key.as_bytes()) {
+                Comparison::End => break,
+                _ if scanned == SCANNED_MAX || page.messages.len() == PEEKED_MAX || bytes >= PAGE_BYTES => {
+                    page.next_key = Some(key.clone());
+                    break;
+                }
+                Comparison::Match => {
+                    bytes += u64::from(record.size);
+                    page.messages.push(record.at);
+                }
+                Comparison::Next => {}
+                Comparison::Seek(next) => candidates = seek(&next),
             }
         }
         page
@@ -129,21 +134,4 @@ impl Retention {
             old.record.release(work);
         }
     }
-}
-
-fn words(key: &[u8]) -> impl Iterator<Item = &[u8]> {
-    key.split(|byte| *byte == b'.')
-}
-
-fn matches(pattern: &[u8], key: &[u8]) -> bool {
-    let mut key = words(key);
-    for wanted in words(pattern) {
-        if wanted == b"#" {
-            return true;
-        }
-        if key.next().is_none_or(|word| wanted != b"*" && wanted != word) {
-            return false;
-        }
-    }
-    key.next().is_none()
 }
