@@ -30,11 +30,15 @@ mod publishing;
 mod repair;
 pub mod request;
 mod retry;
+mod selection;
 mod shared;
 mod state;
 mod time_slices;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 use types::ShortStr;
 
@@ -64,6 +68,8 @@ pub struct Connection {
     /// Sessions that were closed while they still had requests to act on.
     lingering: Vec<Session>,
     mails: Vec<Mail>,
+    /// A mail whose selection takes several time slices, and those behind it.
+    held_mails: VecDeque<Mail>,
     is_closed: bool,
     /// Set if sessions still had requests to act on when it was closed.
     was_busy_at_close: bool,
@@ -77,6 +83,7 @@ impl Connection {
             channels: BTreeMap::new(),
             lingering: Vec::new(),
             mails: Vec::new(),
+            held_mails: VecDeque::new(),
             is_closed: false,
             was_busy_at_close: false,
         }
@@ -213,6 +220,7 @@ impl Connection {
     /// Frees the memory that only a busy connection needs.
     pub fn trim(&mut self) {
         self.mails = Vec::new();
+        self.held_mails.shrink_to_fit();
         self.shared.trim();
         for session in self.channels.values_mut() {
             session.endpoint.outbox.trim();

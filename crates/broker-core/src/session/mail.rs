@@ -1,10 +1,12 @@
 //! The mail of a connection, each to the channel that it is for.
 
 use queue::CancelReason;
-use replication::SessionDelivery;
+use replication::{Answer, ChunkReplies, SessionDelivery};
 use types::{ConsumerKey, GroupId};
 
-use super::{Connection, Protocol, caller::Caller, order::Session, shared::Context};
+use super::{
+    Connection, Protocol, caller::Caller, declaring::Step, order::Session, selection::Selection, shared::Context,
+};
 use crate::{
     failure::Failure,
     services::mailbox::{Address, Affected, Mail},
@@ -18,12 +20,63 @@ impl Connection {
         let mut mails = std::mem::take(&mut self.mails);
         self.shared.client.mailbox.take(&mut mails);
         for mail in mails.drain(..) {
-            self.on_one_mail(protocol, mail);
+            if mail.may_overtake() {
+                self.on_one_mail(protocol, mail);
+            } else if !self.held_mails.is_empty() {
+                self.held_mails.push_back(mail);
+            } else {
+                self.select_and_act(protocol, mail);
+            }
         }
         self.mails = mails;
         // Here and not only in the flush: a channel that drains now has events, which the caller polls next.
         self.use_room(protocol);
         self.end_lingering();
+    }
+
+    /// Acts on the mails that were held, until the time slice is over.
+    pub(super) fn resume_mail(&mut self, protocol: &mut impl Protocol) {
+        while let Some(mail) = self.held_mails.pop_front() {
+            self.select_and_act(protocol, mail);
+            if self.shared.selection.is_some() {
+                break;
+            }
+        }
+    }
+
+    /// Acts on the next mail, or holds it if its selection is not done within the time slice.
+    fn select_and_act(&mut self, protocol: &mut impl Protocol, mail: Mail) {
+        // A selection that was begun ends with its consumer.
+        let begun = self.shared.selection.take();
+        self.shared.selection = self.selection_of(&mail).map(|new| begun.unwrap_or(new));
+        if self.shared.advance_selection() {
+            self.on_one_mail(protocol, mail);
+            self.shared.selection = None;
+        } else {
+            self.held_mails.push_front(mail);
+            self.shared.schedule_slice();
+        }
+    }
+
+    fn selection_of(&self, mail: &Mail) -> Option<Box<Selection>> {
+        match mail {
+            Mail::Delivery { to, delivery } => self.session_at(*to)?.consuming.selection_of_delivery(delivery),
+            Mail::Page { to, number, page } => self.session_at(*to)?.consuming.selection_of_page(*number, page),
+            Mail::Replied { to, replies: ChunkReplies::Applied(answers), .. } => {
+                let Step::Browse(_, browse) = self.session_at(*to)?.declaring.operations.first()? else { return None };
+                let pages = answers.iter().filter_map(|answer| match answer {
+                    Answer::Peeked(page) => Some(&page.records),
+                    _ => None,
+                });
+                Some(Selection::new(browse.selector.as_ref()?, pages.flatten()))
+            }
+            _ => None,
+        }
+    }
+
+    fn session_at(&self, to: Address) -> Option<&Session> {
+        let mut candidates = self.channels.get(&to.channel).into_iter().chain(&self.lingering);
+        candidates.find(|channel| channel.endpoint.session == to.session)
     }
 
     fn on_one_mail(&mut self, protocol: &mut impl Protocol, mail: Mail) {
@@ -92,6 +145,13 @@ impl Connection {
                 channel.fail(&mut cx, &Failure::internal(SESSION_LOST), Caller::default());
             }
         }
+    }
+}
+
+impl Mail {
+    /// Returns whether it concerns the connection as a whole, and need not wait for the mail of its sessions.
+    fn may_overtake(&self) -> bool {
+        matches!(self, Mail::NextSlice | Mail::AlarmChanged | Mail::ForceClose(_) | Mail::Wake)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use routing::Routes;
 
-use super::{Protocol, flow::Flow, time_slices::TimeSlices};
+use super::{Protocol, flow::Flow, selection::Selection, time_slices::TimeSlices};
 use crate::client::Client;
 
 /// Output beyond which deliveries wait in the session. Enough to fill a socket's buffer more than once. Unit: bytes.
@@ -26,6 +26,8 @@ pub(crate) struct Shared {
     pub(crate) routes: Routes,
     /// How long the connection has kept its thread, and which sessions wait to continue.
     pub(super) time_slices: TimeSlices,
+    /// For the mail that is acted on, or waits at the front.
+    pub(super) selection: Option<Box<Selection>>,
     /// The cost of the current batch, and which sessions wait for room.
     pub(super) flow: Flow,
 }
@@ -68,6 +70,7 @@ impl Shared {
             busy: Vec::new(),
             routes: Routes::new(),
             time_slices: TimeSlices::default(),
+            selection: None,
             flow: Flow::default(),
         }
     }

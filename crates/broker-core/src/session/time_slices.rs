@@ -28,8 +28,9 @@ impl Shared {
         self.schedule_slice();
     }
 
-    fn schedule_slice(&mut self) {
-        if self.time_slices.is_scheduled || self.time_slices.waiting.is_empty() {
+    pub(super) fn schedule_slice(&mut self) {
+        let has_work = !self.time_slices.waiting.is_empty() || self.selection.is_some();
+        if self.time_slices.is_scheduled || !has_work {
             return;
         }
         self.time_slices.is_scheduled = true;
@@ -51,6 +52,11 @@ impl Connection {
             if self.shared.time_slices.current.is_over() {
                 break;
             }
+        }
+        if !self.held_mails.is_empty() {
+            // A slice of its own, or busy sessions would starve it.
+            self.shared.time_slices.current = TimeSlice::default();
+            self.resume_mail(protocol);
         }
         self.shared.time_slices.is_scheduled = false;
         self.shared.schedule_slice();

@@ -34,7 +34,7 @@ pub(crate) fn browsed<P: Protocol>(
 ) -> Result<(), Failure> {
     records.retain(|record| !record.is_empty());
     if let Some(selector) = &browse.selector {
-        records.retain(|record| selector.wants(&cx.shared.client, record));
+        records.retain(|record| cx.shared.selects(selector, record));
     }
     let messages = shown(cx, place.queue, records)?;
     endpoint.send(cx, Response::Page { messages, next });

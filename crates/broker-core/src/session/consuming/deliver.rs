@@ -68,11 +68,7 @@ impl Consuming {
                     }
                     continue;
                 }
-                if consumer
-                    .selector
-                    .as_ref()
-                    .is_some_and(|selector| !selector.wants(&cx.shared.client, &message.record))
-                {
+                if consumer.selector.as_ref().is_some_and(|selector| !cx.shared.selects(selector, &message.record)) {
                     let chunk = endpoint.chunk(cx.shared, consumer.group);
                     chunk.settle(Disposition::Ack, consumer.queue, number, SeqRange::one(seq));
                     continue;

@@ -20,7 +20,7 @@ use crate::{failure::Failure, listing::Position, message::streamed::Filter, serv
 #[derive(Debug)]
 pub(crate) struct Reader {
     next: StreamStart,
-    filter: Filter,
+    pub(super) filter: Filter,
     /// The number of messages that the last page has brought. The next is read when no earlier ones wait.
     last_page: usize,
     reading: Option<JoinHandle<()>>,
@@ -96,7 +96,7 @@ impl Consuming {
         for (seq, record) in (page.offset + 1..).zip(page.records.iter()) {
             reader.next = StreamStart::Offset(seq);
             let selector = consumer.selector.as_ref();
-            if reader.filter.wants(record) && selector.is_none_or(|selector| selector.wants(&shared.client, record)) {
+            if reader.filter.wants(record) && selector.is_none_or(|selector| shared.selects(selector, record)) {
                 let message = DeliveredRecord { record: record.clone(), ..DeliveredRecord::default() };
                 consumer.supply.add(record.len());
                 consumer.waiting.push_back(Waiting { seq, message });

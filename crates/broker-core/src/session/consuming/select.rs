@@ -1,26 +1,18 @@
-//! Applies a consumer's selector to stored messages.
+//! Finds the records of a mail that a consumer's selector applies to.
 
-use bytes::Bytes;
-use message::{Format, Stored, amqp10::Sections};
-use replication::clock;
-use types::ShortStr;
+use replication::{SessionDelivery, StreamPage};
 
-use super::super::request::Selector;
-use crate::client::Client;
+use super::{super::selection::Selection, Consuming};
 
-impl Selector {
-    /// Returns whether the message matches. A record that cannot be read does: its delivery fails, and so the client
-    /// hears of it.
-    pub(super) fn wants(&self, client: &Client, record: &Bytes) -> bool {
-        let Ok(stored) = Stored::decode(record.clone()) else { return true };
-        if self.skips_own && client.has_sent(&stored.stamp) {
-            return false;
-        }
-        if self.filter.is_empty() {
-            return true;
-        }
-        let Ok(stamped) = stored.into_format(Format::Amqp10, &ShortStr::EMPTY) else { return true };
-        let sections = Sections::scan(&[&stamped.message.properties, &stamped.message.body]).unwrap_or_default();
-        self.filter.matches(&sections, clock::now().0)
+impl Consuming {
+    pub(crate) fn selection_of_delivery(&self, delivery: &SessionDelivery) -> Option<Box<Selection>> {
+        let selector = self.consumers.get(delivery.consumer.number)?.selector.as_ref()?;
+        Some(Selection::new(selector, delivery.messages.iter().map(|message| &message.record)))
+    }
+
+    pub(crate) fn selection_of_page(&self, number: u32, page: &StreamPage) -> Option<Box<Selection>> {
+        let consumer = self.consumers.get(number)?;
+        let filter = &consumer.reader.as_ref()?.filter;
+        Some(Selection::new(consumer.selector.as_ref()?, page.records.iter().filter(|record| filter.wants(record))))
     }
 }
