@@ -31,7 +31,8 @@ const LEVELS: [(&str, &str); 8] = [
     ("none", "off"),
 ];
 /// What logs: our parts, and the libraries that may have something to say.
-const TARGETS: [&str; 57] = [
+const TARGETS: [&str; 58] = [
+    "amqp091_client",
     "amqp10_client",
     "amqp10_codec",
     "amqp10_connection",
