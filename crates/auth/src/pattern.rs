@@ -11,8 +11,8 @@ use std::{
 use patterns::{Expression, LookAround};
 use regex::bytes::Regex;
 
-/// Most compiled patterns that are kept. A cluster has far fewer; with more, the cache is emptied now and then, which
-/// only costs time.
+/// Most compiled patterns that are kept; with more, the cache is emptied now and then. Patterns with `{client_id}` can
+/// exceed it, so connections cache their own results.
 const CACHED_MAX: usize = 1024;
 
 /// Why a text cannot be used as a permission pattern: it is no regular expression, or too large a one.

@@ -91,7 +91,7 @@ pub(crate) struct Moves {
 }
 
 impl Moves {
-    /// Drops the deduplication state of a queue that is no longer here.
+    /// Drops the deduplication state of a queue that has left this group.
     pub(crate) fn forget(&mut self, queue: QueueId) {
         self.tables.remove(&queue);
         if let Some(offers) = &mut self.offers {

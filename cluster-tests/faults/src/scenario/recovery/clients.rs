@@ -16,6 +16,7 @@ use types::FieldTable;
 
 use crate::amqp::{ANSWER_TIME_MAX, Client, Incoming};
 
+/// Paces the load and reconnections, so that the publishers leave CPU time for seven nodes. No check depends on it.
 const INTERVAL: Duration = Duration::from_millis(10);
 
 pub(super) struct Publishers {
