@@ -99,6 +99,9 @@ pub enum Command {
     /// Changes the members of the cluster, or where replicas are placed. Reply: `Done`, `Admitted`, or a refusal
     /// `Cluster`.
     Cluster(ClusterCommand),
+    /// Applies a `DeclareExchange` or a `Bind`, and counts what it creates against the quotas of its creator. Reply: that
+    /// of the command, or a refusal `LimitReached`. From data format 4 on.
+    Attributed(crate::Creator, Box<Command>),
 }
 
 /// The first vhost and the first user of a new cluster, for [`Command::Bootstrap`].

@@ -1,11 +1,20 @@
 //! The switch to data format 4 (ADR 0012).
 
-use crate::{ClusterCommand, Command, Machine};
+use crate::{ClusterCommand, Command, Machine, Quota, SetUserLimit, SetVhostLimit, UserLimit, VhostLimit};
 
 /// The feature level of data format 4.
 pub const FORMAT_4_LEVEL: u32 = 10;
 
 impl Command {
+    /// Returns the quota that the command sets or clears, with its value. Such a command needs data format 4.
+    pub fn quota(&self) -> Option<(Quota, Option<i64>)> {
+        match *self {
+            Command::SetVhostLimit(SetVhostLimit { limit: VhostLimit::Quota(quota), value, .. })
+            | Command::SetUserLimit(SetUserLimit { limit: UserLimit::Quota(quota), value, .. }) => Some((quota, value)),
+            _ => None,
+        }
+    }
+
     /// Returns the command that switches the cluster to data format 4, which includes format 3. All members must understand it.
     pub fn adopt_format_4() -> Self {
         Command::Cluster(ClusterCommand::UseFeatureLevel { level: FORMAT_4_LEVEL })

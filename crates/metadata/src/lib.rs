@@ -33,6 +33,7 @@ mod no_effect;
 mod pattern;
 mod policy;
 mod queue;
+mod quota;
 mod refusal;
 mod reply;
 mod reply_text;
@@ -62,14 +63,15 @@ pub use exchange::{Exchange, ExchangeKind};
 pub use format::FORMAT_4_LEVEL;
 pub use limits::{ClusterLimit, UserLimit, UserLimits, VhostLimit, VhostLimits};
 pub use machine::{
-    ChangedPolicy, Counts, InvariantBroken, Machine, ParameterRef, PolicyPreview, Previewed, Record, RestoreError,
-    TopicPermissionsRef,
+    ChangedPolicy, Counts, Created, Creator, InvariantBroken, Machine, ParameterRef, PolicyPreview, Previewed, Record,
+    RestoreError, TopicPermissionsRef,
 };
 pub use moves::{Attempt, MoveCommand, Moves, Phase, WantedMove};
 pub use no_effect::POLICY_KEYS_WITHOUT_EFFECT;
 pub use pattern::{Pattern, PatternError};
 pub use policy::{AppliedPolicies, ApplyTo, Policy, policy_keys};
 pub use queue::{ConnectionId, Home, Queue, QueueType, STATE_QUEUE};
+pub use quota::{Measure, Quota, Quotas, Tenant};
 pub use refusal::{BindingInvalid, ExchangeInvalid, Inequivalence, InvalidArg, LimitReached, Refusal, Resource, Shown};
 pub use reply::{Change, Reply};
 pub use stream::{ARGUMENTS as STREAM_ARGUMENTS, FORMAT_LEVEL as STREAM_FORMAT_LEVEL, StreamSettings, interval_ms};

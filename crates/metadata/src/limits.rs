@@ -1,7 +1,8 @@
 //! Limits that operators set for vhosts, for users and for the whole cluster.
 //!
-//! The machine enforces the limits on queues, exchanges and vhosts. The limits on connections and channels it only
-//! keeps.
+//! The machine enforces the limits on queues, exchanges, bindings and vhosts. The others it only keeps.
+
+use crate::{Quota, Quotas};
 
 /// A limit of a vhost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -10,6 +11,8 @@ pub enum VhostLimit {
     MaxConnections,
     /// `max-queues`
     MaxQueues,
+    /// A quota.
+    Quota(Quota),
 }
 
 /// A limit of a user.
@@ -19,6 +22,8 @@ pub enum UserLimit {
     MaxConnections,
     /// `max-channels`
     MaxChannels,
+    /// A quota.
+    Quota(Quota),
 }
 
 /// A limit of the whole cluster: a global parameter whose value is a number.
@@ -39,6 +44,8 @@ pub struct VhostLimits {
     pub max_connections: Option<i64>,
     /// Most queues.
     pub max_queues: Option<i64>,
+    /// The quotas.
+    pub quotas: Quotas,
 }
 
 /// The limits of a user, as they were set. A negative value means no limit.
@@ -48,15 +55,22 @@ pub struct UserLimits {
     pub max_connections: Option<i64>,
     /// Most channels.
     pub max_channels: Option<i64>,
+    /// The quotas.
+    pub quotas: Quotas,
 }
 
 impl VhostLimit {
-    /// All limits of a vhost.
+    /// The limits of a vhost that RabbitMQ has too.
     pub const ALL: [VhostLimit; 2] = [VhostLimit::MaxConnections, VhostLimit::MaxQueues];
+
+    /// Returns all limits of a vhost, with the quotas.
+    pub fn all() -> impl Iterator<Item = Self> {
+        VhostLimit::ALL.into_iter().chain(Quota::all().map(VhostLimit::Quota))
+    }
 
     /// Returns the limit of that name.
     pub fn parse(text: &[u8]) -> Option<Self> {
-        VhostLimit::ALL.into_iter().find(|limit| limit.as_str().as_bytes() == text)
+        VhostLimit::all().find(|limit| limit.as_str().as_bytes() == text)
     }
 
     /// Returns the limit's name.
@@ -64,17 +78,23 @@ impl VhostLimit {
         match self {
             VhostLimit::MaxConnections => "max-connections",
             VhostLimit::MaxQueues => "max-queues",
+            VhostLimit::Quota(quota) => quota.as_str(),
         }
     }
 }
 
 impl UserLimit {
-    /// All limits of a user.
+    /// The limits of a user that RabbitMQ has too.
     pub const ALL: [UserLimit; 2] = [UserLimit::MaxConnections, UserLimit::MaxChannels];
+
+    /// Returns all limits of a user, with the quotas.
+    pub fn all() -> impl Iterator<Item = Self> {
+        UserLimit::ALL.into_iter().chain(Quota::all().map(UserLimit::Quota))
+    }
 
     /// Returns the limit of that name.
     pub fn parse(text: &[u8]) -> Option<Self> {
-        UserLimit::ALL.into_iter().find(|limit| limit.as_str().as_bytes() == text)
+        UserLimit::all().find(|limit| limit.as_str().as_bytes() == text)
     }
 
     /// Returns the limit's name.
@@ -82,6 +102,7 @@ impl UserLimit {
         match self {
             UserLimit::MaxConnections => "max-connections",
             UserLimit::MaxChannels => "max-channels",
+            UserLimit::Quota(quota) => quota.as_str(),
         }
     }
 }
@@ -103,6 +124,7 @@ impl VhostLimits {
         match limit {
             VhostLimit::MaxConnections => self.max_connections,
             VhostLimit::MaxQueues => self.max_queues,
+            VhostLimit::Quota(quota) => self.quotas.get(quota),
         }
     }
 
@@ -111,10 +133,12 @@ impl VhostLimits {
         in_force(self.get(limit))
     }
 
-    pub(crate) fn slot(&mut self, limit: VhostLimit) -> &mut Option<i64> {
+    /// Sets or clears a limit, and returns its last value.
+    pub(crate) fn replace(&mut self, limit: VhostLimit, value: Option<i64>) -> Option<i64> {
         match limit {
-            VhostLimit::MaxConnections => &mut self.max_connections,
-            VhostLimit::MaxQueues => &mut self.max_queues,
+            VhostLimit::MaxConnections => std::mem::replace(&mut self.max_connections, value),
+            VhostLimit::MaxQueues => std::mem::replace(&mut self.max_queues, value),
+            VhostLimit::Quota(quota) => self.quotas.replace(quota, value),
         }
     }
 }
@@ -125,6 +149,7 @@ impl UserLimits {
         match limit {
             UserLimit::MaxConnections => self.max_connections,
             UserLimit::MaxChannels => self.max_channels,
+            UserLimit::Quota(quota) => self.quotas.get(quota),
         }
     }
 
@@ -133,10 +158,12 @@ impl UserLimits {
         in_force(self.get(limit))
     }
 
-    pub(crate) fn slot(&mut self, limit: UserLimit) -> &mut Option<i64> {
+    /// Sets or clears a limit, and returns its last value.
+    pub(crate) fn replace(&mut self, limit: UserLimit, value: Option<i64>) -> Option<i64> {
         match limit {
-            UserLimit::MaxConnections => &mut self.max_connections,
-            UserLimit::MaxChannels => &mut self.max_channels,
+            UserLimit::MaxConnections => std::mem::replace(&mut self.max_connections, value),
+            UserLimit::MaxChannels => std::mem::replace(&mut self.max_channels, value),
+            UserLimit::Quota(quota) => self.quotas.replace(quota, value),
         }
     }
 }

@@ -21,6 +21,7 @@ mod limits;
 mod parameters;
 mod policies;
 mod preview;
+mod quotas;
 mod read;
 mod restore;
 mod topic_permissions;
@@ -29,6 +30,7 @@ mod write;
 pub use check::InvariantBroken;
 pub use parameters::ParameterRef;
 pub use preview::{ChangedPolicy, PolicyPreview, Previewed};
+pub use quotas::{Created, Creator};
 pub use read::Counts;
 pub use restore::{Record, RestoreError};
 pub use topic_permissions::TopicPermissionsRef;
@@ -61,6 +63,7 @@ pub struct Machine {
     local_homes: BTreeMap<Home, usize>,
     /// Index of the exclusive queues among `queues`.
     by_owner: BTreeSet<(ConnectionId, QueueId)>,
+    creators: quotas::Creators,
 }
 
 /// A vhost and everything in it.
@@ -127,7 +130,9 @@ impl Machine {
                 Ok(commands::delete_global_parameter::apply(self, name, &mut events))
             }
             Command::Cluster(c) => commands::cluster::apply(self, c, now, &mut events),
+            Command::Attributed(creator, command) => return self.apply_attributed(creator, command, now),
         };
+        self.creators.follow(&events);
         (reply.unwrap_or_else(Reply::Refused), events)
     }
 
@@ -168,6 +173,7 @@ impl Machine {
             | Command::DeleteParameter(_)
             | Command::PutGlobalParameter(_)
             | Command::DeleteGlobalParameter { .. }
+            | Command::Attributed(..)
             | Command::Cluster(_) => None,
         }
     }
@@ -207,6 +213,7 @@ impl Machine {
             | Command::DeleteParameter(_)
             | Command::PutGlobalParameter(_)
             | Command::DeleteGlobalParameter { .. }
+            | Command::Attributed(..)
             | Command::Cluster(_) => None,
         }
     }

@@ -6,6 +6,7 @@ mod command;
 mod fields;
 mod moves;
 mod names;
+mod quotas;
 mod record;
 
 use bytes::Bytes;

@@ -64,6 +64,16 @@ impl Broker {
             return Err(AdminError::Refused { code: refusal.reply_code(), text: refusal.reply_text() });
         }
         self.check_policies_of_senders(&command)?;
+        if let Some((quota, value)) = command.quota()
+            && !self.read_metadata().has_format_4()
+        {
+            if value.is_none() {
+                return Ok(MetadataReply::Done(metadata::Change::Unchanged));
+            }
+            let text =
+                format!("{} needs the feature flag data_format_4: upgrade all nodes, and enable it", quota.as_str());
+            return Err(AdminError::Refused { code: PRECONDITION_FAILED, text });
+        }
         if command.has_look_around()
             && let Some(old) = self.services.metadata().without_look_around()
         {

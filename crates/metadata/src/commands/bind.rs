@@ -32,13 +32,17 @@ pub(crate) fn check(machine: &Machine, c: &Bind) -> Result<Binding, Refusal> {
     }
     let kind = source.kind.routes_as(&source.arguments);
     exchange_arguments::check_binding(kind, &c.destination, &c.routing_key, &c.arguments)?;
-    Ok(Binding {
+    let binding = Binding {
         vhost: c.vhost.clone(),
         source: c.source.clone(),
         destination,
         routing_key: c.routing_key.clone(),
         arguments: c.arguments.clone(),
-    })
+    };
+    match machine.check_vhost_quota(&c.vhost, crate::Measure::Bindings) {
+        Err(refusal) if !machine.has_binding(&c.vhost, &binding.key()) => Err(refusal),
+        _ => Ok(binding),
+    }
 }
 
 /// Refuses to change bindings of the default exchange, which are fixed.

@@ -54,6 +54,7 @@ pub(crate) fn check(machine: &Machine, c: &DeclareExchange) -> Result<Option<Exc
     }
     exchange_arguments::check_alternate(&resource, &c.arguments)?;
     machine.check_exchange_limit(&resource)?;
+    machine.check_vhost_quota(&c.vhost, crate::Measure::Exchanges)?;
     exchange_arguments::check(&resource, kind, &c.arguments)?;
     Ok(Some(kind))
 }

@@ -6,7 +6,7 @@ use super::put_policy;
 use crate::{Change, Event, Exchange, ExchangeKind, Machine, PutPolicy, PutVhost, Refusal, Reply, Vhost};
 
 /// The exchanges of every new vhost: name, type, and whether it is internal. The default exchange is not stored.
-const PREDECLARED: [(&str, ExchangeKind, bool); 7] = [
+pub(crate) const PREDECLARED: [(&str, ExchangeKind, bool); 7] = [
     ("amq.direct", ExchangeKind::Direct, false),
     ("amq.fanout", ExchangeKind::Fanout, false),
     ("amq.headers", ExchangeKind::Headers, false),

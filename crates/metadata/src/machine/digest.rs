@@ -51,6 +51,10 @@ fn put_record(out: &mut BytesMut, record: &Record) {
             out.put_u8(14);
             put_bytes(out, format!("{moves:?}").as_bytes());
         }
+        Record::Creator(object, creator) => {
+            out.put_u8(15);
+            put_bytes(out, format!("{object:?} {creator:?}").as_bytes());
+        }
         Record::Vhost(vhost) => put_vhost(out, vhost),
         Record::User(user) => put_user(out, user),
         Record::Permissions { user, vhost, permissions } => {
@@ -91,6 +95,7 @@ fn put_vhost(out: &mut BytesMut, vhost: &Vhost) {
     put_texts(out, vhost.tags.iter().map(|tag| tag.as_bytes()));
     out.put_slice(&[vhost.tracing, vhost.protected].map(u8::from));
     put_limits(out, [vhost.limits.max_connections, vhost.limits.max_queues]);
+    put_quotas(out, &vhost.limits.quotas);
     out.put_u64_le(vhost.created_at.0);
 }
 
@@ -106,6 +111,13 @@ fn put_limits(out: &mut BytesMut, limits: [Option<i64>; 2]) {
     for limit in limits {
         out.put_u8(u8::from(limit.is_some()));
         out.put_i64_le(limit.unwrap_or_default());
+    }
+}
+
+fn put_quotas(out: &mut BytesMut, quotas: &crate::Quotas) {
+    for (quota, value) in quotas.iter() {
+        put_bytes(out, quota.as_str().as_bytes());
+        out.put_i64_le(value);
     }
 }
 
@@ -125,6 +137,7 @@ fn put_user(out: &mut BytesMut, user: &User) {
     put_len(out, user.tags.len());
     put_texts(out, user.tags.iter().map(|tag| tag.as_bytes()));
     put_limits(out, [user.limits.max_connections, user.limits.max_channels]);
+    put_quotas(out, &user.limits.quotas);
 }
 
 fn put_exchange(out: &mut BytesMut, exchange: &Exchange) {

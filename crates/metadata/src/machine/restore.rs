@@ -81,6 +81,8 @@ pub enum Record {
     Binding(Binding),
     /// The moves of queues; missing until there was one.
     Moves(crate::Moves),
+    /// The creator of an exchange or a binding that counts against a quota. From data format 4 on.
+    Creator(crate::Created, crate::Creator),
 }
 
 /// The reason why records do not make a machine.
@@ -117,6 +119,7 @@ impl Machine {
             .chain(exchanges.map(|exchange| Record::Exchange(Exchange { history: None, ..exchange.clone() })))
             .chain(self.queues.values().map(|queue| Record::Queue(legacy::stored(self, queue.clone()))))
             .chain(self.vhosts.values().flat_map(VhostState::binding_records))
+            .chain(self.creators.iter().cloned().map(|(object, creator)| Record::Creator(object, creator)))
             .chain((self.moves != crate::Moves::default()).then(|| Record::Moves(self.moves.clone())))
     }
 
@@ -171,6 +174,7 @@ impl Machine {
             Record::Cluster(cluster) => self.cluster = cluster,
             Record::Zones(zones) => self.zones = zones,
             Record::Moves(moves) => self.moves = moves,
+            Record::Creator(object, creator) => self.note_creator(object, &creator).ok_or(RestoreError::OutOfOrder)?,
             Record::FeatureLevel(level) => self.feature_level = level,
             Record::Vhost(vhost) => {
                 let (name, tags) = (vhost.name.compact(), vhost.tags.iter().map(|tag| tag.compact()).collect());
@@ -244,6 +248,7 @@ impl Machine {
             | Record::Cluster(_)
             | Record::Zones(_)
             | Record::Moves(_)
+            | Record::Creator(..)
             | Record::FeatureLevel(_)
             | Record::Vhost(_)
             | Record::User(_)

@@ -192,7 +192,12 @@ impl Machine {
         let vhost = successor.vhost.clone();
         self.insert_queue(successor, events);
         for binding in bindings {
-            self.insert_binding(&vhost, Binding { destination: new.clone(), ..binding }, events);
+            let creator = self.creators.remove_binding(&binding);
+            let binding = Binding { destination: new.clone(), ..binding };
+            self.insert_binding(&vhost, binding.clone(), events);
+            if let Some(creator) = creator {
+                self.note_creator(crate::Created::Binding(binding), &creator);
+            }
         }
     }
 
@@ -290,7 +295,7 @@ fn paired_with<'a>(
 
 impl VhostState {
     /// Returns the binding with the names that are stored here already, and everything else in memory of its own.
-    fn own(&self, binding: Binding) -> Binding {
+    pub(super) fn own(&self, binding: Binding) -> Binding {
         let own = |name: &ShortStr| match self.exchanges.get(name) {
             Some(exchange) => exchange.name.clone(),
             None => name.compact(),

@@ -44,6 +44,15 @@ pub enum ExchangeInvalid {
 /// The limit that allows no more queues, exchanges or vhosts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LimitReached {
+    /// A quota on exchanges or bindings.
+    Quota {
+        /// Whose it is.
+        tenant: crate::Tenant,
+        /// Its kind.
+        quota: crate::Quota,
+        /// Its value.
+        limit: u64,
+    },
     /// The limit of queues in a vhost.
     QueuesInVhost {
         /// The queue that was to be declared.

@@ -36,6 +36,10 @@ pub(super) fn exchange(reason: &ExchangeInvalid) -> String {
 
 pub(super) fn limit(reached: &LimitReached) -> String {
     match reached {
+        LimitReached::Quota { tenant, quota, limit } => format!(
+            "{tenant} has reached its limit {} ({limit}): delete unused ones, or raise the limit",
+            quota.as_str()
+        ),
         LimitReached::QueuesInVhost { queue, vhost, limit } => {
             format!("cannot declare queue '{queue}': queue limit in vhost '{vhost}' ({limit}) is reached")
         }

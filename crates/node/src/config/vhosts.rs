@@ -72,7 +72,8 @@ pub(crate) fn templates(
 }
 
 fn limits_of(entry: &LimitsEntry) -> anyhow::Result<(Pattern, VhostLimits)> {
-    let limits = VhostLimits { max_connections: entry.max_connections, max_queues: entry.max_queues };
+    let limits =
+        VhostLimits { max_connections: entry.max_connections, max_queues: entry.max_queues, ..VhostLimits::default() };
     Ok((Pattern::checked(&entry.pattern).context("pattern")?, limits))
 }
 

@@ -38,13 +38,15 @@ pub(super) fn vhost_defaults_to_wire(defaults: &VhostDefaults) -> Option<wire::V
     (*defaults != VhostDefaults::default()).then(|| wire::VhostDefaults {
         max_connections: defaults.limits.max_connections,
         max_queues: defaults.limits.max_queues,
+        quotas: super::quotas::to_wire(&defaults.limits.quotas),
         operator_policies: defaults.operator_policies.iter().map(policy_to_wire).collect(),
     })
 }
 
 pub(super) fn vhost_defaults_from_wire(defaults: Option<wire::VhostDefaults>) -> Option<VhostDefaults> {
     let defaults = defaults.unwrap_or_default();
-    let limits = VhostLimits { max_connections: defaults.max_connections, max_queues: defaults.max_queues };
+    let quotas = super::quotas::from_wire(&defaults.quotas)?;
+    let limits = VhostLimits { max_connections: defaults.max_connections, max_queues: defaults.max_queues, quotas };
     let operator_policies = defaults.operator_policies.into_iter().map(policy_from_wire).collect::<Option<_>>()?;
     Some(VhostDefaults { limits, operator_policies })
 }
@@ -59,11 +61,12 @@ pub(super) fn delete_policy_from_wire(c: wire::DeletePolicy) -> Option<DeletePol
 
 pub(super) fn vhost_limit_to_wire(c: &SetVhostLimit) -> wire::VhostLimit {
     use vhost_limit::Limit as W;
-    let limit = match c.limit {
-        VhostLimit::MaxConnections => W::MaxConnections,
-        VhostLimit::MaxQueues => W::MaxQueues,
+    let (limit, quota) = match c.limit {
+        VhostLimit::MaxConnections => (W::MaxConnections, ""),
+        VhostLimit::MaxQueues => (W::MaxQueues, ""),
+        VhostLimit::Quota(quota) => (W::Quota, quota.as_str()),
     };
-    wire::VhostLimit { vhost: c.vhost.bytes(), limit: limit.into(), value: c.value }
+    wire::VhostLimit { vhost: c.vhost.bytes(), limit: limit.into(), value: c.value, quota: quota.to_owned() }
 }
 
 pub(super) fn vhost_limit_from_wire(c: wire::VhostLimit) -> Option<SetVhostLimit> {
@@ -72,17 +75,19 @@ pub(super) fn vhost_limit_from_wire(c: wire::VhostLimit) -> Option<SetVhostLimit
         W::None => return None,
         W::MaxConnections => VhostLimit::MaxConnections,
         W::MaxQueues => VhostLimit::MaxQueues,
+        W::Quota => VhostLimit::Quota(metadata::Quota::parse(c.quota.as_bytes())?),
     };
     Some(SetVhostLimit { vhost: name(c.vhost)?, limit, value: c.value })
 }
 
 pub(super) fn user_limit_to_wire(c: &SetUserLimit) -> wire::UserLimit {
     use user_limit::Limit as W;
-    let limit = match c.limit {
-        UserLimit::MaxConnections => W::MaxConnections,
-        UserLimit::MaxChannels => W::MaxChannels,
+    let (limit, quota) = match c.limit {
+        UserLimit::MaxConnections => (W::MaxConnections, ""),
+        UserLimit::MaxChannels => (W::MaxChannels, ""),
+        UserLimit::Quota(quota) => (W::Quota, quota.as_str()),
     };
-    wire::UserLimit { user: c.user.bytes(), limit: limit.into(), value: c.value }
+    wire::UserLimit { user: c.user.bytes(), limit: limit.into(), value: c.value, quota: quota.to_owned() }
 }
 
 pub(super) fn user_limit_from_wire(c: wire::UserLimit) -> Option<SetUserLimit> {
@@ -91,6 +96,7 @@ pub(super) fn user_limit_from_wire(c: wire::UserLimit) -> Option<SetUserLimit> {
         W::None => return None,
         W::MaxConnections => UserLimit::MaxConnections,
         W::MaxChannels => UserLimit::MaxChannels,
+        W::Quota => UserLimit::Quota(metadata::Quota::parse(c.quota.as_bytes())?),
     };
     Some(SetUserLimit { user: name(c.user)?, limit, value: c.value })
 }

@@ -35,6 +35,7 @@ pub(super) fn to_wire(command: &Command) -> W {
             tags: names_to_wire(&c.tags),
             max_connections: None,
             max_channels: None,
+            quotas: Vec::new(),
         }),
         Command::DeleteUser { user } => W::DeleteUser(wire::Name { name: user.bytes() }),
         Command::SetPassword(c) => W::SetPassword(wire::SetPassword {
@@ -70,6 +71,7 @@ pub(super) fn to_wire(command: &Command) -> W {
         Command::DeleteParameter(c) => W::DeleteParameter(admin::delete_parameter_to_wire(c)),
         Command::PutGlobalParameter(c) => W::PutGlobalParameter(admin::global_parameter_to_wire(c)),
         Command::DeleteGlobalParameter { name } => W::DeleteGlobalParameter(wire::Name { name: name.bytes() }),
+        Command::Attributed(creator, inner) => super::quotas::attributed_to_wire(creator, inner),
         Command::Cluster(c) => W::Cluster(cluster::command_to_wire(c)),
     }
 }
@@ -210,6 +212,7 @@ fn read(command: W) -> Option<Command> {
         W::DeleteParameter(c) => Command::DeleteParameter(admin::delete_parameter_from_wire(c)?),
         W::PutGlobalParameter(c) => Command::PutGlobalParameter(admin::global_parameter_from_wire(c)?),
         W::DeleteGlobalParameter(c) => Command::DeleteGlobalParameter { name: name(c.name)? },
+        W::Attributed(c) => super::quotas::attributed_from_wire(c)?,
         W::Cluster(c) => Command::Cluster(cluster::command_from_wire(c)?),
     })
 }

@@ -13,6 +13,7 @@ use super::{
         connection_from_wire, connection_to_wire, home_from_wire, home_to_wire, name, names_from_wire, names_to_wire,
         password_to_wire, queue_type_from_wire, queue_type_to_wire, some_password,
     },
+    quotas,
 };
 use crate::generated::metadata::{self as wire, record::Record as W};
 
@@ -24,6 +25,7 @@ pub(super) fn to_wire(record: &Record) -> wire::Record {
         Record::Cluster(cluster) => W::Cluster(cluster::to_wire(cluster)),
         Record::Zones(zones) => W::Zones(cluster::zones_to_wire(zones)),
         Record::Moves(moves) => W::Moves(super::moves::to_wire(moves)),
+        Record::Creator(object, creator) => W::Created(quotas::created_to_wire(object, creator)),
         Record::FeatureLevel(level) => W::FeatureLevel(*level),
         Record::Vhost(vhost) => W::Vhost(vhost_to_wire(vhost)),
         Record::User(user) => W::User(wire::PutUser {
@@ -32,6 +34,7 @@ pub(super) fn to_wire(record: &Record) -> wire::Record {
             tags: names_to_wire(&user.tags),
             max_connections: user.limits.max_connections,
             max_channels: user.limits.max_channels,
+            quotas: quotas::to_wire(&user.limits.quotas),
         }),
         Record::Permissions { user, vhost, permissions } => W::Permissions(wire::Permissions {
             user: user.bytes(),
@@ -77,6 +80,7 @@ fn vhost_to_wire(vhost: &Vhost) -> wire::Vhost {
         protected: vhost.protected,
         max_connections: vhost.limits.max_connections,
         max_queues: vhost.limits.max_queues,
+        quotas: quotas::to_wire(&vhost.limits.quotas),
     }
 }
 
@@ -135,7 +139,7 @@ fn queue_to_wire(queue: &Queue) -> wire::Queue {
     }
 }
 
-fn binding_to_wire(binding: &Binding) -> wire::Binding {
+pub(super) fn binding_to_wire(binding: &Binding) -> wire::Binding {
     use wire::binding::Destination as D;
     let destination = match &binding.destination {
         Destination::Queue(queue) => D::Queue(queue.0),
@@ -156,13 +160,18 @@ pub(super) fn from_wire(record: wire::Record) -> Option<Record> {
         W::Cluster(cluster) => Record::Cluster(cluster::from_wire(cluster)?),
         W::Zones(zones) => Record::Zones(cluster::zones_from_wire(zones)?),
         W::Moves(moves) => Record::Moves(super::moves::from_wire(moves)?),
+        W::Created(created) => quotas::created_from_wire(created)?,
         W::FeatureLevel(level) => Record::FeatureLevel(level),
         W::Vhost(vhost) => Record::Vhost(vhost_from_wire(vhost)?),
         W::User(user) => Record::User(User {
             name: name(user.user)?,
             password: some_password(user.password)?,
             tags: names_from_wire(user.tags)?,
-            limits: UserLimits { max_connections: user.max_connections, max_channels: user.max_channels },
+            limits: UserLimits {
+                max_connections: user.max_connections,
+                max_channels: user.max_channels,
+                quotas: quotas::from_wire(&user.quotas)?,
+            },
         }),
         W::Permissions(p) => Record::Permissions {
             user: name(p.user)?,
@@ -197,7 +206,11 @@ fn vhost_from_wire(vhost: wire::Vhost) -> Option<Vhost> {
         default_queue_type: queue_type_from_wire(vhost.default_queue_type)?,
         tracing: vhost.tracing,
         protected: vhost.protected,
-        limits: VhostLimits { max_connections: vhost.max_connections, max_queues: vhost.max_queues },
+        limits: VhostLimits {
+            max_connections: vhost.max_connections,
+            max_queues: vhost.max_queues,
+            quotas: quotas::from_wire(&vhost.quotas)?,
+        },
         created_at: Timestamp(vhost.created_at),
     })
 }
@@ -258,7 +271,7 @@ fn queue_from_wire(queue: wire::Queue) -> Option<Queue> {
     })
 }
 
-fn binding_from_wire(binding: wire::Binding) -> Option<Binding> {
+pub(super) fn binding_from_wire(binding: wire::Binding) -> Option<Binding> {
     use wire::binding::Destination as D;
     let destination = match binding.destination? {
         D::Queue(queue) => Destination::Queue(QueueId(queue)),

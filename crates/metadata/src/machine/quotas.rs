@@ -1,0 +1,249 @@
+//! The quotas on exchanges and bindings, and who has created those that count against a user or a connection.
+
+use std::collections::BTreeMap;
+
+use types::{ShortStr, Timestamp};
+
+use super::Machine;
+use crate::{
+    Binding, Command, ConnectionId, Event, LimitReached, Measure, Quota, Quotas, Refusal, Reply, Tenant,
+    binding::BindingKey, commands::put_vhost::PREDECLARED,
+};
+
+/// The client that has created an exchange or a binding.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Creator {
+    /// Its user.
+    pub user: ShortStr,
+    /// Its connection; `None` for the HTTP API.
+    pub connection: Option<ConnectionId>,
+}
+
+/// An exchange or a binding that has a [`Creator`].
+#[derive(Clone, Debug, PartialEq)]
+pub enum Created {
+    /// An exchange.
+    Exchange {
+        /// Name of the vhost.
+        vhost: ShortStr,
+        /// Name of the exchange.
+        name: ShortStr,
+    },
+    /// A binding.
+    Binding(Binding),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Key {
+    Exchange(ShortStr, ShortStr),
+    Binding(ShortStr, BindingKey),
+}
+
+/// The objects that have a creator, and their numbers.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Creators {
+    objects: BTreeMap<Key, (Created, Creator)>,
+    by_user: BTreeMap<(Measure, ShortStr), u64>,
+    by_connection: BTreeMap<(Measure, ConnectionId), u64>,
+}
+
+impl Created {
+    fn key(&self) -> Key {
+        match self {
+            Created::Exchange { vhost, name } => Key::Exchange(vhost.clone(), name.clone()),
+            Created::Binding(binding) => Key::Binding(binding.vhost.clone(), binding.key()),
+        }
+    }
+
+    fn measure(&self) -> Measure {
+        match self {
+            Created::Exchange { .. } => Measure::Exchanges,
+            Created::Binding(_) => Measure::Bindings,
+        }
+    }
+}
+
+impl Creators {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &(Created, Creator)> {
+        self.objects.values()
+    }
+
+    /// Forgets the objects that a command has deleted.
+    pub(super) fn follow(&mut self, events: &[Event]) {
+        if self.objects.is_empty() {
+            return;
+        }
+        for event in events {
+            match event {
+                Event::ExchangeDeleted { vhost, name } => _ = self.remove(&Key::Exchange(vhost.clone(), name.clone())),
+                Event::Unbound(binding) => _ = self.remove_binding(binding),
+                _ => {}
+            }
+        }
+    }
+
+    pub(super) fn remove_binding(&mut self, binding: &Binding) -> Option<Creator> {
+        self.remove(&Key::Binding(binding.vhost.clone(), binding.key()))
+    }
+
+    fn insert(&mut self, object: Created, creator: Creator) {
+        self.remove(&object.key());
+        *self.by_user.entry((object.measure(), creator.user.clone())).or_default() += 1;
+        if let Some(connection) = creator.connection {
+            *self.by_connection.entry((object.measure(), connection)).or_default() += 1;
+        }
+        self.objects.insert(object.key(), (object, creator));
+    }
+
+    fn remove(&mut self, key: &Key) -> Option<Creator> {
+        let (object, creator) = self.objects.remove(key)?;
+        decrement(&mut self.by_user, &(object.measure(), creator.user.clone()));
+        if let Some(connection) = creator.connection {
+            decrement(&mut self.by_connection, &(object.measure(), connection));
+        }
+        Some(creator)
+    }
+}
+
+fn decrement<K: Ord>(counts: &mut BTreeMap<K, u64>, key: &K) {
+    match counts.get_mut(key) {
+        Some(count) if *count > 1 => *count -= 1,
+        _ => _ = counts.remove(key),
+    }
+}
+
+/// Returns the vhost in which a command creates an exchange or a binding, and which of the two.
+fn subject(command: &Command) -> Option<(&ShortStr, Measure)> {
+    match command {
+        Command::DeclareExchange(declare) => Some((&declare.vhost, Measure::Exchanges)),
+        Command::Bind(bind) => Some((&bind.vhost, Measure::Bindings)),
+        _ => None,
+    }
+}
+
+impl Machine {
+    /// Returns the quotas of a tenant. One that does not exist has none.
+    pub fn quotas(&self, tenant: &Tenant) -> Quotas {
+        let quotas = match tenant {
+            Tenant::Vhost(name) => self.vhost(name.as_bytes()).map(|vhost| vhost.limits.quotas),
+            Tenant::User(name) => self.user(name.as_bytes()).map(|user| user.limits.quotas),
+        };
+        quotas.unwrap_or_default()
+    }
+
+    /// Returns the number of exchanges or bindings that count against a tenant; zero for other measures.
+    pub fn objects_of(&self, tenant: &Tenant, measure: Measure) -> u64 {
+        let state = match tenant {
+            Tenant::User(user) => return self.creators.by_user.get(&(measure, user.clone())).copied().unwrap_or(0),
+            Tenant::Vhost(vhost) => self.vhosts.get(vhost),
+        };
+        let count = state.map_or(0, |state| match measure {
+            Measure::Exchanges => {
+                let predeclared = PREDECLARED.iter().filter(|(name, ..)| state.exchanges.contains_key(name.as_bytes()));
+                state.exchanges.len() - predeclared.count()
+            }
+            Measure::Bindings => state.bindings.len(),
+            _ => 0,
+        });
+        u64::try_from(count).unwrap_or(u64::MAX)
+    }
+
+    /// Does as [`Machine::objects_of`], for a connection.
+    pub fn objects_of_connection(&self, connection: ConnectionId, measure: Measure) -> u64 {
+        self.creators.by_connection.get(&(measure, connection)).copied().unwrap_or(0)
+    }
+
+    /// Wraps a command in [`Command::Attributed`] if a quota needs to know its creator.
+    pub fn attribute(&self, command: Command, creator: Creator) -> Command {
+        let Some((vhost, measure)) = subject(&command) else { return command };
+        if self.quotas_of_creator(&creator, vhost, measure).is_empty() {
+            return command;
+        }
+        Command::Attributed(creator, Box::new(command))
+    }
+
+    /// Checks that a vhost's quota allows one more exchange or binding.
+    pub(crate) fn check_vhost_quota(&self, vhost: &ShortStr, measure: Measure) -> Result<(), Refusal> {
+        let tenant = Tenant::Vhost(vhost.clone());
+        for (quota, limit) in self.quotas(&tenant).in_force() {
+            if quota.measure() == measure && !quota.is_per_connection() && self.objects_of(&tenant, measure) >= limit {
+                return Err(Refusal::LimitReached(LimitReached::Quota { tenant, quota, limit }));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn apply_attributed(
+        &mut self,
+        creator: &Creator,
+        command: &Command,
+        now: Timestamp,
+    ) -> (Reply, Vec<Event>) {
+        if let Err(refusal) = self.check_creator(creator, command) {
+            return (Reply::Refused(refusal), Vec::new());
+        }
+        let (reply, events) = self.apply(command, now);
+        for event in &events {
+            let object = match event {
+                Event::ExchangeDeclared { vhost, name, .. } => {
+                    Created::Exchange { vhost: vhost.clone(), name: name.clone() }
+                }
+                Event::Bound(binding) => Created::Binding(binding.clone()),
+                _ => continue,
+            };
+            self.note_creator(object, creator);
+        }
+        (reply, events)
+    }
+
+    /// Notes the creator of an object. Returns `None` if the object does not exist.
+    pub(super) fn note_creator(&mut self, object: Created, creator: &Creator) -> Option<()> {
+        // The stored names are used, since the given ones may be slices of a snapshot.
+        let object = match object {
+            Created::Exchange { vhost, name } => {
+                let exchange = self.exchange(vhost.as_bytes(), name.as_bytes())?;
+                Created::Exchange { vhost: exchange.vhost.clone(), name: exchange.name.clone() }
+            }
+            Created::Binding(binding) => {
+                let state = self.vhosts.get(&binding.vhost)?;
+                state.bindings.get(&binding.key())?;
+                Created::Binding(state.own(binding))
+            }
+        };
+        self.creators.insert(object, Creator { user: creator.user.compact(), connection: creator.connection });
+        Some(())
+    }
+
+    fn check_creator(&self, creator: &Creator, command: &Command) -> Result<(), Refusal> {
+        let Some((vhost, measure)) = subject(command) else { return Ok(()) };
+        for (tenant, quota, limit) in self.quotas_of_creator(creator, vhost, measure) {
+            let used = match creator.connection {
+                Some(connection) if quota.is_per_connection() => self.objects_of_connection(connection, measure),
+                _ => self.objects_of(&tenant, measure),
+            };
+            if used >= limit && self.answer_if_unchanged(command).is_none() {
+                let reached = Refusal::LimitReached(LimitReached::Quota { tenant, quota, limit });
+                return Err(self.refusal_now(command).unwrap_or(reached));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the quotas that count the objects of a creator's user or connection, with their limits.
+    fn quotas_of_creator(&self, creator: &Creator, vhost: &ShortStr, measure: Measure) -> Vec<(Tenant, Quota, u64)> {
+        let mut found = Vec::new();
+        for tenant in [Tenant::Vhost(vhost.clone()), Tenant::User(creator.user.clone())] {
+            for (quota, limit) in self.quotas(&tenant).in_force().filter(|(quota, _)| quota.measure() == measure) {
+                let applies = if quota.is_per_connection() {
+                    creator.connection.is_some()
+                } else {
+                    matches!(tenant, Tenant::User(_))
+                };
+                if applies {
+                    found.push((tenant.clone(), quota, limit));
+                }
+            }
+        }
+        found
+    }
+}
