@@ -138,6 +138,7 @@ struct Inner {
     local_machine: Arc<Mutex<queue::Machine>>,
     local_timeouts: Arc<Mutex<TimeoutCache>>,
     local_effects: Arc<EffectQueue>,
+    local_bodies: Arc<crate::queues::spill::LocalBodies>,
     leaders: Mutex<BTreeMap<GroupId, (NodeId, u64)>>,
     peer_boots: Mutex<BTreeMap<NodeId, u64>>,
     memories: Memories,

@@ -18,5 +18,6 @@ pub(crate) mod request;
 pub(crate) mod router;
 pub(crate) mod settings;
 pub(crate) mod shard;
+pub(crate) mod spill;
 pub(crate) mod timeout_cache;
 pub(crate) mod trim;

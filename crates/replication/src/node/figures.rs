@@ -62,7 +62,9 @@ impl Replication {
             let stats = machine.stats(queue)?;
             let bodies =
                 stats.ready_bytes + stats.unacked_bytes + stats.delayed_bytes + stats.dead_letters.waiting_bytes;
-            return Some(machine.memory(queue)? + bodies);
+            // Which bodies have spilled is not known by queue.
+            let resident = u64::try_from(self.0.local_bodies.resident_bytes()).unwrap_or(u64::MAX);
+            return Some(machine.memory(queue)? + bodies.min(resident));
         }
         let group = self.0.shards.read().get(&group).cloned()?;
         let machine = group.machine.lock();

@@ -40,10 +40,11 @@ use crate::{
         client,
         deadlines::{Deadlines, Ticker},
         effects::{self, Blobs, EffectQueue, Effects},
-        local::{Bodies, LocalGroup, LocalSupervisor},
+        local::{LocalGroup, LocalSupervisor},
         repair::Repairer,
         router::Router,
         shard::ShardMachine,
+        spill::LocalBodies,
         trim::{self, Ledger, Replica, Trimmer},
     },
     raft::{
@@ -206,6 +207,7 @@ impl Inner {
             local_machine: Arc::new(Mutex::new(queue::Machine::new())),
             local_timeouts: Arc::default(),
             local_effects: Arc::default(),
+            local_bodies: Arc::new(LocalBodies::new(GroupId::local(node), Arc::clone(&joined.store))),
             leaders: Mutex::default(),
             peer_boots: Mutex::default(),
             memories: Memories::default(),
@@ -270,7 +272,7 @@ impl Inner {
 
     fn start_local(&self, context: &Context) {
         let group = GroupId::local(self.identity.node);
-        let (bodies, ledger) = (Bodies::default(), Arc::<Ledger>::default());
+        let (bodies, ledger) = (Arc::clone(&self.local_bodies), Arc::<Ledger>::default());
         let effects = Arc::clone(&self.local_effects);
         let kind = || TaskKind::Critical(context.shutdown.clone());
         let local = LocalGroup {
@@ -283,6 +285,7 @@ impl Inner {
             health: Arc::clone(&self.health),
         };
         telemetry::task::spawn(kind(), "memory group", until(local.run(), context.shutdown.clone()));
+        telemetry::task::spawn(kind(), "spilling", until(Arc::clone(&bodies).run(), context.shutdown.clone()));
         let supervisor = LocalSupervisor {
             queue: Arc::clone(&self.routes.local),
             machine: Arc::clone(&self.local_machine),
@@ -299,7 +302,7 @@ impl Inner {
         telemetry::task::spawn(kind(), "supervisor of the memory group", supervising);
         let replica = Replica::Memory { machine: Arc::clone(&self.local_machine), ledger, bodies: Arc::clone(&bodies) };
         start_trimmer(context, group, replica, Arc::clone(&effects), trim::MEMORY_ROUND);
-        let effects = self.effects(group, effects, Arc::new(bodies), Arc::default());
+        let effects = self.effects(group, effects, bodies, self.caches.new_cache());
         telemetry::task::spawn(kind(), "effects of the memory group", until(effects.run(), context.shutdown.clone()));
     }
 

@@ -1,11 +1,6 @@
-//! The group of the queues that live in this node's memory: the same queue machine as in a shard, without Raft and
-//! without a disk.
+//! The group of the queues that live in this node's memory: the same queue machine as in a shard, without Raft.
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -23,9 +18,10 @@ use crate::{
     queues::{
         chores::{node_over, system_chunk},
         deadlines::{self, Pace},
-        effects::{Blobs, Effect, EffectQueue},
+        effects::{Effect, EffectQueue},
         reconcile::Reconcile,
         reply_cache::ReplyCache,
+        spill::LocalBodies,
         timeout_cache::TimeoutCache,
         trim::Ledger,
     },
@@ -33,11 +29,11 @@ use crate::{
     rounds::Rounds,
 };
 
-/// Message bodies in this node's memory, by the number of their batch. A blob that was trimmed may be packed.
-pub(crate) type Bodies = Arc<Mutex<BTreeMap<u64, Bytes>>>;
-
 /// Most chunks of one batch.
 const BATCH_MAX: usize = 512;
+
+/// The size of the messages at which a batch ends. Its blob is spilled and read in one piece. Unit: bytes.
+const BATCH_BYTES: usize = 1024 * 1024;
 /// A blob below this size gets memory of its own. As it comes it may be a slice of a much larger buffer, which it would
 /// keep for as long as it waits. Unit: bytes.
 const SHARED_BYTES_MIN: usize = 32 * 1024;
@@ -62,7 +58,7 @@ pub(crate) struct LocalGroup {
     pub machine: Arc<Mutex<queue::Machine>>,
     /// Locked after `machine`.
     pub timeouts: Arc<Mutex<TimeoutCache>>,
-    pub bodies: Bodies,
+    pub bodies: Arc<LocalBodies>,
     pub ledger: Arc<Ledger>,
     pub effects: Arc<EffectQueue>,
     pub health: Arc<Health>,
@@ -79,9 +75,11 @@ impl LocalGroup {
         loop {
             let mut batch: Vec<Submission> = {
                 let mut waiting = self.queue.waiting.lock();
+                let mut bytes = 0;
                 let is_in_batch = |submission: &&Submission| {
-                    let has_room = cost < Command::BATCH_COST_MAX;
+                    let has_room = cost < Command::BATCH_COST_MAX && bytes < BATCH_BYTES;
                     if has_room {
+                        bytes += submission.blob.as_bytes().len();
                         cost = cost.saturating_add(proto::chunk::cost(&submission.chunk));
                     }
                     has_room
@@ -109,7 +107,11 @@ impl LocalGroup {
                 continue;
             }
             index += 1;
+            let has_messages = batch.iter().any(|submission| submission.blob.slot_count() > 0);
             self.apply(index, batch, &mut replies);
+            if has_messages {
+                self.bodies.wait_for_room().await;
+            }
             if cost >= Command::BATCH_COST_MAX {
                 cost = 0;
                 tokio::task::yield_now().await;
@@ -144,7 +146,7 @@ impl LocalGroup {
         if blob.slot_count() > 0 {
             let bytes = blob.as_bytes();
             let is_copied = blobs.len() == 1 && bytes.len() < SHARED_BYTES_MIN;
-            self.bodies.lock().insert(index, if is_copied { Bytes::copy_from_slice(bytes) } else { bytes.clone() });
+            self.bodies.insert(index, if is_copied { Bytes::copy_from_slice(bytes) } else { bytes.clone() });
         }
         let mut outcome = Outcome::default();
         let proposed_at = self.time();
@@ -155,24 +157,6 @@ impl LocalGroup {
         self.timeouts.lock().record(&outcome.cancelled);
         self.ledger.applied(index, blob.slot_count(), &blob);
         self.effects.push(Effect::Outcome(outcome));
-    }
-}
-
-impl Blobs for Bodies {
-    fn read(&self, index: u64) -> Result<Option<Bytes>, storage::Error> {
-        let kept = self.lock().get(&index).cloned();
-        Ok(kept.and_then(storage::packed::unpack))
-    }
-
-    fn delete(&self, indexes: Vec<u64>) {
-        let mut bodies = self.lock();
-        for index in indexes {
-            bodies.remove(&index);
-        }
-    }
-
-    fn is_in_memory(&self) -> bool {
-        true
     }
 }
 

@@ -24,8 +24,8 @@ use crate::{
     metrics,
     queues::{
         effects::{Blobs, Effect, EffectQueue},
-        local::Bodies,
         shard::ShardMachine,
+        spill::LocalBodies,
     },
     rounds::Rounds,
 };
@@ -50,7 +50,7 @@ const READ_BYTES_MIN: u64 = 4096;
 #[derive(Clone)]
 pub(crate) enum Replica {
     Stored { machine: Arc<Mutex<ShardMachine>>, store: Arc<dyn LogStore> },
-    Memory { machine: Arc<Mutex<queue::Machine>>, ledger: Arc<Ledger>, bodies: Bodies },
+    Memory { machine: Arc<Mutex<queue::Machine>>, ledger: Arc<Ledger>, bodies: Arc<LocalBodies> },
 }
 
 /// The task that trims the blobs of one group.
@@ -187,7 +187,7 @@ impl Trimmer {
             match &self.replica {
                 Replica::Stored { store, .. } if store.is_full() => return None,
                 Replica::Stored { store, .. } => store.replace_blobs(self.group, blobs.collect(), freed_bytes),
-                Replica::Memory { bodies, .. } => bodies.lock().extend(blobs),
+                Replica::Memory { bodies, .. } => blobs.for_each(|(index, blob)| bodies.insert(index, blob)),
             }
             metrics::trimmed(freed_bytes);
             Some(())
@@ -228,7 +228,13 @@ impl Replica {
 
     /// Waits until the store has written everything that was queued. Returns `None` when it has failed.
     async fn written(&self) -> Option<()> {
-        let Replica::Stored { store, .. } = self else { return Some(()) };
+        let store = match self {
+            Replica::Stored { store, .. } => store,
+            Replica::Memory { bodies, .. } => {
+                bodies.wait_for_room().await;
+                return Some(());
+            }
+        };
         let (sender, done) = oneshot::channel();
         store.barrier(Box::new(move |result| drop(sender.send(result))));
         done.await.ok()?.ok()

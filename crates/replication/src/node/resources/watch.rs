@@ -67,6 +67,7 @@ impl Replication {
         let entries = &self.0.caches;
         let budget = caches::budget(limit, resident, entries.used() + store.cache_bytes());
         store.limit_cache(caches::for_blocks(budget));
+        self.0.local_bodies.follow_limit(limit);
         entries.set_limit(budget.saturating_sub(store.cache_bytes()));
         metrics::caches(entries.used() + store.cache_bytes(), budget);
     }

@@ -23,6 +23,12 @@ const LOADED_BYTES_MAX: usize = 16 * 1024 * 1024;
 pub(crate) trait Blobs: Send + Sync {
     fn read(&self, index: u64) -> Result<Option<Bytes>, storage::Error>;
     fn delete(&self, indexes: Vec<u64>);
+
+    /// Returns a blob if it can be had without a disk.
+    fn resident(&self, _index: u64) -> Option<Bytes> {
+        None
+    }
+
     /// Returns whether reads never wait for a disk.
     fn is_in_memory(&self) -> bool;
     /// Returns the bodies as a replica has them, if they can be repaired.
@@ -158,7 +164,8 @@ impl Bodies {
             if !seen.insert(*index) {
                 continue;
             }
-            match self.cache.blob(*index).or_else(|| before.remove(index)) {
+            let resident = || Blob::from_bytes(self.blobs.resident(*index)?).ok();
+            match self.cache.blob(*index).or_else(|| before.remove(index)).or_else(resident) {
                 Some(blob) => {
                     bytes += blob.as_bytes().len();
                     self.at_hand.insert(*index, blob);

@@ -333,8 +333,8 @@ fn a_record_that_is_still_to_be_delivered_is_not_trimmed() {
 
 #[test]
 fn in_memory_one_of_many_tiny_messages_keeps_neither_their_records_nor_their_table() {
-    let (machine, ledger, bodies) =
-        (Arc::<Mutex<queue::Machine>>::default(), Arc::<Ledger>::default(), Bodies::default());
+    let bodies = Arc::new(LocalBodies::new(GroupId(2), crate::bodies::tests::replica().0));
+    let (machine, ledger) = (Arc::<Mutex<queue::Machine>>::default(), Arc::<Ledger>::default());
     let mut messages = vec![(&[][..], 1); 10_000];
     messages[9000].0 = &[NOTES];
     let (publish, blob) = enqueue(&messages);
@@ -342,10 +342,10 @@ fn in_memory_one_of_many_tiny_messages_keeps_neither_their_records_nor_their_tab
     let chunk = Chunk { commands, slots: blob.slot_count(), ..Chunk::default() };
     machine.lock().apply_entry(At::default(), &[chunk], &mut Outcome::default());
     ledger.applied(0, blob.slot_count(), &blob);
-    bodies.lock().insert(0, blob.as_bytes().clone());
+    bodies.insert(0, blob.as_bytes().clone());
     let replica = Replica::Memory { machine, ledger, bodies: Arc::clone(&bodies) };
     let trimmer = Trimmer { group: GROUP, replica, effects: Arc::default(), is_inline: true };
     (0..2).for_each(|_| assert!(trimmer.round().now_or_never().is_some()));
-    assert!(bodies.lock()[&0].len() < 100);
+    assert!(bodies.resident_bytes() < 196);
     assert_eq!(trimmer.replica.read(0).unwrap().record(9000), blob.record(9000));
 }
