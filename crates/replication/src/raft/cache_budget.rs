@@ -82,6 +82,11 @@ impl CacheBudget {
         }
     }
 
+    /// Unit: bytes.
+    pub(super) fn limit(&self) -> usize {
+        self.limit.load(Relaxed)
+    }
+
     /// Returns what the caches hold. Unit: bytes.
     pub(crate) fn used(&self) -> usize {
         self.used.load(Relaxed)

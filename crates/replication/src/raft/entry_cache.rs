@@ -158,6 +158,11 @@ impl EntryCache {
         self.budget.enforce();
     }
 
+    /// Returns the budget of all caches. Unit: bytes.
+    pub(crate) fn limit(&self) -> usize {
+        self.budget.limit()
+    }
+
     /// Takes the blobs that were kept, unless they have been evicted.
     pub(crate) fn take_loaded(&self) -> LoadedBlobs {
         self.inner.lock().take_loaded(&self.budget)

@@ -4,6 +4,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use tokio::time::Instant;
 use types::{Blob, GroupId, MessageRef};
 
 use crate::{
@@ -18,6 +19,12 @@ const RETRY_MAX: Duration = Duration::from_secs(1);
 /// Most bytes of bodies that are loaded together, though always those of one entry. An entry has about 1 MiB, or one
 /// message that is larger. Unit: bytes.
 const LOADED_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// The time after its last page at which a scan counts as over.
+const SCAN_PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// A blob that is kept for a scan counts for at least this much, which bounds their number. Unit: bytes.
+const SCANNED_BYTES_MIN: usize = 32 * 1024;
 
 /// The place where the message bodies of one group are stored.
 pub(crate) trait Blobs: Send + Sync {
@@ -76,11 +83,13 @@ pub(crate) struct Bodies {
     last: Option<(u64, Blob)>,
     /// Entries in the order in which they will be asked for.
     ahead: Vec<u64>,
+    /// When a page of retained messages was read last.
+    scanned_at: Option<Instant>,
 }
 
 impl Bodies {
     pub(crate) fn new(group: GroupId, blobs: Arc<dyn Blobs>, cache: Arc<EntryCache>) -> Self {
-        Bodies { group, blobs, cache, at_hand: LoadedBlobs::new(), last: None, ahead: Vec::new() }
+        Bodies { group, blobs, cache, at_hand: LoadedBlobs::new(), last: None, ahead: Vec::new(), scanned_at: None }
     }
 
     /// Announces the entries whose messages will be asked for, in that order.
@@ -91,6 +100,11 @@ impl Bodies {
                 self.ahead.push(index);
             }
         }
+    }
+
+    /// Notes that retained messages are being read. They are read by topic, and so return to the same entries many times.
+    pub(crate) fn note_scan(&mut self) {
+        self.scanned_at = Some(Instant::now());
     }
 
     /// Returns the record of a message. Never waits for another node.
@@ -174,8 +188,22 @@ impl Bodies {
                 None => missing.push(*index),
             }
         }
-        drop(before);
+        self.keep_for_scans(before);
         self.read(missing, bytes).await;
+    }
+
+    /// Keeps blobs that were loaded earlier during a scan, within half of the caches' budget, and drops them otherwise.
+    fn keep_for_scans(&mut self, mut earlier: LoadedBlobs) {
+        if self.scanned_at.is_none_or(|at| at.elapsed() > SCAN_PAUSE_MAX) {
+            return;
+        }
+        let mut room = self.cache.limit() / 2;
+        earlier.retain(|_, blob| {
+            room = room.saturating_sub(blob.as_bytes().len().max(SCANNED_BYTES_MIN));
+            room > 0
+        });
+        earlier.extend(std::mem::take(&mut self.at_hand));
+        self.at_hand = earlier;
     }
 
     async fn read(&mut self, missing: Vec<u64>, mut bytes: usize) {
