@@ -30,6 +30,7 @@ mod stall;
 mod start;
 mod stored;
 mod streams;
+mod subscribers;
 mod zones;
 
 use std::{
@@ -271,6 +272,10 @@ impl Inner {
 
 impl Groups for Replication {
     fn submit(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>, blob: Blob) {
+        let is_silent = self.0.is_silent_memory(group);
+        if is_silent && let Some(replies) = self.0.abandon_subscribers(group, &commands) {
+            return self.0.sessions.replied(session, group, token, replies);
+        }
         let looked = if blob.slot_count() > 0 {
             Err(Request { group, session, token, commands })
         } else {
@@ -279,7 +284,7 @@ impl Groups for Replication {
         if let Err(Request { commands, .. }) = looked {
             self.0.router.submit(group, session, token, commands, blob);
         }
-        if group.local_node().is_some_and(|node| !self.is_node_up(node)) {
+        if is_silent || group.local_node().is_some_and(|node| !self.is_node_up(node)) {
             self.0.memories.look();
         }
     }

@@ -4,12 +4,12 @@
 //! node has applied that, the sessions that wait are told that the queue does not exist. They look it up again, and
 //! find the one that has taken its place.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use queue::{At, Chunk, Command, Outcome, Producer, Reply};
 use tokio::{sync::Notify, time::Instant};
-use types::{GroupId, NodeId, Timestamp};
+use types::{GroupId, NodeId, QueueId, Timestamp};
 
 use super::Inner;
 use crate::{
@@ -29,6 +29,8 @@ const METADATA_TIMEOUT: Duration = Duration::from_secs(15);
 #[derive(Debug, Default)]
 pub(super) struct Memories {
     waiting: Mutex<Vec<Waiting>>,
+    /// The subscriptions on silent nodes whose deletion is submitted.
+    pub(super) abandoned: Mutex<BTreeSet<(GroupId, QueueId)>>,
     wake: Notify,
 }
 
@@ -60,6 +62,7 @@ impl Inner {
             }
             self.answer_for_dead_nodes();
             self.answer_for_earlier_incarnations();
+            self.release_publishers();
         }
     }
 
@@ -119,8 +122,8 @@ impl Inner {
     }
 }
 
-/// Returns the answers that a machine without queues gives. Messages that were sent are refused: they may have been
-/// accepted, and even delivered, and nobody can tell.
+/// Returns the answers that a machine without queues gives. Messages that were sent count as taken, and as lost with
+/// their queue: they may have been delivered, so they can be neither returned nor routed anew.
 fn answers_of_nobody(mut chunk: Chunk, was_sent: bool) -> ChunkReplies {
     for command in &mut chunk.commands {
         if let Command::CreateQueue { queue, .. } = command {
@@ -137,8 +140,8 @@ fn answers_of_nobody(mut chunk: Chunk, was_sent: bool) -> ChunkReplies {
         return ChunkReplies::Unavailable;
     };
     for answer in answers.iter_mut().filter(|_| was_sent) {
-        if let crate::Answer::Reply(Reply::NotTaken { rejected, missing }) = answer {
-            rejected.append(missing);
+        if let crate::Answer::Reply(reply @ Reply::NotTaken { .. }) = answer {
+            *reply = Reply::Done;
         }
     }
     ChunkReplies::Applied(answers)
@@ -147,7 +150,7 @@ fn answers_of_nobody(mut chunk: Chunk, was_sent: bool) -> ChunkReplies {
 #[cfg(test)]
 mod tests {
     use queue::{Enqueue, EnqueueRun, QueueConfig, Refusal, SlotRange};
-    use types::{QueueId, SessionId};
+    use types::SessionId;
 
     use super::*;
     use crate::Answer;
@@ -169,12 +172,11 @@ mod tests {
     }
 
     #[test]
-    fn queues_of_a_lost_memory_are_not_there_and_what_may_have_been_taken_in_is_refused() {
-        let both = || vec![SlotRange { first: 0, count: 2 }];
-        let cases = [(false, vec![], both()), (true, both(), vec![])];
-        for (was_sent, rejected, missing) in cases {
+    fn queues_of_a_lost_memory_are_not_there_and_what_may_have_been_taken_in_is_no_error() {
+        let missing = Reply::NotTaken { rejected: vec![], missing: vec![SlotRange { first: 0, count: 2 }] };
+        for (was_sent, of_messages) in [(false, missing), (true, Reply::Done)] {
             let no_queue = || Reply::Refused(Refusal::NoSuchQueue);
-            let replies = [Reply::NotTaken { rejected, missing }, no_queue(), no_queue(), Reply::Done];
+            let replies = [of_messages, no_queue(), no_queue(), Reply::Done];
             let expected = ChunkReplies::Applied(replies.map(Answer::Reply).into());
             assert_eq!(answers(was_sent), expected);
         }

@@ -9,6 +9,7 @@
 //! take up too many bytes, new messages are refused at once until the group answers again ([`GroupClient::tick`]).
 
 mod epoch;
+mod silence;
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -82,6 +83,7 @@ struct Inner {
     /// The first number that was not sent, while the link to the leader is down.
     unsent_from: Option<u64>,
     epoch: epoch::Epoch,
+    silence: Option<silence::Silence>,
     /// Set when the group has fenced this node, with the requests to end sessions that were dropped then.
     unclosed: Option<Vec<Request>>,
 }
@@ -130,6 +132,7 @@ impl GroupClient {
             kept_bytes: 0,
             unsent_from: None,
             epoch: epoch::Epoch::default(),
+            silence: None,
             unclosed: None,
         };
         GroupClient { group, node, route, sessions, inner: Mutex::new(inner), wake: Arc::default(), holders: None }
@@ -246,7 +249,11 @@ impl GroupClient {
     /// now is not sent.
     pub(crate) fn link_down(&self) {
         let mut inner = self.inner.lock();
-        inner.unsent_from = inner.unsent_from.or(Some(inner.next_seq));
+        if inner.unsent_from.is_none() {
+            inner.unsent_from = Some(inner.next_seq);
+            // The grace period begins now. At its end the queues are lost, which is no error for their publishers.
+            inner.silent_ticks = 0;
+        }
     }
 
     /// Removes and returns the chunks that are unanswered, because the memory that held the group is gone. Numbering

@@ -9,12 +9,12 @@
 //! they are returned if they are `mandatory`, and confirmed as if they had gone with the queue. That is so when the
 //! channel has published nothing since, so that its messages keep their order. Else `mandatory` messages are returned,
 //! and of the others those are refused that there is a queue for: their publisher knows in which order to publish them
-//! again.
+//! again. A [concurrent](Successor::Concurrent) queue does not count.
 
 use message::Stored;
 use metadata::Machine;
 use queue::{Reply, SlotRange};
-use replication::{Answer, create_command};
+use replication::{Answer, clock, create_command};
 use types::{GroupId, MessageRecord, QueueId};
 
 use super::{
@@ -32,6 +32,9 @@ use crate::{
     services::{Services, mailbox::Completion},
     statistics::Count,
 };
+
+/// A declaration is answered when all live nodes have applied it, or after this time. Unit: milliseconds.
+const CONCURRENT_MS: u64 = 1000;
 
 /// A chunk with messages for a queue that its group did not have.
 #[derive(Debug)]
@@ -155,8 +158,11 @@ impl Publishing {
                 cx.protocol.return_message(endpoint.number, &publish);
             }
         }
-        if found != Found::Ended || has_successor(&cx.shared.client.services, &chunk) {
-            let others = slots_of(&missing).filter(|slot| untaken.binary_search(slot).is_err());
+        let successor = successor(&cx.shared.client.services, &chunk);
+        if found != Found::Ended || successor != Successor::None {
+            let names_queue = |slot| publish_in(&chunk, slot).is_none_or(|publish| publish.exchange.is_empty());
+            let is_refused = |slot| found != Found::Ended || successor == Successor::Established || names_queue(slot);
+            let others = slots_of(&missing).filter(|slot| untaken.binary_search(slot).is_err() && is_refused(*slot));
             rejected.extend(others.map(|first| SlotRange { first, count: 1 }));
             rejected = SlotRange::merged(rejected);
         }
@@ -208,15 +214,30 @@ fn is_untaken(machine: &Machine, run: &Mandatory, group: GroupId, found: Found) 
     found != Found::Unknown && is_first && queues.all(|queue| machine.queue_by_id(queue).is_none())
 }
 
-/// Whether one of the queues of a chunk is gone, and there is, or may be, another one of its name.
-fn has_successor(services: &Services, chunk: &PendingChunk) -> bool {
-    let machine = services.metadata().read();
-    let mut queues = chunk.queues().filter(|queue| !reply_to::is_reply_queue(*queue));
-    queues.any(|queue| machine.queue_by_id(queue).is_none() && is_there_again(services, &machine, queue))
+/// Another queue with the name of one that is gone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Successor {
+    None,
+    /// It was declared while the messages were on their way, as by a subscriber that reconnects. Those that an exchange
+    /// has routed came before its bindings.
+    Concurrent,
+    /// It may have been there when the messages were published, without this node knowing it.
+    Established,
 }
 
-fn is_there_again(services: &Services, machine: &Machine, queue: QueueId) -> bool {
-    // What this node does not know the name of any more may be there.
-    let name = services.deleted_queues().name_of(queue);
-    name.is_none_or(|(vhost, name)| machine.queue(vhost.as_bytes(), name.as_bytes()).is_some())
+/// Returns the oldest kind of successor among the queues of a chunk.
+fn successor(services: &Services, chunk: &PendingChunk) -> Successor {
+    let machine = services.metadata().read();
+    let gone =
+        chunk.queues().filter(|queue| !reply_to::is_reply_queue(*queue) && machine.queue_by_id(*queue).is_none());
+    gone.map(|queue| successor_of(services, &machine, queue)).max().unwrap_or(Successor::None)
+}
+
+fn successor_of(services: &Services, machine: &Machine, queue: QueueId) -> Successor {
+    let Some((vhost, name)) = services.deleted_queues().name_of(queue) else { return Successor::Established };
+    match machine.queue(vhost.as_bytes(), name.as_bytes()) {
+        None => Successor::None,
+        Some(queue) if clock::now().0.abs_diff(queue.created_at.0) < CONCURRENT_MS => Successor::Concurrent,
+        Some(_) => Successor::Established,
+    }
 }

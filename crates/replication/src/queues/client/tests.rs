@@ -584,3 +584,23 @@ fn a_chunk_that_no_link_would_carry_is_refused_at_once_and_holds_up_no_other() {
     assert_eq!(bench.told(), [replied(8)]);
     assert!(!bench.client.is_waiting());
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_group_releases_chosen_waiters_once_and_keeps_their_chunks() {
+    let bench = Bench::led_by(2);
+    let release =
+        || bench.client.release_if_silent(|commands| commands != [Command::Purge { queue: QueueId(2) }]).len();
+    bench.submit(1..=3);
+    assert_eq!(release(), 0);
+    tokio::time::advance(std::time::Duration::from_secs(1)).await;
+    assert_eq!([release(), release()], [2, 0]);
+    bench.submit(4..=4);
+    assert_eq!(release(), 1, "later ones do not wait at all");
+
+    bench.ends.sent.lock().clear();
+    bench.client.link_up(NodeId(2));
+    assert_eq!(bench.ends.sent.lock().len(), 4);
+    (1..=4).for_each(|seq| bench.answer(seq, AnswerResult::Duplicate));
+    assert_eq!(*bench.ends.told.lock(), [Told::Replied(2, ChunkReplies::AppliedUnanswered)]);
+    assert!(!bench.client.is_silent());
+}
