@@ -1,8 +1,11 @@
 //! Derives the cluster's links from its parameters and policies.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use metadata::{AppliedPolicies, Machine};
+use metadata::{AppliedPolicies, Machine, ParameterRef};
 use patterns::Expression;
 use serde_json::Value;
 use types::{GroupId, QueueId, ShortStr};
@@ -22,6 +25,9 @@ const ONE: &str = "federation-upstream";
 const SET: &str = "federation-upstream-set";
 const PATTERN: &str = "federation-upstream-pattern";
 
+/// How many links beyond `links.count_max` are looked at in a virtual host, to find those that run already.
+const EXTRA_STEPS: usize = 50_000;
+
 /// A link that is defined. It restarts when any of this changes.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Planned {
@@ -35,11 +41,11 @@ pub(crate) struct Planned {
     pub(crate) hash: u64,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Plan {
     pub(crate) links: BTreeMap<LinkId, Planned>,
-    /// Set if more links are defined than may run.
-    pub(crate) is_truncated: bool,
+    /// The virtual hosts that define links for which `links.count_max` leaves no room.
+    pub(crate) truncated: BTreeSet<String>,
 }
 
 /// An upstream as a policy has chosen it.
@@ -50,40 +56,76 @@ struct Chosen {
     member: Member,
 }
 
+/// Derives the links of one virtual host.
 struct Planner<'a> {
     machine: &'a Machine,
-    count_max: usize,
-    plan: Plan,
+    earlier: &'a Plan,
+    /// The number of links that it may still look at. A set that repeats an upstream adds no links, but costs time.
+    steps: usize,
+    /// The most links that it adds to `new`.
+    room: usize,
+    /// The links that the earlier plan has too.
+    kept: BTreeMap<LinkId, Planned>,
+    new: BTreeMap<LinkId, Planned>,
+    is_truncated: bool,
 }
 
 impl Plan {
-    pub(crate) fn of(machine: &Machine, count_max: usize) -> Self {
-        let mut planner = Planner { machine, count_max, plan: Plan::default() };
-        planner.plan.is_truncated = planner.add_all().is_none();
-        planner.plan
+    /// Returns up to `count_max` links. Those of the earlier plan keep their places, and the virtual hosts share the rest.
+    pub(crate) fn of(machine: &Machine, count_max: usize, earlier: &Plan) -> Self {
+        let parameters: Vec<_> = machine.parameters().collect();
+        let (mut plan, mut newcomers) = (Plan::default(), Vec::new());
+        for of_vhost in parameters.chunk_by(|one, next| one.vhost == next.vhost) {
+            let vhost = of_vhost[0].vhost;
+            let mut planner = Planner {
+                machine,
+                earlier,
+                steps: count_max.saturating_add(EXTRA_STEPS),
+                room: count_max,
+                kept: BTreeMap::new(),
+                new: BTreeMap::new(),
+                is_truncated: false,
+            };
+            if planner.add_all(vhost, of_vhost).is_none() || planner.is_truncated {
+                plan.truncated.insert(vhost.to_string());
+            }
+            plan.links.extend(planner.kept);
+            newcomers.push(planner.new);
+        }
+        // The smallest come first, and leave the rest of their shares to the others.
+        newcomers.sort_by_key(|links| std::cmp::Reverse(links.len()));
+        while let Some(links) = newcomers.pop() {
+            let share = count_max.saturating_sub(plan.links.len()).div_ceil(newcomers.len() + 1);
+            let mut links = links.into_iter();
+            plan.links.extend(links.by_ref().take(share));
+            plan.truncated.extend(links.next().map(|(id, _)| id.vhost));
+        }
+        plan
     }
 }
 
-/// Its methods return `None` when the plan is full.
+/// Its methods return `None` when it has used up its steps.
 impl Planner<'_> {
-    fn add_all(&mut self) -> Option<()> {
-        let mut upstreams: BTreeMap<&ShortStr, Vec<&ShortStr>> = BTreeMap::new();
-        for parameter in self.machine.parameters() {
+    fn add_all(&mut self, vhost: &ShortStr, parameters: &[ParameterRef<'_>]) -> Option<()> {
+        let mut upstreams = Vec::new();
+        for parameter in parameters {
             match Component::parse(parameter.component.as_bytes()) {
                 Some(component @ Component::Shovel) => {
-                    let definition =
-                        Definition { vhost: parameter.vhost.clone(), component, name: parameter.name.clone() };
+                    let definition = Definition { vhost: vhost.clone(), component, name: parameter.name.clone() };
                     let (vhost, name) = (definition.vhost.to_string(), definition.name.to_string());
                     let spec = shovel::read(&name, &parsed(parameter.value)).map(|(spec, _)| spec);
                     let id =
                         LinkId { vhost, kind: Kind::Shovel, name, upstream: String::new(), variant: String::new() };
-                    self.add(id, definition.start_record(self.machine), definition, spec)?;
+                    self.add(id, definition.start_record(self.machine), definition, || spec)?;
                 }
-                Some(Component::Upstream) => upstreams.entry(parameter.vhost).or_default().push(parameter.name),
+                Some(Component::Upstream) => upstreams.push(parameter.name),
                 Some(Component::UpstreamSet) | None => {}
             }
         }
-        upstreams.into_iter().try_for_each(|(vhost, names)| self.add_federation(vhost, &names))
+        if upstreams.is_empty() {
+            return Some(());
+        }
+        self.add_federation(vhost, &upstreams)
     }
 
     fn add_federation(&mut self, vhost: &ShortStr, upstreams: &[&ShortStr]) -> Option<()> {
@@ -100,12 +142,9 @@ impl Planner<'_> {
                         one.member.overrides.get(kind.name()).and_then(Value::as_str).unwrap_or_default().to_owned();
                     let upstream = one.member.upstream.to_string();
                     let id = LinkId { vhost: vhost.to_string(), kind, name: name.to_string(), upstream, variant };
-                    self.add(
-                        id,
-                        one.start.clone(),
-                        one.definition.clone(),
-                        one.upstream.as_ref().map(link).map_err(String::clone),
-                    )?;
+                    self.add(id, one.start.clone(), one.definition.clone(), || {
+                        one.upstream.as_ref().map(link).map_err(String::clone)
+                    })?;
                 }
                 Some(())
             };
@@ -127,11 +166,15 @@ impl Planner<'_> {
         id: LinkId,
         start: Option<Start>,
         definition: Definition,
-        spec: Result<Spec, String>,
+        spec: impl FnOnce() -> Result<Spec, String>,
     ) -> Option<()> {
-        // Counted down, since a set that repeats an upstream adds no links but costs time.
-        self.count_max = self.count_max.checked_sub(1)?;
-        let spec = spec.and_then(|spec| match (spec.privileged_setting(), &start) {
+        self.steps = self.steps.checked_sub(1)?;
+        let is_new = !self.earlier.links.contains_key(&id);
+        if is_new && self.new.len() >= self.room {
+            self.is_truncated = true;
+            return Some(());
+        }
+        let spec = spec().and_then(|spec| match (spec.privileged_setting(), &start) {
             (Some(setting), Some(start)) if !start.owner.is_administrator(self.machine) => {
                 Err(format!("an administrator has to start a link that has {setting}"))
             }
@@ -143,7 +186,8 @@ impl Planner<'_> {
             Some((queue.address(), queue.id))
         });
         let hash = stable_hash(&id);
-        self.plan.links.insert(id, Planned { definition, start, spec, demand, hash });
+        let links = if is_new { &mut self.new } else { &mut self.kept };
+        links.insert(id, Planned { definition, start, spec, demand, hash });
         Some(())
     }
 }
@@ -178,4 +222,42 @@ fn choose(machine: &Machine, vhost: &ShortStr, upstreams: &[&ShortStr], key: &st
 
 fn parsed(json: &str) -> Value {
     serde_json::from_str(json).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::{Command, PutParameter, PutVhost};
+    use types::Timestamp;
+
+    use super::*;
+
+    fn add_shovels(machine: &mut Machine, vhost: &str, count: usize) {
+        let vhost = ShortStr::truncated(vhost);
+        machine.apply(&Command::PutVhost(PutVhost { vhost: vhost.clone(), ..PutVhost::default() }), Timestamp(0));
+        for name in (0..count).map(|number| ShortStr::truncated(&number.to_string())) {
+            let put = PutParameter {
+                vhost: vhost.clone(),
+                component: ShortStr::from_static("shovel"),
+                name,
+                value: "{}".into(),
+            };
+            machine.apply(&Command::PutParameter(put), Timestamp(0));
+        }
+    }
+
+    #[test]
+    fn running_links_keep_their_places_and_new_ones_share_the_rest() {
+        let counts =
+            |plan: &Plan| ["lab", "shop", "tiny"].map(|vhost| plan.links.keys().filter(|id| id.vhost == vhost).count());
+        let mut machine = Machine::new();
+        add_shovels(&mut machine, "shop", 7);
+        let first = Plan::of(&machine, 11, &Plan::default());
+        add_shovels(&mut machine, "lab", 50);
+        add_shovels(&mut machine, "tiny", 1);
+
+        let second = Plan::of(&machine, 11, &first);
+        assert_eq!(counts(&second), [3, 7, 1]);
+        assert_eq!(second.truncated, BTreeSet::from(["lab".to_owned()]));
+        assert_eq!(counts(&Plan::of(&machine, 11, &Plan::default())), [5, 5, 1], "after a restart");
+    }
 }

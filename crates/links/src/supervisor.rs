@@ -42,6 +42,8 @@ pub struct Links {
     peers: Arc<dyn PeerAsk>,
     claims: Arc<Claims>,
     tasks: Mutex<BTreeMap<LinkId, Task>>,
+    /// The plan that runs.
+    planned: Mutex<Arc<Plan>>,
 }
 
 /// A link that this node owns, or whose task has yet to end.
@@ -72,6 +74,7 @@ impl Links {
             node: Arc::new(Node { broker, config, environment, held_bytes: AtomicUsize::new(0) }),
             peers,
             tasks: Mutex::default(),
+            planned: Mutex::default(),
         })
     }
 
@@ -79,19 +82,16 @@ impl Links {
     /// with the metadata.
     pub async fn run(self: Arc<Self>, shutdown: Shutdown) {
         let mut changes = self.node.broker.changes_except_bindings();
-        let (mut plan, mut plan_at) = (self.plan().await, Instant::now());
+        let (mut plan, mut plan_at) = (self.replan().await, Instant::now());
         while !shutdown.is_triggered() {
             let mut earlier = None;
             if plan_at <= Instant::now() && changes.has_changed().unwrap_or(false) {
                 changes.mark_unchanged();
                 let begin = Instant::now();
-                earlier = Some(std::mem::replace(&mut plan, self.plan().await));
+                earlier = Some(std::mem::replace(&mut plan, self.replan().await));
                 plan_at = begin + (begin.elapsed() * PLAN_TIME_SHARE).min(2 * TAKEOVER_DELAY);
-                if plan.is_truncated && earlier.as_ref().is_some_and(|earlier| !earlier.is_truncated) {
-                    tracing::warn!("more links are defined than links.count_max allows, the others do not run");
-                }
             }
-            let is_idle = self.reconcile(&plan, earlier.as_ref());
+            let is_idle = self.reconcile(&plan, earlier.as_deref());
             let next = async {
                 sleep(INTERVAL).await;
                 if is_idle && changes.changed().await.is_ok() {
@@ -117,11 +117,23 @@ impl Links {
         if self.node.broker.read_metadata().parameters().next().is_none() {
             return Plan::default();
         }
-        let node = Arc::clone(&self.node);
-        let planning =
-            self.node.environment.compute(move || Plan::of(&node.broker.read_metadata(), node.config.count_max));
-        // Links that a truncated plan lacks are stopped, and keep their queues.
-        planning.await.unwrap_or_else(|_| Plan { is_truncated: true, ..Plan::default() })
+        let (node, running) = (Arc::clone(&self.node), Arc::clone(&self.planned.lock()));
+        let planning = self
+            .node
+            .environment
+            .compute(move || Plan::of(&node.broker.read_metadata(), node.config.count_max, &running));
+        // Planning is interrupted when the node stops.
+        planning.await.unwrap_or_else(|_| Plan::clone(&self.planned.lock()))
+    }
+
+    /// Replaces the plan that runs.
+    async fn replan(&self) -> Arc<Plan> {
+        let plan = Arc::new(self.plan().await);
+        let earlier = std::mem::replace(&mut *self.planned.lock(), Arc::clone(&plan));
+        for vhost in plan.truncated.difference(&earlier.truncated) {
+            tracing::warn!(vhost, "more links are defined than links.count_max allows, the others do not run");
+        }
+        plan
     }
 
     /// Returns the groups over whose leaders the links are spread. One with a single replica would not fail over.
@@ -153,8 +165,9 @@ impl Links {
                 _ => {}
             }
         }
-        for (_, task) in tasks.iter().filter(|(id, _)| earlier.is_some() && !plan.links.contains_key(id)) {
-            task.control.give(if plan.is_truncated { Order::Stop } else { Order::Remove });
+        for (id, task) in tasks.iter().filter(|(id, _)| earlier.is_some() && !plan.links.contains_key(id)) {
+            // A link that may still be defined keeps its queues.
+            task.control.give(if plan.truncated.contains(&id.vhost) { Order::Stop } else { Order::Remove });
         }
         let owned = tasks.iter().filter(|(_, task)| task.is_owned());
         metrics::count_states(owned.map(|(id, task)| (id.kind, task.control.activity.lock().state)));
