@@ -58,5 +58,5 @@ pub use outcome::{
 };
 pub use references::{Reference, ReferenceCounts};
 pub use snapshot::RestoreError;
-pub use stats::{ConsumerInfo, DeadLetterStats, NodePresence, QueueStats};
+pub use stats::{ConsumerInfo, DeadLetterStats, NodePresence, QueueStats, STORED_OVERHEAD};
 pub use stream::{Retention, StreamPart, StreamStart};

@@ -8,6 +8,9 @@ use types::{ConsumerKey, NodeId, QueueId};
 
 use crate::{ConsumerOptions, Machine, QueueConfig};
 
+/// What a stored message counts beside its body, so that empty ones fill a quota too. Unit: bytes.
+pub const STORED_OVERHEAD: u64 = 64;
+
 /// A queue's depth and counters. Counters start when the queue is created.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QueueStats {
@@ -105,6 +108,17 @@ impl Machine {
     /// The settings that are in force for a queue; `None` when it does not exist, or is a stream of data format 3.
     pub fn config(&self, queue: QueueId) -> Option<&QueueConfig> {
         self.queues.get(&queue).map(|state| &*state.config)
+    }
+
+    /// The size that counts against quotas: the bodies of a queue's messages in all states, [`STORED_OVERHEAD`] for each
+    /// of them, and the sessions of client ids. Unit: bytes.
+    pub fn stored_bytes(&self, queue: QueueId) -> u64 {
+        let stats = self.stats(queue).unwrap_or_default();
+        let messages = stats.ready + stats.unacked + stats.delayed + stats.dead_letters.waiting;
+        let bodies = stats.ready_bytes + stats.unacked_bytes + stats.delayed_bytes + stats.dead_letters.waiting_bytes;
+        let keyed = self.queues.get(&queue).and_then(|state| state.keyed.as_ref());
+        let sessions = keyed.map_or(0, |keyed| keyed.clients.weight());
+        bodies + messages * STORED_OVERHEAD + crate::number::count(sessions)
     }
 
     /// The ids of the queues after this one, ascending; `None` for all queues.

@@ -4,7 +4,7 @@
 //! [`PeerAsk`]. It implements [`Sessions`] and [`MetadataObserver`], through which replication reports what the groups
 //! have decided.
 
-use std::{future::Future, pin::Pin, time::Duration};
+use std::{collections::BTreeMap, future::Future, pin::Pin, time::Duration};
 
 use bytes::Bytes;
 use queue::{Cancelled, Command, DeadLetter, DeathReason, QueueEnded};
@@ -96,6 +96,12 @@ pub trait Groups: Send + Sync + 'static {
     /// Returns the ready messages of a queue in this node's replica, if it has a consumer whose priority is not negative.
     fn backlog_of_consumers(&self, _group: GroupId, _queue: QueueId) -> Option<u64> {
         None
+    }
+
+    /// Returns the [stored bytes](queue::Machine::stored_bytes) of the next queues in this node's replica, ascending by id.
+    /// Returns none after the last.
+    fn stored_bytes(&self, _group: GroupId, _after: Option<QueueId>) -> Vec<(QueueId, u64)> {
+        Vec::new()
     }
 
     /// Waits until a stream has messages at that place, however long that takes, and returns some. Cancel safe.
@@ -358,6 +364,14 @@ pub trait Counts: Send + Sync + 'static {
 
     /// Returns the sum of what this node and those that it can reach count under a name.
     fn total(&self, name: &[u8]) -> u64;
+
+    /// Replaces the gauges that this node reports under a topic. Gauges of zero are left out.
+    fn report(&self, _topic: u8, _gauges: &BTreeMap<Bytes, u64>) {}
+
+    /// Returns the gauges of the other nodes that this one can reach. A name comes once for each node that reports it.
+    fn reports_of_peers(&self, _topic: u8) -> Vec<(Bytes, u64)> {
+        Vec::new()
+    }
 }
 
 /// Reads and changes the metadata: everything that is declared, and the members of the cluster.

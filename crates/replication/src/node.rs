@@ -391,6 +391,15 @@ impl Groups for Replication {
         })
     }
 
+    fn stored_bytes(&self, group: GroupId, after: Option<QueueId>) -> Vec<(QueueId, u64)> {
+        /// The number of queues for which the machine is locked at once.
+        const PAGE: usize = 1024;
+        let page = self.read_replica(group, |machine| {
+            Some(machine.queues_after(after).take(PAGE).map(|queue| (queue, machine.stored_bytes(queue))).collect())
+        });
+        page.unwrap_or_default()
+    }
+
     fn backlog_of_consumers(&self, group: GroupId, queue: QueueId) -> Option<u64> {
         self.read_replica(self.group_of(group, queue), |machine| {
             machine.consumers(queue).find(|there| there.active && there.options.priority >= 0)?;
@@ -457,6 +466,14 @@ impl Metadata for Replication {
 }
 
 impl api::Counts for Replication {
+    fn report(&self, topic: u8, gauges: &BTreeMap<Bytes, u64>) {
+        self.0.counts.report(topic, gauges);
+    }
+
+    fn reports_of_peers(&self, topic: u8) -> Vec<(Bytes, u64)> {
+        self.0.counts.reports_of_peers(topic)
+    }
+
     fn add(&self, name: &[u8], by: i64) {
         self.0.counts.add(name, by);
     }

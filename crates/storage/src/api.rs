@@ -135,7 +135,7 @@ pub trait LogStore: fmt::Debug + Send + Sync + 'static {
 
     /// Replaces blobs of committed entries with smaller or repaired ones. Not synced. The caller makes sure that none of them was
     /// given to [`LogStore::delete_blobs`] before. `freed_bytes` is by how much they have shrunk together, which tells
-    /// the store when a compaction pays.
+    /// the store when a compaction pays. A local group has no log, and adds its blobs in this way.
     fn replace_blobs(&self, group: GroupId, blobs: Vec<(u64, Bytes)>, freed_bytes: u64) {
         self.queue_change(Change::of::<Self>(Op::ReplaceBlobs { group, blobs, freed_bytes }));
     }

@@ -28,6 +28,9 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// Most counts of one message. Even with the longest names that is far below the size limit of messages.
 const MESSAGE_COUNTS_MAX: usize = 4096;
 
+/// The first byte of the names under which gauges travel as counts. Their topic follows.
+const GAUGE: u8 = 0;
+
 /// The counts of this node, and those that its peers have told it.
 pub(crate) struct Counts {
     node: NodeId,
@@ -82,7 +85,7 @@ impl Counts {
 
     /// Returns whether any count of this node is above zero.
     pub(crate) fn is_any_here(&self) -> bool {
-        !self.state.lock().own(self.node).is_empty()
+        self.state.lock().own(self.node).last_key_value().is_some_and(|(name, _)| name.first() != Some(&GAUGE))
     }
 
     fn tell(&self) {
@@ -105,6 +108,29 @@ impl State {
 }
 
 impl api::Counts for Counts {
+    fn report(&self, topic: u8, gauges: &BTreeMap<Bytes, u64>) {
+        let State { nodes, news } = &mut *self.state.lock();
+        let own = nodes.entry(self.node).or_default();
+        let ended: Vec<Bytes> =
+            gauges_of(own, topic).map(|(name, _)| name).filter(|name| !gauges.contains_key(name)).collect();
+        for (name, value) in ended.iter().map(|name| (name, &0)).chain(gauges) {
+            let name = Bytes::from([&[GAUGE, topic], &name[..]].concat());
+            if own.get(&name).unwrap_or(&0) != value {
+                set(own, name.clone(), *value);
+                news.insert(name);
+            }
+        }
+        if !news.is_empty() {
+            self.has_news.notify_one();
+        }
+    }
+
+    fn reports_of_peers(&self, topic: u8) -> Vec<(Bytes, u64)> {
+        let state = self.state.lock();
+        let peers = state.nodes.iter().filter(|(node, _)| **node != self.node && self.liveness.is_up(**node));
+        peers.flat_map(|(_, counts)| gauges_of(counts, topic)).collect()
+    }
+
     fn add(&self, name: &[u8], by: i64) {
         let mut state = self.state.lock();
         let own = state.nodes.entry(self.node).or_default();
@@ -121,6 +147,12 @@ impl api::Counts for Counts {
         let there = state.nodes.iter().filter(|(node, _)| **node == self.node || self.liveness.is_up(**node));
         there.filter_map(|(_, counts)| counts.get(name)).fold(0, |sum, count| sum.saturating_add(*count))
     }
+}
+
+fn gauges_of(counts: &BTreeMap<Bytes, u64>, topic: u8) -> impl Iterator<Item = (Bytes, u64)> {
+    let prefix = [GAUGE, topic];
+    let named = counts.range(Bytes::copy_from_slice(&prefix)..).take_while(move |(name, _)| name.starts_with(&prefix));
+    named.map(move |(name, value)| (name.slice(prefix.len()..), *value))
 }
 
 fn set(counts: &mut BTreeMap<Bytes, u64>, name: Bytes, count: u64) {

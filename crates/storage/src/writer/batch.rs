@@ -154,6 +154,10 @@ impl<'a> Assembler<'a> {
     fn replace_blobs(&mut self, group: GroupId, blobs: Vec<(u64, Bytes)>, freed_bytes: u64) {
         let may_pack = self.disk.has_format(keys::FORMAT_PACKED);
         for (index, blob) in blobs {
+            if group.local_node().is_some() {
+                // These blobs were never appended, and their deletion has to count towards a compaction too.
+                self.logs.get(group).sizes.add(index, blob.len());
+            }
             let value = if may_pack { packed::pack(blob) } else { blob };
             self.batch.put_cf(self.families.body, keys::entry(group, index), value);
         }
