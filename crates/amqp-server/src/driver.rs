@@ -5,8 +5,8 @@
 //!   socket <─ pieces ── protocol <── results ─── core <─── mail ─── groups
 //! ```
 //! Reading and writing never wait for each other: the task sleeps until the socket can do either, mail has come, or a
-//! timer is due. Reading stops while the client has too much in flight or an alarm blocks it; deliveries stop
-//! while the client does not read.
+//! timer is due. Reading stops while too much of the client is in flight or held back, but the socket is still watched for
+//! its end. Deliveries stop while the client does not read.
 
 mod parting;
 
@@ -65,6 +65,8 @@ struct Wire {
 
     /// Whether the client has closed its side.
     is_ended: bool,
+    /// When that was noticed, which may be before its input is read.
+    gone_at: Option<Instant>,
     /// The last time that something happened.
     active_at: Instant,
     is_trimmed: bool,
@@ -73,6 +75,9 @@ struct Wire {
 /// What has woken the task.
 enum Wake {
     Socket(io::Result<tokio::io::Ready>),
+
+    /// The client has closed a socket that is not being read.
+    Gone,
     Mail,
     Timer,
     /// Other tasks have run, and the connection may continue.
@@ -97,6 +102,7 @@ impl Driver {
             pieces: Vec::new(),
             is_reading: true,
             is_ended: false,
+            gone_at: None,
             active_at: Instant::now(),
             is_trimmed: true,
         };
@@ -156,12 +162,14 @@ impl Wire {
                 }
                 deadline.get_or_insert_with(|| Instant::now() + LAST_WORDS);
             }
-            self.arm(timer.as_mut(), deadline);
+            let limit = deadline.or_else(|| self.gone_at.map(|at| at + AFTERMATH));
+            self.arm(timer.as_mut(), limit);
             let is_stopping = deadline.is_some();
             let interest = self.interest(socket);
             let wake = tokio::select! {
                 // All branches are cancel-safe: nothing is taken before a branch is chosen.
                 ready = ready(socket, interest) => Wake::Socket(ready),
+                () = socket.ended(), if !self.is_reading && self.gone_at.is_none() => Wake::Gone,
                 () = self.mailbox.arrived() => Wake::Mail,
                 () = timer.as_mut() => Wake::Timer,
                 () = yield_now(), if self.connection.is_behind() => Wake::Resume,
@@ -173,9 +181,13 @@ impl Wire {
                         self.read(socket)?;
                     }
                 }
+                Wake::Gone => {
+                    self.gone_at = Some(Instant::now());
+                    self.connection.client_mut().note_gone();
+                }
                 Wake::Mail => self.take_mail(),
                 Wake::Timer => {
-                    if deadline.is_some_and(|at| at <= Instant::now()) {
+                    if limit.is_some_and(|at| at <= Instant::now()) {
                         return Err(io::ErrorKind::TimedOut.into());
                     }
                     self.tick();
@@ -194,6 +206,9 @@ impl Wire {
 
     /// Finishes what the client sent before its socket was closed, and waits for the answers that this takes.
     async fn aftermath(&mut self) {
+        self.input = Input::new();
+        self.output = Output::default();
+        self.connection.client().note_unsent(self.connection.unsent_bytes());
         let deadline = Instant::now() + AFTERMATH;
         loop {
             while self.connection.is_behind() {
@@ -211,6 +226,8 @@ impl Wire {
 
     fn read(&mut self, socket: &mut Socket) -> io::Result<()> {
         self.touch();
+        let client = self.connection.client();
+        self.input.is_cautious = !client.is_open() || client.is_blocked();
         match self.input.read(socket)? {
             // Nothing came, which is no sign of life.
             Read::Bytes(0) => {}
@@ -272,6 +289,7 @@ impl Wire {
             metrics::written(written);
         }
         self.connection.client().note_unsent(self.output.bytes() + self.connection.unsent_bytes());
+        self.connection.client().note_unfinished_input(self.input.buffer.len() + self.connection.unfinished_bytes());
         self.follow_back_pressure();
         result
     }

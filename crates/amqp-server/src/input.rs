@@ -19,12 +19,14 @@ pub(crate) struct Input {
     /// Bytes that were read and that the connection has not taken yet.
     pub(crate) buffer: BytesMut,
     read_bytes: usize,
+    /// Set to read only a little at a time, as for a client that has not logged in.
+    pub(crate) is_cautious: bool,
 }
 
 impl Input {
     /// Returns an empty buffer, which has no memory yet.
     pub(crate) fn new() -> Self {
-        Input { buffer: BytesMut::new(), read_bytes: READ_MIN }
+        Input { buffer: BytesMut::new(), read_bytes: READ_MIN, is_cautious: true }
     }
 
     /// Reads the bytes that have arrived, up to about [`BATCH_BYTES`].
@@ -32,11 +34,16 @@ impl Input {
     /// # Errors
     /// When the socket is broken.
     pub(crate) fn read(&mut self, socket: &mut Socket) -> io::Result<Read> {
-        if let Some(read) = socket.read_secure(&mut self.buffer, BATCH_BYTES) {
+        let mut most = BATCH_BYTES;
+        if self.is_cautious {
+            self.read_bytes = READ_MIN;
+            most = READ_MIN;
+        }
+        if let Some(read) = socket.read_secure(&mut self.buffer, most) {
             return read;
         }
         let mut total = 0;
-        while total < BATCH_BYTES {
+        while total < most {
             // The buffer's memory is used again when nobody holds slices of it any more.
             self.buffer.reserve(self.read_bytes);
             let room = self.buffer.capacity() - self.buffer.len();

@@ -1,4 +1,4 @@
-//! The socket of one client, with TLS or without. Nothing here waits but [`Socket::ready`].
+//! The socket of one client, with TLS or without. Nothing here waits but [`Socket::ready`] and [`Socket::ended`].
 
 mod secure;
 
@@ -66,6 +66,16 @@ impl Socket {
     /// Waits until the socket is ready for one of `interest`.
     pub(crate) async fn ready(&self, interest: Interest) -> io::Result<Ready> {
         self.stream.ready(interest).await
+    }
+
+    /// Waits until the client has closed its side or the socket is broken, even if input is left unread. Cancel safe.
+    pub(crate) async fn ended(&self) {
+        // The socket is not registered for priority data, so only its end satisfies that interest.
+        #[cfg(target_os = "linux")]
+        let interest = Interest::PRIORITY | Interest::ERROR;
+        #[cfg(not(target_os = "linux"))]
+        let interest = Interest::ERROR;
+        while self.stream.ready(interest).await.is_ok_and(|ready| ready.is_empty()) {}
     }
 
     /// Reads once into the free part of the buffer, without TLS.

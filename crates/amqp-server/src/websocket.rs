@@ -176,6 +176,10 @@ impl<C: ProtocolConnection> ProtocolConnection for WebSocket<C> {
         self.inner.unsent_bytes()
     }
 
+    fn unfinished_bytes(&self) -> usize {
+        self.payload.len() + self.inner.unfinished_bytes()
+    }
+
     fn wants_input(&self) -> bool {
         self.inner.wants_input()
     }

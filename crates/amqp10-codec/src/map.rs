@@ -20,6 +20,11 @@ pub struct Map(
 );
 
 impl Map {
+    /// Returns the size of its encoding. Unit: bytes.
+    pub fn encoded_len(&self) -> usize {
+        self.0.len()
+    }
+
     /// Makes a map with these keys and values.
     pub fn new<'a>(entries: impl IntoIterator<Item = (Value<'a>, Value<'a>)>) -> Self {
         let entries: Vec<_> = entries.into_iter().collect();

@@ -11,6 +11,7 @@ mod local_queues;
 mod logins;
 mod messages;
 mod queue_warnings;
+mod quotas;
 mod rights;
 mod streams;
 pub(crate) mod super_streams;
@@ -100,6 +101,8 @@ impl Broker {
         self.services.senders().follow_policies(&machine);
         self.services.traced_vhosts().follow(&machine);
         self.events.rebuild(&machine);
+        self.services.quotas().rebuild(&machine);
+        self.start_meter();
         self.create_local_queues(&machine);
         drop(machine);
         if self.dead_letters.has_any() {
@@ -128,7 +131,7 @@ impl Broker {
     }
 
     /// Raises (or, with `None`, clears) the node's alarm: while it stands, connections that publish are told
-    /// this reason, and are not read.
+    /// this reason, and their messages wait.
     pub fn set_alarm(&self, reason: Option<&str>) {
         let reason = reason.map(ShortStr::truncated);
         if !self.services.set_alarm(reason.clone()) {
@@ -265,6 +268,8 @@ impl MetadataObserver for Broker {
         }
         self.follow_local_queues(machine, events);
         self.queue_warnings.check(&self.services, machine, events);
+        self.services.quotas().follow(machine, events);
+        self.start_meter();
         self.close_orphans(events);
         for vhost in events.iter().filter_map(changed_vhost) {
             self.services.traced_vhosts().follow_one(machine, vhost);
@@ -282,6 +287,8 @@ impl MetadataObserver for Broker {
         self.create_local_queues(machine);
         self.services.traced_vhosts().follow(machine);
         self.events.rebuild(machine);
+        self.services.quotas().rebuild(machine);
+        self.start_meter();
         self.dead_letters.topology_changed();
         self.watches.replaced();
     }

@@ -6,14 +6,17 @@
 mod announce;
 mod event;
 mod external;
+mod gate;
 mod layout;
 mod limits;
 mod log;
 mod login;
+mod memory;
 mod protocol_connection;
 mod rights;
 mod scram;
 mod stamp;
+mod throttle;
 mod topic_cache;
 mod vhost;
 
@@ -28,6 +31,7 @@ use types::{FieldTable, ShortStr, Timestamp};
 pub(crate) use self::{announce::ConsumerDetails, rights::TablesVersion};
 pub use self::{
     event::ClientEvent,
+    gate::{Demand, Gate},
     protocol_connection::{ProtocolConnection, UNREAD_MAX},
 };
 use self::{
@@ -119,6 +123,8 @@ pub struct Client {
     /// The permissions of an internal user, and the version at which they were looked up.
     grants: Option<(u64, Option<Arc<Grants>>)>,
     topic_cache: Option<Box<topic_cache::TopicCache>>,
+    throttle: throttle::Throttle,
+    reported: memory::Reported,
 }
 
 impl Client {
@@ -168,6 +174,8 @@ impl Client {
             rights_version: 0,
             grants: None,
             topic_cache: None,
+            throttle: throttle::Throttle::default(),
+            reported: memory::Reported::default(),
         }
     }
 
@@ -243,25 +251,33 @@ impl Client {
         event
     }
 
-    /// Returns whether the client's bytes may be read: not while an alarm blocks it, nor while it is over its limit.
+    /// Returns whether the client should publish more: not while it is held back, nor while it is over its limit.
     pub fn wants_input(&self) -> bool {
-        !self.is_blocked && !self.is_over_limit()
+        !self.is_held_back() && !self.is_over_limit()
+    }
+
+    /// Returns whether the client has opened a virtual host.
+    pub fn is_open(&self) -> bool {
+        self.is_open
     }
 
     /// Returns whether the client has so much in flight or waiting that no further request may be taken.
     pub fn is_over_limit(&self) -> bool {
         let config = self.services.config();
-        self.in_flight_bytes >= config.in_flight_bytes_max || self.backlog_bytes >= config.backlog_bytes_max
+        self.in_flight_bytes >= self.in_flight_max() || self.backlog_bytes >= config.backlog_bytes_max
     }
 
     /// Returns whether the client is so far over its limit that it must not be read, although its protocol has other
     /// means to hold it back.
     pub fn is_far_over_limit(&self) -> bool {
         let config = self.services.config();
-        self.in_flight_bytes / 2 >= config.in_flight_bytes_max || self.backlog_bytes / 2 >= config.backlog_bytes_max
+        let is_far_ahead = !self.is_blocked && self.held_back_bytes() >= config.in_flight_bytes_max;
+        is_far_ahead
+            || self.in_flight_bytes / 2 >= self.in_flight_max()
+            || self.backlog_bytes / 2 >= config.backlog_bytes_max
     }
 
-    /// Returns whether an alarm blocks the client.
+    /// Returns whether an alarm or a full quota blocks the client.
     pub fn is_blocked(&self) -> bool {
         self.is_blocked
     }
@@ -293,6 +309,7 @@ impl Client {
 
     /// Notes how many bytes wait for the client to read them.
     pub fn note_unsent(&self, bytes: usize) {
+        self.listing.holdings.set(crate::Holding::Output, bytes);
         self.listing.note_unsent(u64::try_from(bytes).unwrap_or(u64::MAX));
     }
 
@@ -304,6 +321,7 @@ impl Client {
     /// Notes that the connection is over, and removes it from the listings.
     pub fn close(&mut self) {
         self.is_closed = true;
+        self.reported.login = None;
         self.forget_login();
         self.listing.note_end();
     }
@@ -313,7 +331,8 @@ impl Client {
         match mail {
             Mail::LoginChecked(verdict) => self.login_checked(verdict),
             Mail::Backend(news) if !self.is_closed => self.on_news(*news),
-            Mail::AlarmChanged => self.follow_alarm(),
+            Mail::AlarmChanged => self.follow_blocks(),
+            Mail::Admit => self.retry_admission(),
             Mail::ForceClose(reason) => self.emit(ClientEvent::ForceClose(reason)),
             _ => {}
         }
@@ -322,6 +341,8 @@ impl Client {
     /// Adds the counts of a batch to those of the node.
     pub(crate) fn end_batch(&mut self) {
         self.stamps.end_batch();
+        self.report_holdings();
+        self.report_in_flight(self.in_flight_bytes);
         self.tally.publish();
         let Client { tally, services, vhost, id, protocol, .. } = self;
         if tally.doings.is_empty() {
@@ -336,13 +357,13 @@ impl Client {
 
     /// Shows operators whether the client publishes, and whether it is held back.
     pub(crate) fn note_state(&self) {
-        self.listing.note_state(self.has_published, self.is_over_limit());
+        self.listing.note_state(self.has_published, !self.wants_input(), self.is_blocked);
     }
 
     /// Notes that the client publishes: from now on an alarm blocks it.
     pub(crate) fn note_publisher(&mut self) {
         if !std::mem::replace(&mut self.has_published, true) {
-            self.follow_alarm();
+            self.follow_blocks();
         }
     }
 
@@ -350,19 +371,6 @@ impl Client {
     pub(crate) fn await_metadata(&self, to: Address, operation: u64) {
         let metadata = &self.services.backend().metadata;
         self.services.metadata_barrier().wait(metadata, &self.mailbox, to, operation);
-    }
-
-    fn follow_alarm(&mut self) {
-        if !self.has_published {
-            return;
-        }
-        let alarm = self.services.alarm();
-        let was_blocked = std::mem::replace(&mut self.is_blocked, alarm.is_some());
-        match alarm {
-            Some(reason) => self.emit(ClientEvent::Blocked(reason)),
-            None if was_blocked => self.emit(ClientEvent::Unblocked),
-            None => {}
-        }
     }
 
     fn emit(&mut self, event: ClientEvent) {
@@ -376,6 +384,7 @@ impl Drop for Client {
             self.tell_connection_closed();
         }
         self.forget_login();
+        self.report_in_flight(0);
         self.services.disconnect(self.id);
     }
 }

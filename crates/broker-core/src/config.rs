@@ -32,7 +32,7 @@ pub struct Config {
     pub backlog_bytes_max: usize,
     /// How much a connection's open transactions may hold together, in this node's memory, until they are committed;
     /// the channel is closed with 406 beyond that. Many times the largest message; what all connections hold together
-    /// is bounded by the memory alarm. Unit: bytes.
+    /// is bounded by closing the largest near the memory limit. Unit: bytes.
     pub transaction_bytes_max: usize,
     /// What the node is called where operators see it.
     pub node_name: ShortStr,

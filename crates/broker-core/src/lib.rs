@@ -31,6 +31,7 @@ mod config;
 mod dead_letter;
 mod events;
 mod failure;
+mod holdings;
 pub mod listing;
 mod message;
 pub mod metrics;
@@ -54,9 +55,10 @@ pub use broker::{
     AdminError, Broker, ClientError, Feature, Fetched, LocalClient, LoginRefused, Moved, NewQueue, NewSuperStream,
     Principal, Seen, Settlement,
 };
-pub use client::{Client, ClientEvent, ProtocolConnection, ProtocolLabel, UNREAD_MAX};
+pub use client::{Client, ClientEvent, Demand, Gate, ProtocolConnection, ProtocolLabel, UNREAD_MAX};
 pub use config::Config;
 pub use failure::{Failure, FailureKind};
+pub use holdings::{Charge, Holding};
 pub use output::Output;
 pub use replication::clock::now as wall_clock;
 pub use secured::{ClientCertificate, Secured};
@@ -64,6 +66,7 @@ pub use security::Security;
 pub use services::{
     attempts::{LoginCounts, LoginProtocol, LoginSource},
     mailbox::Mailbox,
+    pressure::MemoryUse,
     scram_salts::SCRAM_SECRET,
 };
 pub use session::{

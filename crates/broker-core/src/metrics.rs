@@ -25,6 +25,8 @@ pub const DELIVERED: &str = "quorate_messages_delivered_total";
 pub const REPEATED: &str = "quorate_deliveries_repeated_total";
 /// Messages that clients settled.
 pub const SETTLED: &str = "quorate_messages_settled_total";
+/// Clients that were disconnected for the memory that they held.
+pub const CLIENTS_STOPPED: &str = "quorate_connections_evicted_total";
 /// Dead letters that have reached their targets, by `reason`.
 pub const DEAD_LETTERED: &str = "quorate_messages_dead_lettered_total";
 /// Dead letters that were dropped, by `reason`.
@@ -116,6 +118,11 @@ pub const METRICS: &[Metric] = &[
     Metric::gauge(CHANNELS, Unit::Count, "Open channels; an MQTT, STOMP or ZeroMQ connection has one"),
     Metric::gauge(CONSUMERS, Unit::Count, "Consumers on open channels"),
     Metric::counter(CONNECTIONS_OPENED, Unit::Count, "Connections that clients opened"),
+    Metric::counter(
+        CLIENTS_STOPPED,
+        Unit::Count,
+        "Connections that were closed because they held the most memory near the limit",
+    ),
     Metric::counter(LOGINS_ACCEPTED, Unit::Count, "Client logins that succeeded"),
     Metric::counter(LOGINS_REFUSED, Unit::Count, "Client logins that the broker refused"),
     Metric::counter(
@@ -132,6 +139,7 @@ pub fn describe() {
 
 /// Shows consumers, and dead letters of each reason, as 0, so that the first of them is seen as a change.
 pub(crate) fn start() {
+    counter!(CLIENTS_STOPPED).increment(0);
     gauge!(CONSUMERS).increment(0.0);
     for reason in DeathReason::ALL.map(DeathReason::as_str) {
         counter!(DEAD_LETTERED, "reason" => reason).increment(0);
@@ -300,6 +308,11 @@ fn of_reason(reason: DeathReason) -> &'static str {
 /// Counts dead letters that went back to their queue, to be tried again.
 pub(crate) fn dead_letters_retried(count: usize) {
     counter!(DEAD_LETTERS_RETRIED).increment(u64::try_from(count).unwrap_or(u64::MAX));
+}
+
+/// Counts a client that is disconnected for the memory that it holds.
+pub(crate) fn client_stopped() {
+    counter!(CLIENTS_STOPPED).increment(1);
 }
 
 /// Counts a connection that was opened.

@@ -15,6 +15,8 @@ mod login_error;
 pub(crate) mod logins;
 pub(crate) mod mailbox;
 pub(crate) mod metadata_barrier;
+pub(crate) mod pressure;
+pub(crate) mod quotas;
 pub(crate) mod registry;
 pub(crate) mod scram_salts;
 pub(crate) mod senders;
@@ -75,6 +77,8 @@ pub(crate) struct Services {
     deleted_queues: DeletedQueues,
     logins: Arc<Logins>,
     attempts: Attempts,
+    pressure: pressure::Pressure,
+    quotas: Arc<quotas::Quotas>,
     backend: OnceLock<Arc<Backend>>,
 }
 
@@ -106,6 +110,8 @@ impl Services {
             deleted_queues: DeletedQueues::default(),
             logins: Arc::default(),
             attempts: Attempts::default(),
+            pressure: pressure::Pressure::default(),
+            quotas: Arc::default(),
             backend: OnceLock::new(),
         }
     }
@@ -198,6 +204,17 @@ impl Services {
     /// Returns what counts logins.
     pub(crate) fn attempts(&self) -> &Attempts {
         &self.attempts
+    }
+
+    /// Returns what the clients hold together.
+    pub(crate) fn pressure(&self) -> &pressure::Pressure {
+        &self.pressure
+    }
+
+    /// Returns the accounts of quotas.
+    #[inline]
+    pub(crate) fn quotas(&self) -> &Arc<quotas::Quotas> {
+        &self.quotas
     }
 
     /// Returns the reason why publishers are blocked, if they are.

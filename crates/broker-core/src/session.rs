@@ -8,6 +8,7 @@
 //! Each session has an endpoint, and three parts that know nothing of each other's state: `publishing`, `consuming`
 //! and `declaring`.
 
+mod admission;
 mod answers;
 mod call;
 mod caller;
@@ -69,7 +70,7 @@ pub struct Connection {
     lingering: Vec<Session>,
     mails: Vec<Mail>,
     /// A mail whose selection takes several time slices, and those behind it.
-    held_mails: VecDeque<Mail>,
+    held_mails: VecDeque<(Mail, crate::Charge)>,
     is_closed: bool,
     /// Set if sessions still had requests to act on when it was closed.
     was_busy_at_close: bool,
@@ -107,6 +108,11 @@ impl Connection {
             }
             protocol.client_event(event);
         }
+    }
+
+    /// Notes that the protocol passes its publishes through a [`Gate`](crate::Gate) of its own.
+    pub(crate) fn set_own_gate(&mut self) {
+        self.shared.has_own_gate = true;
     }
 
     /// Sets whether a prefetch that is not shared also applies to the consumers that exist already.
@@ -172,6 +178,10 @@ impl Connection {
         client.tell_channel_closed(channel);
         client.listing.forget_channel(channel);
         session.hang_up();
+        if !session.gate.is_empty() {
+            session.gate.abandon();
+            client.mailbox.push(Mail::Admit);
+        }
         if session.is_idle() {
             session.end(&mut self.shared);
         } else {
@@ -184,7 +194,7 @@ impl Connection {
     pub fn request(&mut self, protocol: &mut impl Protocol, channel: u16, request: Request) {
         if let Some(session) = self.channels.get_mut(&channel) {
             session.touch(&mut self.shared.touched);
-            session.accept(&mut Context::new(&mut self.shared, protocol), request);
+            session.admit(&mut Context::new(&mut self.shared, protocol), request);
         }
     }
 
@@ -208,6 +218,7 @@ impl Connection {
         }
         self.shared.time_slices.current = TimeSlice::default();
         self.count_by_session();
+        self.shared.update_charges(self.channels.len() + self.lingering.len());
         self.shared.client.end_batch();
         self.note(protocol);
     }

@@ -255,6 +255,11 @@ fn watch(
     let background = TaskKind::Critical(root.clone());
     let watch = replication.clone().watch_resources(Arc::clone(store), Arc::clone(resources), root.clone());
     telemetry::task::spawn(background.clone(), "alarms", watch);
+    let resources = Arc::clone(resources);
+    broker.watch_memory(move || {
+        let (used, limit) = (resources.memory_used()?, resources.limits().memory?);
+        Some(broker_core::MemoryUse { used: used.try_into().ok()?, limit: limit.try_into().ok()? })
+    });
     let stalls = stall::watch(Arc::clone(store), replication.clone(), root.clone());
     telemetry::task::spawn(background, "disk", stalls);
     let reverted = rejoin::watch(config.node.data_dir.clone(), replication.clone(), root.clone());

@@ -103,6 +103,10 @@ impl ProtocolConnection for AmqpConnection {
         self.connection.pending_output_bytes()
     }
 
+    fn unfinished_bytes(&self) -> usize {
+        self.connection.pending_input_bytes() + self.connection.unfinished_bytes()
+    }
+
     fn wants_input(&self) -> bool {
         let has_room =
             || self.connection.wants_input() && self.handler.wants_input() && self.unsent_bytes() < UNREAD_MAX;

@@ -109,10 +109,9 @@ impl ConnectionHandler {
         self.core.flush(&mut Results(conn));
     }
 
-    /// Returns whether the client's bytes may be read: not while an alarm blocks it, nor while it has too much in
-    /// flight.
+    /// Returns whether the client's bytes may be read: not while too much of it is held back or in flight.
     pub fn wants_input(&self) -> bool {
-        self.client().wants_input()
+        self.client().may_read()
     }
 
     /// Counts bytes that came from the client, and bytes that went to it, for operators.

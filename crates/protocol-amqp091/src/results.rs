@@ -187,6 +187,7 @@ fn done(request: RequestKind) -> Option<Method> {
         | RequestKind::Browse
         | RequestKind::Annotate
         | RequestKind::Locate
+        | RequestKind::Barrier
         | RequestKind::State => return None,
     })
 }
@@ -216,6 +217,7 @@ fn method_of(request: RequestKind) -> Option<&'static MethodInfo> {
         | RequestKind::Browse
         | RequestKind::Annotate
         | RequestKind::Locate
+        | RequestKind::Barrier
         | RequestKind::State => return None,
     })
 }

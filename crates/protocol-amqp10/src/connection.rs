@@ -56,9 +56,11 @@ impl Amqp10Connection {
     /// # Panics
     /// When the broker is not attached yet.
     pub fn new(broker: &Arc<Broker>, config: Arc<Config>, peer: SocketAddr, local: SocketAddr, now: Timestamp) -> Self {
+        let mut client = Client::new(broker, PROTOCOL, peer, local);
+        client.use_credit_under_alarm();
         Amqp10Connection {
             broker: Arc::clone(broker),
-            core: broker_core::Connection::new(Client::new(broker, PROTOCOL, peer, local)),
+            core: broker_core::Connection::new(client),
             wire: Wire::new(amqp10_connection::Connection::new(Arc::clone(&config.connection), now)),
             config,
             container_id: String::new(),
@@ -194,6 +196,10 @@ impl ProtocolConnection for Amqp10Connection {
 
     fn unsent_bytes(&self) -> usize {
         self.wire.conn.pending_output_bytes()
+    }
+
+    fn unfinished_bytes(&self) -> usize {
+        usize::try_from(self.wire.conn.unfinished_bytes()).unwrap_or(usize::MAX)
     }
 
     fn wants_input(&self) -> bool {

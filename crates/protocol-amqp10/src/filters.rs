@@ -40,6 +40,13 @@ pub(crate) struct Filters {
 }
 
 impl Filters {
+    /// Returns about the memory that the filters will take when they are compiled. Unit: bytes.
+    pub(crate) fn bytes_of(map: &Map) -> usize {
+        /// A term of a few characters becomes a node of the tree.
+        const GROWTH: usize = 16;
+        GROWTH * map.encoded_len()
+    }
+
     pub(crate) fn read(map: &Map) -> Result<Self, Error> {
         let mut filters = Filters::default();
         for (count, (key, filter)) in map.entries().filter(|(_, filter)| *filter != Value::Null).enumerate() {

@@ -36,6 +36,8 @@ pub(crate) struct Link {
     pub(crate) subscription: Option<ShortStr>,
     pub(crate) ending: Option<Ending>,
     pub(crate) description: Description,
+    /// For its compiled filters.
+    pub(crate) charge: Option<broker_core::Charge>,
 }
 
 /// The work of a link, with the state that only that work has.

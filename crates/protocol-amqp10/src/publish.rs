@@ -256,11 +256,11 @@ impl Amqp10Connection {
     /// Refuses a message if the client has used too much of its remaining credit under an alarm.
     #[inline]
     fn check_alarm(&mut self, message: &Message) -> Step {
-        if self.core.client().is_blocked() {
+        if let Some(reason) = self.core.client().block_reason() {
             if self.blocked_bytes >= BLOCKED_BYTES_MAX {
-                return Err(errors::over_limit(
-                    "the node is low on memory or disk space; send the message again later",
-                ));
+                return Err(errors::over_limit(format!(
+                    "publishers are blocked ({reason}); send the message again later"
+                )));
             }
             self.blocked_bytes += message.payload.len();
         }

@@ -49,7 +49,16 @@ pub(crate) struct Receiving {
 }
 
 impl Receiving {
-    pub(crate) fn new(id: LinkId, attach: Box<Attach>, source: Source) -> Result<Self, amqp10_codec::Error> {
+    pub(crate) fn new(
+        connection: &mut Amqp10Connection,
+        id: LinkId,
+        attach: Box<Attach>,
+        source: Source,
+    ) -> Result<Self, amqp10_codec::Error> {
+        let client = connection.core.client_mut();
+        let charge = client.charge(broker_core::Holding::Subscriptions, Filters::bytes_of(&source.filter));
+        client.check_holdings().map_err(|failure| errors::of_failure(&failure))?;
+        connection.links.entry(id).and_modify(|link| link.charge = Some(charge));
         let filters = Filters::read(&source.filter)?;
         Ok(Receiving { id, attach, source, filters, is_exclusive: false, offers: Vec::new() })
     }
@@ -79,7 +88,7 @@ impl Receiving {
 impl Amqp10Connection {
     pub(crate) fn attach_source(&mut self, id: LinkId, mut attach: Box<Attach>) -> Step {
         let Some(source) = attach.source.take() else { return self.resume_subscription(id, attach) };
-        let mut link = Receiving::new(id, attach, source)?;
+        let mut link = Receiving::new(self, id, attach, source)?;
         if link.source.dynamic {
             return self.attach_dynamic_source(link);
         }

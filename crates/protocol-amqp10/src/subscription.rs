@@ -160,8 +160,10 @@ impl Amqp10Connection {
                     format!("the link has no source, and there is no durable subscription '{}'", attach.name);
                 return Err(Error::new(condition::NOT_FOUND, description));
             };
-            let link =
-                Receiving { is_exclusive: !definition.is_shared, ..Receiving::new(id, attach, definition.source())? };
+            let link = Receiving {
+                is_exclusive: !definition.is_shared,
+                ..Receiving::new(this, id, attach, definition.source())?
+            };
             this.change(id, |link| link.subscription = Some(queue.clone()));
             this.consume(link, queue)
         })

@@ -1,7 +1,7 @@
 //! Translates a client's requests into those of the core.
 
 use broker_core::{
-    Client,
+    Client, Demand,
     streams::{AppendError, GroupName, Start, StreamRequest, Subscribe},
 };
 use bytes::Bytes;
@@ -91,6 +91,24 @@ impl Session {
                 self.output.confirm(publisher, &ids, Err(Code::PUBLISHER_DOES_NOT_EXIST));
             }
         }
+    }
+}
+
+/// Returns how a request is treated while its client is held back.
+pub(crate) fn demand(request: &Request) -> Demand {
+    match request {
+        Request::Publish { entries, .. } => Demand::Publish {
+            messages: entries.iter().map(|one| one.entry.count()).sum(),
+            bytes: entries.iter().flat_map(|one| one.entry.bodies()).map(Bytes::len).sum(),
+        },
+        Request::Topology(_, Topology::Create { .. }) => Demand::Declare(1),
+        Request::Topology(_, Topology::CreateSuperStream { partitions, .. }) => {
+            Demand::Declare(1 + 2 * partitions.len())
+        }
+        Request::StoreOffset { .. } => Demand::Acknowledge,
+        Request::Heartbeat | Request::Credit { .. } | Request::ConsumerUpdateResponse { .. } => Demand::Free,
+        Request::Close { .. } => Demand::Close,
+        _ => Demand::Ordered,
     }
 }
 

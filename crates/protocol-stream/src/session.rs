@@ -2,7 +2,7 @@
 
 use std::{io, sync::Arc};
 
-use broker_core::{Broker, Client, LoginProtocol, ProtocolLabel, TimeSlice, UNREAD_MAX, streams::Streams};
+use broker_core::{Broker, Client, Gate, LoginProtocol, ProtocolLabel, TimeSlice, UNREAD_MAX, streams::Streams};
 use bytes::{Bytes, BytesMut};
 use stream_codec::{Call, Code, FrameError, Request};
 use types::{
@@ -10,7 +10,7 @@ use types::{
     timers::{Due, Timers},
 };
 
-use crate::{Config, ending::Ending, handshake::Handshake, output::CountedOutput};
+use crate::{Config, ending::Ending, handshake::Handshake, output::CountedOutput, requests::demand};
 
 /// The label of the protocol's clients.
 pub const PROTOCOL: ProtocolLabel = ProtocolLabel { name: "stream", counted_as: LoginProtocol::Stream };
@@ -37,6 +37,7 @@ pub struct Session {
     /// Set after an error of the client.
     pub(crate) has_failed: bool,
     input: BytesMut,
+    gate: Gate<Request>,
     is_input_over: bool,
     is_behind: bool,
 }
@@ -56,6 +57,7 @@ impl Session {
             ending: None,
             has_failed: false,
             input: BytesMut::new(),
+            gate: Gate::default(),
             is_input_over: false,
             is_behind: false,
         }
@@ -149,7 +151,7 @@ impl Session {
 
     /// Returns whether the socket is to be read.
     pub fn wants_input(&self, client: &Client) -> bool {
-        self.has_taken_input() && (self.is_closed() || (!self.handshake.is_asking() && client.wants_input()))
+        self.has_taken_input() && (self.is_closed() || (!self.handshake.is_asking() && client.may_read()))
     }
 
     /// Notes whether the socket is read.
@@ -205,6 +207,11 @@ impl Session {
 
     /// Returns the next request, if one may be served now.
     fn next_request(&mut self, client: &mut Client, slice: &mut TimeSlice) -> Option<Request> {
+        if self.is_closed() {
+            self.gate = Gate::default();
+        } else if self.is_input_over {
+            client.note_gone();
+        }
         if self.is_closed() && !self.takes_last_offsets() {
             self.input.clear();
             return None;
@@ -216,8 +223,28 @@ impl Session {
         if let Some(request) = self.blocked.take() {
             return Some(request);
         }
+        loop {
+            if let Some(request) = self.gate.release(client) {
+                return Some(request);
+            }
+            if !client.may_read_ahead() {
+                return None;
+            }
+            let before = self.input.len();
+            let request = self.take_request(client, slice)?;
+            if self.gate.is_open_for(client) || !self.handshake.is_open() || self.is_closed() {
+                return Some(request);
+            }
+            if let Some(request) = self.gate.offer(client, demand(&request), before - self.input.len(), request) {
+                return Some(request);
+            }
+        }
+    }
+
+    /// Takes the next frame from the input.
+    fn take_request(&mut self, client: &mut Client, slice: &mut TimeSlice) -> Option<Request> {
         if self.input.is_empty() {
-            if self.is_input_over && self.streams.is_settled(client) {
+            if self.is_input_over && self.gate.is_empty() && self.streams.is_settled(client) {
                 self.end(client, Ending::Lost);
             }
             return None;

@@ -1,6 +1,10 @@
 //! One port for MQTT over TCP and over WebSocket.
 
-use std::{io::Read, net::SocketAddr, sync::Arc};
+use std::{
+    io::{Read, Write},
+    net::SocketAddr,
+    sync::Arc,
+};
 
 use amqp_server::{Config, MqttClients, WebSocketClients};
 use tokio::net::TcpListener;
@@ -67,4 +71,19 @@ async fn other_input_is_refused_at_once() {
         assert_eq!(answer.contains("this port serves MQTT"), has_websocket, "{answer}");
         server.stop().await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn the_end_of_a_blocked_client_is_noticed_behind_its_unread_input() {
+    let (server, address) = start(false, |_| {}).await;
+    server.broker.set_alarm(Some("low on memory"));
+    let mut client = socket(address, CONNECT);
+    client.read_exact(&mut [0; 4]).unwrap();
+
+    // More packets than are read ahead, and few enough bytes for the socket's buffer.
+    client.write_all(&b"\x30\x04\0\x01tm".repeat(5000)).unwrap();
+    client.shutdown(std::net::Shutdown::Write).unwrap();
+
+    assert_eq!(rest(client), b"");
+    server.stop().await;
 }

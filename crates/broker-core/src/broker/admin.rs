@@ -57,6 +57,18 @@ impl Broker {
     /// # Errors
     /// When it is refused, or no majority answers.
     pub async fn change(&self, command: metadata::Command) -> Result<MetadataReply, AdminError> {
+        self.change_by(None, command).await
+    }
+
+    /// Does as [`Broker::change`], and counts a new exchange or binding against the quotas of its creator.
+    ///
+    /// # Errors
+    /// As [`Broker::change`].
+    pub async fn change_by(
+        &self,
+        creator: Option<metadata::Creator>,
+        command: metadata::Command,
+    ) -> Result<MetadataReply, AdminError> {
         let mut command = self.config().vhost_templates.fill_in(command);
         if let metadata::Command::PutPolicy(_) = &command
             && let Some(refusal) = self.read_metadata().refusal_now(&command)
@@ -89,6 +101,9 @@ impl Broker {
             return Err(AdminError::Refused { code: PRECONDITION_FAILED, text });
         }
         let follow = Follow::of(self.services.backend(), &mut command);
+        if let Some(creator) = creator {
+            command = self.read_metadata().attribute(command, creator);
+        }
         match self.services.metadata().propose(command).await {
             Ok(MetadataReply::Refused(refusal)) => {
                 Err(AdminError::Refused { code: refusal.reply_code(), text: refusal.reply_text() })

@@ -92,6 +92,7 @@ impl Broker {
     /// Takes the rates of all connections. To be called every few seconds; takes some hundred nanoseconds for each.
     pub fn measure_clients(&self) {
         let Some(elapsed) = self.services.registry().begin_measurement(MEASURED_EACH) else { return };
+        self.services.check_memory();
         let now = clock::now();
         for client in self.services.registry().clients() {
             client.measure(now, elapsed.as_secs_f64());

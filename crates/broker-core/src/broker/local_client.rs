@@ -171,7 +171,10 @@ impl LocalClient {
         properties: &BasicProperties,
         body: Bytes,
     ) -> Result<bool, ClientError> {
-        if let Some(reason) = self.connection.client().services.alarm() {
+        let client = self.connection.client_mut();
+        client.note_publisher();
+        client.follow_blocks();
+        if let Some(reason) = client.block_reason().cloned() {
             return Err(ClientError::Blocked(reason));
         }
         let (size, most) = (u64::try_from(body.len()).unwrap_or(u64::MAX), MESSAGE_BYTES_MAX_DEFAULT);

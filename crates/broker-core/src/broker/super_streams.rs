@@ -24,6 +24,7 @@ pub struct NewSuperStream {
     name: ShortStr,
     /// Each with its binding key.
     partitions: Vec<(NewQueue, ShortStr)>,
+    creator: Option<metadata::Creator>,
 }
 
 impl NewQueue {
@@ -65,7 +66,13 @@ impl NewSuperStream {
             Ok((NewQueue::stream(vhost, name, arguments)?, ShortStr::from_bytes(key.clone()).map_err(too_long)?))
         };
         let partitions = partitions.iter().map(partition).collect::<Result<_, StreamError>>()?;
-        Ok(NewSuperStream { vhost: vhost.clone(), name, partitions })
+        Ok(NewSuperStream { vhost: vhost.clone(), name, partitions, creator: None })
+    }
+
+    /// Counts its exchange and bindings against the quotas of a creator.
+    #[must_use]
+    pub fn created_by(self, creator: Option<metadata::Creator>) -> Self {
+        NewSuperStream { creator, ..self }
     }
 
     /// Returns the name of its exchange.
@@ -134,16 +141,18 @@ impl Broker {
         let has_exchange = self.read_metadata().exchange(new.vhost.as_bytes(), new.name.as_bytes()).is_some();
         if has_exchange
             || new.partitions().any(|name| find(name).is_some())
-            || self.change(new.exchange()).await? != Reply::Done(Change::Created)
+            || self.change_by(new.creator.clone(), new.exchange()).await? != Reply::Done(Change::Created)
         {
             return Err(StreamError::AlreadyExists);
         }
         let creations: Vec<_> = new.partitions.iter().map(|(stream, _)| self.create_stream(stream.clone())).collect();
         let created = join_all(creations).await;
-        let Some(error) = created.iter().find_map(|outcome| outcome.clone().err()) else {
-            let bindings: Vec<_> = new.bindings().map(|bind| self.change(bind)).collect();
-            return Ok(try_join_all(bindings).await.map(drop)?);
-        };
+        let mut error = created.iter().find_map(|outcome| outcome.clone().err());
+        if error.is_none() {
+            let bindings: Vec<_> = new.bindings().map(|bind| self.change_by(new.creator.clone(), bind)).collect();
+            error = try_join_all(bindings).await.err().map(StreamError::from);
+        }
+        let Some(error) = error else { return Ok(()) };
         let made = new.partitions().zip(created).filter_map(|(name, made)| made.ok().and_then(|()| find(name)));
         let made = made.collect();
         self.delete_partitions(&new.vhost, &new.name, made).await.and(Err(error))

@@ -26,9 +26,9 @@ pub enum ClientEvent {
     SecretRefused(Option<Failure>),
     /// The client's rights have changed. Its sessions check their consumers by themselves.
     RightsChanged,
-    /// An alarm blocks the client, which publishes.
+    /// An alarm or a full quota blocks the client, which publishes.
     Blocked(ShortStr),
-    /// The alarm is cleared.
+    /// The client may publish again.
     Unblocked,
     /// The connection has to end for this reason: an operator has closed it, or its user or virtual host is gone.
     ForceClose(String),

@@ -52,6 +52,11 @@ pub trait ProtocolConnection: fmt::Debug + Send {
     /// Returns how much waits for [`transmit`](Self::transmit). Unit: bytes.
     fn unsent_bytes(&self) -> usize;
 
+    /// Returns how much it has taken from the socket that makes no whole request yet. Unit: bytes.
+    fn unfinished_bytes(&self) -> usize {
+        0
+    }
+
     /// Returns whether the socket is to be read.
     fn wants_input(&self) -> bool;
 

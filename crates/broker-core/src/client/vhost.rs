@@ -16,8 +16,10 @@ impl Client {
     /// Opens a virtual host for a client that has logged in. `tuning` is shown to operators.
     pub fn open(&mut self, vhost: &ShortStr, tuning: Tuning) {
         self.tuning = tuning;
-        match self.check_vhost(vhost) {
-            Ok(()) => {
+        match self.check_vhost(vhost).and_then(|()| self.admit_connection(vhost)) {
+            Ok(false) => {}
+            Ok(true) => {
+                self.reported.login = None;
                 self.vhost = vhost.compact();
                 self.is_open = true;
                 self.services.opened(self.id, &self.user_name(), &self.vhost);

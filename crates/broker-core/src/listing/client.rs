@@ -43,6 +43,8 @@ pub struct Client {
     is_over: AtomicBool,
     has_published: AtomicBool,
     is_held_back: AtomicBool,
+    is_blocked: AtomicBool,
+    pub(crate) holdings: Arc<crate::holdings::Holdings>,
     received: Direction,
     sent: Direction,
     unsent_bytes: AtomicU64,
@@ -172,7 +174,7 @@ impl Client {
 
     /// Returns what the connection is doing, given whether an alarm stands.
     pub fn state(&self, is_alarmed: bool) -> ConnectionState {
-        match (is_alarmed, self.has_published.load(Relaxed)) {
+        match (is_alarmed || self.is_blocked.load(Relaxed), self.has_published.load(Relaxed)) {
             (true, true) => ConnectionState::Blocked,
             (true, false) => ConnectionState::Blocking,
             (false, _) if self.is_held_back.load(Relaxed) => ConnectionState::Flow,
@@ -281,6 +283,8 @@ impl Client {
             secured: OnceLock::new(),
             is_over: AtomicBool::new(false),
             has_published: AtomicBool::new(false),
+            is_blocked: AtomicBool::new(false),
+            holdings: Arc::default(),
             is_held_back: AtomicBool::new(false),
             received: Direction::default(),
             sent: Direction::default(),
@@ -322,7 +326,8 @@ impl Client {
     }
 
     /// Notes whether the client publishes, and whether it has so much under way that it is not read.
-    pub(crate) fn note_state(&self, has_published: bool, is_held_back: bool) {
+    pub(crate) fn note_state(&self, has_published: bool, is_held_back: bool, is_blocked: bool) {
+        self.is_blocked.store(is_blocked, Relaxed);
         self.has_published.store(has_published, Relaxed);
         self.is_held_back.store(is_held_back, Relaxed);
     }
@@ -443,7 +448,7 @@ mod tests {
     fn publishers_are_blocked_by_an_alarm_and_others_would_be() {
         let client = client();
         assert_eq!((client.state(false), client.state(true)), (ConnectionState::Running, ConnectionState::Blocking));
-        client.note_state(true, true);
+        client.note_state(true, true, false);
         assert_eq!((client.state(false), client.state(true)), (ConnectionState::Flow, ConnectionState::Blocked));
     }
 }

@@ -132,6 +132,8 @@ pub(crate) enum Mail {
     Backend(Box<News>),
     /// The node's alarm was raised or cleared.
     AlarmChanged,
+    /// Requests that a quota holds back may be tried again.
+    Admit,
     /// What was exclusive to the connection is gone.
     Released,
     /// An operator ends this connection.

@@ -228,6 +228,20 @@ impl Registry {
         Some(entry)
     }
 
+    /// Returns the connections that have opened a virtual host, with its name and that of their user.
+    pub(crate) fn logged_in(&self) -> Vec<((ShortStr, ShortStr), Arc<Client>)> {
+        let describe =
+            |entry: &ConnectionEntry| Some(((entry.vhost.clone()?, entry.user.clone()?), Arc::clone(&entry.client)));
+        self.connections.read().values().filter_map(describe).collect()
+    }
+
+    /// Gives a mail to one connection, unless it is over.
+    pub(crate) fn post_to_connection(&self, serial: u64, mail: Mail) {
+        if let Some(entry) = self.connections.read().get(&serial) {
+            entry.mailbox.push(mail);
+        }
+    }
+
     /// Gives a mail to every connection.
     pub(crate) fn broadcast(&self, mail: impl Fn() -> Mail) {
         self.post_to(|_| true, mail);

@@ -1,6 +1,13 @@
 //! Passes each call to its handler.
 
-use super::{Protocol, caller::Caller, consuming, look_up, order::Session, request::Call, shared::Context};
+use super::{
+    Protocol, Response,
+    caller::Caller,
+    consuming, look_up,
+    order::Session,
+    request::{Call, RequestKind},
+    shared::Context,
+};
 use crate::failure::Failure;
 
 impl Session {
@@ -40,6 +47,10 @@ impl Session {
             Call::Annotate(annotate) => consuming.annotate(cx, endpoint, annotate),
             Call::Locate(held) => Some(consuming.locate(cx.shared, held)?),
             Call::State(call) => return self.state_call(cx, caller, call),
+            Call::Barrier => {
+                endpoint.send(cx, Response::Done(RequestKind::Barrier));
+                None
+            }
             Call::Commit => {
                 self.commit(cx, caller);
                 return Ok(());

@@ -24,6 +24,8 @@ pub(crate) struct Endpoint {
     pub(crate) is_open: bool,
     /// The channel is closed as soon as all that the client has sent is answered.
     pub(crate) is_draining: bool,
+    /// See [`Request::PauseDeliveries`](super::request::Request::PauseDeliveries).
+    pub(crate) pauses_deliveries: bool,
     /// The client was told of an error; nothing that it sends counts any more.
     pub(crate) has_failed: bool,
     /// It was opened by [`Connection::open_link_session`](super::Connection::open_link_session).
@@ -53,6 +55,7 @@ impl Endpoint {
             session,
             is_open: true,
             is_draining: false,
+            pauses_deliveries: false,
             has_failed: false,
             serves_link: false,
             is_tolerant: false,

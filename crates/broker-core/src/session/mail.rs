@@ -8,6 +8,7 @@ use super::{
     Connection, Protocol, caller::Caller, declaring::Step, order::Session, selection::Selection, shared::Context,
 };
 use crate::{
+    Holding,
     failure::Failure,
     services::mailbox::{Address, Affected, Mail},
 };
@@ -23,7 +24,8 @@ impl Connection {
             if mail.may_overtake() {
                 self.on_one_mail(protocol, mail);
             } else if !self.held_mails.is_empty() {
-                self.held_mails.push_back(mail);
+                let charge = self.shared.client.charge(Holding::Deliveries, mail.message_bytes());
+                self.held_mails.push_back((mail, charge));
             } else {
                 self.select_and_act(protocol, mail);
             }
@@ -36,7 +38,7 @@ impl Connection {
 
     /// Acts on the mails that were held, until the time slice is over.
     pub(super) fn resume_mail(&mut self, protocol: &mut impl Protocol) {
-        while let Some(mail) = self.held_mails.pop_front() {
+        while let Some((mail, _)) = self.held_mails.pop_front() {
             self.select_and_act(protocol, mail);
             if self.shared.selection.is_some() {
                 break;
@@ -53,7 +55,8 @@ impl Connection {
             self.on_one_mail(protocol, mail);
             self.shared.selection = None;
         } else {
-            self.held_mails.push_front(mail);
+            let charge = self.shared.client.charge(Holding::Deliveries, mail.message_bytes());
+            self.held_mails.push_front((mail, charge));
             self.shared.schedule_slice();
         }
     }
@@ -113,7 +116,12 @@ impl Connection {
             Mail::NextSlice => self.next_slice(protocol),
             Mail::SessionsLost(group, affected) => self.on_sessions_lost(protocol, group, &affected),
             Mail::Released => protocol.released(),
-            Mail::LoginChecked(_) | Mail::Backend(_) | Mail::AlarmChanged | Mail::ForceClose(_) | Mail::Wake => {
+            Mail::AlarmChanged | Mail::Admit => {
+                self.shared.client.on_mail(mail);
+                self.on_client_events(protocol);
+                self.release_held(protocol);
+            }
+            Mail::LoginChecked(_) | Mail::Backend(_) | Mail::ForceClose(_) | Mail::Wake => {
                 self.shared.client.on_mail(mail);
                 self.on_client_events(protocol);
             }
@@ -149,9 +157,17 @@ impl Connection {
 }
 
 impl Mail {
+    fn message_bytes(&self) -> usize {
+        match self {
+            Mail::Delivery { delivery, .. } => delivery.messages.iter().map(|message| message.record.len()).sum(),
+            Mail::Page { page, .. } => page.records.iter().map(|record| record.len()).sum(),
+            _ => 0,
+        }
+    }
+
     /// Returns whether it concerns the connection as a whole, and need not wait for the mail of its sessions.
     fn may_overtake(&self) -> bool {
-        matches!(self, Mail::NextSlice | Mail::AlarmChanged | Mail::ForceClose(_) | Mail::Wake)
+        matches!(self, Mail::NextSlice | Mail::AlarmChanged | Mail::Admit | Mail::ForceClose(_) | Mail::Wake)
     }
 }
 

@@ -18,6 +18,7 @@ use super::{
     shared::{Context, Shared},
 };
 use crate::{
+    Gate,
     failure::Failure,
     metrics,
     services::mailbox::Mail,
@@ -54,6 +55,8 @@ pub(crate) struct Session {
     is_paused: bool,
     /// The number of login back end queries for the current request.
     questions: u8,
+    /// The requests that an alarm or a quota holds back. They come after those of the backlog.
+    pub(super) gate: Gate<Request>,
     backlog: VecDeque<Request>,
     backlog_bytes: usize,
 }
@@ -71,6 +74,7 @@ impl Session {
             is_touched: false,
             is_paused: false,
             questions: 0,
+            gate: Gate::default(),
             backlog: VecDeque::new(),
             backlog_bytes: 0,
         }
@@ -89,7 +93,9 @@ impl Session {
         if matches!(request, Request::Drain) {
             self.endpoint.is_draining = true;
             self.close_if_drained(cx);
-        } else if self.is_idle() {
+        } else if let Request::PauseDeliveries(is_paused) = request {
+            self.endpoint.pauses_deliveries = is_paused;
+        } else if self.declaring.operations.is_empty() && self.backlog.is_empty() {
             self.act(cx, request);
         } else if !self.backlog.is_empty() || !self.declaring.begin_ahead(cx, &mut self.endpoint, &request) {
             self.wait_with(cx.shared, request_bytes(&request));
@@ -147,9 +153,9 @@ impl Session {
         self.resume(cx);
     }
 
-    /// Returns whether the session has no operation in flight and no backlog.
+    /// Returns whether the session has no operation in flight, and no request waits.
     pub(crate) fn is_idle(&self) -> bool {
-        self.declaring.operations.is_empty() && self.backlog.is_empty()
+        self.declaring.operations.is_empty() && self.backlog.is_empty() && self.gate.is_empty()
     }
 
     /// Replies to completed operations in order, then continues with the backlog.
@@ -210,6 +216,7 @@ impl Session {
     /// Discards the backlog.
     pub(crate) fn forget_backlog(&mut self, shared: &mut Shared) {
         self.backlog = VecDeque::new();
+        self.gate = Gate::default();
         shared.client.backlog_bytes -= std::mem::take(&mut self.backlog_bytes);
     }
 
@@ -217,7 +224,7 @@ impl Session {
         match request {
             Request::Publish(publish) => self.publish(cx, publish),
             Request::Settle { disposition, deliveries, transactional: true } => {
-                self.publishing.transaction.keep_settlement(disposition, deliveries);
+                self.publishing.transaction.keep_settlement(cx.shared, disposition, deliveries);
             }
             Request::Settle { disposition, deliveries, .. } => {
                 self.consuming.settle(cx, &mut self.endpoint, disposition, &deliveries);
@@ -227,7 +234,7 @@ impl Session {
             }
             Request::Credit(credit) => self.consuming.set_credit(cx.shared, &mut self.endpoint, credit),
             Request::Call(call) => self.call(cx, call),
-            Request::Drain => {}
+            Request::Drain | Request::PauseDeliveries(_) => {}
         }
         if !self.is_paused {
             self.questions = 0;
@@ -268,16 +275,18 @@ impl Session {
     }
 
     fn publish(&mut self, cx: &mut Context<'_, impl Protocol>, publish: Publish) {
-        let failure = match self.publishing.publish(cx, &mut self.endpoint, &publish) {
-            Ok(Taken::Whole) => return,
-            Ok(Taken::Paused(until)) => return self.go_on_later(cx.shared, publish, until),
-            Err(failure) => failure,
-        };
-        if retry::is_worth_it(&failure) {
-            let caller = Caller { operation: self.declaring.operations.next_id(), ..Caller::PUBLISH };
-            self.try_later(cx, caller, publish.into());
-        } else if let Err(failure) = self.ask_backend(cx, publish.into(), failure) {
-            self.fail(cx, &failure, Caller::PUBLISH);
+        match self.publishing.publish(cx, &mut self.endpoint, &publish) {
+            Ok(Taken::Whole) => {}
+            Ok(Taken::Paused(until)) => self.go_on_later(cx.shared, publish, until),
+            Err(failure) if !retry::is_worth_it(&failure) => {
+                if let Err(failure) = self.ask_backend(cx, publish.into(), failure) {
+                    self.fail(cx, &failure, Caller::PUBLISH);
+                }
+            }
+            Ok(Taken::Retry) | Err(_) => {
+                let caller = Caller { operation: self.declaring.operations.next_id(), ..Caller::PUBLISH };
+                self.try_later(cx, caller, publish.into());
+            }
         }
     }
 
@@ -307,10 +316,5 @@ pub(super) fn note_failure(shared: &Shared, failure: &Failure) {
 }
 
 fn request_bytes(request: &Request) -> usize {
-    match request {
-        Request::Publish(publish) => retry::publish_bytes(publish),
-        Request::Settle { .. } | Request::Recover { .. } | Request::Credit(_) | Request::Call(_) | Request::Drain => {
-            REQUEST_BYTES
-        }
-    }
+    REQUEST_BYTES + request.content_bytes()
 }

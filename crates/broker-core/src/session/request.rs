@@ -46,6 +46,8 @@ pub enum Request {
     /// Stops deliveries, and asks for [`Protocol::drained`](super::Protocol::drained) when the earlier requests have
     /// had their responses, errors and returned messages.
     Drain,
+    /// Pauses or resumes the deliveries of the session, at once.
+    PauseDeliveries(bool),
 }
 
 /// A request that has a [`Response`](super::Response). Later requests wait for it, but for declarations that do not
@@ -92,6 +94,8 @@ pub enum Call {
     Locate(Settled),
     /// Acts on a client id or on retained messages.
     State(Box<StateCall>),
+    /// Does nothing. Its response shows that the session has acted on all earlier requests.
+    Barrier,
 }
 
 /// The kind of a request, by which responses and failures refer to it.
@@ -122,6 +126,7 @@ pub enum RequestKind {
     Annotate,
     Locate,
     State,
+    Barrier,
 }
 
 /// A published message. The protocol has checked its size and the layout of its properties.
@@ -423,6 +428,7 @@ impl Call {
             Call::Annotate(_) => RequestKind::Annotate,
             Call::Locate(_) => RequestKind::Locate,
             Call::State(_) => RequestKind::State,
+            Call::Barrier => RequestKind::Barrier,
         }
     }
 }

@@ -122,6 +122,7 @@ impl Session {
         cx.knows_all = false;
         match (result, retry) {
             (Ok(Taken::Paused(until)), Retry::Publish(publish)) => self.go_on_later(cx.shared, publish, until),
+            (Ok(Taken::Retry), retry) => self.try_later(cx, caller, retry),
             (Ok(_), _) => {}
             (Err(failure), retry) => self.ask_backend(cx, retry, failure)?,
         }

@@ -3,10 +3,13 @@
 use routing::Routes;
 
 use super::{Protocol, flow::Flow, selection::Selection, time_slices::TimeSlices};
-use crate::client::Client;
+use crate::{Charge, Holding, client::Client};
 
 /// Output beyond which deliveries wait in the session. Enough to fill a socket's buffer more than once. Unit: bytes.
 pub const OUTPUT_HIGH: usize = 1024 * 1024;
+
+/// About the memory of an idle session. Unit: bytes.
+const SESSION_BYTES: usize = 2048;
 
 /// The state of a connection apart from its sessions.
 #[derive(Debug)]
@@ -16,8 +19,12 @@ pub(crate) struct Shared {
     pub(crate) prefetch_changes_consumers: bool,
     /// The sessions of which operators are to see something new.
     pub(crate) touched: Vec<u16>,
-    /// The size of the messages that wait for the commits of their transactions. Unit: bytes.
-    pub(crate) transaction_bytes: usize,
+    /// The messages that wait for the commits of their transactions.
+    pub(crate) transactions: Charge,
+    sessions: Charge,
+    backlog: Charge,
+    /// Set if publishes have passed the protocol's gate.
+    pub(super) has_own_gate: bool,
     /// The sessions with something to submit.
     pub(crate) dirty: Vec<u16>,
     /// The sessions with something to send, or credit to grant.
@@ -52,9 +59,14 @@ impl<'a, P: Protocol> Context<'a, P> {
     pub(crate) fn note_publisher(&mut self) {
         if !self.shared.client.has_published {
             self.shared.client.note_publisher();
-            while let Some(event) = self.shared.client.poll_event() {
-                self.protocol.client_event(event);
-            }
+            self.pass_client_events();
+        }
+    }
+
+    /// Tells the protocol that the client was blocked or unblocked, if it was.
+    pub(super) fn pass_client_events(&mut self) {
+        while let Some(event) = self.shared.client.poll_event() {
+            self.protocol.client_event(event);
         }
     }
 }
@@ -62,10 +74,14 @@ impl<'a, P: Protocol> Context<'a, P> {
 impl Shared {
     pub(crate) fn new(client: Client) -> Self {
         Shared {
+            transactions: client.charge(Holding::Transactions, 0),
+            sessions: client.charge(Holding::Subscriptions, 0),
+            backlog: client.charge(Holding::Requests, 0),
+            has_own_gate: false,
             client,
             prefetch_changes_consumers: false,
             touched: Vec::new(),
-            transaction_bytes: 0,
+
             dirty: Vec::new(),
             busy: Vec::new(),
             routes: Routes::new(),
@@ -73,6 +89,12 @@ impl Shared {
             selection: None,
             flow: Flow::default(),
         }
+    }
+
+    /// Counts the sessions and their backlogs against the client.
+    pub(super) fn update_charges(&mut self, sessions: usize) {
+        self.sessions.set(sessions * SESSION_BYTES);
+        self.backlog.set(self.client.backlog_bytes);
     }
 
     /// Frees the memory that only a busy connection needs. Work that waits for the next flush stays.

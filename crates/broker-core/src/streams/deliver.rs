@@ -48,11 +48,12 @@ pub(super) struct Cursor {
     reading: Option<Task>,
     /// The last page, and the number of its records that are sent.
     page: Option<(StreamBatches, usize)>,
+    charge: Option<crate::Charge>,
 }
 
 impl Cursor {
     pub(super) fn at(next: StreamStart) -> Self {
-        Cursor { next, reading: None, page: None }
+        Cursor { next, reading: None, page: None, charge: None }
     }
 
     /// Returns the offset, the time and the records of the rest of a batch, and the offset of the stream's last batch.
@@ -78,6 +79,7 @@ impl Cursor {
         if *sent >= batches.page.records.len() {
             self.next = StreamStart::Offset(batches.page.offset + u64::try_from(*sent).unwrap_or_default());
             self.page = None;
+            self.charge = None;
         }
     }
 }
@@ -85,12 +87,14 @@ impl Cursor {
 impl Subscription {
     /// Asks for the next page when the last one is sent.
     fn read_on(&mut self, gateway: &Arc<Gateway>, id: u32) {
-        let Some(Cursor { next, reading: reading @ None, page: None }) = &mut self.cursor else { return };
+        let Some(Cursor { next, reading: reading @ None, page: None, .. }) = &mut self.cursor else { return };
         let (number, place) = (self.number, *next);
         let page = gateway.services.groups().read_stream_batches(self.stream.group, self.stream.id, place);
-        *reading = Some(gateway.later(page, move |streams, _, page| {
+        *reading = Some(gateway.later(page, move |streams, client, page| {
             let cursor = streams.subscription(id, number).and_then(|subscription| subscription.cursor.as_mut());
             if let Some(cursor) = cursor.filter(|cursor| cursor.next == place && cursor.page.is_none()) {
+                cursor.charge =
+                    Some(client.charge(crate::Holding::Deliveries, page.page.records.iter().map(Bytes::len).sum()));
                 (cursor.reading, cursor.page) = (None, Some((page, 0)));
             }
         }));

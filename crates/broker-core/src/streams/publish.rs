@@ -72,7 +72,7 @@ pub enum AppendError {
     /// The client has no publisher with that id.
     #[error("the publisher does not exist")]
     NoSuchPublisher,
-    /// The publisher has as much in flight as it may, or an alarm blocks it. It may take entries after mail has come.
+    /// The publisher has as much in flight as it may. It may take entries after mail has come.
     #[error("the publisher is blocked")]
     Blocked,
 }
@@ -124,6 +124,7 @@ impl Publisher {
         let command = self.command(gateway, count, sizes, numbers);
         self.in_flight += 1;
         self.live.note_published(count.into());
+        client.note_stored(0, &[self.stream.id]);
         client.in_flight_bytes += bytes;
         client.tally.published += u64::from(count);
         client.tally.published_bytes += u64::try_from(bytes).unwrap_or(u64::MAX);
@@ -180,7 +181,7 @@ impl Streams {
         if publisher.is_full() {
             publisher.submit(client, &self.gateway);
         }
-        if publisher.is_full() || client.is_blocked {
+        if publisher.is_full() {
             return Err(AppendError::Blocked);
         }
         Ok(Appender { publisher, client })

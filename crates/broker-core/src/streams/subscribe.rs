@@ -15,6 +15,7 @@ use crate::{Client, StreamError, listing::LiveSubscription, message::streamed::F
 pub(super) struct Subscription {
     pub(super) number: u32,
     pub(super) stream: Stream,
+    _charge: crate::Charge,
     /// The place that it has asked for.
     pub(super) start: Start,
     /// The number of batches that may be sent.
@@ -78,7 +79,11 @@ impl Streams {
         metrics::consumer_added();
         client.services.activities().stream_consumer_added();
         let number = self.watch(&stream);
-        let subscription = Subscription { number, stream, start, credit, filter, cursor: None, membership, live };
+        // The listing has its properties, and the filter some of them again.
+        let sizes = properties.iter().map(|pair| 2 * (size_of_val(pair) + pair.0.len() + pair.1.len()));
+        let _charge = client.charge(crate::Holding::Subscriptions, size_of::<Subscription>() + sizes.sum::<usize>());
+        let subscription =
+            Subscription { _charge, number, stream, start, credit, filter, cursor: None, membership, live };
         let cursor = subscription.attach(&self.gateway, start);
         self.subscriptions.insert(id, subscription);
         Ok(self.finish_after(cursor, move |streams, _, cursor| {

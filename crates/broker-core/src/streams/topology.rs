@@ -42,6 +42,7 @@ impl Streams {
             client.check(Access::Configure, Kind::Queue, partition)?;
             client.check(Access::Write, Kind::Queue, partition)?;
         }
+        let new = new.created_by(Some(client.creator()));
         Ok(self.change(async move { broker.create_super_stream(new).await }))
     }
 

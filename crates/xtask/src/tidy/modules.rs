@@ -10,7 +10,18 @@ const MODULES: [(&str, &[&str]); 2] = [
     ("crates/replication/src/", &["peers", "raft", "meta", "queues", "cluster", "node"]),
     (
         "crates/broker-core/src/",
-        &["message", "services", "changes", "events", "dead_letter", "client", "session", "broker", "streams"],
+        &[
+            "message",
+            "services",
+            "changes",
+            "events",
+            "dead_letter",
+            "client",
+            "session",
+            "broker",
+            "streams",
+            "driver",
+        ],
     ),
 ];
 /// Files of the top folder that speak for the whole crate, and so may use all modules.

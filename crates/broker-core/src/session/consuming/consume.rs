@@ -9,6 +9,7 @@ use types::{FieldTable, FieldValue, ShortStr};
 use super::{
     super::{
         Protocol, Response,
+        admission::table_bytes,
         declaring::{LastQueue, Place, Step},
         endpoint::Endpoint,
         request::Subscribe,
@@ -23,10 +24,14 @@ use super::{
     view::SenderView,
 };
 use crate::{
+    Holding,
     failure::{self, Failure},
     listing::{Held, encoded},
     metrics, names, reply_to,
 };
+
+/// About the memory of a consumer, here and in its queue. Unit: bytes.
+const CONSUMER_BYTES: usize = 1700;
 
 impl Consuming {
     /// Notes a consumer, and returns the step that attaches it to its queue.
@@ -37,25 +42,13 @@ impl Consuming {
         last_queue: &LastQueue,
         consume: Subscribe,
     ) -> Result<Step, Failure> {
-        if self.consumers.number_of(&consume.consumer_tag).is_some() {
-            let tag = &consume.consumer_tag;
-            return Err(Failure::not_allowed(format!("attempt to reuse consumer tag '{tag}'")));
-        }
-        let most = cx.shared.client.services.config().consumers_per_channel_max;
-        if most != 0 && self.consumers.len() >= most {
-            return Err(Failure::not_allowed(format!("reached maximum ({most}) of consumers per channel")));
-        }
-        let skips_own = consume.selector.as_ref().is_some_and(|selector| selector.skips_own);
-        if skips_own && !cx.shared.client.services.senders().is_recording() {
-            return Err(Failure::not_implemented(
-                "skipping a connection's own messages needs the setting senders.record",
-            ));
-        }
+        self.check_new(cx.shared, &consume)?;
         if consume.queue == reply_to::QUEUE {
             return self.consume_replies(cx, endpoint, consume);
         }
         let name = last_queue.unless_named(&consume.queue)?;
         cx.shared.client.check(Access::Read, Kind::Queue, &name)?;
+        cx.shared.client.check_holdings()?;
         if name == metadata::STATE_QUEUE {
             return Err(Failure::exclusive_use(&name, &cx.shared.client.vhost));
         }
@@ -84,7 +77,11 @@ impl Consuming {
         let timeout_ms = arguments.timeout_ms.or(settings.consumer_timeout_ms).or(default_timeout_ms);
         let timeout_ms = timeout_ms.filter(|ms| *ms > 0 && !consume.no_ack);
         let credit = self.credit_of_new(cx.shared, consume.no_ack, timeout_ms.is_some());
-        let credit = credit.filter(|_| !consume.explicit_credit);
+        let mut credit = credit.filter(|_| !consume.explicit_credit);
+        let is_settled_by_queue = consume.no_ack && !is_settled_here(cx.shared, &consume, place);
+        if is_settled_by_queue {
+            credit = credit.map(CreditWindow::cautious);
+        }
         let in_queue = match timeout_ms {
             _ if credit.is_some() || consume.explicit_credit => 0,
             // What waits here counts as held, though the client has not seen it.
@@ -92,7 +89,7 @@ impl Consuming {
             None => ahead(self.prefetch.into()),
         };
         let options = ConsumerOptions {
-            no_ack: consume.no_ack && !is_settled_here(cx.shared, &consume, place),
+            no_ack: is_settled_by_queue,
             exclusive: consume.exclusive,
             prefetch: in_queue,
             initial_credit: credit.as_ref().map_or(0, CreditWindow::granted),
@@ -104,6 +101,25 @@ impl Consuming {
             consumer.timeout_ms = timeout_ms;
         }
         Ok(Step::Attach { number, place, name, options, consume: Box::new(consume) })
+    }
+
+    /// Checks a consumer apart from its queue.
+    fn check_new(&self, shared: &Shared, consume: &Subscribe) -> Result<(), Failure> {
+        if self.consumers.number_of(&consume.consumer_tag).is_some() {
+            let tag = &consume.consumer_tag;
+            return Err(Failure::not_allowed(format!("attempt to reuse consumer tag '{tag}'")));
+        }
+        let most = shared.client.services.config().consumers_per_channel_max;
+        if most != 0 && self.consumers.len() >= most {
+            return Err(Failure::not_allowed(format!("reached maximum ({most}) of consumers per channel")));
+        }
+        let skips_own = consume.selector.as_ref().is_some_and(|selector| selector.skips_own);
+        if skips_own && !shared.client.services.senders().is_recording() {
+            return Err(Failure::not_implemented(
+                "skipping a connection's own messages needs the setting senders.record",
+            ));
+        }
+        Ok(())
     }
 
     /// Notes a consumer that its queue is to have.
@@ -132,6 +148,8 @@ impl Consuming {
             waiting: VecDeque::new(),
             sent: Sent::default(),
             supply: Supply::default(),
+            waiting_charge: shared.client.charge(Holding::Deliveries, 0),
+            _charge: shared.client.charge(Holding::Subscriptions, CONSUMER_BYTES + table_bytes(&consume.arguments)),
             prefetch: self.prefetch.into(),
             unacked: Held::default(),
             credit,

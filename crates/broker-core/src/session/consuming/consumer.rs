@@ -56,6 +56,10 @@ pub(crate) struct Consumer {
     pub(crate) sent: Sent,
     /// What the queue's leader still has for it.
     pub(crate) supply: Supply,
+    /// For the messages that wait.
+    pub(crate) waiting_charge: crate::Charge,
+    /// For the consumer itself.
+    pub(crate) _charge: crate::Charge,
     /// Most messages that the client may hold; zero means no limit.
     pub(crate) prefetch: u32,
     /// How many it holds.

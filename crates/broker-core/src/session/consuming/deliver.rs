@@ -98,7 +98,7 @@ impl Consuming {
         cx: &mut Context<'_, impl Protocol>,
         endpoint: &Endpoint,
     ) -> Result<(), Failure> {
-        if self.waiting == 0 {
+        if self.waiting == 0 || endpoint.pauses_deliveries {
             return Ok(());
         }
         for _ in 0..self.consumers.ready_count() {
@@ -134,7 +134,7 @@ impl Consuming {
         number: u32,
     ) -> Result<(), Failure> {
         let Some(consumer) = self.consumers.get_mut(number) else { return Ok(()) };
-        if !consumer.is_active || !endpoint.takes_deliveries() {
+        if !consumer.is_active || !endpoint.takes_deliveries() || endpoint.pauses_deliveries {
             return Ok(());
         }
         let mut sending = Sending::new(cx, endpoint.number, number, consumer);

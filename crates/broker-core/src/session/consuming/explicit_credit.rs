@@ -96,6 +96,7 @@ impl Consumer {
             let kept = self.waiting.partition_point(|waiting| waiting.seq <= keep_up_to);
             for taken_back in self.waiting.drain(kept..) {
                 self.supply.remove(taken_back.message.record.len());
+                self.waiting_charge.set(self.supply.bytes());
             }
             if self.last_seq < keep_up_to {
                 return before - self.waiting.len();

@@ -99,6 +99,7 @@ impl Consuming {
             if reader.filter.wants(record) && selector.is_none_or(|selector| shared.selects(selector, record)) {
                 let message = DeliveredRecord { record: record.clone(), ..DeliveredRecord::default() };
                 consumer.supply.add(record.len());
+                consumer.waiting_charge.set(consumer.supply.bytes());
                 consumer.waiting.push_back(Waiting { seq, message });
                 reader.last_page += 1;
             }

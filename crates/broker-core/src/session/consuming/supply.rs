@@ -34,6 +34,11 @@ pub(crate) struct Supply {
 }
 
 impl Supply {
+    /// Returns the size of the messages that wait. Unit: bytes.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Counts a message that waits.
     pub(crate) fn add(&mut self, bytes: usize) {
         self.bytes += bytes;
@@ -67,6 +72,7 @@ impl Consuming {
     pub(crate) fn ask_for_more(&mut self, shared: &Shared, endpoint: &Endpoint, number: u32) {
         let key = endpoint.key(number);
         let Some(consumer) = self.consumers.get_mut(number) else { return };
+        consumer.charge_waiting();
         consumer.read_on(shared, endpoint, number);
         if consumer.supply.asks() {
             let (group, next) = (consumer.group, consumer.last_seq + 1);
@@ -76,6 +82,11 @@ impl Consuming {
 }
 
 impl Consumer {
+    /// Counts the messages that wait against the client.
+    pub(crate) fn charge_waiting(&mut self) {
+        self.waiting_charge.set(self.supply.bytes());
+    }
+
     /// Returns its queue.
     pub(crate) fn place(&self) -> Place {
         Place { queue: self.queue, group: self.group }

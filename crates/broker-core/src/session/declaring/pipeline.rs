@@ -147,6 +147,10 @@ impl Declaring {
     fn has_room(&self, cx: &Context<'_, impl Protocol>, declaration: &Declaration) -> bool {
         let machine = cx.shared.client.services.metadata().read();
         let (queues, exchanges) = self.operations.declared();
+        // A declaration that a quota refuses has to end the channel before a later one is begun.
+        if cx.shared.client.has_object_quotas() {
+            return false;
+        }
         match declaration.declared {
             Declared::Nothing => true,
             Declared::Queue(_) => machine.queue_room(cx.shared.client.vhost.as_bytes()) > queues,

@@ -43,6 +43,8 @@ pub(super) struct Paused {
     pub(super) version: TablesVersion,
     /// If set, the node asks for the newest metadata before it says that no queue takes the message.
     pub(super) is_in_doubt: bool,
+    /// For the routing keys in `options`.
+    pub(super) _charge: crate::Charge,
     pub(super) options: Option<Box<ReadOptions>>,
 }
 

@@ -2,6 +2,7 @@
 
 use std::{mem::take, sync::Arc};
 
+use smallvec::SmallVec;
 use types::{QueueId, RecordParts, SeqRange};
 
 use super::{
@@ -9,7 +10,7 @@ use super::{
     Publishing, Routed,
     find_route::{Pace, Paused},
 };
-use crate::{failure::Failure, statistics::Count, time_slice::ROUTING_STEPS};
+use crate::{Holding, failure::Failure, statistics::Count, time_slice::ROUTING_STEPS};
 
 /// How far a channel has come with a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +19,8 @@ pub(crate) enum Taken {
     Whole,
     /// The message is to be handed in again, before any other.
     Paused(Until),
+    /// No queue takes it, as far as this node knows. It is to be handed in again with the newest metadata.
+    Retry,
 }
 
 /// What a message that was not taken waits for.
@@ -53,12 +56,18 @@ impl Publishing {
         let Some(routed) = routed else {
             let is_in_doubt = is_in_doubt();
             let routes = take(&mut cx.shared.routes);
-            self.paused = Some(Box::new(Paused { routes, version, is_in_doubt, options: pace.options }));
+            let keys = pace
+                .options
+                .iter()
+                .flat_map(|options| options.iter())
+                .map(|options| size_of_val(&options.more_keys[..]));
+            let _charge = cx.shared.client.charge(Holding::Requests, keys.sum());
+            cx.shared.client.check_holdings()?;
+            self.paused = Some(Box::new(Paused { routes, version, is_in_doubt, options: pace.options, _charge }));
             return Ok(Taken::Paused(Until::NextSlice));
         };
         if !routed.route.is_routed && is_in_doubt() {
-            // Nobody is told: it is looked for again.
-            return Err(Failure::not_found("queue for the message"));
+            return Ok(Taken::Retry);
         }
         if !routed.route.is_routed && publish.transactional && publish.mandatory && endpoint.serves_link {
             return Err(Failure::not_found(format!(
@@ -159,6 +168,10 @@ impl Publishing {
             Some(number) if route.parts.len() > 1 => Some(self.confirms.add(number, route)),
             Some(_) | None => None,
         };
+        if cx.shared.client.has_quotas() {
+            let queues: SmallVec<[QueueId; 4]> = route.parts.iter().flat_map(|part| part.destinations()).collect();
+            cx.shared.client.note_stored(publish.body.len(), &queues);
+        }
         cx.shared.client.stamp_next();
         let id = publish.forward.as_ref().and_then(|forward| forward.id);
         for part in &route.parts {

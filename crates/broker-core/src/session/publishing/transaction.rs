@@ -27,7 +27,7 @@ use super::{
     },
     Publishing, Routed,
 };
-use crate::failure::Failure;
+use crate::{Charge, Holding, failure::Failure};
 
 /// A chunk of a commit is submitted when it has so much, as the largest batches of other publishes are. Unit: bytes.
 const CHUNK_BYTES: usize = 512 * 1024;
@@ -40,7 +40,8 @@ pub(crate) struct Transaction {
     /// The addresses of the wide routes that the publishes keep in memory. Each weighs once.
     wide_routes: BTreeSet<usize>,
     settlements: Vec<(Disposition, SettledList)>,
-    /// What the publishes weigh, in the connection's `transaction_bytes` too. Unit: bytes.
+    settlements_charge: Option<Charge>,
+    /// What the publishes weigh, in the connection's `transactions` too. Unit: bytes.
     bytes: usize,
     /// Chunks of the commit that are not answered.
     chunks_due: usize,
@@ -55,12 +56,13 @@ impl Publishing {
         if routed.route.is_wide() && self.transaction.wide_routes.insert(Arc::as_ptr(&routed.route).addr()) {
             bytes += routed.route.queue_count() * size_of::<QueueId>();
         }
-        let most = shared.client.services.config().transaction_bytes_max;
-        if shared.transaction_bytes + bytes > most {
+        let most = shared.client.transaction_bytes_max();
+        if shared.transactions.bytes() + bytes > most {
             return Err(Failure::precondition(format!("transaction holds more than {most} bytes of messages")));
         }
-        shared.transaction_bytes += bytes;
+        shared.transactions.set(shared.transactions.bytes() + bytes);
         self.transaction.bytes += bytes;
+        shared.client.check_holdings()?;
         self.transaction.publishes.push_back((compacted(publish), routed, bytes));
         Ok(())
     }
@@ -77,7 +79,7 @@ impl Publishing {
         while cx.shared.client.in_flight_bytes < most || self.transaction.chunks_due == 0 {
             let Some((publish, routed, bytes)) = self.transaction.publishes.pop_front() else { break };
             self.transaction.bytes -= bytes;
-            cx.shared.transaction_bytes -= bytes;
+            cx.shared.transactions.set(cx.shared.transactions.bytes() - bytes);
             self.send_on(cx, endpoint, &publish, &routed);
             gathered += bytes;
             // Beyond the limit, each channel that commits may add no more than one message with a wide route.
@@ -101,7 +103,9 @@ impl Transaction {
     }
 
     /// Keeps settlements until the commit. (The connection bounds how many there are.)
-    pub(crate) fn keep_settlement(&mut self, disposition: Disposition, deliveries: SettledList) {
+    pub(crate) fn keep_settlement(&mut self, shared: &Shared, disposition: Disposition, deliveries: SettledList) {
+        let charge = self.settlements_charge.get_or_insert_with(|| shared.client.charge(Holding::Transactions, 0));
+        charge.set(charge.bytes() + size_of_val(&deliveries) + size_of_val(&deliveries[..]));
         self.settlements.push((disposition, deliveries));
     }
 
@@ -113,7 +117,8 @@ impl Transaction {
 
     /// Drops what was gathered and is not submitted.
     pub(crate) fn forget(&mut self, shared: &mut Shared) {
-        shared.transaction_bytes -= mem::take(&mut self.bytes);
+        shared.transactions.set(shared.transactions.bytes() - mem::take(&mut self.bytes));
+        self.settlements_charge = None;
         self.publishes = VecDeque::new();
         self.wide_routes.clear();
         self.settlements = Vec::new();
@@ -148,6 +153,7 @@ impl Transaction {
     /// Ends a commit that is answered; returns whether part of it was not done.
     pub(crate) fn end(&mut self) -> bool {
         self.wide_routes.clear();
+        self.settlements_charge = None;
         mem::take(&mut self.has_failed)
     }
 }

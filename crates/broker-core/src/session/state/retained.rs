@@ -62,6 +62,7 @@ pub(super) fn store_all(
             Ok(slot) => {
                 let new = store(&mut shared.client, chunk, publish);
                 *slot = new.slot;
+                shared.client.note_stored(0, &[place.queue]);
                 stored.push(new);
             }
             Err(failure) => note_failure(shared, failure),

@@ -1,0 +1,182 @@
+//! Keeps clients from raising the memory alarm: near the limit, those that hold the most are disconnected (ADR 0066).
+//!
+//! The counters say whom to stop, and the process's real memory says when. They alone would overstate it, since the
+//! subscribers of one message share its bytes.
+
+use std::{
+    collections::{BTreeMap, BinaryHeap},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
+};
+
+use metadata::{ConnectionId, Destination, Machine};
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+use types::ShortStr;
+
+use super::{Services, mailbox::Mail};
+use crate::{Holding, listing, metrics};
+
+const MIB: usize = 1024 * 1024;
+
+/// No node runs within a lower limit. Operators set one to block publishers, and their consumers have to stay.
+const LIMIT_MIN: usize = 64 * MIB;
+
+/// Clients are stopped above the first percentage of the limit, until the node is back at the second.
+const STOP_ABOVE_PERCENT: usize = 80;
+const TARGET_PERCENT: usize = 70;
+
+/// While large holders have less than this percentage of the limit together, they are not the cause.
+const HOLDERS_PERCENT: usize = 20;
+
+/// A client that holds less is never stopped. Unit: bytes.
+const HOLDER_BYTES_MIN: usize = 256 * 1024;
+
+/// What a client is not blamed for while it is held back: the node has chosen to read that far. Unit: bytes.
+const HELD_BACK_BYTES: usize = 4 * MIB;
+
+/// About the memory of an empty queue, and of a binding. Unit: bytes.
+pub(crate) const QUEUE_BYTES: usize = 3 * 1024;
+const BINDING_BYTES: usize = 1024;
+
+/// The memory that all clients together may use for large requests before their login. Unit: bytes.
+const LOGIN_BYTES_MAX: usize = 4 * MIB;
+
+/// The memory of a node's process. Unit: bytes.
+#[derive(Clone, Copy, Debug)]
+pub struct MemoryUse {
+    /// What is resident.
+    pub used: usize,
+    /// The limit at which the alarm is raised.
+    pub limit: usize,
+}
+
+pub(crate) type Probe = Box<dyn Fn() -> Option<MemoryUse> + Send + Sync>;
+
+/// What the clients of a node hold together. Unit: bytes.
+pub(crate) struct Pressure {
+    pub(crate) probe: OnceLock<Probe>,
+    pub(crate) logins: Arc<Semaphore>,
+    limit: AtomicUsize,
+    /// By how much holdings have grown since the last check.
+    grown: AtomicUsize,
+    in_flight: AtomicUsize,
+    checking: Mutex<()>,
+}
+
+impl Default for Pressure {
+    fn default() -> Self {
+        Pressure {
+            probe: OnceLock::new(),
+            logins: Arc::new(Semaphore::new(LOGIN_BYTES_MAX)),
+            limit: AtomicUsize::new(usize::MAX),
+            grown: AtomicUsize::new(0),
+            in_flight: AtomicUsize::new(0),
+            checking: Mutex::default(),
+        }
+    }
+}
+
+impl Pressure {
+    /// Replaces one client's part of the bytes in flight.
+    pub(crate) fn note_in_flight(&self, before: usize, now: usize) {
+        self.in_flight.fetch_add(now.wrapping_sub(before), Relaxed);
+    }
+
+    /// Returns whether so much is in flight that those who have the most of it have to wait.
+    pub(crate) fn is_congested(&self) -> bool {
+        self.in_flight.load(Relaxed) > self.limit.load(Relaxed) / 16
+    }
+}
+
+/// A client that may be stopped.
+struct Holder {
+    bytes: usize,
+    /// What it holds most of them for.
+    purpose: &'static str,
+    client: Arc<listing::Client>,
+}
+
+impl Services {
+    /// Notes that a client holds more, and checks the memory now and then. The metadata must not be locked.
+    pub(crate) fn holdings_grew(&self, bytes: usize) {
+        let Pressure { grown, limit, .. } = &self.pressure;
+        if grown.fetch_add(bytes, Relaxed) + bytes >= limit.load(Relaxed) / 64 {
+            self.check_memory();
+        }
+    }
+
+    /// Disconnects the largest holders if the node is near its limit.
+    pub(crate) fn check_memory(&self) {
+        let Some(_checking) = self.pressure.checking.try_lock() else { return };
+        self.pressure.grown.store(0, Relaxed);
+        let Some(MemoryUse { used, limit }) = self.pressure.probe.get().and_then(|probe| probe()) else { return };
+        self.pressure.limit.store(limit.max(LIMIT_MIN), Relaxed);
+        let percent = limit / 100;
+        if limit < LIMIT_MIN || used < STOP_ABOVE_PERCENT * percent {
+            return;
+        }
+        let (tenants, leaving) = self.holders();
+        let held: usize = tenants.values().flatten().map(|holder| holder.bytes).sum();
+        let excess = used.saturating_sub(TARGET_PERCENT * percent + leaving);
+        self.stop_largest(tenants, excess.min(held.saturating_sub(HOLDERS_PERCENT * percent)));
+    }
+
+    /// Returns the large holders by virtual host and user, and the bytes of those that are stopped already.
+    fn holders(&self) -> (Holders, usize) {
+        let (mut tenants, mut leaving) = (Holders::new(), 0);
+        let is_alarmed = self.alarm().is_some();
+        for (tenant, client) in self.registry().logged_in() {
+            let holdings = &client.holdings;
+            let exclusive = exclusive_bytes(&self.metadata().read(), client.id());
+            let mut bytes = holdings.total() + exclusive;
+            if is_alarmed {
+                let read_ahead = holdings.get(Holding::HeldBack) + holdings.get(Holding::Input);
+                bytes = bytes.saturating_sub(read_ahead.min(HELD_BACK_BYTES));
+            }
+            if holdings.is_stopped() {
+                leaving += bytes;
+            } else if bytes >= HOLDER_BYTES_MIN {
+                let (_, purpose) = holdings.largest().max((exclusive, "exclusive queues and their bindings"));
+                tenants.entry(tenant).or_default().push(Holder { bytes, purpose, client });
+            }
+        }
+        (tenants, leaving)
+    }
+
+    /// Stops the largest client of the largest tenant until enough is freed, so that many connections hide nothing.
+    fn stop_largest(&self, mut tenants: Holders, mut wanted: usize) {
+        let mut by_size = BinaryHeap::new();
+        for (tenant, holders) in &mut tenants {
+            holders.sort_by_key(|holder| holder.bytes);
+            by_size.push((holders.iter().map(|holder| holder.bytes).sum::<usize>(), tenant.clone()));
+        }
+        while wanted > 0
+            && let Some((total, tenant)) = by_size.pop()
+            && let Some(Holder { bytes, purpose, client }) = tenants.get_mut(&tenant).and_then(Vec::pop)
+        {
+            let (vhost, user) = (tenant.0.to_string_lossy(), tenant.1.to_string_lossy());
+            tracing::warn!(user, vhost, remote = %client.peer(), connection = client.serial(), held_bytes = bytes, purpose, "memory is short, disconnecting the client that holds the most");
+            metrics::client_stopped();
+            client.holdings.stop();
+            let reason =
+                format!("the node is low on memory, and this connection holds {bytes} bytes, mostly for {purpose}");
+            self.registry().post_to_connection(client.serial(), Mail::ForceClose(reason));
+            wanted = wanted.saturating_sub(bytes);
+            by_size.push((total - bytes, tenant));
+        }
+    }
+}
+
+type Holders = BTreeMap<(ShortStr, ShortStr), Vec<Holder>>;
+
+/// Returns about the memory of the queues and bindings that end with a connection. Unit: bytes.
+fn exclusive_bytes(machine: &Machine, connection: ConnectionId) -> usize {
+    let bytes_of = |queue: &metadata::Queue| {
+        let bindings = machine.bindings_to(queue.vhost.as_bytes(), &Destination::Queue(queue.id)).count();
+        QUEUE_BYTES + bindings * BINDING_BYTES
+    };
+    machine.queues_of_connection(connection).map(bytes_of).sum()
+}
