@@ -23,12 +23,14 @@
 //! | `session` | its sessions: publish, subscribe, credit, settle, declare, commit |
 //! | `broker` | [`Broker`], which `replication` and the HTTP API call |
 //! | `streams` | its publishers, subscriptions and offsets on streams |
+//! | `driver` | the connection of a protocol that has one session |
 
 mod broker;
 mod changes;
 mod client;
 mod config;
 mod dead_letter;
+pub mod driver;
 mod events;
 mod failure;
 mod holdings;

@@ -2,6 +2,7 @@
 
 use broker_core::{
     ClientEvent, LoginProtocol, ProtocolLabel,
+    driver::CHANNEL,
     listing::Tuning,
     request::{Call, Claim, Prefetch, Quota, Request, StateCall, Will},
 };
@@ -13,7 +14,7 @@ use types::{FieldTable, FieldValue, ShortStr};
 
 use crate::{
     MqttConnection,
-    connection::{CHANNEL, Phase},
+    connection::Phase,
     errors,
     job::{Goal, Item, Job},
     progress::state,
@@ -27,8 +28,7 @@ pub(crate) struct Session {
     /// A hash of the client id, for No Local.
     pub(crate) publisher: u64,
     pub(crate) queues: Queues,
-    /// Taken when its timer starts.
-    pub(crate) keep_alive_s: Option<u16>,
+    keep_alive_s: u16,
     /// Set if the server has replaced the client's keep alive.
     pub(crate) has_server_keep_alive: bool,
     expiry_s: u32,
@@ -72,8 +72,8 @@ pub(crate) fn label(version: Version, is_websocket: bool) -> ProtocolLabel {
 impl MqttConnection {
     pub(crate) fn on_connect(&mut self, connect: Connect) -> Result<(), Error> {
         let number = |property| connect.properties.number(property);
-        self.core.client_mut().set_protocol(label(connect.version, self.is_websocket));
-        self.timers.opened();
+        self.driver.core.client_mut().set_protocol(label(connect.version, self.is_websocket));
+        self.driver.timers.opened();
         self.wire.packet_bytes_max = number(Property::MaximumPacketSize).and_then(|bytes| bytes.try_into().ok());
         self.wire.is_terse = number(Property::RequestProblemInformation) == Some(0);
         let short = |property| number(property).and_then(|number| u16::try_from(number).ok());
@@ -92,7 +92,7 @@ impl MqttConnection {
         self.session = Session {
             publisher: u64::from_be_bytes(*Sha256::digest(id.as_bytes()).first_chunk().expect("it has 32 bytes")),
             queues: Queues::of(&id),
-            keep_alive_s: Some(server_keep_alive_s.unwrap_or(connect.keep_alive_s)),
+            keep_alive_s: server_keep_alive_s.unwrap_or(connect.keep_alive_s),
             has_server_keep_alive: server_keep_alive_s.is_some(),
             expiry_s: asked_s.min(self.config.session_expiry_s_max),
             has_asked_expiry: asked_s > 0,
@@ -124,20 +124,20 @@ impl MqttConnection {
         let mut opening = Box::new(Opening { vhost: None, is_by_certificate: false, claim, conn_ack });
         self.log_in(&mut opening, connect.user_name.unwrap_or_default(), connect.password.unwrap_or_default())?;
         self.phase = Phase::Opening(opening);
-        self.core.on_client_events(&mut self.wire);
+        self.driver.take_client_events();
         Ok(())
     }
 
     pub(crate) fn on_client_event(&mut self, event: ClientEvent) -> Result<(), Error> {
         match (event, &self.phase) {
             (ClientEvent::LoggedIn, Phase::Opening(opening)) => {
-                let (vhost, heartbeat_s) = (self.vhost(opening), self.session.keep_alive_s.unwrap_or(0));
+                let (vhost, heartbeat_s) = (self.vhost(opening), self.session.keep_alive_s);
                 let frame_max = self.config.packet_bytes_max.try_into().unwrap_or(u32::MAX);
-                self.core.client_mut().open(&vhost, Tuning { frame_max, channel_max: CHANNEL, heartbeat_s });
-                self.core.on_client_events(&mut self.wire);
+                self.driver.core.client_mut().open(&vhost, Tuning { frame_max, channel_max: CHANNEL, heartbeat_s });
+                self.driver.take_client_events();
             }
             (ClientEvent::Opened, Phase::Opening(opening)) => {
-                self.core.open_tolerant_session(CHANNEL).map_err(|failure| errors::of_failure(&failure))?;
+                self.driver.core.open_tolerant_session(CHANNEL).map_err(|failure| errors::of_failure(&failure))?;
 
                 let prefetch = Call::SetPrefetch(Prefetch { count: self.flights.window, is_shared: false });
                 let calls = [prefetch, state(StateCall::Claim(opening.claim.clone())), self.survey()];
@@ -164,6 +164,9 @@ impl MqttConnection {
     pub(crate) fn accept(&mut self, session_present: bool) {
         if let Phase::Opening(opening) = std::mem::replace(&mut self.phase, Phase::Open) {
             self.wire.send(&Packet::ConnAck { session_present, reason: Reason::SUCCESS, properties: opening.conn_ack });
+            let half_ms = u64::from(self.session.keep_alive_s) * 500;
+            self.driver.start_heartbeats(0, 3 * half_ms);
+            self.driver.reassure_ms = (half_ms > 0).then_some(half_ms);
         }
     }
 
@@ -200,7 +203,7 @@ impl MqttConnection {
             .then_some(StateCall::Release { expiry_ms: ms, keeps_will: reason != Reason::SUCCESS });
         let consumers = std::mem::take(&mut self.session.queues.consumed).into_iter().filter(|_| has_changed);
         for call in consumers.map(|consumer_tag| StateCall::Lease { consumer_tag, ms }).chain(release) {
-            self.request(Request::Call(state(call)));
+            self.driver.request(Request::Call(state(call)));
         }
         Error::new(Reason::SUCCESS, "the client sent DISCONNECT")
     }
@@ -231,7 +234,7 @@ impl MqttConnection {
     }
 
     fn log_in(&mut self, opening: &mut Opening, mut user: Bytes, password: Bytes) -> Result<(), Error> {
-        let (client, id) = (self.core.client_mut(), &opening.claim.id);
+        let (client, id) = (self.driver.core.client_mut(), &opening.claim.id);
         let properties = FieldTable(
             ["client_id", "connection_name"]
                 .map(|name| (ShortStr::from_static(name), FieldValue::LongStr(id.bytes())))
@@ -263,7 +266,7 @@ impl MqttConnection {
     }
 
     fn vhost(&self, opening: &Opening) -> ShortStr {
-        let client = self.core.client();
+        let client = self.driver.core.client();
         let mapped = |parameter, key: String| {
             let map: serde_json::Value = serde_json::from_str(&client.global_parameter(parameter)?).ok()?;
             ShortStr::copy_from(map.get(key)?.as_str()?).ok()

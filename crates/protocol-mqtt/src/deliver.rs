@@ -80,9 +80,13 @@ impl MqttConnection {
     /// Sends as much as the client takes. Returns whether a call has begun or is due.
     pub(crate) fn send_messages(&mut self, slice: &mut TimeSlice) -> Result<bool, Error> {
         let (mut unlocated, mut count) = (Vec::new(), 0_usize);
-        while !self.has_ended && !self.is_behind && self.wire.output.bytes() < OUTPUT_HIGH && !self.update.is_full() {
+        while !self.driver.has_ended
+            && !self.driver.is_behind
+            && self.wire.output.bytes() < OUTPUT_HIGH
+            && !self.update.is_full()
+        {
             count += 1;
-            self.is_behind = count.is_multiple_of(MESSAGES_PER_READING) && slice.is_over();
+            self.driver.is_behind = count.is_multiple_of(MESSAGES_PER_READING) && slice.is_over();
             if let Some(next) = self.outbound.ready.pop_front() {
                 let Some(next) = self.start_delivery(next, &mut unlocated)? else { continue };
                 self.outbound.ready.push_front(next);
@@ -98,7 +102,7 @@ impl MqttConnection {
                 self.locate(unlocated);
                 return Ok(true);
             }
-            let Some((queue, delivery)) = self.wire.next_delivery() else { break };
+            let Some((queue, delivery)) = self.driver.inbox.next_delivery() else { break };
             self.prepare_delivery(&queue, delivery);
         }
         self.locate(unlocated);
@@ -140,7 +144,7 @@ impl MqttConnection {
 
     pub(crate) fn settle(&mut self, held: Option<Settled>, disposition: Disposition) {
         if let Some(held) = held {
-            self.request(Request::Settle { disposition, deliveries: [held].into(), transactional: false });
+            self.driver.request(Request::Settle { disposition, deliveries: [held].into(), transactional: false });
         }
     }
 

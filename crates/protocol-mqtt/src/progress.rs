@@ -1,12 +1,13 @@
 //! Decides what a connection does next.
 
 use broker_core::{
-    ProtocolConnection, Response, TimeSlice,
+    Response, TimeSlice,
+    driver::{Event, SingleSession},
     request::{Call, Request, StateCall, StateResponse},
 };
 use mqtt_codec::{AckKind, Error, Packet, Reason, Version};
 
-use crate::{MqttConnection, connection::Phase, deliver::Outgoing, errors, update::Action, wire::Event};
+use crate::{MqttConnection, connection::Phase, deliver::Outgoing, errors, update::Action};
 
 /// The largest CONNECT: its will and its password may have 64 KiB each. Unit: bytes.
 const CONNECT_BYTES_MAX: usize = 256 * 1024;
@@ -30,38 +31,22 @@ pub(crate) fn state(call: StateCall) -> Call {
 }
 
 impl MqttConnection {
-    /// Does all that can be done without waiting, for one time slice.
-    pub(crate) fn advance(&mut self) {
-        let mut slice = TimeSlice::default();
-        self.retry_at = matches!(self.phase, Phase::New).then(|| self.departure.wait(self.now)).flatten();
-        while !self.is_closed() {
-            match self.step(&mut slice) {
-                Ok(true) => {}
-                Ok(false) => break,
-                Err(error) => self.close(error),
-            }
-        }
-        if self.has_ended && !self.is_closed() {
-            self.departure.begin();
-        }
-    }
-
     pub(crate) fn call(&mut self, call: Call, pending: Pending) {
         self.pending = Some(Box::new(pending));
-        self.request(Request::Call(call));
+        self.driver.request(Request::Call(call));
     }
 
     /// Returns whether there was something to do.
-    fn step(&mut self, slice: &mut TimeSlice) -> Result<bool, Error> {
-        if let Some(event) = self.wire.events.pop_front() {
+    pub(crate) fn try_step(&mut self, slice: &mut TimeSlice) -> Result<bool, Error> {
+        if let Some(event) = self.driver.inbox.next_event() {
             return self.on_event(event).map(|()| true);
         }
-        if self.pending.is_some() || self.is_behind {
+        if self.pending.is_some() || self.driver.is_behind {
             return Ok(false);
         }
         if matches!(self.phase, Phase::Opening(_)) && self.job.is_some() {
             // The end of another connection may have been read only after this CONNECT.
-            self.retry_at = self.departure.wait(self.now);
+            self.retry_at = self.departure.wait(self.driver.now);
             if self.retry_at.is_some() {
                 return Ok(false);
             }
@@ -72,7 +57,7 @@ impl MqttConnection {
             self.store_update();
         } else if let Some(job) = self.job.take() {
             self.continue_job(job)?;
-            self.is_behind = slice.is_over();
+            self.driver.is_behind = slice.is_over();
         } else {
             return Ok(self.send_messages(slice)? || self.read_packets(slice)?);
         }
@@ -83,10 +68,22 @@ impl MqttConnection {
         match event {
             Event::Client(event) => return self.on_client_event(event),
             Event::Response(response) => return self.on_response(response),
-            Event::Fatal(error) => return Err(error),
-            Event::Confirm(numbers, is_accepted) => self.inbound.confirm(numbers, is_accepted),
-            Event::Unroutable(number) => self.inbound.note_unroutable(number),
-            Event::Refused(number, error) => self.refuse_publish(number, error)?,
+            Event::Failed(failure, _) => return Err(errors::of_failure(&failure)),
+            Event::TakenOver => {
+                return Err(Error::new(Reason::SESSION_TAKEN_OVER, "another connection has the same client id"));
+            }
+            Event::ConsumerEnded(queue) => {
+                let text = format!("queue '{queue}' was deleted, or the user may no longer read it");
+                return Err(Error::new(Reason::ADMINISTRATIVE_ACTION, text));
+            }
+            Event::ConsumerTimedOut(queue, timeout_ms) => {
+                let text = format!("a message of queue '{queue}' was not acknowledged within {timeout_ms} ms");
+                return Err(Error::new(Reason::IMPLEMENTATION_SPECIFIC_ERROR, text));
+            }
+            Event::Confirmed(numbers, is_accepted) => self.inbound.confirm(numbers, is_accepted),
+            Event::Returned(Some(number), _) => self.inbound.note_unroutable(number),
+            Event::Returned(None, _) => {}
+            Event::Refused(number, failure) => self.refuse_publish(number, errors::of_failure(&failure))?,
         }
         self.send_acks()
     }
@@ -102,8 +99,8 @@ impl MqttConnection {
                 self.on_retained(messages, next)
             }
             (Some(Pending::Scan), Response::State(StateResponse::Repairing { retry_after })) => {
-                let end = self.now.plus_ms(u64::try_from(retry_after.as_millis()).unwrap_or(u64::MAX));
-                self.outbound.scan_pause = Some(self.now..end);
+                let end = self.driver.now.plus_ms(u64::try_from(retry_after.as_millis()).unwrap_or(u64::MAX));
+                self.outbound.scan_pause = Some(self.driver.now..end);
             }
             (Some(Pending::Locate(batch)), Response::Positions(runs)) => self.on_located(batch, &runs)?,
             (Some(Pending::Barrier), _) => {}
@@ -115,9 +112,9 @@ impl MqttConnection {
     /// Returns whether there were any.
     fn read_packets(&mut self, slice: &mut TimeSlice) -> Result<bool, Error> {
         let mut count = 0_usize;
-        while !self.is_stalled() && !self.is_behind && self.job.is_none() && !self.update.is_full() {
+        while !self.is_stalled() && !self.driver.is_behind && self.job.is_none() && !self.update.is_full() {
             let Some(packet) = self.next_packet()? else {
-                if self.has_ended && count == 0 {
+                if self.driver.is_exhausted() && count == 0 {
                     return Err(Error::new(Reason::SUCCESS, "the client closed its socket without DISCONNECT"));
                 }
                 break;
@@ -129,10 +126,10 @@ impl MqttConnection {
             }
             self.on_packet(packet)?;
             // A refusal may end the connection, and must do so before later messages are routed.
-            while let Some(event) = self.wire.events.pop_front() {
+            while let Some(event) = self.driver.inbox.next_event() {
                 self.on_event(event)?;
             }
-            self.is_behind = count.is_multiple_of(PACKETS_PER_READING) && slice.is_over();
+            self.driver.is_behind = count.is_multiple_of(PACKETS_PER_READING) && slice.is_over();
         }
         Ok(count > 0)
     }
@@ -143,12 +140,35 @@ impl MqttConnection {
         }
         let mut bytes_max = usize::try_from(self.config.packet_bytes_max).unwrap_or(usize::MAX);
         if matches!(self.phase, Phase::New) {
-            if self.input.first().is_some_and(|first| *first != 0x10) {
+            if self.driver.input.first().is_some_and(|first| *first != 0x10) {
                 return Err(Error::protocol("this port serves MQTT, and the first bytes are no CONNECT"));
             }
-            (self.wire.version, bytes_max) = (Version::of_connect(&self.input).unwrap_or_default(), CONNECT_BYTES_MAX);
+            (self.wire.version, bytes_max) =
+                (Version::of_connect(&self.driver.input).unwrap_or_default(), CONNECT_BYTES_MAX);
+            self.reserve_for_connect()?;
         }
-        Packet::decode(&mut self.input, self.wire.version, bytes_max)
+        self.driver.next_input(|input| Packet::decode(input, self.wire.version, bytes_max))
+    }
+
+    /// Reserves the memory of a large CONNECT as soon as its size is known.
+    fn reserve_for_connect(&mut self) -> Result<(), Error> {
+        let mut size = 0_u32;
+        for (byte, shift) in self.driver.input.iter().skip(1).zip([0, 7, 14, 21]) {
+            size |= u32::from(byte & 0x7f) << shift;
+            if byte & 0x80 == 0 {
+                break;
+            }
+        }
+        let large = self.driver.login_bytes_max()..=CONNECT_BYTES_MAX;
+        if usize::try_from(size).is_ok_and(|size| large.contains(&size))
+            && !self.driver.core.client_mut().reserve_for_login(size)
+        {
+            return Err(Error::new(
+                Reason::SERVER_UNAVAILABLE,
+                "too many clients are sending a large CONNECT, try again later",
+            ));
+        }
+        Ok(())
     }
 
     fn on_packet(&mut self, packet: Packet) -> Result<(), Error> {

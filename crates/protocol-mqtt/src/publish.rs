@@ -140,7 +140,6 @@ impl MqttConnection {
             note = once.map(|once| Note::Received(id, Some(Received::InDoubt(once))));
         }
         if retain {
-            self.core.note_publisher(&mut self.wire);
             note.iter().for_each(|note| self.note(note));
             self.update.retain(publish);
         } else {

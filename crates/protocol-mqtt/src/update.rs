@@ -77,7 +77,7 @@ impl MqttConnection {
     pub(crate) fn store_last_notes(&mut self) {
         let Update { notes, .. } = std::mem::take(&mut self.update);
         if !notes.is_empty() && self.flights.unsure.is_none() {
-            self.request(Request::Call(state(StateCall::Update { notes, retained: Vec::new() })));
+            self.driver.request(Request::Call(state(StateCall::Update { notes, retained: Vec::new() })));
         }
     }
 
@@ -99,7 +99,7 @@ impl MqttConnection {
 
     fn carry_out(&mut self, action: Action) {
         match action {
-            Action::Route(publish, _) => self.request(Request::Publish(publish)),
+            Action::Route(publish, _) => self.driver.request(Request::Publish(publish)),
             Action::Ack(ack) => self.wire.send(&Packet::Ack(ack)),
             Action::Deliver(publish) => self.send_publish(publish),
             Action::Release(id) => self.release(id),

@@ -1,19 +1,17 @@
 //! CONNECT: the version, the login, the virtual host and heartbeats.
 
-use broker_core::{ClientEvent, LoginProtocol, ProtocolConnection, ProtocolLabel, listing::Tuning};
+use broker_core::{ClientEvent, LoginProtocol, ProtocolConnection, ProtocolLabel, driver::CHANNEL, listing::Tuning};
 use bytes::Bytes;
 use stomp_codec::{Command, Frame, Version};
 use types::{FieldTable, FieldValue, ShortStr};
 
-use crate::{
-    StompConnection,
-    connection::{CHANNEL, Phase},
-    error::Error,
-    headers,
-};
+use crate::{StompConnection, connection::Phase, error::Error, headers};
 
 /// The shortest interval of heartbeats. Unit: milliseconds.
 const HEARTBEAT_MS_MIN: u32 = 1000;
+
+/// The number of heartbeat intervals after which a silent client is dead. RabbitMQ waits for two to three.
+const SILENT_INTERVALS: u64 = 3;
 
 /// The intervals of heartbeats; zero for none. Unit: milliseconds.
 #[derive(Clone, Copy, Debug, Default)]
@@ -55,14 +53,14 @@ impl StompConnection {
             frame.trim_values();
         }
         self.wire.writer.version = version;
-        self.core.client_mut().set_protocol(label(version, self.wire.writer.is_websocket));
+        self.driver.core.client_mut().set_protocol(label(version, self.wire.writer.is_websocket));
         let rule = "be two numbers of milliseconds, such as 10000,10000";
         let heartbeats = headers::parsed(&frame, "heart-beat", rule, Heartbeats::negotiate)?.unwrap_or_default();
         let vhost = headers::short(&frame, "host")?.unwrap_or_else(|| self.config.vhost.clone());
-        self.timers.opened();
+        self.driver.timers.opened();
         self.log_in(&frame)?;
         self.phase = Phase::Opening(vhost, heartbeats);
-        self.core.on_client_events(&mut self.wire);
+        self.driver.take_client_events();
         Ok(())
     }
 
@@ -71,11 +69,11 @@ impl StompConnection {
             (ClientEvent::LoggedIn, Phase::Opening(vhost, heartbeats)) => {
                 let frame_max = self.config.frame_bytes_max.try_into().unwrap_or(u32::MAX);
                 let heartbeat_s = heartbeats.client_ms.div_ceil(1000).try_into().unwrap_or(u16::MAX);
-                self.core.client_mut().open(vhost, Tuning { frame_max, channel_max: CHANNEL, heartbeat_s });
-                self.core.on_client_events(&mut self.wire);
+                self.driver.core.client_mut().open(vhost, Tuning { frame_max, channel_max: CHANNEL, heartbeat_s });
+                self.driver.take_client_events();
             }
             (ClientEvent::Opened, &Phase::Opening(_, heartbeats)) => {
-                self.core.open_tolerant_session(CHANNEL).map_err(|failure| refusal(failure.text))?;
+                self.driver.core.open_tolerant_session(CHANNEL).map_err(|failure| refusal(failure.text))?;
                 self.accept(heartbeats);
             }
             (ClientEvent::LoginRefused, _) => return Err(refusal("Access refused: the node's log has the reason")),
@@ -87,7 +85,8 @@ impl StompConnection {
     }
 
     fn accept(&mut self, heartbeats: Heartbeats) {
-        (self.phase, self.heartbeats) = (Phase::Open, Some(heartbeats));
+        self.phase = Phase::Open;
+        self.driver.start_heartbeats(heartbeats.server_ms, SILENT_INTERVALS * heartbeats.client_ms);
         self.frame_bytes_max = self.config.frame_bytes_max.try_into().unwrap_or(usize::MAX);
         let version = self.wire.writer.version;
         self.wire.writer.frame(Command::Connected, None, |head| {
@@ -99,7 +98,7 @@ impl StompConnection {
     }
 
     fn log_in(&mut self, frame: &Frame) -> Result<(), Error> {
-        let client = self.core.client_mut();
+        let client = self.driver.core.client_mut();
         let properties =
             FieldTable(vec![(ShortStr::from_static("product"), FieldValue::LongStr("STOMP client".into()))]);
         let [user, password] = ["login", "passcode"].map(|name| frame.header(name).cloned().unwrap_or_default());

@@ -1,37 +1,33 @@
 //! Decides what a connection does next.
 
 use broker_core::{
-    ProtocolConnection, Response, TimeSlice,
+    ProtocolConnection, Response,
+    driver::{Event, SingleSession},
     request::{Call, Request},
 };
-use bytes::BytesMut;
 use stomp_codec::{Command, Frame, Version};
+use types::ShortStr;
 
 use crate::{
     StompConnection,
-    connection::{CHANNEL, Phase},
+    connection::Phase,
     error::{End, Error},
     receipts::Barrier,
-    transactions::Transactions,
-    wire::Event,
 };
 
-/// The number of steps between two readings of the clock.
-const STEPS_PER_READING: usize = 16;
-
 impl StompConnection {
-    /// Does all that can be done without waiting, for one time slice.
-    pub(crate) fn advance(&mut self) {
-        let (mut slice, mut steps) = (TimeSlice::default(), 0_usize);
-        while !self.is_closed() {
-            self.wire.pauses_deliveries =
-                self.has_ended || !matches!(self.phase, Phase::Open) || self.receipts.barrier == Barrier::Draining;
-            steps += 1;
-            self.is_behind |= steps.is_multiple_of(STEPS_PER_READING) && slice.is_over();
-            if !self.step() {
-                break;
-            }
+    /// Writes the deliveries that have come, and pauses or resumes further ones.
+    pub(crate) fn send_deliveries(&mut self) -> Result<(), Error> {
+        while let Some((tag, delivery)) = self.driver.inbox.next_delivery() {
+            self.wire.send_message(&tag, delivery)?;
         }
+        let must_pause =
+            self.driver.has_ended || !matches!(self.phase, Phase::Open) || self.receipts.barrier == Barrier::Draining;
+        if must_pause != self.pauses_deliveries {
+            self.pauses_deliveries = must_pause;
+            self.driver.request(Request::PauseDeliveries(must_pause));
+        }
+        Ok(())
     }
 
     /// Adds a call to the requests of the current frame.
@@ -49,8 +45,10 @@ impl StompConnection {
 
     /// Reads no further frames, and closes the connection after the receipts that it owes.
     pub(crate) fn end(&mut self, end: End) {
-        (self.phase, self.input, self.deferred) = (Phase::Ending(Box::new(end)), BytesMut::new(), None);
-        self.transactions = Transactions::default();
+        self.phase = Phase::Ending(Box::new(end));
+        self.deferred = None;
+        self.driver.skip_input();
+        self.transactions.abort_all();
         self.requests.clear();
         if self.receipts.barrier == Barrier::Draining {
             // Its call may have been among those requests.
@@ -65,18 +63,17 @@ impl StompConnection {
         if let End::ByOperator(error) | End::Failed(error) = &end {
             self.wire.writer.error(error);
         }
-        (self.phase, self.is_behind) = (Phase::Closed(Box::new(end)), false);
-        self.timers.stop();
-        self.core.close_session(CHANNEL);
-        self.core.close(&mut self.wire);
+        self.phase = Phase::Closed(Box::new(end));
+        self.transactions.abort_all();
+        self.driver.close();
     }
 
     /// Begins or ends the barrier, after a flush of the core. Returns whether it has done either.
     pub(crate) fn advance_barrier(&mut self) -> bool {
         match self.receipts.barrier {
             Barrier::Due => {
-                // This changes nothing, and its answer shows that no acknowledgement waits in the session's backlog.
-                self.call(Call::Rollback);
+                // Its answer shows that no acknowledgement waits in the session's backlog.
+                self.call(Call::Barrier);
                 self.receipts.barrier = Barrier::Draining;
             }
             Barrier::Draining if !self.has_requests() && self.client().in_flight_bytes() == 0 => {
@@ -87,33 +84,25 @@ impl StompConnection {
         true
     }
 
-    /// Returns whether the next frame has to wait.
-    pub(crate) fn is_stalled(&self) -> bool {
-        self.has_requests()
-            || matches!(self.phase, Phase::Opening(..))
-            || self.client().is_over_limit()
-            || self.receipts.stalls_input()
-    }
-
-    fn has_requests(&self) -> bool {
+    pub(crate) fn has_requests(&self) -> bool {
         self.is_calling || !self.requests.is_empty()
     }
 
     /// Returns whether there was something to do.
-    fn step(&mut self) -> bool {
-        if self.wire.events.is_empty() && !self.has_requests() && self.deferred.is_none() {
+    pub(crate) fn next_step(&mut self) -> bool {
+        if !self.driver.inbox.has_events() && !self.has_requests() && self.deferred.is_none() {
             self.receipts.end_frame();
         }
         while let Some(id) = self.receipts.take_due() {
             self.wire.writer.frame(Command::Receipt, None, |head| head.header("receipt-id", id));
         }
-        if let Some(event) = self.wire.events.pop_front() {
+        if let Some(event) = self.driver.inbox.next_event() {
             self.on_event(event);
-        } else if self.is_calling || self.is_behind {
+        } else if self.is_calling || self.driver.is_behind {
             return false;
         } else if let Some(request) = self.requests.pop_front() {
             self.is_calling = matches!(request, Request::Call(_));
-            self.core.request(&mut self.wire, CHANNEL, request);
+            self.driver.request(request);
         } else if let Phase::Ending(end) = &self.phase {
             if self.receipts.is_empty() {
                 self.close(End::clone(end));
@@ -134,15 +123,30 @@ impl StompConnection {
         match event {
             Event::Client(event) => self.on_client_event(event).unwrap_or_else(|error| self.fail_frame(error)),
             Event::Response(response) => self.on_response(response),
-            Event::Confirmed(numbers) => self.receipts.confirm(numbers),
-            Event::MissingQueue(number, queue) => self.on_missing_queue(number, &queue),
-            Event::Refused(number, error) => self.on_refused(number, error),
-            Event::Failed(error) => {
-                let receipt = self.receipts.fail_frame();
-                self.close(End::Failed(Error { receipt, ..error }));
+            Event::Confirmed(numbers, true) => self.receipts.confirm(numbers),
+            Event::Confirmed(numbers, false) => {
+                let text = "a queue is full or has no majority, and has not confirmed the message";
+                self.on_refused(Some(numbers.first), Error::new("Message refused", text));
             }
-            Event::Fatal(error) => self.close(End::Failed(error)),
+            Event::Returned(number, queue) => self.on_missing_queue(number, &queue),
+            Event::Refused(number, failure) => self.on_refused(number, Error::from(&failure)),
+            Event::ConsumerEnded(tag) => {
+                self.on_cancelled(&tag, "its queue was deleted, or the user may no longer read it")
+            }
+            Event::ConsumerTimedOut(tag, timeout_ms) => {
+                self.on_cancelled(&tag, &format!("a message was not acknowledged within {timeout_ms} ms"))
+            }
+            Event::TakenOver => {}
+            Event::Failed(failure, request) => {
+                let receipt = request.and_then(|_| self.receipts.fail_frame());
+                self.close(End::Failed(Error { receipt, ..Error::from(&failure) }));
+            }
         }
+    }
+
+    fn on_cancelled(&mut self, tag: &ShortStr, reason: &str) {
+        let text = format!("the subscription '{tag}' has ended: {reason}");
+        self.close(End::Failed(Error::new("Server cancelled subscription", text)));
     }
 
     fn on_response(&mut self, response: Response) {
@@ -164,9 +168,14 @@ impl StompConnection {
         if let Some(frame) = self.deferred.take() {
             return self.on_send(frame).map(|()| true);
         }
-        match self.decoder.decode(&mut self.input, self.wire.writer.version, self.frame_bytes_max)? {
+        match self
+            .driver
+            .next_input(|input| self.decoder.decode(input, self.wire.writer.version, self.frame_bytes_max))?
+        {
             Some(frame) => self.on_frame(frame)?,
-            None if self.has_ended => self.end(End::ByClient("the client closed its socket without DISCONNECT")),
+            None if self.driver.is_exhausted() => {
+                self.end(End::ByClient("the client closed its socket without DISCONNECT"))
+            }
             None => return Ok(false),
         }
         Ok(true)

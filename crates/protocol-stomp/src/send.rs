@@ -49,7 +49,7 @@ impl StompConnection {
             forward: None,
         };
         if transactional {
-            self.core.note_publisher(&mut self.wire);
+            self.driver.core.client_mut().check_holdings().map_err(|failure| Error::from(&failure))?;
             return self.transactions.add(&frame, Action::Publish(Box::new(publish)));
         }
         self.requests.push_back(Request::Publish(publish));
@@ -64,7 +64,7 @@ impl StompConnection {
     pub(crate) fn on_missing_queue(&mut self, number: Option<u64>, queue: &ShortStr) {
         self.declared.invalidate(queue);
         if number.is_none_or(|number| self.receipts.id_of(number).is_some()) {
-            let text = format!("NOT_FOUND - no queue '{queue}' in vhost '{}'", self.core.client().vhost());
+            let text = format!("NOT_FOUND - no queue '{queue}' in vhost '{}'", self.driver.core.client().vhost());
             self.on_refused(number, Error::new("not_found", text));
         }
     }

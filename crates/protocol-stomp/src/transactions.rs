@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use broker_core::request::{Call, Disposition, Publish, Request};
+use broker_core::{
+    Charge,
+    request::{Call, Disposition, Publish, Request},
+};
 use stomp_codec::Frame;
 use types::ShortStr;
 
@@ -15,10 +18,10 @@ const BYTES_MAX: usize = 64 * 1024 * 1024;
 /// The weight of a frame, beside its content. Unit: bytes.
 const FRAME_BYTES: usize = 256;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Transactions {
     open: BTreeMap<ShortStr, Vec<Action>>,
-    bytes: usize,
+    charge: Charge,
 }
 
 #[derive(Debug)]
@@ -36,6 +39,15 @@ impl Action {
 }
 
 impl Transactions {
+    pub(crate) fn new(charge: Charge) -> Self {
+        Transactions { open: BTreeMap::new(), charge }
+    }
+
+    pub(crate) fn abort_all(&mut self) {
+        self.open.clear();
+        self.charge.set(0);
+    }
+
     pub(crate) fn begin(&mut self, frame: &Frame) -> Result<(), Error> {
         let name = name(frame)?;
         if self.open.contains_key(&name) {
@@ -51,10 +63,10 @@ impl Transactions {
     pub(crate) fn add(&mut self, frame: &Frame, action: Action) -> Result<(), Error> {
         let name = name(frame)?;
         let actions = self.open.get_mut(&name).ok_or_else(|| error(&name, "is not open"))?;
-        if self.bytes >= BYTES_MAX {
+        if self.charge.bytes() >= BYTES_MAX {
             return Err(error(&name, &format!("exceeds the limit of {BYTES_MAX} bytes for all open transactions")));
         }
-        self.bytes += action.bytes();
+        self.charge.set(self.charge.bytes() + action.bytes());
         actions.push(action);
         Ok(())
     }
@@ -62,7 +74,7 @@ impl Transactions {
     pub(crate) fn end(&mut self, frame: &Frame) -> Result<Vec<Action>, Error> {
         let name = name(frame)?;
         let actions = self.open.remove(&name).ok_or_else(|| error(&name, "is not open"))?;
-        self.bytes -= actions.iter().map(Action::bytes).sum::<usize>();
+        self.charge.set(self.charge.bytes() - actions.iter().map(Action::bytes).sum::<usize>());
         Ok(actions)
     }
 

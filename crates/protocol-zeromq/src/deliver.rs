@@ -4,13 +4,14 @@ use std::collections::VecDeque;
 
 use broker_core::{
     OUTPUT_HIGH,
+    driver::Inbox,
     request::{Disposition, Request, Settled, SettledList},
 };
 use message::multipart;
 use types::SeqRange;
 use zmtp_codec::Version;
 
-use crate::{prefixes::Prefixes, wire::Wire};
+use crate::{ZeroMqConnection, prefixes::Prefixes, wire::Wire};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {
@@ -39,11 +40,11 @@ impl Consumer {
     }
 
     /// Sends or drops the next delivery. Returns `false` if there is none, or it has to wait.
-    pub(crate) fn send_next(&mut self, wire: &mut Wire) -> bool {
+    pub(crate) fn send_next(&mut self, inbox: &mut Inbox<ZeroMqConnection>, wire: &mut Wire) -> bool {
         if wire.output.bytes() >= OUTPUT_HIGH || (self.mode == Mode::DurableSub && self.prefixes.is_empty()) {
             return false;
         }
-        let Some(delivery) = wire.next_delivery() else { return false };
+        let Some((_, delivery)) = inbox.next_delivery() else { return false };
         let frames = match self.mode {
             Mode::Pull => multipart::frames(&delivery.message),
             Mode::TemporarySub | Mode::DurableSub => multipart::frames_with_topic(&delivery.message),

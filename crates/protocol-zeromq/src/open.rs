@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use broker_core::{
     Client, ClientEvent, LoginProtocol, ProtocolLabel, Response,
+    driver::CHANNEL,
     listing::Tuning,
     request::{Call, Request},
 };
@@ -13,7 +14,7 @@ use zmtp_codec::{Credentials, Peer, SocketType, Version};
 
 use crate::{
     ZeroMqConnection,
-    connection::{CHANNEL, Phase, Role},
+    connection::{Phase, Role},
     destination::Destination,
     end::{Cause, End},
 };
@@ -44,9 +45,9 @@ pub(crate) fn label(version: Option<Version>) -> ProtocolLabel {
 
 impl ZeroMqConnection {
     pub(crate) fn log_in(&mut self, peer: &Peer) -> Result<(), End> {
-        let (client, properties) = (self.core.client_mut(), client_properties(peer));
+        let (client, properties) = (self.driver.core.client_mut(), client_properties(peer));
         client.set_protocol(label(self.wire.server.version()));
-        self.timers.opened();
+        self.driver.timers.opened();
         let login = match &peer.credentials {
             Credentials::Null => Ok(Bytes::new()),
             Credentials::Plain(login, _) => Ok(login.clone()),
@@ -65,7 +66,7 @@ impl ZeroMqConnection {
             Credentials::Curve(_) => client.log_in_with_key(login.map(|_| user), &properties),
         }
         self.phase = Phase::Login(Login { socket_type: peer.socket_type, destination });
-        self.core.on_client_events(&mut self.wire);
+        self.driver.take_client_events();
         Ok(())
     }
 
@@ -74,13 +75,13 @@ impl ZeroMqConnection {
             (ClientEvent::LoggedIn, Phase::Login(login)) => {
                 let vhost = login.destination.vhost.as_ref().unwrap_or(&self.config.vhost);
                 let frame_max = self.config.message_bytes_max.try_into().unwrap_or(u32::MAX);
-                self.core.client_mut().open(vhost, Tuning { frame_max, channel_max: CHANNEL, heartbeat_s: 0 });
-                self.core.on_client_events(&mut self.wire);
+                self.driver.core.client_mut().open(vhost, Tuning { frame_max, channel_max: CHANNEL, heartbeat_s: 0 });
+                self.driver.take_client_events();
             }
             (ClientEvent::Opened, Phase::Login(login)) => {
                 let socket_type = login.socket_type;
                 let (role, calls) = std::mem::take(&mut login.destination).plan(socket_type, &self.config)?;
-                self.core.open_link_session(CHANNEL).map_err(|failure| End::from(&failure))?;
+                self.driver.core.open_link_session(CHANNEL).map_err(|failure| End::from(&failure))?;
                 self.continue_opening(Opening { socket_type, role, calls: calls.into() });
             }
             (ClientEvent::LoginRefused, _) => return Err(Cause::LoginRefused.with("the login was refused")),
@@ -105,7 +106,7 @@ impl ZeroMqConnection {
 
     fn continue_opening(&mut self, mut opening: Opening) {
         self.phase = if let Some(call) = opening.calls.pop_front() {
-            self.request(Request::Call(call));
+            self.driver.request(Request::Call(call));
             Phase::Opening(opening)
         } else {
             self.wire.server.accept(opening.socket_type, self.wire.output.buffer());

@@ -28,6 +28,11 @@ impl Prefixes {
         }
     }
 
+    /// Returns the most memory that they can take. Unit: bytes.
+    pub(crate) fn bytes_max(&self) -> usize {
+        self.0.len() * PREFIX_BYTES_MAX
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -59,6 +59,11 @@ pub struct Server {
 }
 
 impl Server {
+    /// Returns the size of the frames of an incomplete message. Unit: bytes.
+    pub fn unfinished_bytes(&self) -> usize {
+        self.frame_bytes
+    }
+
     /// Begins the greeting.
     pub fn new(limits: Limits, mechanisms: Mechanisms, out: &mut BytesMut) -> Self {
         out.extend_from_slice(GREETING_START);

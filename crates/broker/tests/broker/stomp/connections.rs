@@ -66,5 +66,9 @@ async fn an_alarm_also_stops_a_transaction_from_growing() {
     peer.ask("BEGIN transaction:t").await;
     assert!(peer.server.wants_input());
     peer.ask("SEND destination:q transaction:t").await;
+    assert!(peer.server.wants_input(), "a COMMIT may follow");
+    for _ in 0..1000 {
+        peer.ask("SEND destination:q transaction:t").await;
+    }
     assert!(!peer.server.wants_input());
 }
