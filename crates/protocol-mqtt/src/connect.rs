@@ -32,6 +32,7 @@ pub(crate) struct Session {
     /// Set if the server has replaced the client's keep alive.
     pub(crate) has_server_keep_alive: bool,
     expiry_s: u32,
+    expiry_s_max: u32,
     has_asked_expiry: bool,
     has_will: bool,
 }
@@ -95,6 +96,7 @@ impl MqttConnection {
             keep_alive_s: server_keep_alive_s.unwrap_or(connect.keep_alive_s),
             has_server_keep_alive: server_keep_alive_s.is_some(),
             expiry_s: asked_s.min(self.config.session_expiry_s_max),
+            expiry_s_max: self.config.session_expiry_s_max,
             has_asked_expiry: asked_s > 0,
             has_will: connect.will.is_some(),
         };
@@ -129,6 +131,9 @@ impl MqttConnection {
     }
 
     pub(crate) fn on_client_event(&mut self, event: ClientEvent) -> Result<(), Error> {
+        if event == ClientEvent::Opened {
+            self.limit_expiry();
+        }
         match (event, &self.phase) {
             (ClientEvent::LoggedIn, Phase::Opening(opening)) => {
                 let (vhost, heartbeat_s) = (self.vhost(opening), self.session.keep_alive_s);
@@ -159,6 +164,21 @@ impl MqttConnection {
             _ => {}
         }
         Ok(())
+    }
+
+    /// Lets the session of a user without rights end with its connection, so that it takes no room from others.
+    fn limit_expiry(&mut self) {
+        let Phase::Opening(opening) = &mut self.phase else { return };
+        if !self.session.is_persistent()
+            || !self.driver.core.client_mut().lacks_all_rights(&self.config.exchange, &opening.claim.queues)
+        {
+            return;
+        }
+        self.session.expiry_s = 0;
+        self.session.expiry_s_max = 0;
+        opening.claim.expiry_ms = 0;
+        let others = opening.conn_ack.without(Property::SessionExpiry);
+        opening.conn_ack = others.iter().chain([(Property::SessionExpiry, Value::Number(0))]).collect();
     }
 
     pub(crate) fn accept(&mut self, session_present: bool) {
@@ -197,7 +217,7 @@ impl MqttConnection {
         if asked_s > Some(0) && !self.session.has_asked_expiry {
             return Error::protocol("DISCONNECT may not set a session expiry if CONNECT had none");
         }
-        self.session.expiry_s = asked_s.map_or(before_s, |s| s.min(self.config.session_expiry_s_max));
+        self.session.expiry_s = asked_s.map_or(before_s, |s| s.min(self.session.expiry_s_max));
         let (ms, has_changed) = (self.session.expiry_ms(), self.session.expiry_s != before_s);
         let release = (has_changed || self.session.has_will)
             .then_some(StateCall::Release { expiry_ms: ms, keeps_will: reason != Reason::SUCCESS });

@@ -139,6 +139,9 @@ impl MqttConnection {
             publish.forward = once.map(|id| Box::new(Forward { queue: None, id: Some(id) }));
             note = once.map(|once| Note::Received(id, Some(Received::InDoubt(once))));
         }
+        if note.is_some() && self.session.is_persistent() {
+            self.update.require_right(&publish);
+        }
         if retain {
             note.iter().for_each(|note| self.note(note));
             self.update.retain(publish);

@@ -62,10 +62,9 @@ impl MqttConnection {
         } else {
             changes.extend(found.notes.drain(..).map(|(name, _)| (name, Bytes::new())));
         }
-        items.extend(
-            (!changes.is_empty())
-                .then(|| Item::Call(state(StateCall::Update { notes: changes, retained: Vec::new() }))),
-        );
+        items.extend((!changes.is_empty()).then(|| {
+            Item::Call(state(StateCall::Update { notes: changes, retained: Vec::new(), conditions: Vec::new() }))
+        }));
         items
     }
 

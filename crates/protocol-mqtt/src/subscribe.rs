@@ -150,9 +150,9 @@ impl MqttConnection {
     }
 
     fn store(&self, note: &Note) -> Option<Call> {
-        self.session
-            .is_persistent()
-            .then(|| state(StateCall::Update { notes: vec![note.encode()], retained: Vec::new() }))
+        self.session.is_persistent().then(|| {
+            state(StateCall::Update { notes: vec![note.encode()], retained: Vec::new(), conditions: Vec::new() })
+        })
     }
 
     fn target(&self, filter: &[u8], qos: Qos) -> Result<Change, Error> {

@@ -22,6 +22,7 @@ pub(crate) struct Update {
     /// Without an action, they wait for the next one or for the end of the connection.
     notes: Vec<(ShortStr, Bytes)>,
     retained: Vec<Publish>,
+    conditions: Vec<(usize, Publish)>,
     actions: Vec<Action>,
 }
 
@@ -43,6 +44,11 @@ impl Update {
 
     pub(crate) fn is_full(&self) -> bool {
         self.retained.len() >= RETAINED_PER_UPDATE_MAX || self.actions.len() >= ACTIONS_MAX
+    }
+
+    /// Makes the next note depend on the right to publish a message.
+    pub(crate) fn require_right(&mut self, publish: &Publish) {
+        self.conditions.push((self.notes.len(), publish.clone()));
     }
 
     /// Has a message routed after it is retained: a new subscriber then finds it in one way or the other.
@@ -69,15 +75,15 @@ impl MqttConnection {
     }
 
     pub(crate) fn store_update(&mut self) {
-        let Update { notes, retained, actions } = std::mem::take(&mut self.update);
-        self.call(state(StateCall::Update { notes, retained }), Pending::Update(actions));
+        let Update { notes, retained, conditions, actions } = std::mem::take(&mut self.update);
+        self.call(state(StateCall::Update { notes, retained, conditions }), Pending::Update(actions));
     }
 
     /// Stores the notes of a connection that ends, unless they depend on acknowledgements that may not be committed.
     pub(crate) fn store_last_notes(&mut self) {
-        let Update { notes, .. } = std::mem::take(&mut self.update);
+        let Update { notes, conditions, .. } = std::mem::take(&mut self.update);
         if !notes.is_empty() && self.flights.unsure.is_none() {
-            self.driver.request(Request::Call(state(StateCall::Update { notes, retained: Vec::new() })));
+            self.driver.request(Request::Call(state(StateCall::Update { notes, retained: Vec::new(), conditions })));
         }
     }
 

@@ -17,6 +17,15 @@ pub(crate) struct TablesVersion {
 }
 
 impl Client {
+    /// Returns whether the client is known to have no use for a stored session: it may neither use the exchange nor read
+    /// these queues.
+    pub fn lacks_all_rights(&mut self, exchange: &ShortStr, queues: &[ShortStr]) -> bool {
+        self.external.is_none()
+            && !self.allows(Access::Write, Kind::Exchange, exchange)
+            && !self.allows(Access::Read, Kind::Exchange, exchange)
+            && !queues.iter().any(|queue| self.allows(Access::Read, Kind::Queue, queue))
+    }
+
     /// Returns the current version of the tables, which includes changes of this client's own rights.
     pub(crate) fn tables_version(&self) -> TablesVersion {
         TablesVersion {

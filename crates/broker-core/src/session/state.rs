@@ -3,9 +3,12 @@
 mod queues;
 mod retained;
 
+use auth::{Access, Kind};
+use bytes::Bytes;
 use metadata::STATE_QUEUE;
 use queue::{Command, ConsumerOptions, KeyedCommand, NewWill, Refusal, Reply};
 use replication::{Answer, create_command};
+use types::ShortStr;
 
 use self::retained::Outcome;
 use super::{
@@ -13,10 +16,13 @@ use super::{
     caller::Caller,
     declaring::{Place, Step},
     order::Session,
-    request::{Claim, StateCall, StateResponse},
+    request::{Claim, Publish, StateCall, StateResponse},
     shared::{Context, Shared},
 };
-use crate::failure::{self, Failure};
+use crate::{
+    Client,
+    failure::{self, Failure},
+};
 
 /// The number of the consumer that owns a session's client id. It has no credit.
 pub(super) const OWNER: u32 = u32::MAX;
@@ -51,9 +57,10 @@ impl Session {
         let command = match &*call {
             StateCall::Claim(claim) => self.claim(cx.shared, place, claim)?,
             &StateCall::Release { expiry_ms, keeps_will } => KeyedCommand::Release { expiry_ms, keeps_will },
-            StateCall::Update { notes, retained } => {
+            StateCall::Update { notes, retained, conditions } => {
+                let notes = permitted_notes(&mut cx.shared.client, notes, conditions)?;
                 let retained = retained::store_all(cx.shared, &mut self.endpoint, place, retained, &mut outcomes)?;
-                KeyedCommand::Update { notes: notes.clone(), retained }
+                KeyedCommand::Update { notes, retained }
             }
             StateCall::Scan(scan) => retained::scan(&mut cx.shared.client, scan)?,
             StateCall::Survey { queues, exchange } => return queues::survey(cx, &self.endpoint, queues, exchange),
@@ -153,6 +160,34 @@ impl Session {
         let Claim { is_clean, expiry_ms, quota, .. } = *claim;
         Ok(KeyedCommand::Claim(queue::Claim { id: claim.id.clone(), is_clean, expiry_ms, will, quota }))
     }
+}
+
+/// Returns the notes without those of messages that the client may not publish. Fails if a back end has to be asked.
+fn permitted_notes(
+    client: &mut Client,
+    notes: &[(ShortStr, Bytes)],
+    conditions: &[(usize, Publish)],
+) -> Result<Vec<(ShortStr, Bytes)>, Failure> {
+    let mut denied = Vec::new();
+    for (at, publish) in conditions {
+        // One call may ask a back end only a few questions, which would not suffice for all topics.
+        let checked = if client.external.is_some() {
+            client.check(Access::Write, Kind::Exchange, &publish.exchange)
+        } else {
+            retained::check_publish(client, publish)
+        };
+        match checked {
+            Err(failure) if client.has_unanswered() => return Err(failure),
+            Err(_) => denied.push(*at),
+            Ok(()) => {}
+        }
+    }
+    Ok(notes
+        .iter()
+        .enumerate()
+        .filter(|(at, _)| denied.binary_search(at).is_err())
+        .map(|(_, note)| note.clone())
+        .collect())
 }
 
 fn client_id_lost() -> Failure {

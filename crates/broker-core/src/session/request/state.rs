@@ -29,6 +29,8 @@ pub enum StateCall {
         notes: Vec<(ShortStr, Bytes)>,
         /// Each replaces the last one of its routing key, or removes that if its body is empty. They are not routed.
         retained: Vec<Publish>,
+        /// The positions of the notes that belong to a message, ascending. They are stored only if the client may publish it.
+        conditions: Vec<(usize, Publish)>,
     },
     /// Reads a page of retained messages. Response: `Retained`.
     Scan(Scan),
