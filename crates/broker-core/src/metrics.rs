@@ -148,7 +148,7 @@ pub(crate) fn start() {
     for (is_quorum, at_least_once) in [(false, false), (false, true), (true, false), (true, true)] {
         let from = Origin { is_quorum, at_least_once };
         from.count(RABBITMQ_CONFIRMED, 0);
-        DeathReason::ALL.into_iter().for_each(|reason| from.count(of_reason(reason), 0));
+        DeathReason::ALL.into_iter().filter_map(of_reason).for_each(|name| from.count(name, 0));
     }
     for is_quorum in [false, true] {
         DeathReason::ALL.into_iter().for_each(|reason| messages_dropped(reason, is_quorum, 0));
@@ -259,19 +259,25 @@ impl Tally {
 /// Counts a dead letter that has reached its targets.
 pub(crate) fn dead_lettered(reason: DeathReason, from: Origin) {
     counter!(DEAD_LETTERED, "reason" => reason.as_str()).increment(1);
-    from.count(of_reason(reason), 1);
-    from.count(RABBITMQ_CONFIRMED, 1);
+    if let Some(name) = of_reason(reason) {
+        from.count(name, 1);
+        from.count(RABBITMQ_CONFIRMED, 1);
+    }
 }
 
 /// Counts a dead letter that was dropped.
 pub(crate) fn dead_letter_dropped(reason: DeathReason, from: Origin) {
     counter!(DEAD_LETTERS_DROPPED, "reason" => reason.as_str()).increment(1);
-    from.count(of_reason(reason), 1);
+    if let Some(name) = of_reason(reason) {
+        from.count(name, 1);
+    }
 }
 
 /// Counts messages that died in a queue without a dead letter exchange, under the label that RabbitMQ has for them.
 pub(crate) fn messages_dropped(reason: DeathReason, is_quorum: bool, count: u64) {
-    count_by_origin(of_reason(reason), is_quorum, "disabled", count);
+    if let Some(name) = of_reason(reason) {
+        count_by_origin(name, is_quorum, "disabled", count);
+    }
 }
 
 fn count_by_origin(name: &'static str, is_quorum: bool, strategy: &'static str, count: u64) {
@@ -295,13 +301,14 @@ impl Origin {
     }
 }
 
-/// Returns the name under which RabbitMQ counts the dead letters of a reason.
-fn of_reason(reason: DeathReason) -> &'static str {
+/// Returns the name under which RabbitMQ counts the dead letters of a reason. To RabbitMQ a will is none.
+fn of_reason(reason: DeathReason) -> Option<&'static str> {
     match reason {
-        DeathReason::Rejected => RABBITMQ_REJECTED,
-        DeathReason::Expired => RABBITMQ_EXPIRED,
-        DeathReason::MaxLength => RABBITMQ_MAX_LENGTH,
-        DeathReason::DeliveryLimit => RABBITMQ_DELIVERY_LIMIT,
+        DeathReason::Rejected => Some(RABBITMQ_REJECTED),
+        DeathReason::Expired => Some(RABBITMQ_EXPIRED),
+        DeathReason::MaxLength => Some(RABBITMQ_MAX_LENGTH),
+        DeathReason::DeliveryLimit => Some(RABBITMQ_DELIVERY_LIMIT),
+        DeathReason::Will => None,
     }
 }
 

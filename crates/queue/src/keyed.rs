@@ -88,7 +88,7 @@ impl Keyed {
             priority: 0,
             redelivered: false,
         };
-        letters.get_or_insert_default().add(&Portion::One(&message), DeathReason::Expired, work.now);
+        letters.get_or_insert_default().add(&Portion::One(&message), DeathReason::Will, work.now);
         if let Some(change) = will.retained {
             self.retention.apply(change, work);
         }

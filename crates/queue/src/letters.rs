@@ -388,7 +388,7 @@ impl Letter {
 pub(crate) fn reason_index(reason: DeathReason) -> usize {
     match reason {
         DeathReason::Rejected => 0,
-        DeathReason::Expired => 1,
+        DeathReason::Expired | DeathReason::Will => 1,
         DeathReason::MaxLength => 2,
         DeathReason::DeliveryLimit => 3,
     }

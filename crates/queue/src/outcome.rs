@@ -338,10 +338,13 @@ pub enum DeathReason {
     MaxLength,
     /// Too many deliveries of the message failed.
     DeliveryLimit,
+    /// The message is the will of a client that is gone. The broker gives this reason to the letters of a state queue, which
+    /// has no others. They are stored with the number of `Expired`, as data format 3 has them.
+    Will,
 }
 
 impl DeathReason {
-    /// All reasons.
+    /// The reasons for which the messages of ordinary queues die.
     pub const ALL: [DeathReason; 4] =
         [DeathReason::Rejected, DeathReason::Expired, DeathReason::MaxLength, DeathReason::DeliveryLimit];
 
@@ -352,6 +355,7 @@ impl DeathReason {
             DeathReason::Expired => "expired",
             DeathReason::MaxLength => "maxlen",
             DeathReason::DeliveryLimit => "delivery_limit",
+            DeathReason::Will => "will",
         }
     }
 }

@@ -93,8 +93,11 @@ impl Worker {
 
     /// Takes letters in hand, but for those that are in hand already.
     fn begin(&mut self, backend: &Backend, group: GroupId, batch: DeadLetterBatch) {
-        let DeadLetterBatch { queue, letters, term, in_flight } = batch;
+        let DeadLetterBatch { queue, mut letters, term, in_flight } = batch;
         let machine = backend.metadata.read();
+        if machine.queue_by_id(queue).is_some_and(metadata::Queue::is_state) {
+            letters.iter_mut().for_each(|(letter, _)| letter.reason = queue::DeathReason::Will);
+        }
         // Either may be behind: the queue's own settings, or this node's metadata, which may not have the queue yet.
         let at_least_once =
             in_flight.is_some() || Settings::of(&machine, queue).is_some_and(|settings| settings.at_least_once);
