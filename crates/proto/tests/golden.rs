@@ -8,6 +8,8 @@
 mod generate;
 #[path = "golden/moves.rs"]
 mod moves;
+#[path = "golden/quotas.rs"]
+mod quotas;
 #[path = "golden/recovery.rs"]
 mod recovery;
 #[path = "golden/streams.rs"]

@@ -1,6 +1,6 @@
 //! Alarms block connections that publish.
 
-use amqp_codec::methods::connection;
+use amqp_codec::methods::{channel, connection};
 
 use crate::{
     client::{Client, short},
@@ -16,11 +16,15 @@ async fn an_alarm_blocks_publishers_until_it_is_cleared() {
     publisher.publish("", "q", "m");
     broker.set_alarm(Some("low on disk"));
     assert_eq!(publisher.expect::<connection::Blocked>().await.reason, short("low on disk"));
+    assert!(publisher.handler.wants_input(), "acknowledgements may come");
+    (0..100).for_each(|_| publisher.publish("", "q", &"m".repeat(3000)));
     assert!(!publisher.handler.wants_input());
+    assert_eq!(consumer.declare("q").await.message_count, 1);
     assert!(consumer.heard_so_far().await.is_empty());
     assert!(consumer.handler.wants_input());
     broker.set_alarm(None);
     publisher.expect::<connection::Unblocked>().await;
+    assert_eq!(publisher.declare("q").await.message_count, 101);
     assert!(publisher.handler.wants_input());
 }
 
@@ -32,8 +36,31 @@ async fn the_first_publish_under_an_alarm_is_taken_and_blocks() {
     client.declare("q").await;
     client.publish("", "q", "m");
     client.expect::<connection::Blocked>().await;
-    assert!(!client.handler.wants_input());
+    assert_eq!(client.declare("q").await.message_count, 1);
     broker.set_alarm(None);
     client.expect::<connection::Unblocked>().await;
     assert_eq!(client.declare("q").await.message_count, 1);
+}
+
+#[tokio::test]
+async fn acknowledgements_and_a_close_get_past_a_blocked_publish() {
+    let (_fake, broker) = Fake::start();
+    let mut client = Client::connect(&broker).await;
+    client.declare("results").await;
+    client.declare("q").await;
+    client.publish("", "q", "first");
+    client.publish("", "q", "second");
+    client.qos(1, false).await;
+    client.consume("q", "c").await;
+    client.expect_delivery().await;
+    broker.set_alarm(Some("low on memory"));
+    client.expect::<connection::Blocked>().await;
+
+    client.publish("", "results", "m");
+    client.ack(1, false);
+    assert_eq!(client.expect_delivery().await.1, "second");
+
+    client.send(1, channel::Close { reply_code: 200, reply_text: short(""), class_id: 0, method_id: 0 });
+    client.expect::<channel::CloseOk>().await;
+    assert_eq!(Client::connect(&broker).await.declare("results").await.message_count, 1);
 }

@@ -513,6 +513,12 @@ impl Groups for Fake {
         }
     }
 
+    fn stored_bytes(&self, group: GroupId, after: Option<QueueId>) -> Vec<(QueueId, u64)> {
+        let state = self.state.lock();
+        let Some(Group { machine, .. }) = state.groups.get(&group) else { return Vec::new() };
+        machine.queues_after(after).map(|queue| (queue, machine.stored_bytes(queue))).collect()
+    }
+
     fn is_leader(&self, group: GroupId) -> bool {
         group == SHARDS[0]
     }

@@ -10,7 +10,7 @@ use mqtt_codec::{Ack, AckKind, Connect, Packet, Property, Publish, Qos, Reason, 
 use protocol_mqtt::Config;
 
 use self::peer::{NOW, Peer, message, persistent, subscribe};
-use crate::{fake::Fake, log::Log};
+use crate::{client::short, fake::Fake, log::Log};
 
 const VERSIONS: [Version; 2] = [Version::V311, Version::V5];
 
@@ -147,4 +147,59 @@ async fn the_keep_alive_is_limited_only_where_connack_can_announce_it() {
             assert_eq!(log.lines().concat().contains("mqtt.keep_alive_s_max"), announced_s.is_some());
         }
     }
+}
+
+#[tokio::test]
+async fn pings_and_acknowledgements_get_past_a_blocked_publish() {
+    let (_fake, broker, mut peer) = subscribed(Version::V311).await;
+    let answers = peer.ask(&Packet::Publish(message(Qos::ExactlyOnce, "m"))).await;
+    let id = answers
+        .iter()
+        .find_map(|packet| if let Packet::Publish(publish) = packet { Some(publish.id) } else { None })
+        .unwrap();
+    broker.set_alarm(Some("low on memory"));
+    peer.take().await;
+
+    let retained = Publish { retain: true, id: 2, topic: "other".into(), ..message(Qos::AtLeastOnce, "m") };
+    assert_eq!(peer.ask(&Packet::Publish(retained)).await, []);
+    assert!(peer.server.wants_input());
+    assert_eq!(peer.ask(&Packet::PingReq).await, [Packet::PingResp]);
+    assert_eq!(peer.ask(&ack(AckKind::PubRec, id)).await, [ack(AckKind::PubRel, id)]);
+
+    broker.set_alarm(None);
+    assert_eq!(peer.take().await, [ack(AckKind::PubAck, 2)]);
+}
+
+#[tokio::test]
+async fn large_connects_share_a_budget_and_small_ones_need_none() {
+    let (_fake, broker, _peer) = subscribed(Version::V311).await;
+    let begin = || {
+        let address = "127.0.0.1:1883".parse().unwrap();
+        let mut server = protocol_mqtt::MqttConnection::new(&broker, Arc::default(), address, address, NOW);
+        server.receive(NOW, &mut b"\x10\x80\x80\x08\0\x04MQTT\x04"[..].into(), false);
+        server
+    };
+    let servers: Vec<_> = (0..40).map(|_| begin()).collect();
+    assert_eq!(servers.iter().filter(|server| !server.is_closed()).count(), 32, "128 KiB each");
+    assert!(!Peer::connect(&broker, Config::default(), persistent(Version::V311)).await.0.server.is_closed());
+    drop(servers);
+    assert!(!begin().is_closed());
+}
+
+#[tokio::test]
+async fn a_refused_publish_leaves_nothing_in_the_session() {
+    let (fake, broker, mut peer) = subscribed(Version::V311).await;
+    let permissions = metadata::Permissions { configure: ".*".into(), write: "^mqtt".into(), read: ".*".into() };
+    fake.change(metadata::Command::SetPermissions(metadata::SetPermissions {
+        user: short("guest"),
+        vhost: short("/"),
+        permissions,
+    }));
+    let state = broker.read_metadata().queue(b"/", b"amq.state").unwrap().group;
+    let before = broker.groups().stored_bytes(state, None);
+
+    peer.ask(&Packet::Publish(message(Qos::ExactlyOnce, "m"))).await;
+
+    assert!(peer.server.is_closed());
+    assert_eq!(broker.groups().stored_bytes(state, None), before);
 }

@@ -29,6 +29,7 @@ pub(crate) fn command() -> impl Strategy<Value = Command> {
         1 => administration(),
         2 => cluster().prop_map(Command::Cluster),
         1 => limits_and_parameters(),
+        2 => attributed(),
         3 => policy(),
         1 => vhost_name().prop_map(|vhost| Command::DeleteVhost { vhost }),
         4 => declare_exchange().prop_map(Command::DeclareExchange),
@@ -48,6 +49,13 @@ pub(crate) fn command() -> impl Strategy<Value = Command> {
         })),
         1 => (home(), option::of(home())).prop_map(|(home, heir)| Command::NodeGone(NodeGone { home, heir })),
     ]
+}
+
+fn attributed() -> impl Strategy<Value = Command> {
+    let inner = prop_oneof![declare_exchange().prop_map(Command::DeclareExchange), bind().prop_map(Command::Bind)];
+    (names(&["guest", "u"]), option::of(connection()), inner).prop_map(|(user, connection, inner)| {
+        Command::Attributed(metadata::Creator { user, connection }, Box::new(inner))
+    })
 }
 
 fn cluster() -> impl Strategy<Value = ClusterCommand> {
@@ -134,9 +142,9 @@ fn limits_and_parameters() -> impl Strategy<Value = Command> {
     let parameter = || names(&["a", "b"]);
     let global = || names(&["cluster_name", "cluster_queue_limit", "cluster_exchange_limit", "vhost_max"]);
     prop_oneof![
-        (vhost_name(), select(VhostLimit::ALL.to_vec()), limit())
+        (vhost_name(), select(VhostLimit::all().collect::<Vec<_>>()), limit())
             .prop_map(|(vhost, limit, value)| Command::SetVhostLimit(SetVhostLimit { vhost, limit, value })),
-        (user(), select(UserLimit::ALL.to_vec()), limit())
+        (user(), select(UserLimit::all().collect::<Vec<_>>()), limit())
             .prop_map(|(user, limit, value)| Command::SetUserLimit(SetUserLimit { user, limit, value })),
         (user(), vhost_name(), exchange_name(), pattern(), pattern()).prop_map(
             |(user, vhost, exchange, write, read)| {
@@ -188,7 +196,10 @@ fn put_policy() -> impl Strategy<Value = PutPolicy> {
 fn vhost_defaults() -> impl Strategy<Value = VhostDefaults> {
     let limit = || option::of(-1..3_i64);
     (limit(), limit(), vec(put_policy(), 0..2)).prop_map(|(max_connections, max_queues, operator_policies)| {
-        VhostDefaults { limits: VhostLimits { max_connections, max_queues }, operator_policies }
+        VhostDefaults {
+            limits: VhostLimits { max_connections, max_queues, ..VhostLimits::default() },
+            operator_policies,
+        }
     })
 }
 

@@ -1,0 +1,144 @@
+//! Quotas slow, block or refuse their own tenant. The clock of these tests is simulated.
+
+use std::time::Duration;
+
+use amqp_codec::{
+    ReplyCode,
+    methods::{connection, queue},
+};
+use metadata::{Command, Quota, SetUserLimit, SetVhostLimit, UserLimit, VhostLimit};
+use tokio::time::Instant;
+
+use crate::{
+    client::{Client, short},
+    fake::Fake,
+};
+
+const VHOST: &str = "vhost '/'";
+const USER: &str = "user 'guest'";
+
+/// The tenants, with the suffixes of their quotas.
+const SCOPES: [(&str, &str); 3] = [(VHOST, ""), (USER, ""), (USER, "-per-connection")];
+
+fn set(fake: &Fake, tenant: &str, name: &str, value: Option<i64>) {
+    let quota = Quota::parse(name.as_bytes()).unwrap();
+    fake.change(match tenant {
+        VHOST => Command::SetVhostLimit(SetVhostLimit { vhost: short("/"), limit: VhostLimit::Quota(quota), value }),
+        _ => Command::SetUserLimit(SetUserLimit { user: short("guest"), limit: UserLimit::Quota(quota), value }),
+    });
+}
+
+fn assert_two_seconds_since(began: Instant) {
+    let elapsed = began.elapsed();
+    assert!(elapsed.abs_diff(Duration::from_secs(2)) <= Duration::from_millis(210), "{elapsed:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_publish_rate_slows_a_connected_client_and_loses_nothing() {
+    for (tenant, suffix) in SCOPES {
+        for (name, value) in [("max-publish-rate", 50), ("max-publish-byte-rate", 50_000)] {
+            let (fake, broker) = Fake::start();
+            let mut client = Client::connect(&broker).await;
+            client.declare("q").await;
+            set(&fake, tenant, &format!("{name}{suffix}"), Some(value));
+            let began = Instant::now();
+            (0..100).for_each(|_| client.publish("", "q", &"m".repeat(1000)));
+            assert_eq!(client.declare("q").await.message_count, 100);
+            assert_two_seconds_since(began);
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn removing_a_rate_releases_what_waits_for_it() {
+    for (tenant, suffix) in SCOPES {
+        let (fake, broker) = Fake::start();
+        let (mut client, mut other) = (Client::connect(&broker).await, Client::connect(&broker).await);
+        client.declare("q").await;
+        let name = format!("max-publish-rate{suffix}");
+        set(&fake, tenant, &name, Some(0));
+        client.publish("", "q", "m");
+        assert_eq!(other.declare("q").await.message_count, 0);
+        set(&fake, tenant, &name, None);
+        assert_eq!(client.declare("q").await.message_count, 1);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn declarations_and_connections_are_slowed() {
+    let (fake, broker) = Fake::start();
+    let mut client = Client::connect(&broker).await;
+    set(&fake, VHOST, "max-declare-rate", Some(10));
+    set(&fake, USER, "max-connection-rate", Some(10));
+    let began = Instant::now();
+    for number in 0..21 {
+        client.declare(&number.to_string()).await;
+    }
+    assert_two_seconds_since(began);
+    let began = Instant::now();
+    for _ in 0..21 {
+        Client::connect(&broker).await;
+    }
+    assert_two_seconds_since(began);
+}
+
+#[tokio::test(start_paused = true)]
+async fn full_storage_blocks_publishers_with_the_reason_until_there_is_room() {
+    for (tenant, suffix) in SCOPES {
+        let (fake, broker) = Fake::start();
+        let (mut client, mut other) = (Client::connect(&broker).await, Client::connect(&broker).await);
+        client.declare("q").await;
+        set(&fake, tenant, &format!("max-stored-bytes{suffix}"), Some(10_000));
+        (0..15).for_each(|_| client.publish("", "q", &"m".repeat(1000)));
+
+        let reason = client.expect::<connection::Blocked>().await.reason.to_string();
+        assert_eq!(reason, format!("the limit max-stored-bytes{suffix} (10000) of {tenant} is reached"));
+        other.send(1, queue::Purge { queue: short("q"), ..queue::Purge::default() });
+        assert_eq!(other.expect::<queue::PurgeOk>().await.message_count, 10);
+
+        client.expect::<connection::Unblocked>().await;
+        assert_eq!(client.declare("q").await.message_count, 5);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn reconnecting_gets_nothing_past_a_full_quota() {
+    let (fake, broker) = Fake::start();
+    let mut client = Client::connect(&broker).await;
+    client.declare("q").await;
+    set(&fake, VHOST, "max-stored-bytes", Some(0));
+    client.publish("", "q", "m");
+    client.expect::<connection::Blocked>().await;
+    client.hang_up();
+    client.heard_so_far().await;
+    assert!(client.handler.is_finished());
+    assert_eq!(Client::connect(&broker).await.declare("q").await.message_count, 0);
+}
+
+#[tokio::test]
+async fn a_new_binding_beyond_the_quota_is_refused_and_a_deleted_one_makes_room() {
+    let bind = |key| queue::Bind {
+        queue: short("q"),
+        exchange: short("amq.direct"),
+        routing_key: short(key),
+        ..queue::Bind::default()
+    };
+    for (tenant, suffix) in SCOPES {
+        let (fake, broker) = Fake::start();
+        set(&fake, tenant, &format!("max-bindings{suffix}"), Some(2));
+        let mut client = Client::connect(&broker).await;
+        for keys in [["a", "b", "a"], ["c", "d", "d"]] {
+            client.send(1, queue::Delete { queue: short("q"), ..queue::Delete::default() });
+            client.expect::<queue::DeleteOk>().await;
+            client.declare("q").await;
+            for key in keys {
+                client.send(1, bind(key));
+                client.expect::<queue::BindOk>().await;
+            }
+        }
+        client.send(1, bind("e"));
+        let text =
+            format!("{tenant} has reached its limit max-bindings{suffix} (2): delete unused ones, or raise the limit");
+        client.expect_channel_error(ReplyCode::PreconditionFailed, &text).await;
+    }
+}
