@@ -63,8 +63,14 @@ impl Client {
     /// # Errors
     /// When the broker cannot be reached, refuses, or takes too long.
     pub fn open(address: SocketAddr, name: &str) -> Result<Self> {
+        Client::open_vhost(address, name, "/")
+    }
+
+    /// Connects as [`Client::open`] does, to the given virtual host.
+    pub(crate) fn open_vhost(address: SocketAddr, name: &str, vhost: &str) -> Result<Self> {
+        let config = Config { vhost: ShortStr::copy_from(vhost)?, ..config(name) };
         let mut socket = Socket::connect(address, OPEN_TIME_MAX)?;
-        let protocol = amqp091_client::Client::new(config(name), &mut socket.output);
+        let protocol = amqp091_client::Client::new(config, &mut socket.output);
         let mut client = Client { socket, protocol, early: std::collections::VecDeque::new() };
         client.next_event(Instant::now() + OPEN_TIME_MAX)?.context("no answer in time")?;
         client.socket.heartbeat = Some(Duration::from_secs(HEARTBEAT_S.into()));

@@ -2,6 +2,7 @@
 
 pub(crate) mod disks;
 pub(crate) mod groups;
+pub(crate) mod tenants;
 
 use std::time::Duration;
 

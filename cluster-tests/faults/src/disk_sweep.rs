@@ -32,6 +32,7 @@ pub(crate) use self::{
     harm::Harm,
     replicated::wait_until_whole,
     rig::QUICK_REPLACEMENT,
+    wait::eventually,
 };
 use crate::{stage::Setting, world};
 

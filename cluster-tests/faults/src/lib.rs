@@ -5,7 +5,8 @@
 //! makes on a `stage`. A `plan` says what the clients do, and `workload` does it over this crate's own AMQP clients
 //! (`amqp`, `amqp10`). Afterwards the checkers (`check`) look for what must not be in the history, and `report` writes
 //! the results. The clients of a stream (`streams`) and of MQTT (`mqtt`) are checked while they run.
-//! `disk_sweep` damages each kind of file in each way, on small clusters without load.
+//! `disk_sweep` damages each kind of file in each way, on small clusters without load. `isolation` checks that a
+//! client that misbehaves does not harm other virtual hosts, and that quotas hold.
 //!
 //! Architecture invariant: this crate knows the broker only as a binary, through its public protocols. What counts as
 //! right is written here and in `test-streams`, and is taken from nowhere in the product.
@@ -18,6 +19,7 @@ pub mod check;
 pub mod disk_sweep;
 pub mod history;
 pub mod host;
+pub mod isolation;
 mod mqtt;
 mod numbered;
 pub mod plan;

@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf, process::ExitCode, time::Duration};
 
 use anyhow::{Context, Result};
 use clap::Parser;
-use faults::{Tour, disk_sweep, run, scenario, secure};
+use faults::{Tour, disk_sweep, isolation, run, scenario, secure};
 use xtask::paths;
 
 /// Faults of networks, disks and processes under load
@@ -26,7 +26,7 @@ struct Args {
     /// Binary of the first release, from which nodes are upgraded
     #[arg(long)]
     first_binary: Option<PathBuf>,
-    /// Lists the scenarios; with --scenario S18-sweep, also all cells of the sweep
+    /// Lists the scenarios; with --scenario S18-sweep, S38 or S39, also all cells of that one
     #[arg(long)]
     list: bool,
     /// Only this scenario, or those whose names begin so: S8, S8-leader
@@ -71,6 +71,11 @@ fn start(args: Args) -> Result<bool> {
         let is_named = |name: &str| args.scenario.as_ref().is_some_and(|prefix| name.starts_with(prefix));
         for cell in cells.into_iter().filter(|cell| cell.is_quick() || is_named(&cell.to_string())) {
             println!("{} {cell}", if cell.is_quick() { "*" } else { " " });
+        }
+        println!("  {:<16} a client of each protocol misbehaves in each way", "S38");
+        println!("  {:<16} quotas hold on three nodes", "S39");
+        for cell in isolation::cells().into_iter().filter(|cell| cell.names().iter().any(|name| is_named(name))) {
+            println!("  {cell}");
         }
         println!("\n* is among those that every change must pass");
         return Ok(true);

@@ -23,7 +23,7 @@ use crate::{
     scenario::{Release, Scenario},
     witness::Witness,
     workload::{DECLARED, Load},
-    world::{Shape, World},
+    world::{Listeners, Shape, World},
 };
 
 /// How long clients work before the first fault.
@@ -267,7 +267,7 @@ pub fn run(scenario: &'static Scenario, setting: &Setting) -> Result<Outcome> {
         members: scenario.nodes - scenario.joiners,
         need: scenario.need,
         detours: scenario.detours,
-        has_mqtt: scenario.has_mqtt,
+        listeners: if scenario.has_mqtt { Listeners::AmqpAndMqtt } else { Listeners::Amqp },
         shim: scenario.shimmed.then(|| setting.shim.clone()),
         settings: scenario.settings,
         variables: scenario.variables,

@@ -11,8 +11,9 @@ use anyhow::{Context, Result, ensure};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
-    disk_sweep, report,
+    disk_sweep, isolation, report,
     scenario::{ALL, Release},
+    secure,
     stage::{self, Outcome, Setting},
     world,
 };
@@ -71,7 +72,9 @@ pub fn run(tour: &Tour) -> Result<bool> {
     let chosen = ALL.iter().filter(|scenario| is_chosen(tour, scenario.id, scenario.is_quick)).collect::<Vec<_>>();
     let mut cells = disk_sweep::cells();
     cells.retain(|cell| is_chosen(tour, &cell.to_string(), cell.is_quick()));
-    ensure!(!chosen.is_empty() || !cells.is_empty(), "no scenario is called so; see --list");
+    let mut tenant_cells = isolation::cells();
+    tenant_cells.retain(|cell| cell.names().iter().any(|name| is_chosen(tour, name, false)));
+    ensure!(chosen.len() + cells.len() + tenant_cells.len() > 0, "no scenario is called so; see --list");
     fs::create_dir_all(&tour.folder)?;
     // Two runs at once would share names of networks, and each would sweep away the other.
     let lock = fs::File::create(std::env::temp_dir().join("quorate-faults.lock"))?;
@@ -112,7 +115,12 @@ pub fn run(tour: &Tour) -> Result<bool> {
         tell(&outcome);
         outcomes.push(outcome);
     }
-    let passed_cells = disk_sweep::run(&cells, &setting);
+    if secure::folder().is_some() && !tenant_cells.is_empty() {
+        println!("\nS38 and S39: skipped, their clients have no TLS");
+        skipped.push(("S38 and S39", "their clients have no TLS".to_owned()));
+        tenant_cells.clear();
+    }
+    let passed_cells = disk_sweep::run(&cells, &setting) + isolation::run(&tenant_cells, &setting);
     drop(cleaner);
     let table = report::write(&tour.folder, &outcomes, &skipped)?;
     if !outcomes.is_empty() {
@@ -120,7 +128,7 @@ pub fn run(tour: &Tour) -> Result<bool> {
     }
     println!("\nreports, pictures and histories are in {}", tour.folder.display());
     let passed = passed_cells + outcomes.iter().filter(|outcome| outcome.findings.is_empty()).count();
-    let failed = cells.len() + outcomes.len() - passed;
+    let failed = cells.len() + tenant_cells.len() + outcomes.len() - passed;
     println!("{passed} passed, {failed} failed, {} skipped", skipped.len());
     Ok(failed == 0 && passed > 0)
 }

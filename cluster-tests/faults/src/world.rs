@@ -62,8 +62,8 @@ pub struct Shape {
     pub need: Need,
     /// Whether links between nodes go through proxies, which can make them slow.
     pub detours: bool,
-    /// Whether nodes listen for MQTT.
-    pub has_mqtt: bool,
+    /// The protocols for which nodes listen.
+    pub listeners: Listeners,
     /// The library that stands between the nodes and their kernels, if any.
     pub shim: Option<PathBuf>,
     /// Settings of the nodes' stores, as TOML.
@@ -74,6 +74,17 @@ pub struct Shape {
     pub port_offset: u16,
     /// The version that nodes have until they are upgraded; `None` if they have the tested one from the start.
     pub old_binary: Option<PathBuf>,
+}
+
+/// The protocols for which nodes listen. Nodes that are upgraded also listen for the stream protocol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Listeners {
+    /// Both versions of AMQP.
+    Amqp,
+    /// Those and MQTT.
+    AmqpAndMqtt,
+    /// All protocols.
+    All,
 }
 
 /// A setting with which upgraded nodes keep their data format.
@@ -144,8 +155,10 @@ impl World {
             if shape.old_binary.is_some() {
                 node.listen_for_streams();
             }
-            if shape.has_mqtt {
-                node.listen_for_mqtt();
+            match shape.listeners {
+                Listeners::Amqp => {}
+                Listeners::AmqpAndMqtt => node.listen_for_mqtt(),
+                Listeners::All => node.listen_for_all_protocols(),
             }
             node.write_config(&peers[..shape.members], shape.settings)?;
             node.shim = shape.shim.as_deref().map(|library| Shim::create(library, &node.folder)).transpose()?;
@@ -194,7 +207,7 @@ impl World {
         self.node(number).amqp
     }
 
-    /// Returns the address of a node's stream protocol listener. Only nodes that are upgraded have one.
+    /// Returns the address of a node's stream protocol listener, if it has one.
     pub fn stream(&self, number: usize) -> Option<SocketAddr> {
         self.node(number).stream
     }
@@ -202,6 +215,21 @@ impl World {
     /// Returns the address of a node's MQTT listener, if the scenario asks for one.
     pub fn mqtt(&self, number: usize) -> Option<SocketAddr> {
         self.node(number).mqtt
+    }
+
+    /// Returns the address of a node's STOMP listener, if it has one.
+    pub fn stomp(&self, number: usize) -> Option<SocketAddr> {
+        self.node(number).stomp
+    }
+
+    /// Returns the address of a node's ZeroMQ listener, if it has one.
+    pub fn zeromq(&self, number: usize) -> Option<SocketAddr> {
+        self.node(number).zeromq
+    }
+
+    /// Returns the id of a node's process while it runs.
+    pub fn pid(&self, number: usize) -> Option<u32> {
+        self.node(number).pid()
     }
 
     /// Makes a client for a node's HTTP API.

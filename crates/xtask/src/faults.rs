@@ -29,7 +29,7 @@ pub struct FaultsArgs {
     /// How long faults are made in each scenario
     #[arg(long, default_value_t = 60)]
     seconds: u64,
-    /// Lists the scenarios; with --scenario S18-sweep, also all cells of the sweep
+    /// Lists the scenarios; with --scenario S18-sweep, S38 or S39, also all cells of that one
     #[arg(long)]
     list: bool,
     /// Only the scenarios that every change must pass

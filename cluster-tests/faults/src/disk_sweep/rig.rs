@@ -18,7 +18,7 @@ use crate::{
     host::Need,
     scenario::{SMALL, upgrades::DATA_FORMAT},
     stage::Setting,
-    world::{Shape, Variables, World},
+    world::{Listeners, Shape, Variables, World},
 };
 
 /// The setting with which a node that has set its store aside soon replaces its old member.
@@ -62,7 +62,7 @@ impl Rig {
             members: nodes,
             need: Need::Processes,
             detours: false,
-            has_mqtt: false,
+            listeners: Listeners::Amqp,
             shim: Some(setting.shim.clone()),
             settings: SMALL,
             variables: FILLING,

@@ -31,7 +31,7 @@ pub(super) fn require(holds: bool, failure: impl FnOnce() -> String) -> Result<(
 }
 
 /// Repeats an attempt until it succeeds. Returns its error if that is from [`require`], or once the time is over.
-pub(super) fn eventually<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
+pub(crate) fn eventually<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
     let deadline = Instant::now() + TIMEOUT;
     loop {
         match attempt() {

@@ -28,6 +28,10 @@ const LOOPBACK: [u16; 3] = [10_671, 20_671, 30_671];
 const STREAM_PORT: u16 = 10_551;
 /// The same for MQTT.
 const MQTT_PORT: u16 = 10_561;
+/// The same for STOMP.
+const STOMP_PORT: u16 = 10_571;
+/// The same for ZeroMQ.
+const ZEROMQ_PORT: u16 = 10_581;
 /// The number of lines that are shown of a log.
 const LOG_TAIL_LINES: usize = 20;
 
@@ -40,6 +44,8 @@ pub(super) struct Node {
     pub amqp: SocketAddr,
     pub stream: Option<SocketAddr>,
     pub mqtt: Option<SocketAddr>,
+    pub stomp: Option<SocketAddr>,
+    pub zeromq: Option<SocketAddr>,
     pub http: String,
     pub peer: String,
     pub disk: Option<Disk>,
@@ -69,6 +75,8 @@ impl Node {
             amqp: amqp.parse().expect("it is an address and a port"),
             stream: None,
             mqtt: None,
+            stomp: None,
+            zeromq: None,
             http,
             peer,
             disk: None,
@@ -85,6 +93,13 @@ impl Node {
 
     pub(super) fn listen_for_mqtt(&mut self) {
         self.mqtt = Some(self.address(MQTT_PORT));
+    }
+
+    pub(super) fn listen_for_all_protocols(&mut self) {
+        self.listen_for_streams();
+        self.listen_for_mqtt();
+        self.stomp = Some(self.address(STOMP_PORT));
+        self.zeromq = Some(self.address(ZEROMQ_PORT));
     }
 
     fn address(&self, base_port: u16) -> SocketAddr {
@@ -147,6 +162,8 @@ impl Node {
         command.envs(self.stream.map(|address| ("QUORATE_LISTEN_STREAM", address.to_string())));
         let mqtt = if secure::folder().is_some() { "QUORATE_LISTEN_MQTTS" } else { "QUORATE_LISTEN_MQTT" };
         command.envs(self.mqtt.map(|address| (mqtt, address.to_string())));
+        command.envs(self.stomp.map(|address| ("QUORATE_LISTEN_STOMP", address.to_string())));
+        command.envs(self.zeromq.map(|address| ("QUORATE_LISTEN_ZEROMQ", address.to_string())));
         // A group of its own: Ctrl-C is for this program, which ends the nodes.
         command.stdin(Stdio::null()).stderr(log.try_clone()?).stdout(log).process_group(0);
         let child = command.spawn().with_context(|| format!("cannot start node{}", self.number))?;
