@@ -4,6 +4,7 @@
 //! Architecture invariant: this crate does no IO, reads no clock and draws no random number, and it knows neither
 //! AMQP's byte layout of methods nor Raft.
 
+pub mod fair;
 mod field_table;
 mod ids;
 mod message;
