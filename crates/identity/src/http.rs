@@ -9,7 +9,7 @@ use types::ShortStr;
 
 use crate::{
     Error, Identity, Question,
-    cache::Cache,
+    cache::{Cache, Key},
     client::{Client, FORM, form},
     login::Verify,
     refused,
@@ -81,14 +81,18 @@ impl Http {
 
     pub(crate) fn known(&self, who: &Identity, vhost: &[u8], question: &Question) -> Option<bool> {
         let Some((url, fields)) = self.request(who, vhost, question) else { return Some(true) };
-        self.answers.known(self.answers.key(url.as_bytes(), fields.as_bytes())).map(|answer| answer.is_ok())
+        self.answers.known(self.key(who, url, &fields)).map(|answer| answer.is_ok())
     }
 
     pub(crate) async fn find_out(self: &Arc<Self>, who: &Identity, vhost: &[u8], question: &Question) -> bool {
         let Some((url, fields)) = self.request(who, vhost, question) else { return true };
-        let key = self.answers.key(url.as_bytes(), fields.as_bytes());
+        let key = self.key(who, url, &fields);
         let (http, url) = (Arc::clone(self), url.to_owned());
         self.answers.get(key, move || http.call(&url, &fields).map(drop)).await.is_ok()
+    }
+
+    fn key(&self, who: &Identity, url: &str, fields: &str) -> Key {
+        self.answers.key(who.name.as_bytes(), [url, fields].join(" ").as_bytes())
     }
 
     /// Returns address and fields; `None` for routing keys where the settings have no `topic_path`.

@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc, time::Duration};
 
-use auth::{Credentials, Fingerprint};
+use auth::Credentials;
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use origin::Authority;
 use tokio::{
@@ -11,7 +11,12 @@ use tokio::{
 };
 use types::ShortStr;
 
-use crate::{Error, cache::Cache, now_s, refused, rights::Rights};
+use crate::{
+    Error,
+    cache::{Answer, Cache, Key},
+    now_s, refused,
+    rights::Rights,
+};
 
 /// A user as a back end knows them.
 pub struct Identity {
@@ -96,6 +101,12 @@ impl Identity {
     }
 }
 
+impl Answer for Arc<Identity> {
+    fn user(&self) -> Option<&ShortStr> {
+        Some(&self.name)
+    }
+}
+
 impl Backend {
     pub(crate) async fn log_in(self: &Arc<Self>, credentials: &Credentials) -> Result<Login, Error> {
         // Copies, since the originals are slices of a connection's read buffer.
@@ -113,7 +124,7 @@ impl Backend {
         format!("back end '{}' {error}", self.logins.service.name)
     }
 
-    fn key(&self, credentials: &Credentials) -> Fingerprint {
+    fn key(&self, credentials: &Credentials) -> Key {
         self.logins.key(credentials.user.as_bytes(), &credentials.password)
     }
 

@@ -1,11 +1,18 @@
 //! Runs the requests to one back end on threads that may block, a few at a time, and tells the log when it fails.
 
 use std::{
-    sync::atomic::{AtomicBool, Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
-use tokio::{sync::Semaphore, task::spawn_blocking, time::timeout};
+use tokio::{
+    sync::Semaphore,
+    task::spawn_blocking,
+    time::{Instant, timeout},
+};
 use tracing::{info, warn};
 
 use crate::{Error, metrics};
@@ -18,6 +25,16 @@ pub(crate) struct Service {
     patience: Duration,
     turns: Semaphore,
     is_down: AtomicBool,
+}
+
+/// Admits only as many requests of one user as can run at once, so that other users never wait behind its backlog.
+#[derive(Clone)]
+pub(crate) struct UserPermits(Arc<Semaphore>);
+
+impl Default for UserPermits {
+    fn default() -> Self {
+        UserPermits(Arc::new(Semaphore::new(REQUESTS_MAX)))
+    }
 }
 
 impl Service {
@@ -33,9 +50,16 @@ impl Service {
 
     pub(crate) async fn run<T: Send + 'static>(
         &self,
+        user: &UserPermits,
         work: impl FnOnce() -> Result<T, Error> + Send + 'static,
     ) -> Result<T, Error> {
-        let result = match timeout(self.patience, self.turns.acquire()).await {
+        let start = Instant::now();
+        let Ok(_permit) = timeout(self.patience, user.0.acquire()).await else {
+            // One user's backlog is not an outage.
+            metrics::checked(&self.name, "unavailable");
+            return Err(Error::Unavailable(format!("it is still busy with {REQUESTS_MAX} requests of this user")));
+        };
+        let result = match timeout(self.patience.saturating_sub(start.elapsed()), self.turns.acquire()).await {
             Ok(_turn) => spawn_blocking(work).await.unwrap_or_else(|error| Err(Error::Unavailable(error.to_string()))),
             Err(_) => Err(Error::Unavailable(format!("it is still busy with {REQUESTS_MAX} earlier requests"))),
         };
@@ -51,5 +75,20 @@ impl Service {
             _ => {}
         }
         result
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_backlog_of_one_user_neither_delays_another_nor_counts_as_an_outage() {
+        let (service, busy) = (Service::new("test", Duration::from_secs(5)), UserPermits::default());
+        busy.0.forget_permits(REQUESTS_MAX);
+        let other = UserPermits::default();
+        let answers = tokio::join!(biased; service.run(&busy, || Ok(())), service.run(&other, || Ok(())));
+        assert!(matches!(answers, (Err(Error::Unavailable(_)), Ok(()))));
+        assert!(!service.is_down());
     }
 }

@@ -10,8 +10,10 @@ use crate::refused;
 const FRESH: Duration = Duration::from_secs(300);
 const STALE: Duration = Duration::from_secs(900);
 
+impl Answer for u32 {}
+
 /// Returns a cache that has the answer 1 under the key.
-async fn filled() -> (Arc<Cache<u32>>, Fingerprint) {
+async fn filled() -> (Arc<Cache<u32>>, Key) {
     let times = Times { timeout: Duration::from_secs(5), fresh: FRESH, stale: STALE };
     let cache = Cache::new(Arc::new(Service::new("test", times.timeout)), times);
     let key = cache.key(b"user", b"secret");
@@ -103,4 +105,27 @@ async fn a_new_login_takes_a_provisional_yes_only_in_an_outage() {
     advance(RETRY).await;
     assert_eq!(cache.get(key, || Ok(2)).await, Ok(2));
     assert_eq!(cache.get_confirmed(key, down).await, Ok(2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_answers_for_one_user_evict_only_its_own() {
+    let (cache, key) = filled().await;
+    for topic in 0..ALLOWED_MAX {
+        cache.keep(cache.key(b"heavy", &topic.to_le_bytes()), 0, Ok(2));
+    }
+    assert_eq!(cache.known(key), Some(Ok(1)));
+    assert_eq!(cache.state.lock().allowed.iter().count(), ALLOWED_MAX);
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_user_gets_at_most_half_of_the_pending_questions() {
+    let (cache, _) = filled().await;
+    let ask = |topic: usize| cache.request(cache.key(b"heavy", &topic.to_le_bytes()), || Ok(2)).ok();
+    let pending: Vec<_> = (0..UNDER_WAY_MAX).filter_map(ask).collect();
+    assert_eq!(pending.len(), UNDER_WAY_MAX / 2);
+    assert_eq!(cache.get(cache.key(b"user", b"topic"), || Ok(3)).await, Ok(3));
+    for mut answer in pending {
+        answer.wait_for(Option::is_some).await.unwrap();
+    }
+    assert!(cache.state.lock().askers.is_empty());
 }
