@@ -75,18 +75,17 @@ impl Worker {
 
     /// Returns whether letters wait to be routed, and there is room for them in flight.
     pub(crate) fn can_forward(&self) -> bool {
-        !self.waiting.is_empty() && self.pending.has_room(0)
+        self.waiting.vhosts().any(|vhost| self.pending.has_room(vhost, 0))
     }
 
     /// Routes and submits the letters that wait, until the time slice is over or too much is in flight.
     pub(crate) fn forward(&mut self, backend: &Backend, slice: &mut TimeSlice) {
         while !slice.is_over()
-            && self.pending.has_room(0)
-            && let Some((queue, mut letters)) = self.waiting.pop()
+            && let Some((vhost, queue, mut letters)) = self.waiting.pop(|vhost| self.pending.has_room(vhost, 0))
         {
-            self.forward_of(backend, queue, &mut letters, slice);
+            self.forward_of(backend, &vhost, queue, &mut letters, slice);
             if !letters.left.is_empty() {
-                self.waiting.put_back(queue, letters);
+                self.waiting.put_back(&vhost, queue, letters);
             }
         }
     }
@@ -102,16 +101,24 @@ impl Worker {
         let at_least_once =
             in_flight.is_some() || Settings::of(&machine, queue).is_some_and(|settings| settings.at_least_once);
         let in_flight = in_flight.filter(|_| machine.has_stream_format()).unwrap_or_default();
+        let vhost = machine.queue_by_id(queue).map(|queue| queue.vhost.clone()).unwrap_or_default();
         drop(machine);
         let source = Source { group, term, queue, at_least_once };
         self.retries.forget(source, &Vec::from_iter(letters.iter().map(|(letter, _)| letter.number)));
         let begin = |(letter, record)| Some((self.pending.begin(source, letter)?, letter, record));
         let left = letters.into_iter().filter_map(begin).collect();
-        self.waiting.push(queue, Letters { left, in_flight, paused: None });
+        self.waiting.push(&vhost, queue, Letters { left, in_flight, paused: None });
     }
 
     /// Forwards letters of one queue, until the time slice is over, routing pauses or too much is in flight.
-    fn forward_of(&mut self, backend: &Backend, queue: QueueId, letters: &mut Letters, slice: &mut TimeSlice) {
+    fn forward_of(
+        &mut self,
+        backend: &Backend,
+        vhost: &ShortStr,
+        queue: QueueId,
+        letters: &mut Letters,
+        slice: &mut TimeSlice,
+    ) {
         let (mut drafts, mut finished) = (Vec::<Draft>::new(), Vec::new());
         {
             let machine = backend.metadata.read();
@@ -121,7 +128,7 @@ impl Worker {
             let mut router = Router::new(&machine, &table, has_guards);
             let mut taken = 0_usize;
             while (taken < LETTERS_MIN || !slice.is_over())
-                && self.pending.has_room(drafts.iter().map(|draft| draft.batch.cost()).sum())
+                && self.pending.has_room(vhost, drafts.iter().map(|draft| draft.batch.cost()).sum())
                 && let Some((id, letter, record)) = letters.left.pop_front()
             {
                 taken += 1;
@@ -161,7 +168,7 @@ impl Worker {
             }
         }
         for draft in drafts {
-            self.submit(backend, queue, letters.in_flight.clone(), draft);
+            self.submit(backend, vhost, queue, letters.in_flight.clone(), draft);
         }
         self.settle(backend, finished);
     }
@@ -188,7 +195,7 @@ impl Worker {
         if route.parts.is_empty() { self.pending.finish(id) } else { None }
     }
 
-    fn submit(&mut self, backend: &Backend, source: QueueId, in_flight: Vec<SeqRange>, draft: Draft) {
+    fn submit(&mut self, backend: &Backend, vhost: &ShortStr, source: QueueId, in_flight: Vec<SeqRange>, draft: Draft) {
         let Draft { batch, letters } = draft;
         let (group, cost) = (batch.group, batch.cost());
         let (mut enqueue, blob) = batch.finish();
@@ -196,7 +203,7 @@ impl Worker {
         enqueue.source = Some(DeadLetterSource { queue: source, numbers: numbers.collect(), in_flight });
         let at_least_once = letters.first().is_some_and(|(id, _)| self.pending.is_at_least_once(*id));
         let again = at_least_once.then(|| (enqueue.clone(), blob.clone()));
-        let token = self.pending.sent(Chunk { group, letters, cost, again, is_repeat: false });
+        let token = self.pending.sent(Chunk { group, vhost: vhost.clone(), letters, cost, again, is_repeat: false });
         backend.groups.submit(group, self.session, token, vec![Command::Enqueue(enqueue)], blob);
     }
 }

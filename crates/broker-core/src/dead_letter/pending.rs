@@ -1,19 +1,29 @@
 //! Dead letters in flight: which targets have answered, and what follows for the source.
 
-use std::collections::{HashMap, HashSet};
+use std::{
+    collections::{HashMap, HashSet},
+    time::Duration,
+};
 
 use queue::{DeadLetter, DeathReason, Enqueue, Reply, SlotRange};
 use replication::{Answer, ChunkReplies};
-use types::{Blob, GroupId, MessageRef, QueueId};
+use tokio::time::Instant;
+use types::{
+    Blob, GroupId, MessageRef, QueueId, ShortStr,
+    fair::{FairBudget, FairCache},
+};
 
 use super::targets::{Targets, failed_by_slot};
 
-/// What the chunks in flight may [cost](queue::Command::cost) together, as much as those of one connection. Unit: bytes.
+/// What the chunks in flight may [cost](queue::Command::cost) together, as much as those of one connection. Beyond it,
+/// each virtual host is limited to its share. Unit: bytes.
 const IN_FLIGHT_COST_MAX: usize = 8 * 1024 * 1024;
 
-/// Most dead letters of which it is remembered that some of their targets have them. Beyond that, those come a second
-/// time when the letter is tried again.
+/// Most dead letters of which it is remembered that some of their targets have them. Beyond that, the queue with the
+/// most such letters loses an entry, and that letter arrives a second time when it is tried again.
 const PARTLY_MAX: usize = 16 * 1024;
+/// A letter that is not tried again for this long is evicted first: its queue is probably deleted, or led elsewhere.
+const PARTLY_IDLE_AFTER: Duration = Duration::from_secs(600);
 
 /// One dead letter in hand.
 #[derive(Debug)]
@@ -46,6 +56,8 @@ pub(crate) struct Source {
 pub(crate) struct Chunk {
     /// Whose answer it gets.
     pub(crate) group: GroupId,
+    /// The virtual host whose share it uses.
+    pub(crate) vhost: ShortStr,
     /// The letters, by [`Pending::begin`], and their targets in the group.
     pub(crate) letters: Vec<(u64, Targets)>,
     /// What it costs in its queues. Unit: bytes.
@@ -91,17 +103,31 @@ pub(crate) enum Verdict {
 }
 
 /// All dead letters in hand.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Pending {
     letters: HashMap<u64, Letter>,
     in_hand: HashSet<(Source, u64)>,
     chunks: HashMap<u64, Chunk>,
     /// Targets that have a letter which is to come again.
-    partly: HashMap<(Source, MessageRef), Vec<Targets>>,
+    partly: FairCache<QueueId, (Source, MessageRef), Vec<Targets>>,
     /// What all chunks cost. Unit: bytes.
-    in_flight_cost: usize,
+    in_flight_cost: FairBudget<ShortStr>,
     next_id: u64,
     next_token: u64,
+}
+
+impl Default for Pending {
+    fn default() -> Self {
+        Pending {
+            letters: HashMap::new(),
+            in_hand: HashSet::new(),
+            chunks: HashMap::new(),
+            partly: FairCache::new(PARTLY_MAX, PARTLY_IDLE_AFTER),
+            in_flight_cost: FairBudget::new(IN_FLIGHT_COST_MAX),
+            next_id: 0,
+            next_token: 0,
+        }
+    }
 }
 
 impl Pending {
@@ -110,10 +136,7 @@ impl Pending {
         if !self.in_hand.insert((source, letter.number)) {
             return None;
         }
-        let reached = match self.partly.is_empty() {
-            true => Vec::new(),
-            false => self.partly.remove(&(source, letter.message)).unwrap_or_default(),
-        };
+        let reached = self.partly.remove(&(source, letter.message)).unwrap_or_default();
         let id = self.next_id;
         self.next_id += 1;
         self.letters.insert(id, Letter { source, letter, due: 0, failed: false, reached });
@@ -125,9 +148,9 @@ impl Pending {
         self.letters.get(&id).iter().flat_map(|letter| &letter.reached).flat_map(Targets::queues).collect()
     }
 
-    /// Returns whether more letters may be forwarded, beside those of this cost that are about to be submitted.
-    pub(crate) fn has_room(&self, gathered_cost: usize) -> bool {
-        self.in_flight_cost + gathered_cost < IN_FLIGHT_COST_MAX
+    /// Returns whether a virtual host may forward more letters, beside those of this cost that are about to be submitted.
+    pub(crate) fn has_room(&self, vhost: &ShortStr, gathered_cost: usize) -> bool {
+        self.in_flight_cost.has_room(vhost, gathered_cost)
     }
 
     /// Ends a letter that has nowhere to go.
@@ -148,10 +171,7 @@ impl Pending {
             (true, true) => Fate::Failed,
         };
         if fate == Fate::Failed && !reached.is_empty() {
-            if self.partly.len() >= PARTLY_MAX {
-                self.partly.clear();
-            }
-            self.partly.insert((source, letter.message), reached);
+            self.partly.insert(source.queue, (source, letter.message), reached, Instant::now().into_std());
         }
         Some(Finished { source, number: letter.number, reason: letter.reason, fate })
     }
@@ -176,7 +196,7 @@ impl Pending {
     /// Notes a chunk that is submitted; returns its token.
     pub(crate) fn sent(&mut self, chunk: Chunk) -> u64 {
         let token = self.token();
-        self.in_flight_cost += chunk.cost;
+        self.in_flight_cost.add(&chunk.vhost, chunk.cost);
         self.chunks.insert(token, chunk);
         token
     }
@@ -191,7 +211,7 @@ impl Pending {
     /// Takes a group's answer, and returns what it brings about. `None`: nobody has asked.
     pub(crate) fn answered(&mut self, token: u64, replies: &ChunkReplies) -> Option<Verdict> {
         let chunk = self.chunks.remove(&token)?;
-        self.in_flight_cost -= chunk.cost;
+        self.in_flight_cost.release(&chunk.vhost, chunk.cost);
         let (rejected, missing, undelivered): (&[_], &[_], &[_]) = match replies {
             ChunkReplies::Applied(answers) => match answers.first() {
                 Some(Answer::Reply(Reply::NotTaken { rejected, missing })) => (rejected, missing, &[]),
@@ -224,5 +244,44 @@ impl Pending {
             }
         }
         Some(Verdict::Finished(finished))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn begin(pending: &mut Pending, queue: u64, number: u64) -> u64 {
+        let source = Source { group: GroupId(1), term: 1, queue: QueueId(queue), at_least_once: true };
+        let (message, died_at) = (MessageRef { index: number, slot: 0 }, types::Timestamp(0));
+        let letter = DeadLetter { number, message, reason: DeathReason::Will, died_at, delivery_count: 0 };
+        pending.begin(source, letter).unwrap()
+    }
+
+    #[test]
+    fn partly_delivered_letters_evict_only_those_of_the_heaviest_queue() {
+        let mut pending = Pending::default();
+        for number in (0_u64..).take(PARTLY_MAX + 1) {
+            let id = begin(&mut pending, number.min(1), number);
+            let letter = pending.letters.get_mut(&id).unwrap();
+            letter.failed = true;
+            letter.reached.push(Targets::new(Default::default(), 0));
+            pending.finish(id);
+        }
+        for (queue, number, reached) in [(0, 0, 1), (1, 1, 0), (1, 2, 1)] {
+            let id = begin(&mut pending, queue, number);
+            assert_eq!(pending.letters[&id].reached.len(), reached);
+        }
+    }
+
+    #[test]
+    fn unanswered_chunks_stall_only_their_own_virtual_host() {
+        let (mut pending, [stalled, other]) = (Pending::default(), ["a", "b"].map(ShortStr::from_static));
+        let (vhost, cost) = (stalled.clone(), 2 * IN_FLIGHT_COST_MAX);
+        let chunk = Chunk { group: GroupId(1), vhost, letters: Vec::new(), cost, again: None, is_repeat: false };
+        let token = pending.sent(chunk);
+        assert!(!pending.has_room(&stalled, 0) && pending.has_room(&other, 0));
+        pending.answered(token, &ChunkReplies::Unavailable);
+        assert!(pending.has_room(&stalled, 0));
     }
 }

@@ -1,12 +1,12 @@
-//! Dead letters that wait to be routed. Those of one queue keep their order; the queues take turns, so that one whose
-//! letters are costly to route does not hold up the others.
+//! Dead letters that wait to be routed. Those of one queue keep their order; virtual hosts take turns, and so do
+//! the queues of each, so that one whose letters are stalled or costly to route does not hold up the others.
 
 use std::collections::{HashMap, VecDeque};
 
 use bytes::Bytes;
 use queue::DeadLetter;
 use routing::Routes;
-use types::{QueueId, SeqRange};
+use types::{QueueId, SeqRange, ShortStr};
 
 use super::settings::Settings;
 
@@ -24,41 +24,72 @@ pub(super) struct Letters {
 /// All letters that wait. The windows of their queues bound them.
 #[derive(Debug, Default)]
 pub(super) struct Waiting {
-    line: VecDeque<QueueId>,
-    /// Has the queues that are in `line`, and none without letters.
+    /// The queues of each virtual host. No line is empty.
+    lines: VecDeque<(ShortStr, VecDeque<QueueId>)>,
+    /// Has the queues that are in `lines`, and none without letters.
     letters: HashMap<QueueId, VecDeque<Letters>>,
 }
 
 impl Waiting {
     /// Adds letters behind the others of their queue.
-    pub(super) fn push(&mut self, queue: QueueId, letters: Letters) {
-        self.of(queue).push_back(letters);
+    pub(super) fn push(&mut self, vhost: &ShortStr, queue: QueueId, letters: Letters) {
+        self.of(vhost, queue).push_back(letters);
     }
 
-    /// Takes the oldest letters of the queue whose turn it is.
-    pub(super) fn pop(&mut self) -> Option<(QueueId, Letters)> {
-        let queue = self.line.pop_front()?;
+    /// Takes the oldest letters of the queue whose turn it is, among the virtual hosts that have room.
+    pub(super) fn pop(&mut self, has_room: impl Fn(&ShortStr) -> bool) -> Option<(ShortStr, QueueId, Letters)> {
+        let at = self.vhosts().position(has_room)?;
+        let (vhost, mut line) = self.lines.remove(at)?;
+        let queue = line.pop_front()?;
+        if !line.is_empty() {
+            self.lines.push_back((vhost.clone(), line));
+        }
         let mut all = self.letters.remove(&queue)?;
         let oldest = all.pop_front()?;
         if !all.is_empty() {
-            *self.of(queue) = all;
+            *self.of(&vhost, queue) = all;
         }
-        Some((queue, oldest))
+        Some((vhost, queue, oldest))
     }
 
     /// Puts back what is left of the letters that were taken last.
-    pub(super) fn put_back(&mut self, queue: QueueId, letters: Letters) {
-        self.of(queue).push_front(letters);
+    pub(super) fn put_back(&mut self, vhost: &ShortStr, queue: QueueId, letters: Letters) {
+        self.of(vhost, queue).push_front(letters);
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.line.is_empty()
+    /// Returns the virtual hosts that have letters waiting.
+    pub(super) fn vhosts(&self) -> impl Iterator<Item = &ShortStr> {
+        self.lines.iter().map(|(vhost, _)| vhost)
     }
 
-    fn of(&mut self, queue: QueueId) -> &mut VecDeque<Letters> {
+    fn of(&mut self, vhost: &ShortStr, queue: QueueId) -> &mut VecDeque<Letters> {
         self.letters.entry(queue).or_insert_with(|| {
-            self.line.push_back(queue);
+            match self.lines.iter_mut().rfind(|(known, _)| known == vhost) {
+                Some((_, line)) => line.push_back(queue),
+                None => self.lines.push_back((vhost.clone(), [queue].into())),
+            }
             VecDeque::new()
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn virtual_hosts_take_turns_and_one_without_room_is_skipped() {
+        let mut waiting = Waiting::default();
+        for (vhost, queue) in [("a", 1), ("a", 1), ("a", 2), ("b", 3), ("b", 4), ("c", 5)] {
+            let letters = Letters { left: VecDeque::new(), in_flight: Vec::new(), paused: None };
+            waiting.push(&ShortStr::from_static(vhost), QueueId(queue), letters);
+        }
+        let mut drain = |stalled: &[u8]| -> Vec<u64> {
+            let turns = std::iter::from_fn(|| waiting.pop(|vhost| vhost.as_bytes() != stalled));
+            turns.map(|(_, queue, _)| queue.0).collect()
+        };
+        assert_eq!(drain(b"a"), [3, 5, 4]);
+        assert_eq!(drain(b"b"), [1, 2, 1]);
+        assert_eq!(waiting.vhosts().count(), 0);
     }
 }
