@@ -1,6 +1,7 @@
 //! The task of one link, from its start to the removal of what it has declared.
 
 mod control;
+mod memory;
 mod pump;
 mod reader;
 mod resume;
@@ -8,7 +9,7 @@ mod saver;
 mod slot;
 
 use std::{
-    sync::{Arc, OnceLock, atomic::AtomicUsize},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -18,8 +19,11 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 use types::ShortStr;
 
-pub(crate) use self::control::{Control, Order};
 use self::pump::Pump;
+pub(crate) use self::{
+    control::{Control, Order},
+    memory::Memory,
+};
 use crate::{
     Config, Environment, LinkId, State, setup,
     spec::{Limit, Spec},
@@ -36,8 +40,8 @@ pub(crate) struct Node {
     pub(crate) broker: Arc<Broker>,
     pub(crate) config: Config,
     pub(crate) environment: Environment,
-    /// The memory of the messages in all their windows. Unit: bytes.
-    pub(crate) held_bytes: AtomicUsize,
+    /// The memory of the messages in all their windows.
+    pub(crate) memory: Memory,
 }
 
 /// A link that has a valid definition and an owner.

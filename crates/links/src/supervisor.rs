@@ -6,11 +6,7 @@
 mod claims;
 mod peers;
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, atomic::AtomicUsize},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use broker_core::Broker;
 use parking_lot::Mutex;
@@ -26,7 +22,7 @@ use self::claims::Claims;
 use crate::{
     Activity, Config, Environment, LinkId, State, metrics,
     plan::{Plan, Planned},
-    run::{Control, Link, Node, Order},
+    run::{Control, Link, Memory, Node, Order},
 };
 
 /// The interval at which leaders and the demand of consumers are looked at.
@@ -71,7 +67,7 @@ impl Links {
         metrics::count_states(std::iter::empty());
         Arc::new(Links {
             claims: Arc::new(Claims::new(broker.config().node, Arc::clone(&peers))),
-            node: Arc::new(Node { broker, config, environment, held_bytes: AtomicUsize::new(0) }),
+            node: Arc::new(Node { broker, config, environment, memory: Memory::new() }),
             peers,
             tasks: Mutex::default(),
             planned: Mutex::default(),

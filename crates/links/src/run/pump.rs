@@ -4,7 +4,7 @@ mod handover;
 mod report;
 mod source;
 
-use std::{collections::VecDeque, sync::atomic::Ordering, time::Duration};
+use std::{collections::VecDeque, time::Duration};
 
 use broker_core::{TimeSlice, request::ForwardId};
 use metrics::Counter;
@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{
     Control, Link, Order,
+    memory::Account,
     reader::{BindingWatch, Reader},
     resume::Approach,
     saver::Saver,
@@ -24,9 +25,6 @@ use crate::{
     window::Window,
 };
 
-/// The size of the messages at which one link, and all links of a node, stop receiving. Unit: bytes.
-const WINDOW_BYTES_MAX: usize = 32 * 1024 * 1024;
-const NODE_BYTES_MAX: usize = 256 * 1024 * 1024;
 const TICK: Duration = Duration::from_secs(1);
 /// The pauses before a message is sent again that the destination has not taken.
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(20);
@@ -55,8 +53,7 @@ pub(super) struct Pump<'a> {
     retry_at: Option<Instant>,
     retry_delay: Duration,
     tick_at: Instant,
-    /// The part of the node's held bytes that is this link's.
-    counted_bytes: usize,
+    memory: Account<'a>,
     forwarded: u64,
     forwarded_metric: Counter,
 }
@@ -80,7 +77,7 @@ impl<'a> Pump<'a> {
             retry_at: None,
             retry_delay: RETRY_DELAY_MIN,
             tick_at: Instant::now() + TICK,
-            counted_bytes: 0,
+            memory: link.node.memory.account(&link.id.vhost),
             forwarded: 0,
             forwarded_metric: crate::metrics::forwarded(link.id.kind),
         }
@@ -251,10 +248,7 @@ impl<'a> Pump<'a> {
 
     /// Returns whether there is memory for more messages. A link that holds none may always receive.
     fn has_room(&mut self) -> bool {
-        let bytes = self.window.bytes();
-        let growth = bytes.wrapping_sub(std::mem::replace(&mut self.counted_bytes, bytes));
-        let of_node = self.link.node.held_bytes.fetch_add(growth, Ordering::Relaxed).wrapping_add(growth);
-        bytes == 0 || (bytes < WINDOW_BYTES_MAX && of_node < NODE_BYTES_MAX)
+        self.memory.update(self.window.bytes())
     }
 
     /// Some of the messages that `queue-length` has counted may have expired, so an empty queue ends the link too. But
@@ -273,10 +267,4 @@ impl<'a> Pump<'a> {
 /// Returns the most messages that the window may have before the link's limit is reached.
 fn room(saver: &Saver) -> usize {
     saver.progress.remaining.and_then(|remaining| remaining.try_into().ok()).unwrap_or(usize::MAX)
-}
-
-impl Drop for Pump<'_> {
-    fn drop(&mut self) {
-        self.link.node.held_bytes.fetch_sub(self.counted_bytes, Ordering::Relaxed);
-    }
 }
