@@ -15,13 +15,13 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use parking_lot::Mutex;
 use queue::StreamStart;
 use tokio::{
-    sync::{OnceCell, Semaphore},
+    sync::OnceCell,
     time::{sleep, timeout},
 };
 use types::{GroupId, QueueId};
 
 use self::{
-    remote::Questions,
+    remote::{Network, Questions},
     replica::{Disk, Replica},
 };
 use super::Inner;
@@ -32,26 +32,20 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause after a read that has failed.
 const PAUSE: Duration = Duration::from_millis(100);
 /// Most reads of a node from its disk, and from other nodes, at once. More would delay publishers, who share both.
+/// Replays and readers near the end are counted separately.
 const READS_MAX: usize = 4;
 
 type Place = (QueueId, StreamStart);
 type Read = Arc<OnceCell<StreamBatches>>;
 
 /// The reads that are under way.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Streams {
     /// Each with the number of its readers.
     shared: Mutex<BTreeMap<Place, (usize, Read)>>,
     disk: Arc<Disk>,
-    network: Semaphore,
+    network: Network,
     questions: Questions,
-}
-
-impl Default for Streams {
-    fn default() -> Self {
-        let (disk, network) = (Arc::default(), Semaphore::new(READS_MAX));
-        Streams { shared: Mutex::default(), disk, network, questions: Questions::default() }
-    }
 }
 
 /// One reader's part in a read. The last to leave ends the read.

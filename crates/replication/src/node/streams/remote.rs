@@ -13,14 +13,37 @@ use parking_lot::Mutex;
 use proto::generated::peer::{self as p, message::Kind};
 use queue::StreamStart;
 use telemetry::TaskKind;
-use tokio::{sync::oneshot, time::timeout};
+use tokio::{
+    sync::{Semaphore, oneshot},
+    time::timeout,
+};
 use types::{GroupId, NodeId, QueueId, Timestamp};
 
-use super::{Inner, Place, WAIT_TIMEOUT};
+use super::{Inner, Place, READS_MAX, WAIT_TIMEOUT};
 use crate::{
     api::{StreamBatches, StreamPage},
     peers::wire,
 };
+
+/// Bounds the pages that a node fetches at once. Leaders slow replays down, so other readers must not wait for those.
+#[derive(Debug)]
+pub(super) struct Network {
+    near: Semaphore,
+    replays: Semaphore,
+}
+
+impl Default for Network {
+    fn default() -> Self {
+        Network { near: Semaphore::new(READS_MAX), replays: Semaphore::new(READS_MAX) }
+    }
+}
+
+impl Network {
+    /// Returns the permits for a reader whose wait has ended with this answer.
+    fn permits(&self, ready: &p::StreamPage) -> &Semaphore {
+        if ready.is_replay { &self.replays } else { &self.near }
+    }
+}
 
 /// The open questions to other nodes, by their numbers.
 #[derive(Debug, Default)]
@@ -43,8 +66,9 @@ impl Inner {
         let leader = self.client(group).known_leader().filter(|leader| self.liveness.is_up(*leader))?;
         let read = p::StreamRead { group: group.0, queue: queue.0, boot: self.boot, ..p::StreamRead::default() };
         let read = from_start(read, start)?;
-        self.ask_node(leader, |number| Kind::StreamRead(p::StreamRead { number, only_wait: true, ..read })).await?;
-        let _turn = self.streams.network.acquire().await;
+        let wait = |number| Kind::StreamRead(p::StreamRead { number, only_wait: true, ..read });
+        let permits = self.streams.network.permits(&self.ask_node(leader, wait).await?);
+        let _turn = permits.acquire().await;
         let page = self.ask_node(leader, |number| Kind::StreamRead(p::StreamRead { number, ..read })).await?;
         let p::StreamPage { offset, records, batches, last_batch, is_gap, .. } = page;
         let ends = batches.as_chunks().0.iter().map(|[end, ms]| (*end, Timestamp(*ms))).collect();
@@ -61,11 +85,14 @@ impl Inner {
         let place = (QueueId(read.queue), start_of(&read));
         telemetry::spawn(TaskKind::Background, "stream-read", async move {
             let page = match replica {
-                Some(replica) if read.only_wait => timeout(WAIT_TIMEOUT, replica.wait(place)).await.ok().and(None),
-                Some(replica) => replica.read(place).await,
+                Some(replica) if read.only_wait => {
+                    timeout(WAIT_TIMEOUT, replica.wait(place)).await.ok();
+                    Some(p::StreamPage { is_replay: replica.is_replay(place), ..p::StreamPage::default() })
+                }
+                Some(replica) => replica.read(place).await.map(to_wire),
                 None => None,
             };
-            let page = p::StreamPage { number: read.number, boot: read.boot, ..page.map(to_wire).unwrap_or_default() };
+            let page = p::StreamPage { number: read.number, boot: read.boot, ..page.unwrap_or_default() };
             peers.forward(from, wire::message(Kind::StreamPage(page)));
         });
     }
@@ -120,5 +147,19 @@ fn to_wire(StreamBatches { page, ends, last_batch }: StreamBatches) -> p::Stream
         batches,
         last_batch,
         ..p::StreamPage::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn replays_leave_the_permits_of_readers_near_the_end() {
+        let network = Network::default();
+        let take = |is_replay| network.permits(&p::StreamPage { is_replay, ..Default::default() }).try_acquire().ok();
+        let replays: Vec<_> = std::iter::from_fn(|| take(true)).collect();
+        let near: Vec<_> = std::iter::from_fn(|| take(false)).collect();
+        assert_eq!((replays.len(), near.len()), (READS_MAX, READS_MAX));
     }
 }

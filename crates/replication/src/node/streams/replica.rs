@@ -66,6 +66,14 @@ impl Replica {
         }
     }
 
+    /// Returns whether a reader at that place is far from the end.
+    pub(super) fn is_replay(&self, (queue, start): Place) -> bool {
+        let machine = self.group.machine.lock();
+        let Some(state) = machine.queues().stream_state(queue) else { return false };
+        let plan = Plan::new(machine.queues().read_stream(queue, start), u64::MAX);
+        plan.is_some_and(|plan| plan.mib_until(state.next_offset) > MIB_NEAR)
+    }
+
     /// Returns `None` when there is no message at that place yet, or its body is being repaired. The page is empty when
     /// all messages from there on are gone.
     pub(super) async fn read(&self, (queue, start): Place) -> Option<StreamBatches> {
