@@ -4,16 +4,19 @@
 //! user's pattern can stall a node. A pattern that cannot be compiled matches nothing.
 
 use std::{
-    collections::BTreeMap,
     sync::{Arc, PoisonError, RwLock},
+    time::{Duration, Instant},
 };
 
 use patterns::{Expression, LookAround};
 use regex::bytes::Regex;
+use types::fair::FairCache;
 
-/// Most compiled patterns that are kept; with more, the cache is emptied now and then. Patterns with `{client_id}` can
+/// Most compiled patterns that are kept; with more, the user with the most loses one. Patterns with `{client_id}` can
 /// exceed it, so connections cache their own results.
 const CACHED_MAX: usize = 1024;
+/// A pattern of this age is evicted first. Uses are not recorded, so that lookups can share the lock.
+const IDLE_AFTER: Duration = Duration::from_secs(60);
 
 /// Why a text cannot be used as a permission pattern: it is no regular expression, or too large a one.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -63,8 +66,16 @@ impl Pattern {
 }
 
 /// A cache of compiled patterns by their texts, shared by all sessions of a node.
-#[derive(Debug, Default)]
-pub struct PatternCache(RwLock<BTreeMap<String, Arc<Pattern>>>);
+#[derive(Debug)]
+pub struct PatternCache(RwLock<FairCache<UserName, Arc<str>, Arc<Pattern>>>);
+
+type UserName = Arc<[u8]>;
+
+impl Default for PatternCache {
+    fn default() -> Self {
+        PatternCache(RwLock::new(FairCache::new(CACHED_MAX, IDLE_AFTER)))
+    }
+}
 
 impl PatternCache {
     /// Returns an empty cache.
@@ -75,15 +86,17 @@ impl PatternCache {
     /// Returns the compiled pattern, from the cache if it is there. For a text that cannot be compiled, returns a
     /// pattern that matches nothing.
     pub fn get(&self, text: &str) -> Arc<Pattern> {
-        if let Some(known) = self.0.read().unwrap_or_else(PoisonError::into_inner).get(text) {
+        self.get_for(b"", text)
+    }
+
+    /// Does as [`PatternCache::get`], and counts a new entry against the user's share of the cache.
+    pub fn get_for(&self, user: &[u8], text: &str) -> Arc<Pattern> {
+        if let Some(known) = self.0.read().unwrap_or_else(PoisonError::into_inner).peek(text) {
             return Arc::clone(known);
         }
         let pattern = Arc::new(Pattern::new(text).unwrap_or(Pattern::Nothing));
         let mut known = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        if known.len() >= CACHED_MAX {
-            known.clear();
-        }
-        known.insert(text.to_owned(), Arc::clone(&pattern));
+        known.insert(user.into(), text.into(), Arc::clone(&pattern), Instant::now());
         pattern
     }
 }
@@ -135,6 +148,16 @@ mod tests {
             assert!(cache.get(&text).matches(i.to_string().as_bytes()));
             assert!(!cache.get(&text).matches(b"x"));
         }
-        assert!(cache.0.read().unwrap().len() <= CACHED_MAX);
+        assert!(cache.0.read().unwrap().iter().count() <= CACHED_MAX);
+    }
+
+    #[test]
+    fn many_patterns_of_one_user_evict_none_of_another() {
+        let cache = PatternCache::new();
+        let kept = cache.get_for(b"light", "^tasks");
+        for number in 0..CACHED_MAX {
+            cache.get_for(b"heavy", &number.to_string());
+        }
+        assert!(Arc::ptr_eq(&kept, &cache.get_for(b"light", "^tasks")));
     }
 }

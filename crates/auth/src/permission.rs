@@ -64,7 +64,7 @@ impl Grants {
 
     /// Does as [`Grants::new`] with patterns that may have variables: those to configure, to write and to read.
     pub fn of(cache: &PatternCache, who: &Variables<'_>, patterns: [&str; 3]) -> Self {
-        let [configure, write, read] = patterns.map(|pattern| cache.get(&who.expand(pattern)));
+        let [configure, write, read] = patterns.map(|pattern| cache.get_for(who.username, &who.expand(pattern)));
         Grants { configure, write, read }
     }
 

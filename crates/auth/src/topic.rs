@@ -26,7 +26,7 @@ impl TopicContext<'_> {
     /// Replaces the variables in a pattern and compiles it, or takes it from the cache.
     pub fn compile(&self, cache: &PatternCache, pattern: &str) -> Arc<Pattern> {
         match expand(pattern, self) {
-            Some(pattern) => cache.get(&pattern),
+            Some(pattern) => cache.get_for(self.username, &pattern),
             None => Arc::new(Pattern::Nothing),
         }
     }

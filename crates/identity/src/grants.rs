@@ -59,7 +59,9 @@ impl Granted {
     }
 
     pub(crate) fn allow(&self, who: &Variables<'_>, question: &Question) -> bool {
-        let matches = |pattern: &str, name: &ShortStr| self.patterns.get(&who.expand(pattern)).matches(name.as_bytes());
+        let matches = |pattern: &str, name: &ShortStr| {
+            self.patterns.get_for(who.username, &who.expand(pattern)).matches(name.as_bytes())
+        };
         let mut here = self.grants.iter().filter(|grant| wildcard::matches_parts(&grant.vhost, who.vhost));
         here.any(|grant| match question {
             Question::Vhost(_) => true,

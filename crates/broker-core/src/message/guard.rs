@@ -74,7 +74,8 @@ impl Guard<'_> {
     fn passes(&self, policies: Option<&AppliedPolicies>) -> bool {
         let Some(required) = policies.and_then(|policies| policies.value(senders::REQUIRED)) else { return true };
         let rules = senders::rules(required).into_iter().flatten().filter(|(_, list)| self.is_among(list));
-        let allowed: Vec<_> = rules.map(|(keys, _)| self.patterns.get(&self.who.expand(keys))).collect();
+        let allowed: Vec<_> =
+            rules.map(|(keys, _)| self.patterns.get_for(self.who.username, &self.who.expand(keys))).collect();
         self.keys.iter().all(|key| allowed.iter().any(|pattern| pattern.matches(key)))
     }
 
