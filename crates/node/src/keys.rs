@@ -141,7 +141,7 @@ pub(crate) const KEYS: &[Key] = &[
     key("peer_tls.revoked", "Certificate revocation list (CRL) files for node certificates; empty: tls.revoked"),
     key(
         "storage.memory_mb",
-        "Memory for the store's write buffers, in MiB; capped at half of the memory high watermark",
+        "Memory for the store's write buffers, in MiB; capped at a quarter of the memory high watermark",
     ),
     key(
         "storage.disk_free_limit_mb",

@@ -4,6 +4,7 @@ mod control_groups;
 
 use std::path::Path;
 
+use replication::{ResourceLimits, Resources};
 use telemetry::procfs::machine_memory_bytes;
 pub(crate) use telemetry::procfs::resident_bytes;
 
@@ -13,6 +14,11 @@ pub(crate) fn limit_bytes() -> Option<u64> {
     machine_memory_bytes().into_iter().chain(control_groups::limit(Path::new("/"))).min()
 }
 
+/// Returns the resources of this process, with these limits.
+pub(crate) fn resources(limits: ResourceLimits) -> Resources {
+    Resources::new(limits, limit_bytes(), resident_bytes).with_purge(purge)
+}
+
 /// Has a thread of the allocator return freed memory to the operating system, within about ten seconds. Without it, a
 /// thread returns memory only while it allocates more: a node that an alarm has made idle would stay above its limit.
 pub(crate) fn return_freed_memory() {
@@ -20,6 +26,19 @@ pub(crate) fn return_freed_memory() {
         .and_then(|()| tikv_jemalloc_ctl::background_thread::write(true));
     if let Err(error) = started {
         tracing::warn!(%error, "cannot start the allocator's background thread, an idle node may keep freed memory");
+    }
+}
+
+/// Returns all freed memory to the operating system at once.
+fn purge() {
+    use tikv_jemalloc_ctl::{Access, AsName, arenas};
+    for arena in 0..arenas::narenas::read().unwrap_or(0) {
+        let key = format!("arena.{arena}.dirty_decay_ms\0");
+        // An arena that no thread has used has no such setting.
+        let Ok(delay_ms): Result<usize, _> = key.name().read() else { continue };
+        if let Err(error) = key.name().write(0_usize).and_then(|()| key.name().write(delay_ms)) {
+            tracing::warn!(%error, arena, "cannot return freed memory to the operating system");
+        }
     }
 }
 

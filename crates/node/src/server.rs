@@ -107,7 +107,7 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     let replication = Replication::start(joined, broker.clone(), broker.clone()).await?;
     attach(&broker, &replication);
 
-    let resources = Arc::new(Resources::new(config.resource_limits(), memory::limit_bytes(), memory::resident_bytes));
+    let resources = Arc::new(memory::resources(config.resource_limits()));
     watch(&config, &broker, &store, &replication, &resources, &root)?;
     release::watch(&config.kubernetes, &cluster_id, &replication, &root);
     let answers = Answers { name: config.node.name.clone(), broker: Arc::clone(&broker), turn: Arc::clone(&turn) };
@@ -361,18 +361,18 @@ fn open_store(config: &Config, open_files: usize, root: &Shutdown) -> anyhow::Re
     store.with_context(|| format!("cannot open the store in {}", dir.display()))
 }
 
-/// Returns the size of the store's write buffers: `storage.memory_mb`, but at most half of the high watermark. With more,
-/// steady publishing alone would raise the memory alarm.
+/// Returns the size of the store's write buffers: `storage.memory_mb`, but at most a quarter of the high watermark. With
+/// more, steady publishing would leave no room for the caches and the clients.
 pub(crate) fn store_memory_bytes(config: &Config) -> usize {
     let wanted_bytes = config.storage.memory_mb * 1024 * 1024;
-    let limit = Resources::new(config.resource_limits(), memory::limit_bytes(), memory::resident_bytes).limits().memory;
+    let limit = memory::resources(config.resource_limits()).limits().memory;
     let memory_bytes =
-        limit.and_then(|limit| usize::try_from(limit / 2).ok()).map_or(wanted_bytes, |half| half.min(wanted_bytes));
+        limit.and_then(|limit| usize::try_from(limit / 4).ok()).map_or(wanted_bytes, |most| most.min(wanted_bytes));
     if memory_bytes < wanted_bytes {
         tracing::warn!(
             memory_bytes,
             wanted_bytes,
-            "storage.memory_mb is more than half of the memory high watermark, the store uses less"
+            "storage.memory_mb is more than a quarter of the memory high watermark, the store uses less"
         );
     }
     memory_bytes

@@ -42,6 +42,8 @@ pub struct Resources {
     /// What the machine or the control group has.
     memory_available: Option<u64>,
     memory_used: fn() -> Option<u64>,
+    /// Returns freed memory to the system. Locked while it runs.
+    purge: Mutex<fn()>,
     /// Free space when the disk was looked at last.
     disk_free: Mutex<Option<u64>>,
 }
@@ -50,7 +52,19 @@ impl Resources {
     /// Takes the configured limits, the memory that the process may use, and how to find out what it uses. Unit: bytes;
     /// `None` means that the system does not tell.
     pub fn new(limits: ResourceLimits, memory_available: Option<u64>, memory_used: fn() -> Option<u64>) -> Self {
-        Resources { limits: Mutex::new(limits), memory_available, memory_used, disk_free: Mutex::default() }
+        Resources {
+            limits: Mutex::new(limits),
+            memory_available,
+            memory_used,
+            purge: Mutex::new(|| {}),
+            disk_free: Mutex::default(),
+        }
+    }
+
+    /// Sets the function that returns freed memory to the system at once.
+    #[must_use]
+    pub fn with_purge(self, purge: fn()) -> Self {
+        Resources { purge: Mutex::new(purge), ..self }
     }
 
     /// Sets the limits that are given.
@@ -67,9 +81,20 @@ impl Resources {
         LimitBytes { memory: in_bytes(limits.memory), disk_free: in_bytes(limits.disk_free).unwrap_or(0) }
     }
 
-    /// Returns the resident memory of the process. Unit: bytes.
+    /// Returns the resident memory of the process. Near the limit, freed memory is returned first, so that it neither raises
+    /// an alarm nor gets a client disconnected. Unit: bytes.
     pub fn memory_used(&self) -> Option<u64> {
+        let used = (self.memory_used)()?;
+        if !self.is_near_limit(used) {
+            return Some(used);
+        }
+        let purge = self.purge.lock();
+        purge();
         (self.memory_used)()
+    }
+
+    fn is_near_limit(&self, used: u64) -> bool {
+        self.limits().memory.is_some_and(|limit| used > limit / 4 * 3)
     }
 
     /// Returns the free disk space when it was looked at last. Asks nothing of the disk, which may hang. Unit: bytes.

@@ -19,7 +19,7 @@ use crate::{api::AlarmKind, metrics, node::Replication, rounds};
 const ROUND: Duration = Duration::from_millis(100);
 /// With this much room before the alarm, the disk is looked at only together with memory: no node writes that in a second. Unit: bytes.
 const AMPLE_BYTES: u64 = 8 << 30;
-/// How often memory is looked at. The allocator gives pages back with some delay, so more often would only flap.
+/// How often memory is looked at. More often, the alarm would only flap.
 const MEMORY_ROUND: Duration = Duration::from_secs(1);
 /// A log entry stays in the cache for between one and two of these periods, unless the cache is full.
 const CACHE_PERIOD: Duration = Duration::from_secs(5);
@@ -112,7 +112,11 @@ impl Replication {
                 memory_seen = Some(Instant::now());
                 let resident = resources.memory_used();
                 self.size_caches(&store, limit.memory, resident);
-                alarms.memory = resident.zip(limit.memory).is_some_and(|(resident, limit)| resident > limit);
+                let is_over = |resident: Option<u64>| {
+                    resident.zip(limit.memory).is_some_and(|(resident, limit)| resident > limit)
+                };
+                // The caches may just have made room.
+                alarms.memory = is_over(resident) && is_over(resources.memory_used());
             }
             if alarms != before {
                 low_since = if alarms.disk { low_since.or_else(|| Some(Instant::now())) } else { None };
