@@ -2,6 +2,8 @@
 //!
 //! The limits on a single request are not enough: hundreds of connections may each send the largest body at once.
 
+pub(crate) mod share;
+
 use std::{sync::Arc, time::Duration};
 
 use axum::body::{Body, Bytes, HttpBody};
@@ -10,7 +12,9 @@ use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore},
     task::JoinError,
 };
+use types::ShortStr;
 
+use self::share::{Claim, Share, Shares, USER_BODIES_BYTES};
 use crate::{api::outcome::Failure, json};
 
 /// Memory for the bodies of requests in flight: the largest import and the largest publish fit together. Unit: bytes.
@@ -34,6 +38,8 @@ pub(crate) struct Budgets {
     /// One permit for each byte.
     bodies: Arc<Semaphore>,
     large_answers: Arc<Semaphore>,
+    /// What each user may hold of these two, and of the connections.
+    pub(crate) shares: Shares,
     /// Threads for authenticated requests.
     pub(crate) searches: Threads,
     /// Threads for metrics, which need no login and so must not delay the others.
@@ -47,11 +53,17 @@ pub(crate) struct Budgets {
 pub(crate) struct Threads(Arc<Semaphore>);
 
 /// A part of a budget, which is returned on drop.
-pub(crate) type Reservation = OwnedSemaphorePermit;
+#[derive(Debug)]
+pub(crate) struct Reservation {
+    _of_node: OwnedSemaphorePermit,
+    _of_user: Claim,
+}
 
-impl Default for Budgets {
-    fn default() -> Self {
+impl Budgets {
+    /// Creates the budgets of a server that accepts so many connections.
+    pub(crate) fn new(connections_max: usize) -> Self {
         Budgets {
+            shares: Shares::new(connections_max),
             bodies: Arc::new(Semaphore::new(BODIES_BYTES)),
             large_answers: Arc::new(Semaphore::new(LARGE_ANSWERS)),
             searches: Threads::new(),
@@ -59,9 +71,7 @@ impl Default for Budgets {
             filters: Threads::new(),
         }
     }
-}
 
-impl Budgets {
     /// Reserves the memory that handling a body takes, and returns the body. A body of unknown length that turns out not
     /// to be small counts as `bytes_max` long.
     ///
@@ -69,6 +79,7 @@ impl Budgets {
     /// 503 when other requests hold the memory for too long.
     pub(crate) async fn admit_body(
         &self,
+        share: &Arc<Share>,
         body: Body,
         bytes_max: usize,
     ) -> Result<(Body, Option<Reservation>), Failure> {
@@ -81,16 +92,29 @@ impl Budgets {
         }
         let bytes = bytes.min(bytes_max);
         let memory = BODY_COPIES * bytes + json::TREE_BYTES_MAX.min(bytes.saturating_mul(json::TREE_BYTES_PER_BYTE));
-        let reserving = Arc::clone(&self.bodies).acquire_many_owned(u32::try_from(memory).unwrap_or(u32::MAX));
-        match tokio::time::timeout(BODY_TIMEOUT, reserving).await {
-            Ok(Ok(reservation)) => Ok((body, Some(reservation))),
-            Ok(Err(_)) | Err(_) => Err(Failure::unavailable("too many large requests are in flight: try again later")),
+        match tokio::time::timeout(BODY_TIMEOUT, self.reserve_body(share, memory)).await {
+            Ok(Some(reservation)) => Ok((body, Some(reservation))),
+            Ok(None) | Err(_) => Err(Failure::unavailable("too many large requests are in flight: try again later")),
         }
     }
 
     /// Reserves the memory of a large answer with messages; `None` while too many are in flight.
-    pub(crate) fn large_answer(&self) -> Option<Reservation> {
-        Arc::clone(&self.large_answers).try_acquire_owned().ok()
+    pub(crate) fn large_answer(&self, user: Option<&ShortStr>) -> Option<Reservation> {
+        let share = self.shares.of(user);
+        let claim = share.claim(Arc::clone(&share.large_answers).try_acquire_owned().ok()?);
+        Some(Reservation { _of_node: Arc::clone(&self.large_answers).try_acquire_owned().ok()?, _of_user: claim })
+    }
+
+    /// Waits for the user's share first, so that its backlog is not queued ahead of other users.
+    async fn reserve_body(&self, share: &Arc<Share>, memory: usize) -> Option<Reservation> {
+        let permits = u32::try_from(memory).ok()?;
+        // Only an administrator's import or restore can exceed a share.
+        let own = if memory > USER_BODIES_BYTES { 0 } else { permits };
+        let claim = share.claim(Arc::clone(&share.bodies).acquire_many_owned(own).await.ok()?);
+        Some(Reservation {
+            _of_node: Arc::clone(&self.bodies).acquire_many_owned(permits).await.ok()?,
+            _of_user: claim,
+        })
     }
 }
 
@@ -166,27 +190,45 @@ mod tests {
 
     #[tokio::test]
     async fn a_large_body_waits_for_memory_and_a_small_one_does_not() {
-        let budgets = Budgets::default();
-        let import = budgets.admit_body(chunked(10_000), DEFINITIONS_BYTES_MAX).await.unwrap();
-        let (body, _publish) = budgets.admit_body(chunked(10_000), PUBLISH_BYTES_MAX).await.unwrap();
+        let budgets = Budgets::new(1);
+        let share = budgets.shares.of(None);
+        let import = budgets.admit_body(&share, chunked(10_000), DEFINITIONS_BYTES_MAX).await.unwrap();
+        let (body, _publish) = budgets.admit_body(&share, chunked(10_000), PUBLISH_BYTES_MAX).await.unwrap();
         assert_eq!(axum::body::to_bytes(body, usize::MAX).await.unwrap().len(), 10_000);
 
-        let mut waiting = pin!(budgets.admit_body(Body::from(vec![0; 1 << 20]), PUBLISH_BYTES_MAX));
+        let other = budgets.shares.of(Some(&ShortStr::from_static("other")));
+        let mut waiting = pin!(budgets.admit_body(&other, Body::from(vec![0; 1 << 20]), PUBLISH_BYTES_MAX));
         assert!(waiting.as_mut().now_or_never().is_none());
         for small in [chunked(4000), Body::from("{}"), Body::empty()] {
-            assert!(budgets.admit_body(small, PUBLISH_BYTES_MAX).await.unwrap().1.is_none());
+            assert!(budgets.admit_body(&share, small, PUBLISH_BYTES_MAX).await.unwrap().1.is_none());
         }
         drop(import);
         assert!(waiting.await.unwrap().1.is_some());
     }
 
+    #[tokio::test]
+    async fn slow_uploads_of_one_user_leave_room_for_the_largest_body_of_another() {
+        let budgets = Budgets::new(1);
+        let (slow, other) = (budgets.shares.of(Some(&ShortStr::from_static("slow"))), budgets.shares.of(None));
+        let upload = |_| Box::pin(budgets.admit_body(&slow, chunked(10_000), PUBLISH_BYTES_MAX));
+        let mut uploads: Vec<_> = (0..4).map(upload).collect();
+        let admitted: Vec<_> = uploads.iter_mut().filter_map(|upload| upload.now_or_never()).collect();
+        assert_eq!(admitted.len(), 1);
+        drop(budgets.admit_body(&other, chunked(10_000), DEFINITIONS_BYTES_MAX).now_or_never().unwrap().unwrap());
+        drop(admitted);
+        drop(uploads.remove(1).await.unwrap());
+    }
+
     #[test]
-    fn a_large_answer_counts_until_it_is_sent() {
-        let budgets = Budgets::default();
-        let mut answers: Vec<Bytes> = (0..LARGE_ANSWERS).map(|_| holding(vec![0], budgets.large_answer())).collect();
-        assert!(budgets.large_answer().is_none());
+    fn a_large_answer_counts_until_it_is_sent_and_one_user_cannot_hold_all() {
+        let (budgets, other) = (Budgets::new(1), ShortStr::from_static("other"));
+        let mut answers: Vec<Bytes> =
+            (1..LARGE_ANSWERS).map(|_| holding(vec![0], budgets.large_answer(None))).collect();
+        assert!(budgets.large_answer(None).is_none());
+        let _last = budgets.large_answer(Some(&other)).unwrap();
+        assert!(budgets.large_answer(Some(&other)).is_none());
         assert!(answers.pop().is_some());
-        assert!(budgets.large_answer().is_some());
+        assert!(budgets.large_answer(None).is_some());
     }
 
     #[tokio::test]

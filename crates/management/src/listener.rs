@@ -21,6 +21,7 @@ use axum::{
     extract::connect_info::Connected,
     serve::{IncomingStream, Listener},
 };
+use parking_lot::Mutex;
 use tls::Identity;
 use tokio::{
     io::{AsyncRead, AsyncWrite, ReadBuf},
@@ -30,7 +31,11 @@ use tokio::{
 };
 use tracing::debug;
 
-use crate::lazy::Lazy;
+use crate::{
+    api::outcome::Failure,
+    budgets::share::{Claim, Share},
+    lazy::Lazy,
+};
 
 /// How long a request may take, from the connection or the request before. Prometheus gives up after 10 s by default.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(10);
@@ -81,7 +86,7 @@ impl Listener for BoundedListener {
             None => Lazy::plain(stream),
         };
         let (permits, reserved) = (Arc::clone(&self.permits), self.reserved);
-        let end = Peer { address: peer, lasts, permits, reserved };
+        let end = Peer { address: peer, lasts, claim: Arc::default(), permits, reserved };
         (BoundedStream { stream, deadline: Box::pin(sleep_until(end.lasts.end())), peer: end, _permit: permit }, peer)
     }
 
@@ -104,6 +109,8 @@ pub(crate) struct Peer {
     /// The client's address.
     pub(crate) address: SocketAddr,
     lasts: Arc<Lifetime>,
+    /// Its place in the share of the user who sent its last request.
+    claim: Arc<Mutex<Option<Claim>>>,
     permits: Arc<Semaphore>,
     reserved: usize,
 }
@@ -132,12 +139,24 @@ impl Peer {
     #[cfg(any(test, feature = "fuzzing"))]
     pub(crate) fn detached(address: SocketAddr) -> Self {
         let lasts = Arc::new(Lifetime { since: Instant::now(), until_ms: AtomicU64::new(0) });
-        Peer { address, lasts, permits: Arc::new(Semaphore::new(1)), reserved: 0 }
+        Peer { address, lasts, claim: Arc::default(), permits: Arc::new(Semaphore::new(1)), reserved: 0 }
     }
 
     /// Notes that a request has come.
     pub(crate) fn begin(&self) {
         self.lasts.allow(REQUEST_TIME_MAX);
+    }
+
+    /// Counts the connection against a user's share until it ends, or another user sends a request on it.
+    ///
+    /// # Errors
+    /// As [`Share::admit_connection`].
+    pub(crate) async fn count_against(&self, share: &Arc<Share>) -> Result<(), Failure> {
+        if !self.claim.lock().as_ref().is_some_and(|claim| claim.is_of(share)) {
+            let claim = share.admit_connection().await?;
+            *self.claim.lock() = Some(claim);
+        }
+        Ok(())
     }
 
     /// Notes that a request is authenticated, and so may wait for the cluster.

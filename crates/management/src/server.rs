@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     NodeAccess, SecureListener, Statistics, View,
+    budgets::Budgets,
     listener::{BoundedListener, Peer},
     routes::{self, App},
     starting::{self, Entrance},
@@ -45,6 +46,7 @@ pub struct Server {
     prometheus: PrometheusHandle,
     /// Permits for connections, shared by all listeners.
     places: Arc<Semaphore>,
+    budgets: Arc<Budgets>,
     secure_listeners: Arc<[SecureListener]>,
     statistics: Arc<Statistics>,
     /// Where everything is served besides the root; empty: nowhere else.
@@ -69,6 +71,7 @@ impl Server {
             entrance,
             prometheus,
             places: Arc::new(Semaphore::new(connections_max.max(1))),
+            budgets: Arc::new(Budgets::new(connections_max.max(1))),
             secure_listeners: Arc::new([]),
             statistics: Statistics::new(),
             prefix: Arc::default(),
@@ -163,7 +166,7 @@ impl Server {
             clients_max: self.clients_max,
             links: self.links.clone(),
             replication: self.replication.clone(),
-            budgets: Arc::default(),
+            budgets: Arc::clone(&self.budgets),
         }
     }
 

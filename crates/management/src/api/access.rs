@@ -28,8 +28,12 @@ pub(super) async fn around(State((app, rule)): State<(Arc<App>, Rule)>, mut requ
     let (mut parts, body) = request.into_parts();
     let caller = Caller::authenticate(&parts, &app).await?;
     authorize(&app, rule, &caller, &mut parts).await?;
+    let share = app.budgets.shares.of(caller.user.as_ref());
+    if let Some(ConnectInfo(peer)) = parts.extensions.get::<ConnectInfo<Peer>>() {
+        peer.count_against(&share).await?;
+    }
     parts.extensions.insert(caller);
-    let (body, reservation) = app.budgets.admit_body(body, rule.body_bytes_max).await?;
+    let (body, reservation) = app.budgets.admit_body(&share, body, rule.body_bytes_max).await?;
     // A large body that comes slowly holds memory that other requests wait for.
     if reservation.is_none()
         && let Some(ConnectInfo(peer)) = parts.extensions.get::<ConnectInfo<Peer>>()

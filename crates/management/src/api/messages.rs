@@ -160,7 +160,7 @@ async fn get(
     // They are settled when all are here: one that went back at once would come again.
     for _ in 0..count {
         if bytes >= SMALL_ANSWER_BYTES {
-            reservation = reservation.or_else(|| app.budgets.large_answer());
+            reservation = reservation.or_else(|| app.budgets.large_answer(caller.user.as_ref()));
             if reservation.is_none() || bytes >= ANSWER_BYTES {
                 break;
             }
@@ -196,7 +196,7 @@ async fn look(
     let queue = app.broker.read_metadata().queue(vhost.as_bytes(), name.as_bytes()).map(|queue| queue.id);
     let queue = queue.ok_or_else(Failure::not_found)?;
     let count = look.count.unwrap_or(SEEN).min(SEEN_MAX);
-    let reservation = app.budgets.large_answer();
+    let reservation = app.budgets.large_answer(caller.user.as_ref());
     let bytes_max = if reservation.is_some() { ANSWER_BYTES } else { SMALL_ANSWER_BYTES };
     let bytes_max = u64::try_from(bytes_max).unwrap_or(u64::MAX);
     let (seen, next) =
