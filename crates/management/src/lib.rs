@@ -20,6 +20,7 @@ mod fields;
 pub mod fuzzing;
 mod json;
 mod lazy;
+mod limit_usage;
 mod listener;
 mod logins;
 pub mod metrics;

@@ -12,6 +12,8 @@ mod clients;
 mod disks;
 #[path = "http/health.rs"]
 mod health;
+#[path = "http/limits.rs"]
+mod limits;
 #[path = "http/messages.rs"]
 mod messages;
 #[path = "http/moves.rs"]

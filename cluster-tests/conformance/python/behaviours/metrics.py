@@ -7,11 +7,13 @@ import urllib.parse
 from .support import *
 
 REFERENCE = pathlib.Path(__file__).parents[4] / "docs/reference/metrics.md"
-# Not there without TLS, without a panic, without a login back end, and without a consumer of a stream.
+# Not there without TLS, without a panic, without a login back end, without a limit, and without a consumer of a stream.
 SELDOM = {
     "quorate_certificate_expires_timestamp_seconds",
     "quorate_task_panics_total",
     "quorate_login_backend_checks_total",
+    "quorate_limit_usage",
+    "quorate_limit_value",
     "quorate_stream_consumer_offset_lag",
 }
 PANELS = pathlib.Path(__file__).parent.parent / "dashboards.txt"

@@ -239,6 +239,10 @@ fn limits(client: &Client, command: &Limits, format: Format) -> Result<String> {
             let both = [vhosts, users].into_iter().flat_map(|list| list.as_array().cloned().unwrap_or_default());
             return Ok(output::list(&both.collect::<Vec<_>>(), &columns(&["vhost", "user", "value"]), format));
         }
+        Limits::Usage { vhost } => {
+            let paths = ["vhost", "user", "name", "value", "usage"];
+            return shown_within(client, "quorate/limits", vhost.as_deref(), &paths, format);
+        }
         Limits::SetVhost { vhost, limit, value } => {
             client.put(&format!("vhost-limits/{}/{}", part(vhost), part(limit)), &json!({"value": value}))?;
         }

@@ -197,7 +197,13 @@ pub(crate) enum Limits {
         #[arg(long)]
         vhost: Option<String>,
     },
-    /// Sets max-connections or max-queues of a virtual host
+    /// Lists the limits and quotas in force, with their usage
+    Usage {
+        /// Only those of this virtual host
+        #[arg(long)]
+        vhost: Option<String>,
+    },
+    /// Sets max-connections, max-queues or a quota, such as max-stored-bytes, of a virtual host
     SetVhost {
         vhost: String,
         limit: String,
@@ -206,7 +212,7 @@ pub(crate) enum Limits {
     },
     /// Removes a limit of a virtual host
     ClearVhost { vhost: String, limit: String },
-    /// Sets max-connections or max-channels of a user
+    /// Sets max-connections, max-channels or a quota, such as max-publish-rate, of a user
     SetUser {
         user: String,
         limit: String,

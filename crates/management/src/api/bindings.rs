@@ -176,7 +176,7 @@ async fn bind(State(app): State<App>, caller: Caller, ends: Ends, Body(new): Bod
     let location =
         format!("{}/{}", path_encoded(name_of(&destination).as_bytes()), path_encoded(properties_key.as_bytes()));
     let bind = Bind { vhost, source, destination, routing_key, arguments, connection: ConnectionId::default() };
-    app.broker.change(Command::Bind(bind)).await.map_err(refused)?;
+    app.broker.change_by(caller.creator(), Command::Bind(bind)).await.map_err(refused)?;
     let location = HeaderValue::from_str(&location).map_err(|why| Failure::bad_request(why.to_string()))?;
     Ok((StatusCode::CREATED, [(header::LOCATION, location)]).into_response())
 }

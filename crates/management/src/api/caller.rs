@@ -10,7 +10,7 @@ use axum::{
 use base64::{Engine, engine::general_purpose::STANDARD};
 use futures_util::{StreamExt, stream};
 use identity::{Identity, Question};
-use metadata::Machine;
+use metadata::{Creator, Machine};
 use origin::Authority;
 use subtle::ConstantTimeEq;
 use telemetry::audit::{self, Who};
@@ -74,6 +74,11 @@ impl Caller {
     /// Returns the caller's tags, for `whoami`.
     pub(crate) fn tags(&self) -> &[String] {
         &self.tags
+    }
+
+    /// Returns whose quotas the caller's new exchanges and bindings count against.
+    pub(super) fn creator(&self) -> Option<Creator> {
+        self.user.clone().map(|user| Creator { user, connection: None })
     }
 
     /// Returns whether the caller is the user of that name.

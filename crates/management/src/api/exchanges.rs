@@ -98,7 +98,7 @@ async fn put(State(app): State<App>, caller: Caller, Names([vhost, name]): Names
         history: None,
     };
     caller.may_declare(&app, Kind::Exchange, (&declare.vhost, &declare.name), &declare.arguments).await?;
-    answer_put(&app.broker.change(Command::DeclareExchange(declare)).await.map_err(refused)?)
+    answer_put(&app.broker.change_by(caller.creator(), Command::DeclareExchange(declare)).await.map_err(refused)?)
 }
 
 async fn delete(

@@ -1,7 +1,9 @@
-//! `/api/vhost-limits` and `/api/user-limits`
+//! `/api/vhost-limits` and `/api/user-limits`, and the usage of these limits under `/api/quorate`.
+
+use std::sync::Arc;
 
 use axum::extract::{Path, State};
-use metadata::{Command, SetUserLimit, SetVhostLimit, User, UserLimit, Vhost, VhostLimit};
+use metadata::{Command, SetUserLimit, SetVhostLimit, Tenant, User, UserLimit, Vhost, VhostLimit};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
@@ -14,6 +16,7 @@ use super::{
 };
 use crate::{
     definitions::parameters::limits_of,
+    limit_usage::LimitUsage,
     route_table::{Access, Routes},
     routes::App,
 };
@@ -34,15 +37,22 @@ pub(super) fn routes() -> Routes {
         .at("/vhost-limits/{vhost}")
         .get(Access::VhostOrMonitoring, "Shows the limits of a virtual host", of_vhost)
         .at("/vhost-limits/{vhost}/{name}")
-        .put(Access::Administrator, "Sets `max-connections` or `max-queues` of a virtual host", put_vhost)
+        .put(Access::Administrator, "Sets `max-connections`, `max-queues` or a quota of a virtual host", put_vhost)
         .delete(Access::Administrator, "Removes a limit of a virtual host", clear_vhost)
         .at("/user-limits")
         .get(Access::User, "Lists the limits of all users", user_list)
         .at("/user-limits/{user}")
         .get(Access::User, "Shows the limits of a user", of_user)
         .at("/user-limits/{user}/{name}")
-        .put(Access::Administrator, "Sets `max-connections` or `max-channels` of a user", put_user)
+        .put(Access::Administrator, "Sets `max-connections`, `max-channels` or a quota of a user", put_user)
         .delete(Access::Administrator, "Removes a limit of a user", clear_user)
+.at("/quorate/limits")
+.get(Access::User, "Lists the limits in force with their usage: the caller's and those of its virtual hosts, or all for monitoring users", usage_list)
+.at("/quorate/vhost-limits/{vhost}")
+.get(Access::VhostOrMonitoring, "Lists every kind of limit of a virtual host, with `value` and `usage` if it is in force", vhost_usage)
+.at("/quorate/user-limits/{user}")
+.get(Access::Monitoring, "Lists every kind of limit of a user, with `value` and `usage` if it is in force; also open to that user", user_usage)
+.or_named_user()
 }
 
 pub(crate) async fn vhost_list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
@@ -89,6 +99,41 @@ pub(crate) async fn clear_user(State(app): State<App>, Path((user, limit)): Name
     set_user(&app, &user, &limit, None).await
 }
 
+async fn usage_list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
+    let broker = Arc::clone(&app.broker);
+    let listing = app.budgets.searches.run(move || {
+        let limits = LimitUsage::in_force(&broker, |machine, tenant| match tenant {
+            Tenant::Vhost(name) => caller.knows(machine, name.as_bytes()),
+            Tenant::User(name) => caller.sees_all() || caller.user.as_ref() == Some(name),
+        });
+        query.answer_rows(
+            limits,
+            |limit| [limit.owner().1.as_bytes(), limit.name.as_bytes()],
+            |limit, _| usage_view(limit),
+        )
+    });
+    listing.await.map_err(|error| Failure::unavailable(error.to_string()))?
+}
+
+async fn vhost_usage(State(app): State<App>, Path(name): Path<String>) -> Outcome {
+    usage_of(&app, &Tenant::Vhost(short("the vhost's name", &name)?))
+}
+
+async fn user_usage(State(app): State<App>, Path(name): Path<String>) -> Outcome {
+    usage_of(&app, &Tenant::User(short("the user's name", &name)?))
+}
+
+fn usage_of(app: &App, tenant: &Tenant) -> Outcome {
+    let limits = LimitUsage::of(&app.broker, tenant).ok_or_else(Failure::not_found)?;
+    found(&limits.iter().map(usage_view).collect::<Vec<_>>())
+}
+
+fn usage_view(limit: &LimitUsage) -> Value {
+    let (kind, owner) = limit.owner();
+    let (value, usage) = limit.level.map(|level| (level.value, level.usage)).unzip();
+    json!({kind: owner.to_string(), "name": limit.name, "value": value, "usage": usage})
+}
+
 async fn set_vhost(app: &App, vhost: &str, limit: &str, value: Option<i64>) -> Outcome {
     let known = VhostLimit::parse(limit.as_bytes());
     let limit = known.ok_or_else(|| invalid(&format!("{} in limits", unrecognised(limit, value))))?;
@@ -125,9 +170,7 @@ fn vhost_view(vhost: &Vhost) -> Option<Value> {
 }
 
 fn user_view(user: &User) -> Option<Value> {
-    let set = UserLimit::ALL
-        .into_iter()
-        .filter_map(|limit| Some((limit.as_str().to_owned(), user.limits.get(limit)?.into())));
+    let set = UserLimit::all().filter_map(|limit| Some((limit.as_str().to_owned(), user.limits.get(limit)?.into())));
     let set: Map<String, Value> = set.collect();
     (!set.is_empty()).then(|| json!({"user": user.name.to_string(), "value": set}))
 }

@@ -7,6 +7,7 @@ use broker_core::SCRAM_SECRET;
 use links::{Component, store::Definition};
 use metadata::{
     Change, ClusterLimit, Command, DeleteParameter, PutGlobalParameter, PutParameter, Reply, SetVhostLimit, VhostLimit,
+    VhostLimits,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -153,9 +154,13 @@ async fn set_limits(app: &App, caller: &Caller, vhost: &ShortStr, name: &str, va
     if let Some((name, Whole(value))) = wanted.iter().find(|(name, _)| VhostLimit::parse(name.as_bytes()).is_none()) {
         return Err(invalid(&format!("{} in limits", unrecognised(name, Some(*value)))));
     }
-    let is_new = in_vhost(app, listed::VHOST_LIMITS, &vhost.to_string()).is_empty();
-    for limit in VhostLimit::ALL {
-        let value = wanted.get(limit.as_str()).map(|Whole(value)| *value);
+    let before = app.broker.read_metadata().vhost(vhost.as_bytes()).ok_or_else(Failure::not_found)?.limits;
+    let is_new = before == VhostLimits::default();
+    let limits = VhostLimit::all().map(|limit| (limit, wanted.get(limit.as_str()).map(|Whole(value)| *value)));
+    let mut changes: Vec<_> = limits.filter(|(limit, value)| before.get(*limit) != *value).collect();
+    // Quotas come first, so that nothing has changed if they are refused for a missing feature flag.
+    changes.sort_by_key(|(limit, _)| !matches!(limit, VhostLimit::Quota(_)));
+    for (limit, value) in changes {
         app.broker.change(Command::SetVhostLimit(SetVhostLimit { vhost: vhost.clone(), limit, value })).await?;
     }
     if is_new && !wanted.is_empty() { answer_put(&Reply::Done(Change::Created)) } else { no_content() }

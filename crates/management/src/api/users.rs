@@ -89,6 +89,12 @@ pub(crate) async fn put(State(app): State<App>, Path(user): Path<String>, Body(w
     };
     // Everything is checked before anything is changed.
     let mut more = limits(&user, &wanted.limits)?;
+    if let Some(quota) = more.iter().find(|command| command.quota().is_some())
+        && !app.broker.read_metadata().has_format_4()
+    {
+        // The broker refuses it, and names the feature flag.
+        app.broker.change(quota.clone()).await?;
+    }
     if app.broker.read_metadata().user(user.as_bytes()).is_none() {
         more.extend(permissions(&app, &user, wanted.permissions.as_ref())?);
     }

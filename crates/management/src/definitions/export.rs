@@ -145,7 +145,7 @@ fn permissions(machine: &Machine) -> impl Iterator<Item = Value> {
 /// Returns a user, with the hash of its password.
 pub(crate) fn user(user: &User) -> Value {
     let mut limits = Map::new();
-    for limit in UserLimit::ALL {
+    for limit in UserLimit::all() {
         if let Some(value) = user.limits.get(limit) {
             limits.insert(limit.as_str().to_owned(), value.into());
         }

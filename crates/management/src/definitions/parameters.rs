@@ -80,7 +80,7 @@ pub(crate) fn list(
 
 /// Returns the limits that are set for a vhost, by their names.
 pub(crate) fn limits_of(vhost: &Vhost) -> Map<String, Value> {
-    let set = VhostLimit::ALL.into_iter().filter_map(|limit| Some((limit, vhost.limits.get(limit)?)));
+    let set = VhostLimit::all().filter_map(|limit| Some((limit, vhost.limits.get(limit)?)));
     set.map(|(limit, value)| (limit.as_str().to_owned(), value.into())).collect()
 }
 

@@ -22,11 +22,13 @@ use super::{
     figures::Node,
     objects::{self, OF_CLIENTS},
     recorded, summary,
+    tables::limits,
     text::Text,
     wanted::MetricSelection,
 };
 use crate::{
     budgets::Threads,
+    limit_usage::LimitUsage,
     routes::{App, failure},
 };
 
@@ -58,6 +60,8 @@ pub(crate) async fn metrics(State(app): State<App>) -> Response {
             let node = Node::gather(&app, &recorded);
             summary::write_identity(&app, &mut text, "aggregated");
             summary::write_own(&mut text, &node);
+            let in_force = LimitUsage::in_force(&app.broker, |_, _| true);
+            limits::LIMITS.write(&mut text, "rabbitmq_", &limits::fullest(&in_force));
             summary::write_global(&mut text, &node);
             summary::write_node(&mut text, "rabbitmq_", &MetricSelection::default(), &node);
             summary::write_sums(&mut text, &node);

@@ -1,6 +1,7 @@
 //! The metrics that are made when somebody asks for them, with RabbitMQ's names and our own.
 
 pub(crate) mod clients;
+pub(crate) mod limits;
 pub(crate) mod logs;
 pub(crate) mod messages;
 pub(crate) mod node;
@@ -47,6 +48,7 @@ pub fn all() -> Vec<(&'static str, Vec<Metric>)> {
     let objects = objects.chain(objects::QUEUE_INFO.metrics()).chain(deliveries.into_iter().flat_map(|f| f.metrics()));
     vec![
         ("Node resources and queues", node::OWN.metrics().chain(node::OWN_ALARMS.metrics()).collect()),
+        ("Limits and quotas", limits::LIMITS.metrics().collect()),
         ("Consumers of streams", streams::LARGEST_LAG.metrics().chain(streams::LAG.metrics()).collect()),
         ("RabbitMQ metrics: node", always.chain(node).collect()),
         ("RabbitMQ metrics: messages", global.collect()),

@@ -78,7 +78,7 @@ async fn put(State(app): State<App>, caller: Caller, Names([vhost, name]): Names
         caller.may_declare(&app, Kind::Queue, (&vhost, stream), &arguments).await?;
         caller.may(&app, Access::Write, Kind::Queue, (&vhost, stream)).await?;
     }
-    finish(async move { app.broker.create_super_stream(new).await }).await
+    finish(async move { app.broker.create_super_stream(new.created_by(caller.creator())).await }).await
 }
 
 async fn delete(State(app): State<App>, caller: Caller, Names([vhost, name]): Names<2>) -> Outcome {
