@@ -217,6 +217,28 @@ test("a policy shows what it would change before it is set", async () => {
   await page.getByRole("link", { name: "short" }).waitFor();
 });
 
+test("a quota is set, shown with its usage, and removed", async () => {
+  for (const place of [
+    ["vhosts", "/"],
+    ["users", "guest"],
+  ]) {
+    await visit(page, place);
+    await page.getByRole("heading", { name: place[1] ?? "", level: 1 }).waitFor();
+    await page.getByRole("button", { name: "Set a limit…" }).click();
+    const dialogue = page.getByRole("dialog");
+    await dialogue.getByRole("combobox").selectOption("max-stored-bytes");
+    await dialogue.getByLabel("Value").fill(String(2 ** 30));
+    await dialogue.locator("button[type=submit]").click();
+    const row = page.getByRole("row").filter({ hasText: /max-stored-bytes1 GiB.*B0 %/ });
+    await row.waitFor();
+    await expectAccessible(page, "limits");
+    await row.getByRole("button", { name: "Change…" }).click();
+    await dialogue.getByRole("textbox").fill("");
+    await dialogue.locator("button[type=submit]").click();
+    await page.getByText("No limits are set.").waitFor();
+  }
+});
+
 test("a shovel is added, shows why it fails, and is stopped and deleted", async () => {
   await visit(page, ["links"]);
   await act("Add a shovel…", { Name: "mover", "Source URI": "amqp://u:hidden@/nowhere", "Source queue": "<b>in</b>" });

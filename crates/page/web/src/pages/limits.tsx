@@ -1,71 +1,104 @@
-/** The limits of a virtual host or a user. */
+/** The limits and quotas of a virtual host or a user, with their usage. */
 
 import { request } from "../core/client";
-import { count } from "../core/format";
+import { bytes, count } from "../core/format";
 import { useLive } from "../core/live";
 import { administrates } from "../core/user";
 import { Action } from "../ui/action";
-import { Field } from "../ui/field";
+import { Badge } from "../ui/facts";
+import { Choice, Field } from "../ui/field";
 import { Loaded } from "../ui/notice";
+import { type Column, Table } from "../ui/table";
 
-interface LimitsProps {
-  /** The path of this thing's limits. */
-  path: string;
-  names: readonly string[];
+/** A kind of limit. It has no value and no usage unless it is in force. */
+interface Limit {
+  name: string;
+  value: number | null;
+  usage: number | null;
 }
 
-export function Limits({ path, names }: LimitsProps) {
-  const limits = useLive<{ value: Record<string, number> }[]>(path);
+const UNITS = "Sizes are in bytes, and rates per second.";
+
+/** `path` is RabbitMQ's route for the limits of the virtual host or user. */
+export function Limits({ path }: { path: string }) {
+  const limits = useLive<Limit[]>(`quorate/${path}`);
+  const columns: Column<Limit>[] = [
+    { title: "Name", cell: ({ name }) => name },
+    { title: "Limit", isNumber: true, cell: ({ name, value }) => amount(name, value) },
+    { title: "Usage", isNumber: true, cell: ({ name, usage }) => amount(name, usage) },
+    { title: "Used", isNumber: true, cell: (limit) => <Percentage {...limit} /> },
+  ];
+  if (administrates()) {
+    columns.push({
+      title: "Actions",
+      isUntitled: true,
+      cell: ({ name, value }) => (
+        <Action
+          label="Change…"
+          title={`Change ${name}`}
+          run={(form) => set(path, name, form.number("value"))}
+          done={limits.reload}
+        >
+          <Field
+            name="value"
+            label={name}
+            type="number"
+            value={value ?? undefined}
+            hint={`${UNITS} Leave empty for no limit.`}
+          />
+        </Action>
+      ),
+    });
+  }
   return (
     <section>
       <h2>Limits</h2>
       <Loaded of={limits}>
-        {([found]) => (
-          <ul class="lines">
-            {names.map((name) => (
-              <li key={name}>
-                <span>
-                  {name}: <b>{found?.value[name] === undefined ? "none" : count(found.value[name])}</b>
-                </span>
-                {administrates() && (
-                  <Change path={`${path}/${name}`} name={name} value={found?.value[name]} done={limits.reload} />
-                )}
-              </li>
-            ))}
-          </ul>
+        {(all) => (
+          <>
+            <Table
+              label="Limits"
+              items={all.filter(({ value }) => value !== null)}
+              id={({ name }) => name}
+              empty="No limits are set."
+              columns={columns}
+            />
+            {administrates() && (
+              <div class="tools">
+                <Action
+                  label="Set a limit…"
+                  title="Set a limit"
+                  run={(form) => set(path, form.text("name"), form.number("value"))}
+                  done={limits.reload}
+                >
+                  <Choice name="name" label="Limit" options={all.map(({ name }) => name)} />
+                  <Field name="value" label="Value" type="number" hint={UNITS} required />
+                </Action>
+              </div>
+            )}
+          </>
         )}
       </Loaded>
     </section>
   );
 }
 
-function Change({
-  path,
-  name,
-  value,
-  done,
-}: {
-  path: string;
-  name: string;
-  value: number | undefined;
-  done: () => void;
-}) {
-  return (
-    <Action
-      label="Change…"
-      title={`Change ${name}`}
-      run={async (form) => {
-        const most = form.number("value");
-        if (most === undefined) {
-          await request(path, { method: "DELETE" });
-          return `Limit ${name} removed.`;
-        }
-        await request(path, { method: "PUT", body: { value: most } });
-        return `Limit ${name} set to ${count(most)}.`;
-      }}
-      done={done}
-    >
-      <Field name="value" label={name} type="number" value={value} hint="Leave empty for no limit. 0 allows none." />
-    </Action>
-  );
+/** The warning starts where the alert does, and the error where a byte quota blocks publishers. */
+function Percentage({ value, usage }: Limit) {
+  if (value === null || usage === null || value === 0) return <>–</>;
+  const percent = (100 * usage) / value;
+  return <Badge kind={percent >= 99 ? "error" : percent > 80 ? "warning" : "plain"}>{count(percent)} %</Badge>;
+}
+
+function amount(name: string, value: number | null): string {
+  return (name.includes("-byte") ? bytes(value) : count(value)) + (name.includes("-rate") ? "/s" : "");
+}
+
+async function set(path: string, name: string, value: number | undefined): Promise<string> {
+  if (value === undefined) {
+    await request(`${path}/${name}`, { method: "DELETE" });
+    return `Limit ${name} removed.`;
+  }
+  await request(`${path}/${name}`, { method: "PUT", body: { value } });
+  return `Limit ${name} set to ${amount(name, value)}.`;
 }

@@ -34,7 +34,7 @@ export function User({ name }: { name: string }) {
               {(list) => <Permissions of={list} user={name} changed={permissions.reload} />}
             </Loaded>
             <Loaded of={topics}>{(list) => <TopicPermissions of={list} user={name} changed={topics.reload} />}</Loaded>
-            <Limits path={path`user-limits/${name}`} names={["max-connections", "max-channels"]} />
+            <Limits path={path`user-limits/${name}`} />
             <h2>Test permissions</h2>
             <Tester user={name} />
           </>

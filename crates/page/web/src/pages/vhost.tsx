@@ -55,7 +55,7 @@ export function Vhost({ name }: { name: string }) {
                 ],
               ]}
             />
-            <Limits path={path`vhost-limits/${name}`} names={["max-connections", "max-queues"]} />
+            <Limits path={path`vhost-limits/${name}`} />
             {administrates() && (
               <Loaded of={permissions}>
                 {(list) => <Permissions of={list} vhost={name} changed={permissions.reload} />}
