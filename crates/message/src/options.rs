@@ -82,6 +82,12 @@ impl Options {
         Ok(options)
     }
 
+    /// Returns the number of items in `x-cc`, without reading them.
+    pub(crate) fn count_keys_of_amqp10(message: Encoded<'_>) -> Option<usize> {
+        let [cc] = Section::items(message.sections().ok()?.annotations).lookup([CC_ANNOTATION]).ok()?;
+        Some(cc?.as_sequence()?.stated_count())
+    }
+
     /// Returns `None` for bytes that are no message.
     pub(crate) fn of_amqp10(message: Encoded<'_>) -> Option<Self> {
         let sections = message.sections().ok()?;

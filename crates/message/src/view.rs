@@ -68,6 +68,15 @@ impl<'a> View<'a> {
         }
     }
 
+    /// Returns the memory that [`View::options`] needs for the keys in `x-cc`. A frame bounds those in `CC`. Unit: bytes.
+    pub fn key_bytes(self) -> usize {
+        if self.format != Format::Amqp10 {
+            return 0;
+        }
+        let count = self.with_amqp10(Options::count_keys_of_amqp10).unwrap_or(0);
+        count.min(self.properties.len()) * size_of::<Bytes>()
+    }
+
     /// Returns the routing keys in `CC`, which consumers see.
     pub fn cc_keys(self) -> Vec<ShortStr> {
         options::routing_keys(self.header(b"CC").as_ref())

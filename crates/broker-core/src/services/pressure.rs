@@ -85,6 +85,15 @@ impl Pressure {
         self.in_flight.fetch_add(now.wrapping_sub(before), Relaxed);
     }
 
+    /// Returns whether one request may allocate this much: at most half of what is left below the limit.
+    pub(crate) fn has_room_for(&self, bytes: usize) -> bool {
+        bytes <= MIB || self.measure().is_none_or(|memory| bytes <= memory.limit.saturating_sub(memory.used) / 2)
+    }
+
+    fn measure(&self) -> Option<MemoryUse> {
+        self.probe.get().and_then(|probe| probe())
+    }
+
     /// Returns whether so much is in flight that those who have the most of it have to wait.
     pub(crate) fn is_congested(&self) -> bool {
         self.in_flight.load(Relaxed) > self.limit.load(Relaxed) / 16
@@ -112,7 +121,7 @@ impl Services {
     pub(crate) fn check_memory(&self) {
         let Some(_checking) = self.pressure.checking.try_lock() else { return };
         self.pressure.grown.store(0, Relaxed);
-        let Some(MemoryUse { used, limit }) = self.pressure.probe.get().and_then(|probe| probe()) else { return };
+        let Some(MemoryUse { used, limit }) = self.pressure.measure() else { return };
         self.pressure.limit.store(limit.max(LIMIT_MIN), Relaxed);
         let percent = limit / 100;
         if limit < LIMIT_MIN || used < STOP_ABOVE_PERCENT * percent {

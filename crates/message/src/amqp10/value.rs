@@ -196,6 +196,11 @@ impl<'a> Value<'a> {
 }
 
 impl<'a> Items<'a> {
+    /// Returns the number of items that are left, as the encoding states it.
+    pub(crate) fn stated_count(&self) -> usize {
+        usize::try_from(self.left).unwrap_or(usize::MAX)
+    }
+
     /// Returns the keys and values of a map.
     pub fn entries(mut self) -> impl Iterator<Item = Result<(Value<'a>, Value<'a>), DecodeError>> {
         std::iter::from_fn(move || {

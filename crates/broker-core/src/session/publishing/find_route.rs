@@ -91,7 +91,10 @@ impl Publishing {
         // What is wrong with the exchange is told before what is wrong with the properties.
         let options = match pace.options.take() {
             Some(options) => *options,
-            None => MessageOptions::read(publish.view(), reply_name),
+            None => {
+                check_room_for_keys(shared, publish)?;
+                MessageOptions::read(publish.view(), reply_name)
+            }
         };
         let more_keys = options.as_ref().map_or(&[][..], |options| &options.more_keys);
         let cached = cached.filter(|_| more_keys.is_empty());
@@ -189,6 +192,22 @@ impl Publishing {
             }
         }
     }
+}
+
+/// Checks the right and the memory for a long list of routing keys, which takes up to 32 times its size when it is read.
+fn check_room_for_keys(shared: &mut Shared, publish: &Publish) -> Result<(), Failure> {
+    const UNCHECKED_BYTES_MAX: usize = 32 * 1024;
+    if publish.properties.len() <= UNCHECKED_BYTES_MAX {
+        return Ok(());
+    }
+    shared.client.check(Access::Write, Kind::Exchange, &publish.exchange)?;
+    let bytes = publish.view().key_bytes();
+    if shared.client.services.pressure().has_room_for(bytes) {
+        return Ok(());
+    }
+    Err(Failure::not_allowed(format!(
+        "the node lacks the {bytes} bytes of memory for the routing keys in x-cc: send fewer"
+    )))
 }
 
 fn apply_options(

@@ -214,3 +214,25 @@ async fn a_dynamic_node_is_answered_with_its_actual_properties() {
         assert_eq!([sender, receiver].map(|link| peer.condition(link).unwrap()), ["amqp:invalid-field"; 2]);
     }
 }
+
+#[tokio::test]
+async fn routing_keys_that_do_not_fit_the_memory_are_refused() {
+    let (_fake, broker, _client, mut peer) = start().await;
+    broker.watch_memory(|| Some(broker_core::MemoryUse { used: 97 << 20, limit: 100 << 20 }));
+    let link = peer.sender(target("/queues/q")).await;
+    for (count, outcome) in [(40_000_u32, "accepted"), (60_000, "amqp:not-allowed")] {
+        let [map_size, array_size, items] = [count + 20, count + 5, count].map(u32::to_be_bytes);
+        let keys = vec![0; count.try_into().unwrap()];
+        let parts: [&[u8]; 8] = [
+            b"\0\x53\x72\xd1",
+            &map_size,
+            b"\0\0\0\x02\xa3\x04x-cc\xf0",
+            &array_size,
+            &items,
+            b"\xa1",
+            &keys,
+            &data("m"),
+        ];
+        assert_eq!(peer.publish(link, parts.concat().into()).await, outcome);
+    }
+}
