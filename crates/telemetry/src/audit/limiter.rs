@@ -2,7 +2,7 @@
 //! client which is refused a thousand times a second fills the disk.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     net::IpAddr,
     time::{Duration, Instant},
 };
@@ -13,6 +13,8 @@ pub(super) const PERIOD: Duration = Duration::from_secs(60);
 pub(super) const ENTRIES_MAX: u32 = 20;
 /// Entries of one kind in a period. With 250 bytes for each that is at most 360 MB in a day.
 pub(super) const TOTAL_MAX: u32 = 1000;
+/// Users whose first entry of a kind in a period is written even beyond [`TOTAL_MAX`], which at most doubles the log.
+const USERS_MAX: usize = 1000;
 
 /// What an entry tells of. Each kind has limits of its own: refusals never hide logins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -66,7 +68,9 @@ pub(super) struct Limiter {
 #[derive(Debug, Default)]
 struct Tally {
     written: u32,
-    /// There are at most [`TOTAL_MAX`] of them, each with an entry that was written.
+    /// The first [`USERS_MAX`] users.
+    users: BTreeSet<Option<String>>,
+    /// Each has an entry that was written.
     subjects: BTreeMap<Subject, (u32, u64)>,
     others_left_out: u64,
 }
@@ -100,7 +104,8 @@ impl Limiter {
 
 impl Tally {
     fn admits(&mut self, subject: Subject) -> bool {
-        let is_full = self.written >= TOTAL_MAX;
+        let is_new_user = self.users.len() < USERS_MAX && self.users.insert(subject.0.clone());
+        let is_full = self.written >= TOTAL_MAX && !is_new_user;
         let Some((written, left_out)) = self.subjects.get_mut(&subject) else {
             if is_full {
                 self.others_left_out += 1;
@@ -169,5 +174,16 @@ mod tests {
         assert_eq!(limiter.kinds[&Kind::RefusedLogin].subjects.len(), 1000);
         let expected = LeftOut { kind: Kind::RefusedLogin, user: None, from: None, count: 99_000 };
         assert_eq!(limiter.end_period(start + PERIOD), [expected]);
+    }
+
+    #[test]
+    fn a_user_with_many_addresses_does_not_hide_another_user() {
+        let (mut limiter, start) = (Limiter::new(), Instant::now());
+        let mut is_written = |user, host: u32| {
+            limiter.admit(start, Kind::Login, Some(user), Some(Ipv4Addr::from(host).into())) == Verdict::Write
+        };
+        assert_eq!((0..5000).filter(|host| is_written("loud", *host)).count(), 1000);
+        assert!(is_written("quiet", 1));
+        assert!(!is_written("quiet", 2));
     }
 }
