@@ -243,3 +243,32 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: quorate, instance: a }
             exp_annotations: { summary: "a has rejected clients at its connection limit. Add nodes, or raise its open file limit or listen.connections_max." }
+  - interval: 1m
+    input_series:
+      - { series: 'quorate_limit_usage{job="quorate",instance="a",vhost="shop",limit="max-stored-bytes"}', values: '50x9 90x10' }
+      - { series: 'quorate_limit_value{job="quorate",instance="a",vhost="shop",limit="max-stored-bytes"}', values: '100x20' }
+      - { series: 'quorate_limit_usage{job="quorate",instance="b",vhost="shop",limit="max-stored-bytes"}', values: '50x9 89x10' }
+      - { series: 'quorate_limit_value{job="quorate",instance="b",vhost="shop",limit="max-stored-bytes"}', values: '100x20' }
+      - { series: 'quorate_limit_usage{job="quorate",instance="a",user="device",limit="max-connections"}', values: '1x20' }
+      - { series: 'quorate_limit_value{job="quorate",instance="a",user="device",limit="max-connections"}', values: '1x20' }
+      - { series: 'quorate_limit_usage{job="quorate",instance="a",vhost="shop",limit="max-exchanges"}', values: '3x20' }
+      - { series: 'quorate_limit_value{job="quorate",instance="a",vhost="shop",limit="max-exchanges"}', values: '0x20' }
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: QuorateQuotaFills
+      - eval_time: 16m
+        alertname: QuorateQuotaFills
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, vhost: shop, limit: max-stored-bytes }
+            exp_annotations: { summary: "shop uses 90% of its quota max-stored-bytes. Check quorate ctl limits usage." }
+  - interval: 1m
+    input_series:
+      - { series: 'quorate_connections_evicted_total{job="quorate",instance="a"}', values: '0 0 1x10' }
+    alert_rule_test:
+      - eval_time: 0m
+        alertname: QuorateClientsEvicted
+      - eval_time: 5m
+        alertname: QuorateClientsEvicted
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, instance: a }
+            exp_annotations: { summary: "a was low on memory and has disconnected the clients that held the most. Its log names them." }

@@ -1192,6 +1192,23 @@ spec:
         increase(quorate_amqp_connections_turned_away_total{namespace="messaging",pod=~"mq-quorate-[0-9]+"}[10m]) > 0
       labels:
         severity: warning
+    - alert: QuorateQuotaFills
+      annotations:
+        summary: "{{ $labels.vhost }}{{ $labels.user }} uses {{ humanizePercentage $value }} of its quota {{ $labels.limit }}. Check quorate ctl limits usage."
+      expr: >-
+        max without (instance, pod)
+        (quorate_limit_usage{namespace="messaging",pod=~"mq-quorate-[0-9]+",limit!~"max-(connections|channels|queues)"} /
+        (quorate_limit_value != 0)) > 0.8
+      for: 5m
+      labels:
+        severity: warning
+    - alert: QuorateClientsEvicted
+      annotations:
+        summary: "{{ $labels.pod }} was low on memory and has disconnected the clients that held the most. Its log names them."
+      expr: >-
+        increase(quorate_connections_evicted_total{namespace="messaging",pod=~"mq-quorate-[0-9]+"}[10m]) > 0
+      labels:
+        severity: warning
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

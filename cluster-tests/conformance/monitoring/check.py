@@ -244,6 +244,8 @@ def main() -> int:
         flags = [config, f"--storage.tsdb.path={folder}/data", f"--web.listen-address=127.0.0.1:{port}"]
         stack.enter_context(process(options.programs / "prometheus", *flags, log=folder / "prometheus.log"))
         stack.enter_context(cluster.backlog())
+        cluster.api("vhost-limits/%2F/max-exchanges", "PUT", {"value": 1_000_000})
+        stack.callback(cluster.api, "vhost-limits/%2F/max-exchanges", "DELETE")
         load = ["perf", "run", uri, "--queue-pattern=monitored-%d", "--rate=20", f"--seconds={2 * TIMEOUT_S}"]
         stack.callback(cluster.api, "queues/%2F/monitored-0", "DELETE")
         stack.enter_context(process(options.broker, *load, log=folder / "load.log"))

@@ -102,3 +102,12 @@ groups:
         expr: increase(quorate_amqp_connections_turned_away_total{NODES}[10m]) > 0
         labels: { severity: warning }
         annotations: { summary: "INSTANCE has rejected clients at its connection limit. Add nodes, or raise its open file limit or listen.connections_max." }
+      - alert: QuorateQuotaFills
+        expr: max without (instance, pod) (quorate_limit_usage{NODES,limit!~"max-(connections|channels|queues)"} / (quorate_limit_value != 0)) > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.vhost }}{{ $labels.user }} uses {{ humanizePercentage $value }} of its quota {{ $labels.limit }}. Check quorate ctl limits usage." }
+      - alert: QuorateClientsEvicted
+        expr: increase(quorate_connections_evicted_total{NODES}[10m]) > 0
+        labels: { severity: warning }
+        annotations: { summary: "INSTANCE was low on memory and has disconnected the clients that held the most. Its log names them." }
