@@ -70,6 +70,8 @@ struct Wire {
     /// The last time that something happened.
     active_at: Instant,
     is_trimmed: bool,
+    /// What was read since the task last yielded. Unit: bytes.
+    turn_bytes: usize,
 }
 
 /// What has woken the task.
@@ -105,6 +107,7 @@ impl Driver {
             gone_at: None,
             active_at: Instant::now(),
             is_trimmed: true,
+            turn_bytes: 0,
         };
         Driver { socket, last_read: opening.last_read, shutdown, shutdown_timeout: config.shutdown_patience, wire }
     }
@@ -117,6 +120,7 @@ impl Driver {
             Err(error) => Err(error),
         };
         wire.connection.log_end(outcome.as_ref().err());
+        wire.connection.client_mut().note_gone();
         wire.connection.disconnect();
         wire.take_last_input(&mut socket, shutdown_timeout).await;
         let is_heard = outcome.is_ok() && !wire.is_ended;
@@ -161,6 +165,11 @@ impl Wire {
                     return Ok(());
                 }
                 deadline.get_or_insert_with(|| Instant::now() + LAST_WORDS);
+            }
+            // A socket that always has more never makes the task wait.
+            if self.turn_bytes >= self.input.turn_bytes() {
+                self.turn_bytes = 0;
+                yield_now().await;
             }
             let limit = deadline.or_else(|| self.gone_at.map(|at| at + AFTERMATH));
             self.arm(timer.as_mut(), limit);
@@ -226,8 +235,7 @@ impl Wire {
 
     fn read(&mut self, socket: &mut Socket) -> io::Result<()> {
         self.touch();
-        let client = self.connection.client();
-        self.input.is_cautious = !client.is_open() || client.is_blocked();
+        self.input.is_cautious = !self.connection.client().may_read_in_bulk();
         match self.input.read(socket)? {
             // Nothing came, which is no sign of life.
             Read::Bytes(0) => {}
@@ -244,6 +252,7 @@ impl Wire {
     fn receive(&mut self, count: usize) {
         self.connection.client_mut().note_traffic(count, 0);
         metrics::read(count);
+        self.turn_bytes += count;
         self.connection.receive(clock::now(), &mut self.input.buffer, self.is_ended);
     }
 
@@ -289,7 +298,8 @@ impl Wire {
             metrics::written(written);
         }
         self.connection.client().note_unsent(self.output.bytes() + self.connection.unsent_bytes());
-        self.connection.client().note_unfinished_input(self.input.buffer.len() + self.connection.unfinished_bytes());
+        let unfinished = self.input.buffer.len() + self.connection.unfinished_bytes();
+        self.connection.client_mut().note_unfinished_input(unfinished);
         self.follow_back_pressure();
         result
     }

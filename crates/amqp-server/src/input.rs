@@ -29,16 +29,18 @@ impl Input {
         Input { buffer: BytesMut::new(), read_bytes: READ_MIN, is_cautious: true }
     }
 
-    /// Reads the bytes that have arrived, up to about [`BATCH_BYTES`].
+    /// Returns how much is read before other connections get a turn. Unit: bytes.
+    pub(crate) fn turn_bytes(&self) -> usize {
+        if self.is_cautious { READ_MIN } else { BATCH_BYTES }
+    }
+
+    /// Reads the bytes that have arrived, up to about those of one turn.
     ///
     /// # Errors
     /// When the socket is broken.
     pub(crate) fn read(&mut self, socket: &mut Socket) -> io::Result<Read> {
-        let mut most = BATCH_BYTES;
-        if self.is_cautious {
-            self.read_bytes = READ_MIN;
-            most = READ_MIN;
-        }
+        let most = self.turn_bytes();
+        self.read_bytes = self.read_bytes.min(most);
         if let Some(read) = socket.read_secure(&mut self.buffer, most) {
             return read;
         }

@@ -10,7 +10,7 @@ use crate::{clock, socket::Socket};
 impl Wire {
     /// Closes the sending side, and passes bytes and mail to the connection while it wants them, for `limit` at most.
     pub(super) async fn take_last_input(&mut self, socket: &mut Socket, limit: Duration) {
-        if self.connection.wants_last_input() {
+        if self.connection.wants_last_input() && !self.connection.client().is_evicted() {
             socket.close_output();
             timeout(limit, self.listen(socket)).await.ok();
         }

@@ -29,8 +29,20 @@ impl Client {
     }
 
     /// Notes how many received bytes make no whole request yet.
-    pub fn note_unfinished_input(&self, bytes: usize) {
+    pub fn note_unfinished_input(&mut self, bytes: usize) {
         self.listing.holdings.set(Holding::Input, bytes);
+        self.report_holdings();
+    }
+
+    /// Returns whether the client is being disconnected for what it holds.
+    pub fn is_evicted(&self) -> bool {
+        self.listing.holdings.is_stopped()
+    }
+
+    /// Returns whether its socket may be read in large batches: not before its login, while it is blocked, or while the
+    /// clients that the node has just disconnected still hold their memory.
+    pub fn may_read_in_bulk(&self) -> bool {
+        self.is_open && !self.is_blocked && !self.services.pressure().is_recovering()
     }
 
     /// Reserves memory for a large request before the login, from a budget that all clients share. Returns whether the
@@ -48,7 +60,7 @@ impl Client {
     /// When the client is being disconnected for what it holds.
     pub fn check_holdings(&mut self) -> Result<(), Failure> {
         self.report_holdings();
-        if self.listing.holdings.is_stopped() {
+        if self.is_evicted() {
             return Err(Failure::not_allowed("the node is low on memory, and this connection holds too much of it"));
         }
         Ok(())

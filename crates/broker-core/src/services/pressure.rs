@@ -7,8 +7,9 @@ use std::{
     collections::{BTreeMap, BinaryHeap},
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicUsize, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
     },
+    time::{Duration, Instant},
 };
 
 use metadata::{ConnectionId, Destination, Machine};
@@ -37,6 +38,9 @@ const HOLDER_BYTES_MIN: usize = 256 * 1024;
 /// What a client is not blamed for while it is held back: the node has chosen to read that far. Unit: bytes.
 const HELD_BACK_BYTES: usize = 4 * MIB;
 
+/// The time in which the task of a stopped client gets its turn, and frees its memory.
+const RECOVERY: Duration = Duration::from_millis(50);
+
 /// About the memory of an empty queue, and of a binding. Unit: bytes.
 pub(crate) const QUEUE_BYTES: usize = 3 * 1024;
 const BINDING_BYTES: usize = 1024;
@@ -64,6 +68,9 @@ pub(crate) struct Pressure {
     grown: AtomicUsize,
     in_flight: AtomicUsize,
     checking: Mutex<()>,
+    /// When a client was stopped last. The flag spares other clients the lock.
+    stopped_at: Mutex<Instant>,
+    has_stopped: AtomicBool,
 }
 
 impl Default for Pressure {
@@ -75,6 +82,8 @@ impl Default for Pressure {
             grown: AtomicUsize::new(0),
             in_flight: AtomicUsize::new(0),
             checking: Mutex::default(),
+            stopped_at: Mutex::new(Instant::now()),
+            has_stopped: AtomicBool::new(false),
         }
     }
 }
@@ -88,6 +97,14 @@ impl Pressure {
     /// Returns whether one request may allocate this much: at most half of what is left below the limit.
     pub(crate) fn has_room_for(&self, bytes: usize) -> bool {
         bytes <= MIB || self.measure().is_none_or(|memory| bytes <= memory.limit.saturating_sub(memory.used) / 2)
+    }
+
+    /// Returns whether a client was stopped a moment ago.
+    pub(crate) fn is_recovering(&self) -> bool {
+        if self.has_stopped.load(Relaxed) && self.stopped_at.lock().elapsed() > RECOVERY {
+            self.has_stopped.store(false, Relaxed);
+        }
+        self.has_stopped.load(Relaxed)
     }
 
     fn measure(&self) -> Option<MemoryUse> {
@@ -142,7 +159,7 @@ impl Services {
             let exclusive = exclusive_bytes(&self.metadata().read(), client.id());
             let mut bytes = holdings.total() + exclusive;
             if is_alarmed {
-                let read_ahead = holdings.get(Holding::HeldBack) + holdings.get(Holding::Input);
+                let read_ahead = holdings.get(Holding::HeldBack) + holdings.get(Holding::Input).min(HOLDER_BYTES_MIN);
                 bytes = bytes.saturating_sub(read_ahead.min(HELD_BACK_BYTES));
             }
             if holdings.is_stopped() {
@@ -170,6 +187,8 @@ impl Services {
             tracing::warn!(user, vhost, remote = %client.peer(), connection = client.serial(), held_bytes = bytes, purpose, "memory is short, disconnecting the client that holds the most");
             metrics::client_stopped();
             client.holdings.stop();
+            *self.pressure.stopped_at.lock() = Instant::now();
+            self.pressure.has_stopped.store(true, Relaxed);
             let reason =
                 format!("the node is low on memory, and this connection holds {bytes} bytes, mostly for {purpose}");
             self.registry().post_to_connection(client.serial(), Mail::ForceClose(reason));
