@@ -13,6 +13,11 @@ impl Broker {
         self.services.check_memory();
     }
 
+    /// Returns whether one request may allocate so many bytes without bringing the node near its memory limit.
+    pub fn has_room_for(&self, bytes: usize) -> bool {
+        self.services.pressure().has_room_for(bytes)
+    }
+
     /// Returns how much of a limit a virtual host uses on all nodes; for a limit per connection, the most that any uses.
     /// Quotas are only measured while they are in force.
     pub fn vhost_usage(&self, machine: &Machine, vhost: &ShortStr, limit: VhostLimit) -> u64 {

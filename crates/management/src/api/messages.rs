@@ -24,7 +24,7 @@ use super::{
     senders,
 };
 use crate::{
-    budgets::holding,
+    budgets::{Reservation, holding},
     listener::Peer,
     route_table::{Access::Permitted, Routes},
     routes::App,
@@ -169,6 +169,10 @@ async fn get(
         last = Some(message.delivery_tag);
         bytes += MESSAGE_BYTES.max(message.properties.to_bytes().len());
         bytes += show.truncate.map_or(message.body.len(), |most| most.min(message.body.len()));
+        if let Err(failure) = reserve_answer(&app, &caller, bytes, &mut reservation) {
+            client.settle(message.delivery_tag, Settlement::Nack { requeue: true }).await.map_err(failed)?;
+            return Err(failure);
+        }
         append(&mut text, &fetched(&message, client.last_stamp(), show));
     }
     if let Some(last) = last {
@@ -176,6 +180,25 @@ async fn get(
     }
     text.push(b']');
     Ok(json_text(StatusCode::OK, holding(text, reservation)))
+}
+
+/// Finds room for an answer that one large message has taken beyond the size of a small one.
+fn reserve_answer(
+    app: &App,
+    caller: &Caller,
+    bytes: usize,
+    reservation: &mut Option<Reservation>,
+) -> Result<(), Failure> {
+    /// The message, its text, and the answer.
+    const COPIES: usize = 4;
+    if bytes < 2 * SMALL_ANSWER_BYTES || reservation.is_some() {
+        return Ok(());
+    }
+    *reservation = app.budgets.large_answer(caller.user.as_ref());
+    if reservation.is_some() || app.broker.has_room_for(COPIES * bytes) {
+        return Ok(());
+    }
+    Err(Failure::unavailable("the node is low on memory, and other large answers are not read yet: try again later"))
 }
 
 /// Appends an item to the text of a list that is still open.
@@ -196,7 +219,7 @@ async fn look(
     let queue = app.broker.read_metadata().queue(vhost.as_bytes(), name.as_bytes()).map(|queue| queue.id);
     let queue = queue.ok_or_else(Failure::not_found)?;
     let count = look.count.unwrap_or(SEEN).min(SEEN_MAX);
-    let reservation = app.budgets.large_answer(caller.user.as_ref());
+    let mut reservation = app.budgets.large_answer(caller.user.as_ref());
     let bytes_max = if reservation.is_some() { ANSWER_BYTES } else { SMALL_ANSWER_BYTES };
     let bytes_max = u64::try_from(bytes_max).unwrap_or(u64::MAX);
     let (seen, next) =
@@ -205,6 +228,7 @@ async fn look(
     let mut text = br#"{"messages":["#.to_vec();
     seen.iter().for_each(|message| append(&mut text, &record(message, show)));
     text.extend(format!(r#"],"next":{}}}"#, json!(next)).as_bytes());
+    reserve_answer(&app, &caller, text.len(), &mut reservation)?;
     Ok(json_text(StatusCode::OK, holding(text, reservation)))
 }
 
