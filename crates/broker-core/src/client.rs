@@ -18,6 +18,7 @@ mod scram;
 mod stamp;
 mod throttle;
 mod topic_cache;
+mod unconfirmed;
 mod vhost;
 
 use std::{collections::VecDeque, net::SocketAddr, sync::Arc};
@@ -125,6 +126,7 @@ pub struct Client {
     topic_cache: Option<Box<topic_cache::TopicCache>>,
     throttle: throttle::Throttle,
     reported: memory::Reported,
+    unconfirmed: unconfirmed::Unconfirmed,
 }
 
 impl Client {
@@ -176,6 +178,7 @@ impl Client {
             topic_cache: None,
             throttle: throttle::Throttle::default(),
             reported: memory::Reported::default(),
+            unconfirmed: unconfirmed::Unconfirmed::default(),
         }
     }
 

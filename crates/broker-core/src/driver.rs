@@ -200,7 +200,7 @@ impl<P: SingleSession> Driver<P> {
     pub fn skip_input(&mut self) {
         self.skips_input = true;
         self.input = BytesMut::new();
-        self.gate = Gate::default();
+        self.gate.clear(self.core.client());
     }
 
     /// Ends the session and the client.

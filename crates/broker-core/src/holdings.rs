@@ -5,6 +5,8 @@ use std::sync::{
     atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
 };
 
+use types::{FieldTable, FieldValue};
+
 /// What a client holds memory for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Holding {
@@ -127,4 +129,19 @@ impl Drop for Charge {
     fn drop(&mut self) {
         self.set(0);
     }
+}
+
+/// Returns the memory of a decoded table. Unit: bytes.
+pub(crate) fn table_bytes(table: &FieldTable) -> usize {
+    table.0.iter().map(|(name, value)| size_of_val(name) + name.len() + value_bytes(value)).sum()
+}
+
+fn value_bytes(value: &FieldValue) -> usize {
+    let content = match value {
+        FieldValue::LongStr(bytes) | FieldValue::Bytes(bytes) => bytes.len(),
+        FieldValue::Array(values) => values.iter().map(value_bytes).sum(),
+        FieldValue::Table(table) => table_bytes(table),
+        _ => 0,
+    };
+    size_of::<FieldValue>() + content
 }

@@ -69,6 +69,8 @@ pub(crate) struct Services {
     access: AccessTable,
     activities: Activities,
     alarm: Mutex<Option<ShortStr>>,
+    /// What was published in spite of the alarm. Unit: bytes.
+    excused_bytes: Mutex<usize>,
     announcer: Announcer,
     traced_vhosts: TracedVhosts,
     /// Declarations that may be ahead of their turns.
@@ -103,6 +105,7 @@ impl Services {
             access: AccessTable::default(),
             activities: Activities::default(),
             alarm: Mutex::default(),
+            excused_bytes: Mutex::default(),
             announcer,
             traced_vhosts: TracedVhosts::default(),
             ahead: Arc::new(Semaphore::new(DECLARATIONS_AHEAD_MAX)),
@@ -226,8 +229,24 @@ impl Services {
     pub(crate) fn set_alarm(&self, reason: Option<ShortStr>) -> bool {
         let mut alarm = self.alarm.lock();
         let is_new = *alarm != reason;
+        if reason.is_none() {
+            *self.excused_bytes.lock() = 0;
+        }
         *alarm = reason;
         is_new
+    }
+
+    /// Lets a publish pass an alarm, until as much has passed as one client may have in flight.
+    pub(crate) fn excuse(&self, bytes: usize) -> bool {
+        if self.alarm().is_none() {
+            return true;
+        }
+        let mut excused = self.excused_bytes.lock();
+        if *excused >= self.config.in_flight_bytes_max {
+            return false;
+        }
+        *excused += bytes;
+        true
     }
 
     /// Lets one more declaration be ahead of its turn until the permit is dropped; `None`: there are enough.

@@ -8,7 +8,7 @@ use broker_core::{
 };
 use bytes::Bytes;
 use message::Format;
-use mqtt_codec::{AckKind, Error, Packet, Reason, Version};
+use mqtt_codec::{AckKind, Error, Packet, Qos, Reason, Version};
 use types::{Timestamp, timers::Due};
 
 use crate::{
@@ -129,12 +129,14 @@ impl SingleSession for MqttConnection {
 
     fn demand(packet: &Packet) -> Demand {
         match packet {
-            Packet::Publish(publish) => {
-                Demand::Publish { messages: 1, bytes: publish.properties.0.len() + publish.payload.len() }
-            }
+            Packet::Publish(publish) => Demand::Publish {
+                messages: 1,
+                bytes: publish.properties.0.len() + publish.payload.len(),
+                is_confirmed: publish.qos != Qos::AtMostOnce,
+            },
             Packet::Ack(ack) if ack.kind != AckKind::PubRel => Demand::Acknowledge,
             Packet::PingReq => Demand::Free,
-            Packet::Disconnect { .. } => Demand::Close,
+            Packet::Disconnect { .. } => Demand::Leave,
             _ => Demand::Ordered,
         }
     }

@@ -107,7 +107,8 @@ impl SingleSession for StompConnection {
         match frame.command {
             Command::Send => {
                 let headers: usize = frame.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
-                Demand::Publish { messages: 1, bytes: headers + frame.body.len() }
+                let is_confirmed = frame.header("receipt").is_some() || frame.header("transaction").is_some();
+                Demand::Publish { messages: 1, bytes: headers + frame.body.len(), is_confirmed }
             }
             // A receipt vouches for all earlier frames.
             Command::Ack | Command::Nack
@@ -115,6 +116,7 @@ impl SingleSession for StompConnection {
             {
                 Demand::Acknowledge
             }
+            Command::Ack | Command::Nack | Command::Commit => Demand::Settle,
             Command::Disconnect => Demand::Close,
             _ => Demand::Ordered,
         }

@@ -50,6 +50,7 @@ impl StompConnection {
         };
         if transactional {
             self.driver.core.client_mut().check_holdings().map_err(|failure| Error::from(&failure))?;
+            self.transactions.limit_to(self.driver.core.client().transaction_bytes_max());
             return self.transactions.add(&frame, Action::Publish(Box::new(publish)));
         }
         self.requests.push_back(Request::Publish(publish));

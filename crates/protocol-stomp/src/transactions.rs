@@ -22,6 +22,7 @@ const FRAME_BYTES: usize = 256;
 pub(crate) struct Transactions {
     open: BTreeMap<ShortStr, Vec<Action>>,
     charge: Charge,
+    bytes_max: usize,
 }
 
 #[derive(Debug)]
@@ -40,7 +41,12 @@ impl Action {
 
 impl Transactions {
     pub(crate) fn new(charge: Charge) -> Self {
-        Transactions { open: BTreeMap::new(), charge }
+        Transactions { open: BTreeMap::new(), charge, bytes_max: BYTES_MAX }
+    }
+
+    /// Lowers their size limit to that of the client, which a quota may set.
+    pub(crate) fn limit_to(&mut self, bytes: usize) {
+        self.bytes_max = bytes.min(BYTES_MAX);
     }
 
     pub(crate) fn abort_all(&mut self) {
@@ -63,8 +69,11 @@ impl Transactions {
     pub(crate) fn add(&mut self, frame: &Frame, action: Action) -> Result<(), Error> {
         let name = name(frame)?;
         let actions = self.open.get_mut(&name).ok_or_else(|| error(&name, "is not open"))?;
-        if self.charge.bytes() >= BYTES_MAX {
-            return Err(error(&name, &format!("exceeds the limit of {BYTES_MAX} bytes for all open transactions")));
+        if self.charge.bytes() >= self.bytes_max {
+            return Err(error(
+                &name,
+                &format!("exceeds the limit of {} bytes for all open transactions", self.bytes_max),
+            ));
         }
         self.charge.set(self.charge.bytes() + action.bytes());
         actions.push(action);

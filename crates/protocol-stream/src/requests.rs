@@ -98,6 +98,7 @@ impl Session {
 pub(crate) fn demand(request: &Request) -> Demand {
     match request {
         Request::Publish { entries, .. } => Demand::Publish {
+            is_confirmed: true,
             messages: entries.iter().map(|one| one.entry.count()).sum(),
             bytes: entries.iter().flat_map(|one| one.entry.bodies()).map(Bytes::len).sum(),
         },

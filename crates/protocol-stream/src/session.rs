@@ -208,7 +208,7 @@ impl Session {
     /// Returns the next request, if one may be served now.
     fn next_request(&mut self, client: &mut Client, slice: &mut TimeSlice) -> Option<Request> {
         if self.is_closed() {
-            self.gate = Gate::default();
+            self.gate.clear(client);
         } else if self.is_input_over {
             client.note_gone();
         }

@@ -186,7 +186,9 @@ impl SingleSession for ZeroMqConnection {
 
     fn demand(event: &Event) -> Demand {
         match event {
-            Event::Message(frames) => Demand::Publish { messages: 1, bytes: frames.iter().map(Bytes::len).sum() },
+            Event::Message(frames) => {
+                Demand::Publish { messages: 1, bytes: frames.iter().map(Bytes::len).sum(), is_confirmed: false }
+            }
             _ => Demand::Free,
         }
     }

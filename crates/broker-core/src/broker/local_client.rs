@@ -282,6 +282,12 @@ impl LocalClient {
                 return Ok(result);
             }
             if tokio::time::timeout_at(deadline, mailbox.arrived()).await.is_err() {
+                if self.connection.client().is_held_back() {
+                    let reason = self.connection.client().block_reason().cloned();
+                    return Err(ClientError::Blocked(
+                        reason.unwrap_or_else(|| ShortStr::from_static("a rate limit is reached")),
+                    ));
+                }
                 let is_unrepaired = self.connection.awaits_repair(CHANNEL);
                 return Err(if is_unrepaired { super::messages::unrepaired() } else { ClientError::Unavailable });
             }

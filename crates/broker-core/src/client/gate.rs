@@ -1,10 +1,11 @@
 //! Holds back the requests that an alarm or a quota does not admit, and lets those pass that relieve the broker.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, time::Duration};
 
 use super::{
     Client, ClientEvent,
     throttle::{Reservation, Verdict},
+    unconfirmed::Place,
 };
 use crate::{Charge, Holding};
 
@@ -20,6 +21,8 @@ pub enum Demand {
         messages: usize,
         /// The size of their bodies and properties.
         bytes: usize,
+        /// Set if the client does not take it for stored before it is told so. Acknowledgements may then overtake it.
+        is_confirmed: bool,
     },
     /// It declares this many objects, and waits for the rate of declarations.
     Declare(usize),
@@ -27,8 +30,12 @@ pub enum Demand {
     Ordered,
     /// It waits for earlier requests, and ends the session.
     Close,
-    /// It acknowledges messages, and overtakes.
+    /// The same without an answer, so that it also counts if the requests before it are dropped.
+    Leave,
+    /// It acknowledges messages, and overtakes all but publishes without a confirm.
     Acknowledge,
+    /// It settles messages, but has to wait for earlier requests.
+    Settle,
     /// It overtakes, as pings and credit do.
     Free,
 }
@@ -44,10 +51,16 @@ pub struct Gate<T> {
 
 #[derive(Debug)]
 struct Held<T> {
-    requests: VecDeque<(Demand, usize, T)>,
+    requests: VecDeque<Waiting<T>>,
     charge: Charge,
-    /// Set if an acknowledgement has passed them. They may be the results of its message, and must not be dropped.
-    is_overtaken: bool,
+}
+
+#[derive(Debug)]
+struct Waiting<T> {
+    request: T,
+    demand: Demand,
+    bytes: usize,
+    place: Place,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -77,58 +90,81 @@ impl<T> Gate<T> {
     /// Returns whether every request would pass, so that it need not be offered.
     #[inline]
     pub fn is_open_for(&self, client: &Client) -> bool {
-        self.is_empty() && self.stage == Stage::Open && client.is_unrestricted()
+        self.is_empty() && self.stage == Stage::Open && client.is_unrestricted() && !client.unconfirmed.has_dropped
     }
 
     /// Returns the request if it may be served now, and holds it otherwise. `bytes` is the size of its content. This and
     /// [`Gate::release`] may cause [`ClientEvent`]s.
     pub fn offer(&mut self, client: &mut Client, demand: Demand, bytes: usize, request: T) -> Option<T> {
-        if self.stage == Stage::Discarding {
+        if self.stage == Stage::Discarding || client.unconfirmed.has_dropped {
             return None;
         }
-        if self.is_empty() && self.admit(client, demand) == Verdict::Pass {
+        let may_overtake = matches!(demand, Demand::Acknowledge | Demand::Free);
+        if (self.is_empty() || may_overtake) && self.admit(client, demand, u64::MAX) == Verdict::Pass {
             return Some(request);
+        }
+        // An acknowledgement may cover earlier deliveries, so it stays behind earlier settlements too.
+        let stops_acks =
+            matches!(demand, Demand::Publish { is_confirmed: false, .. } | Demand::Acknowledge | Demand::Settle);
+        let place = client.unconfirmed.place(stops_acks);
+        match demand {
+            Demand::Close | Demand::Leave => self.close(),
+            Demand::Acknowledge => {
+                client.unconfirmed.last_ack = place.number;
+                client.retry_in(Duration::ZERO);
+            }
+            _ => {}
         }
         let held = self.held.get_or_insert_with(|| {
-            Box::new(Held {
-                requests: VecDeque::new(),
-                charge: client.charge(Holding::HeldBack, 0),
-                is_overtaken: false,
-            })
+            Box::new(Held { requests: VecDeque::new(), charge: client.charge(Holding::HeldBack, 0) })
         });
-        if matches!(demand, Demand::Acknowledge | Demand::Free) {
-            held.is_overtaken |= demand == Demand::Acknowledge;
-            return Some(request);
-        }
-        held.charge.set(held.charge.bytes() + REQUEST_BYTES + bytes);
-        held.requests.push_back((demand, REQUEST_BYTES + bytes, request));
-        if demand == Demand::Close {
-            self.close();
-        }
+        let bytes = REQUEST_BYTES + bytes;
+        held.charge.set(held.charge.bytes() + bytes);
+        held.requests.push_back(Waiting { request, demand, bytes, place });
         None
     }
 
     /// Returns the first held request if it may be served now. To be called after mail, and after a request was held.
     #[inline]
     pub fn release(&mut self, client: &mut Client) -> Option<T> {
-        let held = self.held.as_ref()?;
-        let (&(demand, bytes, _), is_overtaken) = (held.requests.front()?, held.is_overtaken);
-        if client.throttle.is_gone {
+        let &Waiting { demand, bytes, place: Place { number, .. }, .. } = self.held.as_ref()?.requests.front()?;
+        if client.unconfirmed.has_dropped {
+            return self.discard(client);
+        }
+        if client.is_gone() {
             self.abandon();
         }
-        let may_part = match self.admit(client, demand) {
-            Verdict::Pass => return self.take_first(),
+        let holds_up_ack = number < client.unconfirmed.last_ack;
+        let passes = match self.admit(client, demand, number) {
+            Verdict::Pass => true,
             Verdict::Later => return None,
-            Verdict::Alarm => self.stage >= Stage::Closing,
-            Verdict::QuotaFull => self.stage == Stage::Abandoned && is_overtaken,
+            Verdict::Alarm => (holds_up_ack || self.stage >= Stage::Closing) && client.excuse(bytes),
+            Verdict::QuotaFull => holds_up_ack && client.excuse(bytes),
         };
-        if may_part && client.admit_parting(bytes) {
+        if passes {
+            if holds_up_ack {
+                // That acknowledgement may wait in another session.
+                client.retry_in(Duration::ZERO);
+            }
             return self.take_first();
         }
-        if self.stage == Stage::Abandoned {
-            self.discard(client);
-        }
-        None
+        if self.stage == Stage::Abandoned { self.discard(client) } else { None }
+    }
+
+    /// Drops the held requests, because their session is over.
+    pub fn clear(&mut self, client: &Client) {
+        let Some(held) = self.held.take() else { return };
+        self.reservation = Reservation::default();
+        let (user, vhost) = (client.user_name().to_string_lossy(), client.vhost.to_string_lossy());
+        let reason = client.block_reason().map(ToString::to_string);
+        tracing::warn!(
+            user,
+            vhost,
+            connection = client.serial(),
+            count = held.requests.len(),
+            reason,
+            "dropped the unconfirmed requests of a blocked client that has left"
+        );
     }
 
     /// Notes that the client waits for its session to end. An alarm does not hold that up.
@@ -141,37 +177,40 @@ impl<T> Gate<T> {
         self.stage = self.stage.max(Stage::Abandoned);
     }
 
-    fn admit(&mut self, client: &mut Client, demand: Demand) -> Verdict {
+    fn admit(&mut self, client: &mut Client, demand: Demand, number: u64) -> Verdict {
         match demand {
-            Demand::Publish { messages, bytes } => client.admit_publish(messages, bytes, &mut self.reservation),
+            Demand::Publish { messages, bytes, .. } => client.admit_publish(messages, bytes, &mut self.reservation),
             Demand::Declare(count) => client.admit_declarations(count, &mut self.reservation),
-            Demand::Ordered | Demand::Close | Demand::Acknowledge | Demand::Free => Verdict::Pass,
+            Demand::Acknowledge if client.unconfirmed.has_any_before(number) => {
+                client.retry_in(Duration::MAX);
+                Verdict::Later
+            }
+            Demand::Ordered | Demand::Settle | Demand::Close | Demand::Leave | Demand::Acknowledge | Demand::Free => {
+                Verdict::Pass
+            }
         }
     }
 
     fn take_first(&mut self) -> Option<T> {
         let held = self.held.as_mut()?;
-        let (_, bytes, request) = held.requests.pop_front()?;
+        let Waiting { bytes, request, .. } = held.requests.pop_front()?;
         held.charge.set(held.charge.bytes() - bytes);
         self.held.take_if(|held| held.requests.is_empty());
         Some(request)
     }
 
-    fn discard(&mut self, client: &mut Client) {
-        let count = self.held.as_ref().map_or(0, |held| held.requests.len());
-        *self = Gate { stage: Stage::Discarding, ..Gate::default() };
-        let reason = client.block_reason().map(ToString::to_string).unwrap_or_default();
-        let (user, vhost) = (client.user_name().to_string_lossy(), client.vhost.to_string_lossy());
-        tracing::warn!(
-            user,
-            vhost,
-            connection = client.serial(),
-            count,
-            reason,
-            "dropped the unconfirmed requests of a blocked client that has left"
-        );
-        if client.throttle.is_gone && !client.is_closed {
-            client.emit(ClientEvent::ForceClose(format!("the client left while it was blocked: {reason}")));
+    /// Drops the held requests and all later ones. Returns the one with which the client has left, if there is one.
+    fn discard(&mut self, client: &mut Client) -> Option<T> {
+        let requests = &mut self.held.as_mut()?.requests;
+        let leave = requests.iter().position(|one| one.demand == Demand::Leave).and_then(|at| requests.remove(at));
+        self.clear(client);
+        self.stage = Stage::Discarding;
+        if leave.is_none() && (client.is_gone() || client.is_closed) {
+            client.unconfirmed.has_dropped = true;
+            if !client.is_closed {
+                client.emit(ClientEvent::ForceClose("the client left while it was blocked".to_owned()));
+            }
         }
+        leave.map(|one| one.request)
     }
 }

@@ -42,9 +42,8 @@ pub(super) struct Throttle {
     retry_at: Option<Instant>,
     /// The virtual host that it waits to open.
     opening: Option<Box<(ShortStr, Reservation)>>,
-    /// What it has published in spite of the current block, since it was closing. Unit: bytes.
-    parting_bytes: usize,
-    pub(super) is_gone: bool,
+    /// When it closed its socket.
+    gone_at: Option<Instant>,
 }
 
 /// What one request has taken from the rates: nothing yet, or all, with the tickets that it still waits for.
@@ -69,7 +68,7 @@ impl Client {
 
     /// Returns whether the client's socket may be read. That of a client that is held back is read a little further.
     pub fn may_read(&self) -> bool {
-        let is_leaving = self.throttle.is_gone && self.held_back_bytes() == 0;
+        let is_leaving = self.is_gone() && self.held_back_bytes() == 0;
         let has_room = self.held_back_bytes() + self.listing.holdings.get(Holding::Input) < READ_AHEAD;
         !self.is_over_limit() && (!self.is_held_back() || has_room || is_leaving)
     }
@@ -91,9 +90,34 @@ impl Client {
 
     /// Notes that the client has closed its socket, though input may be left. It then waits for no block to end.
     pub fn note_gone(&mut self) {
-        if !std::mem::replace(&mut self.throttle.is_gone, true) && self.is_held_back() {
+        if self.is_gone() {
+            return;
+        }
+        self.throttle.gone_at = Some(Instant::now());
+        if self.is_held_back() {
             self.mailbox.push(Mail::Admit);
         }
+    }
+
+    pub(crate) fn is_gone(&self) -> bool {
+        self.throttle.gone_at.is_some()
+    }
+
+    /// Returns whether the client has been gone for a while, and a rate still holds its last requests back.
+    pub(crate) fn is_long_gone(&self) -> bool {
+        self.held_back_bytes() > 0 && self.throttle.gone_at.is_some_and(|at| at.elapsed() >= Duration::from_secs(1))
+    }
+
+    /// Returns what a publish has taken from the rates, since the client had no right to it.
+    pub(crate) fn refund_publish(&self, bytes: usize) {
+        for account in &self.throttle.accounts {
+            account.refund(&[(Measure::PublishRate, 1), (Measure::PublishByteRate, wide(bytes))]);
+        }
+    }
+
+    /// Returns whether its protocol limits publishers by credit.
+    pub(crate) fn uses_credit(&self) -> bool {
+        self.throttle.uses_credit_under_alarm
     }
 
     #[inline]
@@ -105,7 +129,7 @@ impl Client {
     #[inline]
     pub(super) fn is_unrestricted(&self) -> bool {
         self.has_published
-            && !self.is_blocked
+            && !self.is_held_back()
             && !self.has_quotas()
             && self.throttle.version == self.services.quotas().version()
     }
@@ -126,7 +150,7 @@ impl Client {
     }
 
     /// Returns how much its open transactions may hold. A commit does not wait for a quota, so they have to fit it.
-    pub(crate) fn transaction_bytes_max(&self) -> usize {
+    pub fn transaction_bytes_max(&self) -> usize {
         let quotas = self.throttle.accounts.iter().filter_map(|account| usize::try_from(account.storage_limit()?).ok());
         quotas.fold(self.services.config().transaction_bytes_max, usize::min)
     }
@@ -156,7 +180,7 @@ impl Client {
         }
         self.is_blocked = reason.is_some();
         self.throttle.reason.clone_from(&reason);
-        self.throttle.parting_bytes = 0;
+
         self.emit(reason.map_or(ClientEvent::Unblocked, ClientEvent::Blocked));
     }
 
@@ -194,13 +218,9 @@ impl Client {
         self.pay(&[(Measure::DeclareRate, wide(count))], reservation)
     }
 
-    /// Lets a closing client publish in spite of a block, as much as it might have had in flight.
-    pub(super) fn admit_parting(&mut self, bytes: usize) -> bool {
-        if self.throttle.parting_bytes >= self.services.config().in_flight_bytes_max {
-            return false;
-        }
-        self.throttle.parting_bytes += bytes;
-        true
+    /// Lets a publish pass in spite of a block. All clients share the allowance, so reconnecting gains nothing.
+    pub(super) fn excuse(&self, bytes: usize) -> bool {
+        self.throttle.accounts.iter().all(|account| account.excuse(wide(bytes))) && self.services.excuse(bytes)
     }
 
     /// Returns whether the connection rates let the client open a virtual host now. If not, that is tried again.

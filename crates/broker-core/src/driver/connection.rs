@@ -82,7 +82,8 @@ impl<P: SingleSession> ProtocolConnection for P {
         let is_due = driver.reassure_at.take_if(|at| *at <= now).is_some() && !driver.is_closed;
         let is_paused = !driver.is_reading || driver.core.client().is_held_back();
         driver.watch_unread_input();
-        if is_due && is_paused && self.output_bytes() == 0 {
+        // A write to a closed socket would reset it, and lose its unread input.
+        if is_due && is_paused && !self.client().is_gone() && self.output_bytes() == 0 {
             self.reassure();
         }
         if let Some(due) = self.driver().timers.due(now) {

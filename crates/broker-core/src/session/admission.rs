@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
-use types::{FieldTable, FieldValue};
-
 use super::{
     Connection, Protocol,
     order::Session,
     request::{Call, Disposition, Request},
     shared::Context,
 };
-use crate::Demand;
+use crate::{Demand, holdings::table_bytes};
 
 impl Session {
     /// Executes a request, unless an alarm, a quota or an earlier request holds it back.
@@ -21,7 +19,13 @@ impl Session {
         }
         let bytes = request.content_bytes();
         let demand = match &request {
-            Request::Publish(_) if !cx.shared.has_own_gate => Demand::Publish { messages: 1, bytes },
+            Request::Publish(publish) if !cx.shared.has_own_gate => {
+                // Where publishers have credit, a message without a confirm was sent as at-most-once.
+                let is_confirmed =
+                    publish.confirm_seq.is_some() || publish.transactional || cx.shared.client.uses_credit();
+                Demand::Publish { messages: 1, bytes, is_confirmed }
+            }
+            Request::Settle { .. } if cx.shared.has_own_gate => Demand::Ordered,
             Request::Call(call) if call.is_declaration() => Demand::Declare(1),
             Request::Settle { disposition: Disposition::Ack | Disposition::Discard, transactional: false, .. } => {
                 Demand::Acknowledge
@@ -58,6 +62,11 @@ impl Session {
 impl Connection {
     /// Lets all sessions execute the held requests that may pass now.
     pub(super) fn release_held(&mut self, protocol: &mut impl Protocol) {
+        if self.shared.client.is_long_gone() {
+            for session in self.channels.values_mut().chain(&mut self.lingering) {
+                session.stop_consuming(&mut self.shared);
+            }
+        }
         let sessions = self.channels.values_mut().chain(&mut self.lingering);
         for session in sessions.filter(|session| !session.gate.is_empty()) {
             session.touch(&mut self.shared.touched);
@@ -92,18 +101,4 @@ impl Request {
             _ => 0,
         }
     }
-}
-
-pub(super) fn table_bytes(table: &FieldTable) -> usize {
-    table.0.iter().map(|(name, value)| size_of_val(name) + name.len() + value_bytes(value)).sum()
-}
-
-fn value_bytes(value: &FieldValue) -> usize {
-    let content = match value {
-        FieldValue::LongStr(bytes) | FieldValue::Bytes(bytes) => bytes.len(),
-        FieldValue::Array(values) => values.iter().map(value_bytes).sum(),
-        FieldValue::Table(table) => table_bytes(table),
-        _ => 0,
-    };
-    size_of::<FieldValue>() + content
 }

@@ -40,17 +40,21 @@ impl Session {
         self.endpoint.is_open = false;
     }
 
+    /// Returns the deliveries of a client that is gone, while its last publishes still wait. A client id has to last until those are done.
+    pub(super) fn stop_consuming(&mut self, shared: &mut Shared) {
+        if self.state_queue.is_none() && self.declaring.operations.is_empty() && !self.endpoint.holding.is_empty() {
+            self.leave_groups(shared);
+            self.touch(&mut shared.touched);
+        }
+    }
+
     /// Ends the session in all its groups, with the last chunk of each.
     pub(crate) fn end(&mut self, shared: &mut Shared) {
         self.forget_backlog(shared);
         self.publishing.transaction.forget(shared);
         self.consuming.abandon_get(shared, &mut self.endpoint, self.declaring.operations.first());
         self.declaring.operations.clear();
-        self.consuming.end_all(shared, &mut self.endpoint);
-        self.leave_state_queue(shared);
-        for group in std::mem::take(&mut self.endpoint.holding) {
-            self.endpoint.chunk(shared, group).push(Command::CloseSession);
-        }
+        self.leave_groups(shared);
         self.flush(shared);
         shared.client.services.registry().close(self.endpoint.session);
         // Nobody hears the answers any more.
@@ -63,6 +67,14 @@ impl Session {
         shared.client.services.activities().turn_over(Turnover::ChannelClosed);
         if self.has_published() {
             shared.client.services.activities().publisher_removed(shared.client.protocol.counted_as);
+        }
+    }
+
+    fn leave_groups(&mut self, shared: &mut Shared) {
+        self.consuming.end_all(shared, &mut self.endpoint);
+        self.leave_state_queue(shared);
+        for group in std::mem::take(&mut self.endpoint.holding) {
+            self.endpoint.chunk(shared, group).push(Command::CloseSession);
         }
     }
 

@@ -216,7 +216,7 @@ impl Session {
     /// Discards the backlog.
     pub(crate) fn forget_backlog(&mut self, shared: &mut Shared) {
         self.backlog = VecDeque::new();
-        self.gate = Gate::default();
+        self.gate.clear(&shared.client);
         shared.client.backlog_bytes -= std::mem::take(&mut self.backlog_bytes);
     }
 
@@ -254,6 +254,11 @@ impl Session {
         let (shared, to) = (&mut *cx.shared, self.endpoint.address());
         let may_ask = failure.is_denial && self.questions < QUESTIONS_MAX;
         if !may_ask || !shared.client.ask_unanswered(shared.client.vhost.clone(), Mail::Resume { to }) {
+            if let Retry::Publish(publish) = &retry
+                && failure.is_denial
+            {
+                shared.client.refund_publish(publish.properties.len() + publish.body.len());
+            }
             return match retry {
                 Retry::Publish(Publish { confirm_seq, transactional: false, .. }) if self.endpoint.serves_link => {
                     note_failure(shared, &failure);

@@ -59,8 +59,12 @@ async fn acknowledgements_and_a_close_get_past_a_blocked_publish() {
     client.publish("", "results", "m");
     client.ack(1, false);
     assert_eq!(client.expect_delivery().await.1, "second");
+    let mut other = Client::connect(&broker).await;
+    assert_eq!(other.declare("results").await.message_count, 1, "the result is stored before its task is gone");
+
+    client.publish("", "results", "m");
 
     client.send(1, channel::Close { reply_code: 200, reply_text: short(""), class_id: 0, method_id: 0 });
     client.expect::<channel::CloseOk>().await;
-    assert_eq!(Client::connect(&broker).await.declare("results").await.message_count, 1);
+    assert_eq!(other.declare("results").await.message_count, 2);
 }

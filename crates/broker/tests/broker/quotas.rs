@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use amqp_codec::{
     ReplyCode,
-    methods::{connection, queue},
+    methods::{basic, connection, queue},
 };
 use metadata::{Command, Quota, SetUserLimit, SetVhostLimit, UserLimit, VhostLimit};
 use tokio::time::Instant;
 
 use crate::{
-    client::{Client, short},
+    client::{Client, consume, short},
     fake::Fake,
 };
 
@@ -140,5 +140,34 @@ async fn a_new_binding_beyond_the_quota_is_refused_and_a_deleted_one_makes_room(
         let text =
             format!("{tenant} has reached its limit max-bindings{suffix} (2): delete unused ones, or raise the limit");
         client.expect_channel_error(ReplyCode::PreconditionFailed, &text).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_ack_on_another_channel_is_dropped_with_the_unconfirmed_result_before_it() {
+    for has_confirms in [false, true] {
+        let (fake, broker) = Fake::start();
+        let mut worker = Client::connect(&broker).await;
+        worker.declare("results").await;
+        worker.declare("tasks").await;
+        worker.publish("", "tasks", "m");
+        worker.open_channel(2).await;
+        if has_confirms {
+            worker.select_confirms().await;
+        }
+        worker.send(2, consume("tasks", "c"));
+        worker.expect::<basic::ConsumeOk>().await;
+        worker.expect_delivery().await;
+        set(&fake, VHOST, "max-stored-bytes", Some(0));
+
+        worker.publish("", "results", &"m".repeat(70_000));
+        worker.send(2, basic::Ack { delivery_tag: 1, multiple: false });
+        worker.hang_up();
+        while !worker.handler.is_finished() {
+            worker.mail().await;
+        }
+
+        let left = Client::connect(&broker).await.declare("tasks").await.message_count;
+        assert_eq!(left, u32::from(!has_confirms));
     }
 }

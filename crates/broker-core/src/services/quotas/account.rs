@@ -106,6 +106,20 @@ impl Account {
         self.state.lock().bucket(measure)?.next_wait(Instant::now())
     }
 
+    pub(crate) fn refund(&self, cost: Cost<'_>) {
+        let mut state = self.state.lock();
+        for &(measure, tokens) in cost {
+            if let Some(bucket) = state.bucket(measure) {
+                bucket.refund(tokens);
+            }
+        }
+    }
+
+    /// Returns whether a message may be stored though the quota is full.
+    pub(crate) fn excuse(&self, bytes: u64) -> bool {
+        self.state.lock().storage.as_mut().is_none_or(|storage| storage.excuse(bytes))
+    }
+
     pub(crate) fn counts_objects(&self) -> bool {
         !self.state.lock().counted.is_empty()
     }
@@ -157,8 +171,6 @@ impl Ticket {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        if let Some(bucket) = self.account.state.lock().bucket(self.measure) {
-            bucket.refund(self.tokens);
-        }
+        self.account.refund(&[(self.measure, self.tokens)]);
     }
 }

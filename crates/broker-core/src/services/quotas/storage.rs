@@ -15,6 +15,9 @@ const WINDOW: usize = 10;
 /// The quota counts as full when less than this part of it is free. Each window only fills a share of the free part.
 const FULL_DIVISOR: u64 = 100;
 
+/// What a node admits to a full quota so that the acknowledgements behind it can pass. Unit: bytes.
+const EXCUSED_BYTES_MAX: u64 = 64 * 1024;
+
 /// Whether a quota admits another message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Room {
@@ -38,6 +41,8 @@ pub(super) struct Storage {
     /// The rounds until the leaders of all groups have reported for it.
     rounds_to_wait: usize,
     logged_at: Option<Instant>,
+    /// What was admitted since the quota is full.
+    excused: u64,
 }
 
 impl Storage {
@@ -52,6 +57,7 @@ impl Storage {
             nodes: 1,
             rounds_to_wait,
             logged_at: None,
+            excused: 0,
         }
     }
 
@@ -68,6 +74,14 @@ impl Storage {
 
     pub(super) fn admit(&mut self, bytes: u64) {
         self.admitted[0] += bytes;
+    }
+
+    pub(super) fn excuse(&mut self, bytes: u64) -> bool {
+        if self.excused + bytes > EXCUSED_BYTES_MAX {
+            return false;
+        }
+        self.excused += bytes;
+        true
     }
 
     /// Forgets the queues that are empty and were not published to lately. Returns the size of the others.
@@ -97,6 +111,9 @@ impl Storage {
         self.nodes = if self.quota.is_per_connection() { 1 } else { nodes };
         self.admitted.rotate_right(1);
         self.admitted[0] = 0;
+        if self.room() != Room::Full {
+            self.excused = 0;
+        }
         self.rounds_to_wait = self.rounds_to_wait.saturating_sub(1);
     }
 }

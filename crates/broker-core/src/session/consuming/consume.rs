@@ -9,7 +9,6 @@ use types::{FieldTable, FieldValue, ShortStr};
 use super::{
     super::{
         Protocol, Response,
-        admission::table_bytes,
         declaring::{LastQueue, Place, Step},
         endpoint::Endpoint,
         request::Subscribe,
@@ -26,6 +25,7 @@ use super::{
 use crate::{
     Holding,
     failure::{self, Failure},
+    holdings::table_bytes,
     listing::{Held, encoded},
     metrics, names, reply_to,
 };

@@ -65,7 +65,10 @@ pub(super) fn store_all(
                 shared.client.note_stored(0, &[place.queue]);
                 stored.push(new);
             }
-            Err(failure) => note_failure(shared, failure),
+            Err(failure) => {
+                shared.client.refund_publish(publish.properties.len() + publish.body.len());
+                note_failure(shared, failure);
+            }
         }
     }
     Ok(stored)
