@@ -12,13 +12,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use metadata::{ConnectionId, Destination, Machine};
+use metadata::{Command, ConnectionId, Destination, Machine};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use types::ShortStr;
 
 use super::{Services, mailbox::Mail};
-use crate::{Holding, listing, metrics};
+use crate::{Holding, holdings::table_bytes, listing, metrics};
 
 const MIB: usize = 1024 * 1024;
 
@@ -32,8 +32,9 @@ const TARGET_PERCENT: usize = 70;
 /// While large holders have less than this percentage of the limit together, they are not the cause.
 const HOLDERS_PERCENT: usize = 20;
 
-/// A client that holds less is never stopped. Unit: bytes.
+/// A client that holds less is not stopped, unless it has the second amount in transactions and unfinished messages. Unit: bytes.
 const HOLDER_BYTES_MIN: usize = 256 * 1024;
+const UNFINISHED_BYTES_MIN: usize = 16 * 1024;
 
 /// What a client is not blamed for while it is held back: the node has chosen to read that far. Unit: bytes.
 const HELD_BACK_BYTES: usize = 4 * MIB;
@@ -42,8 +43,11 @@ const HELD_BACK_BYTES: usize = 4 * MIB;
 const RECOVERY: Duration = Duration::from_millis(50);
 
 /// About the memory of an empty queue, and of a binding. Unit: bytes.
-pub(crate) const QUEUE_BYTES: usize = 3 * 1024;
+const QUEUE_BYTES: usize = 3 * 1024;
 const BINDING_BYTES: usize = 1024;
+
+/// A binding's arguments are also part of its key.
+const ARGUMENT_COPIES: usize = 2;
 
 /// The memory that all clients together may use for large requests before their login. Unit: bytes.
 const LOGIN_BYTES_MAX: usize = 4 * MIB;
@@ -144,14 +148,19 @@ impl Services {
         if limit < LIMIT_MIN || used < STOP_ABOVE_PERCENT * percent {
             return;
         }
-        let (tenants, leaving) = self.holders();
-        let held: usize = tenants.values().flatten().map(|holder| holder.bytes).sum();
-        let excess = used.saturating_sub(TARGET_PERCENT * percent + leaving);
-        self.stop_largest(tenants, excess.min(held.saturating_sub(HOLDERS_PERCENT * percent)));
+        // Deliveries may be counted many times over, so they are blamed only if nothing else explains the shortage.
+        for with_deliveries in [false, true] {
+            let (tenants, leaving) = self.holders(with_deliveries);
+            let held: usize = tenants.values().flatten().map(|holder| holder.bytes).sum();
+            if held > HOLDERS_PERCENT * percent {
+                let excess = used.saturating_sub(TARGET_PERCENT * percent + leaving);
+                return self.stop_largest(tenants, excess.min(held - HOLDERS_PERCENT * percent));
+            }
+        }
     }
 
     /// Returns the large holders by virtual host and user, and the bytes of those that are stopped already.
-    fn holders(&self) -> (Holders, usize) {
+    fn holders(&self, with_deliveries: bool) -> (Holders, usize) {
         let (mut tenants, mut leaving) = (Holders::new(), 0);
         let is_alarmed = self.alarm().is_some();
         for (tenant, client) in self.registry().logged_in() {
@@ -164,7 +173,13 @@ impl Services {
             }
             if holdings.is_stopped() {
                 leaving += bytes;
-            } else if bytes >= HOLDER_BYTES_MIN {
+                continue;
+            }
+            if !with_deliveries {
+                bytes = bytes.saturating_sub(holdings.get(Holding::Deliveries) + holdings.get(Holding::Output));
+            }
+            let unfinished = holdings.get(Holding::Transactions) + holdings.get(Holding::Input);
+            if bytes >= HOLDER_BYTES_MIN || bytes.min(unfinished) >= UNFINISHED_BYTES_MIN {
                 let (_, purpose) = holdings.largest().max((exclusive, "exclusive queues and their bindings"));
                 tenants.entry(tenant).or_default().push(Holder { bytes, purpose, client });
             }
@@ -203,8 +218,20 @@ type Holders = BTreeMap<(ShortStr, ShortStr), Vec<Holder>>;
 /// Returns about the memory of the queues and bindings that end with a connection. Unit: bytes.
 fn exclusive_bytes(machine: &Machine, connection: ConnectionId) -> usize {
     let bytes_of = |queue: &metadata::Queue| {
-        let bindings = machine.bindings_to(queue.vhost.as_bytes(), &Destination::Queue(queue.id)).count();
-        QUEUE_BYTES + bindings * BINDING_BYTES
+        let destination = Destination::Queue(queue.id);
+        let bindings = machine.bindings_to(queue.vhost.as_bytes(), &destination);
+        let of_bindings: usize =
+            bindings.map(|binding| BINDING_BYTES + ARGUMENT_COPIES * table_bytes(binding.arguments)).sum();
+        QUEUE_BYTES + table_bytes(&queue.arguments) + of_bindings
     };
     machine.queues_of_connection(connection).map(bytes_of).sum()
+}
+
+/// Returns about the memory that a change of the metadata adds. Unit: bytes.
+pub(crate) fn declared_bytes(command: &Command) -> usize {
+    match command {
+        Command::DeclareQueue(declare) => QUEUE_BYTES + table_bytes(&declare.arguments),
+        Command::Bind(bind) => BINDING_BYTES + ARGUMENT_COPIES * table_bytes(&bind.arguments),
+        _ => 0,
+    }
 }

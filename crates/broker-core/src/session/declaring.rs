@@ -118,7 +118,7 @@ impl Declaring {
     ) {
         self.operations.set(caller, step);
         let (backend, mailbox) = (cx.shared.client.services.backend(), &cx.shared.client.mailbox);
+        cx.shared.client.services.holdings_grew(crate::services::pressure::declared_bytes(&command));
         changes::propose(backend, mailbox, endpoint.address(), caller.operation, command, cx.shared.client.creator());
-        cx.shared.client.services.holdings_grew(crate::services::pressure::QUEUE_BYTES);
     }
 }
