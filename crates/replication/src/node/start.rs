@@ -296,6 +296,8 @@ impl Inner {
             liveness: Arc::clone(&self.liveness),
             meta: Arc::clone(&self.meta),
             changes: self.meta.changes().of(group),
+            bodies: Arc::clone(&bodies),
+            effects: Arc::clone(&effects),
             sessions: Arc::clone(&self.sessions),
         };
         let supervising = until(supervisor.run(), context.shutdown.clone());

@@ -174,6 +174,8 @@ pub(crate) struct LocalSupervisor {
     /// Queues of the group whose settings have changed.
     pub changes: Arc<GroupChanges>,
     pub sessions: Arc<dyn Sessions>,
+    pub bodies: Arc<LocalBodies>,
+    pub effects: Arc<EffectQueue>,
 }
 
 /// How often the supervisor looks when nothing wakes it.
@@ -189,6 +191,10 @@ impl LocalSupervisor {
                 () = self.rounds.next(SUPERVISOR_ROUND) => {}
                 () = self.liveness.changed() => {}
                 () = self.changes.changed() => {}
+            }
+            if self.bodies.take_retry() {
+                let machine = self.machine.lock();
+                self.effects.push(Effect::Repaired(machine.letters_in_flight().collect()));
             }
             let known = self.machine.lock().nodes();
             let verdict = |node| match node == self.node {

@@ -16,7 +16,10 @@ use std::{
 use bytes::Bytes;
 use parking_lot::Mutex;
 use storage::{LogStore, packed::unpack};
-use tokio::sync::{Notify, oneshot};
+use tokio::{
+    sync::{Notify, oneshot},
+    time::Instant,
+};
 use types::GroupId;
 
 use crate::queues::effects::Blobs;
@@ -31,7 +34,10 @@ const STEP_BYTES: usize = 4 * 1024 * 1024;
 const BLOB_OVERHEAD: usize = 96;
 
 /// How long the group waits for the disk after a batch. A disk that hangs must not stop the in-memory queues.
-const WAIT_MAX: Duration = Duration::from_millis(250);
+const WAIT_MAX: Duration = Duration::from_millis(100);
+
+/// A blob that cannot be read for this long is lost. No other node has a copy.
+const UNREADABLE_MAX: Duration = Duration::from_secs(30);
 
 /// Message bodies by the number of their batch. A blob that was trimmed may be packed.
 #[derive(Debug)]
@@ -51,10 +57,14 @@ struct State {
     resident_bytes: usize,
     /// The blobs that the store has, or is writing.
     stored: BTreeSet<u64>,
+    /// Those of them whose last read failed, with the time of the first failure.
+    unreadable: BTreeMap<u64, Instant>,
+    is_retry_due: bool,
 }
 
 impl State {
     fn evict(&mut self, index: u64) {
+        self.unreadable.remove(&index);
         if let Some(blob) = self.resident.remove(&index) {
             self.resident_bytes -= blob.len() + BLOB_OVERHEAD;
         }
@@ -148,6 +158,29 @@ impl LocalBodies {
         true
     }
 
+    /// Returns whether a read has failed since the last call, so that its consumers have to ask again.
+    pub(crate) fn take_retry(&self) -> bool {
+        std::mem::take(&mut self.state.lock().is_retry_due)
+    }
+
+    fn read_stored(&self, index: u64) -> Result<Option<Bytes>, storage::Error> {
+        let read = self.store.read_blob(self.group, index);
+        let mut state = self.state.lock();
+        let Err(error) = &read else {
+            state.unreadable.remove(&index);
+            return read;
+        };
+        if state.unreadable.is_empty() {
+            tracing::error!(
+                cause = error.with_cause(),
+                "cannot read spilled messages of in-memory queues, trying again"
+            );
+        }
+        state.unreadable.entry(index).or_insert_with(Instant::now);
+        state.is_retry_due = true;
+        read
+    }
+
     fn write_oldest(&self) -> Vec<u64> {
         let mut state = self.state.lock();
         let (mut blobs, mut bytes) = (Vec::new(), 0);
@@ -177,7 +210,7 @@ impl Blobs for LocalBodies {
             if let Some(blob) = self.resident(index) {
                 return Ok(Some(blob));
             }
-            if let Some(blob) = self.store.read_blob(self.group, index)? {
+            if let Some(blob) = self.read_stored(index)? {
                 return Ok(Some(blob));
             }
         }
@@ -193,6 +226,10 @@ impl Blobs for LocalBodies {
         }
     }
 
+    fn may_recover(&self, index: u64) -> bool {
+        self.state.lock().unreadable.get(&index).is_some_and(|since| since.elapsed() < UNREADABLE_MAX)
+    }
+
     fn is_in_memory(&self) -> bool {
         self.store.is_in_memory() || self.state.lock().stored.is_empty()
     }
@@ -205,7 +242,7 @@ mod tests {
     use super::*;
     use crate::bodies::tests::{blob, replica};
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn bodies_above_the_budget_move_to_the_store_until_they_are_trimmed_or_deleted() {
         let (store, group) = (replica().0, GroupId::local(NodeId(1)));
         let bodies = LocalBodies::new(group, store.clone());
@@ -217,6 +254,11 @@ mod tests {
         assert!(bodies.resident_bytes() <= STEP_BYTES);
         assert!(bodies.resident(1).is_none() && bodies.resident(10).is_some());
         assert!((1..=10).all(|index| bodies.read(index).unwrap() == Some(large(index))));
+
+        assert!(store.damage_blob(group, 2, storage::sim::BlobDamage::Unreadable));
+        assert!(bodies.read(2).is_err() && bodies.may_recover(2) && bodies.take_retry());
+        tokio::time::advance(UNREADABLE_MAX).await;
+        assert!(!bodies.may_recover(2));
 
         let trimmed = blob(1, 10).as_bytes().clone();
         bodies.insert(1, trimmed.clone());

@@ -244,6 +244,23 @@ impl Disk {
         }
     }
 
+    /// Returns the freed bytes to report when a local group is forgotten. The size of its bodies is not known after a
+    /// restart, so if it has any, this is enough to cause a compaction.
+    pub(crate) fn bytes_to_compact(&self, group: types::GroupId) -> u64 {
+        if group.local_node().is_none() {
+            return 0;
+        }
+        let family = self.families().body;
+        let mut options = rocksdb::ReadOptions::default();
+        options.set_iterate_upper_bound(crate::keys::entry(group, u64::MAX));
+        let mut first = self.db.raw_iterator_cf_opt(family, options);
+        first.seek(crate::keys::entry(group, 0));
+        if !first.valid() && first.status().is_ok() {
+            return 0;
+        }
+        COMPACT_BYTES + self.tables(family).bytes
+    }
+
     fn is_empty(&self, family: &ColumnFamily) -> bool {
         let mut first = self.db.raw_iterator_cf(family);
         first.seek_to_first();

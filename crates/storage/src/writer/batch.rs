@@ -171,6 +171,7 @@ impl<'a> Assembler<'a> {
     }
 
     fn forget(&mut self, group: GroupId) {
+        self.freed_bytes += self.disk.bytes_to_compact(group);
         let all = Run { first: 0, last: u64::MAX - 1 };
         delete_range(&mut self.batch, self.families.log, group, all);
         delete_range(&mut self.batch, self.families.body, group, all);

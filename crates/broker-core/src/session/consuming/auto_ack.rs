@@ -7,15 +7,10 @@
 use std::{sync::Arc, time::Duration};
 
 use telemetry::TaskKind;
-use types::{GroupId, SeqRange};
+use types::SeqRange;
 
 use super::{
-    super::{
-        declaring::Place,
-        endpoint::Endpoint,
-        request::{Disposition, Subscribe},
-        shared::Shared,
-    },
+    super::{declaring::Place, endpoint::Endpoint, request::Disposition, shared::Shared},
     Consuming,
 };
 use crate::{reply_to, services::mailbox::Mail};
@@ -24,11 +19,10 @@ use crate::{reply_to, services::mailbox::Mail};
 /// second time.
 const SETTLED_AFTER: Duration = Duration::from_millis(20);
 
-/// Returns whether deliveries that need no ack are settled by the session. What lies in this node's memory is not lost
-/// on its way here; its queue settles it at once, unless the client may take its credit back.
-pub(crate) fn is_settled_here(shared: &Shared, consume: &Subscribe, place: Place) -> bool {
-    let may_be_taken_back = consume.explicit_credit && !reply_to::is_reply_queue(place.queue);
-    may_be_taken_back || place.group != GroupId::local(shared.client.services.config().node)
+/// Returns whether deliveries that need no ack are settled by the session. Only a reply queue settles them by itself. Any
+/// other may have its messages on disk, from where they come in parts, and perhaps not at the first attempt.
+pub(crate) fn is_settled_here(place: Place) -> bool {
+    !reply_to::is_reply_queue(place.queue)
 }
 
 /// What a consumer was sent and its queue still holds.

@@ -77,11 +77,7 @@ impl Consuming {
         let timeout_ms = arguments.timeout_ms.or(settings.consumer_timeout_ms).or(default_timeout_ms);
         let timeout_ms = timeout_ms.filter(|ms| *ms > 0 && !consume.no_ack);
         let credit = self.credit_of_new(cx.shared, consume.no_ack, timeout_ms.is_some());
-        let mut credit = credit.filter(|_| !consume.explicit_credit);
-        let is_settled_by_queue = consume.no_ack && !is_settled_here(cx.shared, &consume, place);
-        if is_settled_by_queue {
-            credit = credit.map(CreditWindow::cautious);
-        }
+        let credit = credit.filter(|_| !consume.explicit_credit);
         let in_queue = match timeout_ms {
             _ if credit.is_some() || consume.explicit_credit => 0,
             // What waits here counts as held, though the client has not seen it.
@@ -89,7 +85,7 @@ impl Consuming {
             None => ahead(self.prefetch.into()),
         };
         let options = ConsumerOptions {
-            no_ack: is_settled_by_queue,
+            no_ack: false,
             exclusive: consume.exclusive,
             prefetch: in_queue,
             initial_credit: credit.as_ref().map_or(0, CreditWindow::granted),
@@ -137,7 +133,7 @@ impl Consuming {
             queue: place.queue,
             group: place.group,
             no_ack: consume.no_ack,
-            is_settled_here: consume.no_ack && is_settled_here(shared, consume, place),
+            is_settled_here: consume.no_ack && is_settled_here(place),
             exclusive: consume.exclusive,
             timeout_ms: None,
             arguments: encoded(&consume.arguments),

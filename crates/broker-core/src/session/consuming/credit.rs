@@ -48,11 +48,6 @@ impl CreditWindow {
         if limit == 0 { credit } else { CreditWindow { granted: credit.most(limit), ..credit } }
     }
 
-    /// Begins with the least credit. Deliveries that a queue settles by itself are loaded at once, however large they are.
-    pub(crate) fn cautious(self) -> Self {
-        CreditWindow { granted: CREDIT_MIN, ..self }
-    }
-
     /// Returns the greatest sequence number that may come now.
     pub(crate) fn granted(&self) -> u64 {
         self.granted

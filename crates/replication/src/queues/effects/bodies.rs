@@ -36,6 +36,11 @@ pub(crate) trait Blobs: Send + Sync {
         None
     }
 
+    /// Returns whether a blob without other replicas cannot be read now, but may be later.
+    fn may_recover(&self, _index: u64) -> bool {
+        false
+    }
+
     /// Returns whether reads never wait for a disk.
     fn is_in_memory(&self) -> bool;
     /// Returns the bodies as a replica has them, if they can be repaired.
@@ -131,6 +136,9 @@ impl Bodies {
 
     /// Returns when to ask again for an entry that is being repaired. The pause grows with the time that the repair takes.
     pub(crate) fn retry_after(&self, index: u64) -> Duration {
+        if self.blobs.may_recover(index) {
+            return RETRY_MAX;
+        }
         let since = self.blobs.replica().and_then(|replica| replica.faults().since(index));
         since.map_or(RETRY_MIN, |since| (since.elapsed() / 4).clamp(RETRY_MIN, RETRY_MAX))
     }
@@ -140,6 +148,9 @@ impl Bodies {
     }
 
     fn unavailable(&self, index: u64) -> Unavailable {
+        if self.blobs.may_recover(index) {
+            return Unavailable::Awaited;
+        }
         let Some(replica) = self.blobs.replica() else { return Unavailable::Lost };
         // Without a fault, the bodies were repaired a moment ago, or their queue is deleted.
         match replica.known_fault(index) {
@@ -233,6 +244,7 @@ impl Bodies {
         match (stored, self.blobs.replica()) {
             (Stored::Blob(blob), _) => drop(self.at_hand.insert(index, blob)),
             (stored, Some(replica)) => drop(replica.judge(index, stored)),
+            (_, None) if self.blobs.may_recover(index) => {}
             (_, None) => {
                 tracing::error!(group_id = %self.group, index, "the message bodies of a log entry are missing")
             }
