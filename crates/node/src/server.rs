@@ -455,6 +455,7 @@ impl StopSignal {
 
 /// Flushes the queued writes, then stops the remaining tasks.
 async fn stop(store: &Arc<RocksStore>, replication: &Replication, root: &Shutdown) {
+    replication.cancel_silent_subscribers().await;
     let (sender, done) = tokio::sync::oneshot::channel();
     store.barrier(Box::new(move |result| drop(sender.send(result))));
     let flushed = async {

@@ -4,12 +4,12 @@
 //! node has applied that, the sessions that wait are told that the queue does not exist. They look it up again, and
 //! find the one that has taken its place.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use queue::{At, Chunk, Command, Outcome, Producer, Reply};
 use tokio::{sync::Notify, time::Instant};
-use types::{GroupId, NodeId, QueueId, Timestamp};
+use types::{GroupId, NodeId, Timestamp};
 
 use super::Inner;
 use crate::{
@@ -29,8 +29,8 @@ const METADATA_TIMEOUT: Duration = Duration::from_secs(15);
 #[derive(Debug, Default)]
 pub(super) struct Memories {
     waiting: Mutex<Vec<Waiting>>,
-    /// The subscriptions on silent nodes whose deletion is submitted.
-    pub(super) abandoned: Mutex<BTreeSet<(GroupId, QueueId)>>,
+    /// Locked after the metadata, and before the client of a group.
+    pub(super) owed: Mutex<BTreeMap<GroupId, super::subscribers::Owed>>,
     wake: Notify,
 }
 
@@ -150,7 +150,7 @@ fn answers_of_nobody(mut chunk: Chunk, was_sent: bool) -> ChunkReplies {
 #[cfg(test)]
 mod tests {
     use queue::{Enqueue, EnqueueRun, QueueConfig, Refusal, SlotRange};
-    use types::SessionId;
+    use types::{QueueId, SessionId};
 
     use super::*;
     use crate::Answer;

@@ -11,9 +11,6 @@ use crate::queues::request::Waiter;
 /// A node that has answered nothing for this long is silent. A healthy one answers from its memory.
 const SILENT_AFTER: Duration = Duration::from_millis(300);
 
-/// The messages that are kept for a silent node after their publishers were released. Unit: bytes.
-const RELEASED_BYTES_MAX: usize = 16 * 1024 * 1024;
-
 /// The time for which the oldest chunk has been unanswered.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Silence {
@@ -31,15 +28,19 @@ impl GroupClient {
         inner.silence.is_some_and(|silence| silence.oldest == (inner.boot, inner.base_seq) && silence.examined > 0)
     }
 
-    /// Returns whether no more messages are kept for a silent group.
-    pub(crate) fn is_overflowing(&self) -> bool {
+    /// Returns this node's incarnation in the group, and whether it keeps messages for which nobody waits.
+    pub(crate) fn kept(&self) -> (u64, bool) {
         let inner = self.inner.lock();
-        inner.kept_bytes >= if inner.is_given_up { super::KEPT_BYTES_MAX } else { RELEASED_BYTES_MAX }
+        (inner.boot, inner.kept_bytes > 0)
     }
 
-    /// If the group is silent, takes the waiters of the chunks that `may_release`, each with its number of commands. The
+    /// If the group is silent, takes the waiters of the chunks that `may_release` by their commands and size, each with its
+    /// number of commands. The
     /// chunks are kept, and are applied if the group returns. To be called several times a second.
-    pub(crate) fn release_if_silent(&self, may_release: impl Fn(&[Command]) -> bool) -> Vec<(Waiter, usize)> {
+    pub(crate) fn release_if_silent(
+        &self,
+        mut may_release: impl FnMut(&[Command], usize) -> bool,
+    ) -> Vec<(Waiter, usize)> {
         let inner = &mut *self.inner.lock();
         let oldest = (inner.boot, inner.base_seq);
         inner.silence.take_if(|silence| silence.oldest != oldest);
@@ -53,8 +54,9 @@ impl GroupClient {
         let from = std::mem::replace(&mut silence.examined, inner.in_flight.len());
         let mut released = Vec::new();
         for pending in inner.in_flight.iter_mut().skip(from).flatten() {
-            if let Ok(chunk) = proto::chunk::decode(pending.chunk.clone())
-                && may_release(&chunk.commands)
+            if pending.origin.waiter.is_some()
+                && let Ok(chunk) = proto::chunk::decode(pending.chunk.clone())
+                && may_release(&chunk.commands, pending.chunk.len() + pending.blob.as_bytes().len())
                 && let Some(waiter) = pending.origin.waiter.take()
             {
                 inner.kept_bytes += pending.blob.as_bytes().len();

@@ -589,7 +589,7 @@ fn a_chunk_that_no_link_would_carry_is_refused_at_once_and_holds_up_no_other() {
 async fn a_silent_group_releases_chosen_waiters_once_and_keeps_their_chunks() {
     let bench = Bench::led_by(2);
     let release =
-        || bench.client.release_if_silent(|commands| commands != [Command::Purge { queue: QueueId(2) }]).len();
+        || bench.client.release_if_silent(|commands, _| commands != [Command::Purge { queue: QueueId(2) }]).len();
     bench.submit(1..=3);
     assert_eq!(release(), 0);
     tokio::time::advance(std::time::Duration::from_secs(1)).await;
