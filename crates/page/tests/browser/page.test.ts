@@ -494,7 +494,7 @@ test("names stay text on every page, and fit on it", { timeout: 90_000 }, async 
       ["queues", name, name],
     ]) {
       await visit(page, place);
-      await page.locator(".facts, .lines").first().waitFor();
+      await page.locator(".facts").or(page.getByText("No limits are set.")).first().waitFor();
       await expectText(place.join(" "));
     }
     await page.getByRole("button", { name: "Browse messages" }).click();
