@@ -70,7 +70,7 @@ struct Wire {
     /// The last time that something happened.
     active_at: Instant,
     is_trimmed: bool,
-    /// What was read since the task last yielded. Unit: bytes.
+    /// The number of bytes read since the task last yielded.
     turn_bytes: usize,
 }
 

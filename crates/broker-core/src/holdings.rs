@@ -7,7 +7,7 @@ use std::sync::{
 
 use types::{FieldTable, FieldValue};
 
-/// What a client holds memory for.
+/// A category of a client's memory use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Holding {
     /// Received bytes that make no whole request yet.

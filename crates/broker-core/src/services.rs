@@ -69,7 +69,7 @@ pub(crate) struct Services {
     access: AccessTable,
     activities: Activities,
     alarm: Mutex<Option<ShortStr>>,
-    /// What was published in spite of the alarm. Unit: bytes.
+    /// The size of the publishes admitted during the current alarm. Unit: bytes.
     excused_bytes: Mutex<usize>,
     announcer: Announcer,
     traced_vhosts: TracedVhosts,

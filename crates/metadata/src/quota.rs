@@ -1,7 +1,7 @@
 //! Quotas: the limits that a vhost and a user can both have, in total or for each of their connections. They need data
 //! format 4.
 
-/// What a quota limits.
+/// The resource that a quota limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Measure {
     /// The size of the messages in queues and streams.

@@ -49,7 +49,7 @@ pub(super) enum Spread {
     Uneven,
 }
 
-/// What happens to a queue's leader while the queue fills.
+/// The fault injected at a queue's leader while the queue fills.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Leader {
     Steady,

@@ -84,7 +84,7 @@ pub(super) enum Subscription {
 /// The broker's answers to a client.
 #[derive(Default)]
 pub(super) struct Progress {
-    /// Whether the broker has accepted the login, and the subscription, link or transaction of the role.
+    /// True once the broker has accepted the login and the role's subscription, link or transaction.
     pub(super) is_ready: bool,
     pub(super) delivered: usize,
     /// Accepted declarations, and in AMQP 0-9-1 also confirmed messages.

@@ -9,7 +9,7 @@ use super::Cell;
 /// Collects all failures of a cell, so that the first does not hide the others.
 pub(super) struct Verdict {
     cell: Cell,
-    /// Whether time bounds are checked.
+    /// Set to check the time bounds.
     pub(super) is_timed: bool,
     began: Instant,
     notes: Vec<String>,

@@ -10,10 +10,10 @@ use crate::{Charge, Failure, Holding};
 /// The node's counters, which all threads share, follow a client in steps of this size. Unit: bytes.
 const STEP_BYTES: usize = 64 * 1024;
 
-/// What a client may have in flight while the node is congested. Unit: bytes.
+/// A client's in-flight limit while the node is congested. Unit: bytes.
 const CONGESTED_IN_FLIGHT_MAX: usize = 2 * STEP_BYTES;
 
-/// What the node knows of a client's memory. Unit: bytes.
+/// The memory use that a client last reported to its node. Unit: bytes.
 #[derive(Debug, Default)]
 pub(super) struct Reported {
     held: usize,

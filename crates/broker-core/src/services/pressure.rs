@@ -36,7 +36,7 @@ const HOLDERS_PERCENT: usize = 20;
 const HOLDER_BYTES_MIN: usize = 256 * 1024;
 const UNFINISHED_BYTES_MIN: usize = 16 * 1024;
 
-/// What a client is not blamed for while it is held back: the node has chosen to read that far. Unit: bytes.
+/// The read-ahead of a blocked client that does not count towards its eviction. Unit: bytes.
 const HELD_BACK_BYTES: usize = 4 * MIB;
 
 /// The time in which the task of a stopped client gets its turn, and frees its memory.
@@ -55,7 +55,7 @@ const LOGIN_BYTES_MAX: usize = 4 * MIB;
 /// The memory of a node's process. Unit: bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct MemoryUse {
-    /// What is resident.
+    /// The resident memory.
     pub used: usize,
     /// The limit at which the alarm is raised.
     pub limit: usize,
@@ -63,7 +63,7 @@ pub struct MemoryUse {
 
 pub(crate) type Probe = Box<dyn Fn() -> Option<MemoryUse> + Send + Sync>;
 
-/// What the clients of a node hold together. Unit: bytes.
+/// The combined memory use of a node's clients. Unit: bytes.
 pub(crate) struct Pressure {
     pub(crate) probe: OnceLock<Probe>,
     pub(crate) logins: Arc<Semaphore>,
@@ -124,7 +124,7 @@ impl Pressure {
 /// A client that may be stopped.
 struct Holder {
     bytes: usize,
-    /// What it holds most of them for.
+    /// The name of its largest category.
     purpose: &'static str,
     client: Arc<listing::Client>,
 }

@@ -21,7 +21,7 @@ use crate::{
     queue_config,
 };
 
-/// What is kept for a silent node before its largest subscriptions are given up. Unit: bytes.
+/// The buffer size for a silent node above which its largest subscriptions are deleted. Unit: bytes.
 const OWED_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Beyond that, the virtual hosts are still guaranteed equal parts of this much, and so are the queues. Unit: bytes.

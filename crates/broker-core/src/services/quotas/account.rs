@@ -12,7 +12,7 @@ use super::{
     storage::{Room, Storage},
 };
 
-/// What a request takes from the rates.
+/// The tokens that a request takes from each rate.
 pub(crate) type Cost<'a> = &'a [(Measure, u64)];
 
 #[derive(Debug)]

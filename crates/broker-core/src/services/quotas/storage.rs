@@ -15,7 +15,7 @@ const WINDOW: usize = 10;
 /// The quota counts as full when less than this part of it is free. Each window only fills a share of the free part.
 const FULL_DIVISOR: u64 = 100;
 
-/// What a node admits to a full quota so that the acknowledgements behind it can pass. Unit: bytes.
+/// A node's allowance for publishes to a full quota that hold up acknowledgements. Unit: bytes.
 const EXCUSED_BYTES_MAX: u64 = 64 * 1024;
 
 /// Whether a quota admits another message.
@@ -41,7 +41,7 @@ pub(super) struct Storage {
     /// The rounds until the leaders of all groups have reported for it.
     rounds_to_wait: usize,
     logged_at: Option<Instant>,
-    /// What was admitted since the quota is full.
+    /// The bytes admitted since the quota became full.
     excused: u64,
 }
 
