@@ -166,9 +166,9 @@ fn enqueue_to_wire(enqueue: &Enqueue, runs: &[EnqueueRun]) -> wire::Enqueue {
     }
 }
 
-fn once_to_wire(enqueue: &Enqueue, Provenance { source, positions }: &Provenance) -> wire::EnqueueOnce {
+fn once_to_wire(enqueue: &Enqueue, Provenance { source, tenant, positions }: &Provenance) -> wire::EnqueueOnce {
     let messages = Some(enqueue_to_wire(enqueue, &enqueue.runs));
-    wire::EnqueueOnce { messages, source: *source, positions: positions.clone() }
+    wire::EnqueueOnce { messages, source: *source, tenant: *tenant, positions: positions.clone() }
 }
 
 fn run_to_wire(run: &EnqueueRun) -> wire::EnqueueRun {
@@ -334,13 +334,13 @@ fn source_from_wire(source: wire::DeadLetterSource) -> Result<DeadLetterSource, 
 }
 
 fn once_from_wire(
-    wire::EnqueueOnce { messages, source, positions }: wire::EnqueueOnce,
+    wire::EnqueueOnce { messages, source, tenant, positions }: wire::EnqueueOnce,
 ) -> Result<Command, DecodeError> {
     let enqueue = enqueue_from_wire(messages.unwrap_or_default())?;
     if enqueue.sizes.len() != positions.len() {
         return Err(DecodeError::new("enqueue positions"));
     }
-    Ok(Command::EnqueueOnce(enqueue, Box::new(Provenance { source, positions })))
+    Ok(Command::EnqueueOnce(enqueue, Box::new(Provenance { source, tenant, positions })))
 }
 
 fn run_from_wire(run: wire::EnqueueRun) -> Result<EnqueueRun, DecodeError> {

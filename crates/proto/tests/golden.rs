@@ -349,14 +349,22 @@ fn client_ids_retained_messages_and_leases_are_written_and_read_as_ever() {
 
 #[test]
 fn commands_and_receipts_of_shovels_are_written_and_read_as_ever() {
+    check_receipts("format-3-receipts.bin", 0);
+    check_receipts("format-4-receipts.bin", 7);
+}
+
+fn check_receipts(file: &str, tenant: u64) {
     let (queue, config) = (QueueId(5), QueueConfig::default());
     let runs = vec![EnqueueRun { queue, count: 3, ..EnqueueRun::default() }];
-    let provenance = queue::Provenance { source: u64::MAX - 1, positions: vec![9, 4, 5] };
-    let commands = vec![
+    let provenance = queue::Provenance { source: u64::MAX - 1, tenant, positions: vec![9, 4, 5] };
+    let mut commands = vec![
         Command::CreateQueue { queue, config },
         Command::Locate { queue, number: 2, range: SeqRange { first: 3, last: 7 } },
         Command::EnqueueOnce(Enqueue { sizes: vec![1, 2, 3], runs, ..Enqueue::default() }, Box::new(provenance)),
     ];
+    if tenant != 0 {
+        commands.insert(0, Command::AdoptFormat4);
+    }
     let written = [Chunk { slots: 3, commands, ..Chunk::default() }];
     let apply = |machine: &mut Machine, index| {
         machine.apply_entry(At { index, proposed_at: Timestamp(1000) }, &written, &mut Outcome::default());
@@ -366,7 +374,7 @@ fn commands_and_receipts_of_shovels_are_written_and_read_as_ever() {
     assert_eq!(apply(&mut machine, 1), 3);
     let segments = machine.snapshot().into_iter().map(|(_, segment)| segment);
     let parts: Vec<_> = [chunk::encode(&written[0])].into_iter().chain(segments).collect();
-    let kept = golden("format-3-receipts.bin", &parts);
+    let kept = golden(file, &parts);
     assert_eq!(chunk::decode(kept[0].clone()).as_ref(), Ok(&written[0]));
     assert_eq!(apply(&mut Machine::restore((0..).zip(kept[1..].to_vec())).unwrap(), 2), 3);
 }

@@ -318,6 +318,8 @@ pub enum Command {
 pub struct Provenance {
     /// Stands for the queue or stream that they come from.
     pub source: u64,
+    /// Stands for the virtual host that they go to; zero if it is unknown. Ignored before data format 4.
+    pub tenant: u64,
     /// The position of each message in that source, from the first slot on. They may come in any order.
     pub positions: Vec<u64>,
 }

@@ -3,13 +3,14 @@
 //! Beyond each of the limits here, a message that is sent again may be taken again. None is ever skipped wrongly.
 
 use std::{
+    cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
 use types::{QueueId, Timestamp};
 
-/// The most sources that are remembered. The one that was unused for the longest time is forgotten first.
+/// The most sources that are remembered. The tenant that has the most loses its least recently used one.
 const SOURCES_MAX: usize = 4096;
 /// The time after which an unused source may be forgotten: a week. Unit: milliseconds.
 const UNUSED_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1000;
@@ -26,6 +27,8 @@ pub(crate) struct Receipts(BTreeMap<u64, Arc<Receipt>>);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Receipt {
     pub(crate) used_at: Timestamp,
+    /// Zero if it is unknown, or if several tenants use the source.
+    pub(crate) tenant: u64,
     /// The first and the last position of each run of messages that at least one queue has taken. Runs do not touch.
     pub(crate) runs: BTreeMap<u64, u64>,
     /// The full queues that have rejected one of those messages, by its position.
@@ -34,17 +37,27 @@ pub(crate) struct Receipt {
 
 impl Receipts {
     /// Removes the receipt of a source, or makes room for a new one. It is to be [put back](Self::put).
-    pub(crate) fn take(&mut self, source: u64, now: Timestamp) -> Receipt {
-        let known = self.0.remove(&source);
-        if known.is_none() {
-            self.0.retain(|_, receipt| receipt.used_at.plus_ms(UNUSED_MS_MAX) > now);
-            if self.0.len() >= SOURCES_MAX
-                && let Some((&oldest, _)) = self.0.iter().min_by_key(|(_, receipt)| receipt.used_at)
-            {
-                self.0.remove(&oldest);
-            }
+    pub(crate) fn take(&mut self, source: u64, tenant: u64, now: Timestamp) -> Receipt {
+        if let Some(known) = self.0.remove(&source) {
+            let tenant = if known.tenant == tenant { tenant } else { 0 };
+            return Receipt { used_at: now, tenant, ..Arc::unwrap_or_clone(known) };
         }
-        Receipt { used_at: now, ..known.map(Arc::unwrap_or_clone).unwrap_or_default() }
+        self.0.retain(|_, receipt| receipt.used_at.plus_ms(UNUSED_MS_MAX) > now);
+        if self.0.len() >= SOURCES_MAX {
+            self.evict();
+        }
+        Receipt { used_at: now, tenant, ..Receipt::default() }
+    }
+
+    fn evict(&mut self) {
+        let mut counts: BTreeMap<u64, usize> = BTreeMap::new();
+        for receipt in self.0.values() {
+            *counts.entry(receipt.tenant).or_default() += 1;
+        }
+        let victim = self.iter().min_by_key(|(_, receipt)| (Reverse(counts[&receipt.tenant]), receipt.used_at));
+        if let Some((source, _)) = victim {
+            self.0.remove(&source);
+        }
     }
 
     pub(crate) fn put(&mut self, source: u64, receipt: Receipt) {
@@ -133,10 +146,22 @@ mod tests {
     }
 
     #[test]
+    fn a_tenant_evicts_only_its_own_sources() {
+        let mut receipts = Receipts::default();
+        let (quiet, greedy) = (1, 2);
+        let uses = [(0, quiet), (1, quiet)].into_iter().chain((1..4200).map(|source| (source, greedy)));
+        for (source, tenant) in uses {
+            let receipt = receipts.take(source, tenant, Timestamp(source));
+            receipts.put(source, receipt);
+        }
+        assert_eq!([0, 1, 2].map(|source| receipts.contains(source)), [true, true, false]);
+    }
+
+    #[test]
     fn unused_sources_make_room_for_new_ones() {
         let mut receipts = Receipts::default();
         let mut use_at = |source, ms| {
-            let receipt = receipts.take(source, Timestamp(ms));
+            let receipt = receipts.take(source, 0, Timestamp(ms));
             receipts.put(source, receipt);
             (receipts.0.len(), receipts.0.keys().next().copied())
         };

@@ -9,7 +9,7 @@
 //! ended    = tag 6 | id (2), for all queues that are over, then
 //! source   = tag 9 | id | greatest number | how many | refused number - number before, each (2), then
 //! receipt  = tag 16 | source | used at | runs | rejections | first position and last - first, for each run | position
-//!                  and queue, for each rejection (3), then
+//!                  and queue, for each rejection (3); in data format 4 also tag 29 | tenant | the same, then
 //! moves    = tag 17 | epoch | attempt | 1 or 0: it has not ended (3), if there ever was one, then its
 //! staged   = tag 18 | index | first slot | count | bytes
 //! state    = tag 19 | length | bytes of a segment that has arrived
@@ -103,6 +103,7 @@ const TAG_CLIENT: u8 = 25;
 const TAG_WITHHELD: u8 = 26;
 const TAG_OFFERS: u8 = 27;
 const TAG_OFFERED: u8 = 28;
+const TAG_TENANT_RECEIPT: u8 = 29;
 
 const FLAG_ATTACHED: u64 = 1;
 const FLAG_NO_ACK: u64 = 2;

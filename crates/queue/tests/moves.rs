@@ -182,7 +182,7 @@ fn dead_letters_and_messages_of_links_reach_a_moved_queue_and_its_new_neighbour_
         })
     };
     let of_link = |enqueue, position| {
-        Command::EnqueueOnce(enqueue, Box::new(Provenance { source: 9, positions: vec![position] }))
+        Command::EnqueueOnce(enqueue, Box::new(Provenance { source: 9, tenant: 0, positions: vec![position] }))
     };
     for (command, has_format_4) in [letter, of_link].into_iter().flat_map(|command| [(command, false), (command, true)])
     {

@@ -17,7 +17,8 @@ use group::*;
 fn offer(group: &mut Group, queues: &[QueueId], source: u64, positions: &[u64]) {
     let slots = positions.len() as u32;
     let Command::Enqueue(enqueue) = publish(queues, slots) else { unreachable!() };
-    let command = Command::EnqueueOnce(enqueue, Box::new(Provenance { source, positions: positions.to_vec() }));
+    let command =
+        Command::EnqueueOnce(enqueue, Box::new(Provenance { source, tenant: 0, positions: positions.to_vec() }));
     group.entry(&[Chunk { slots, ..chunk(me(), vec![command]) }]);
     group.machine = Machine::restore(group.machine.snapshot()).unwrap();
 }

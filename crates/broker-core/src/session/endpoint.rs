@@ -150,6 +150,7 @@ impl Endpoint {
     fn submit_one(&mut self, shared: &mut Shared, mut chunk: ChunkDraft) {
         let token = self.next_token;
         self.next_token += 1;
+        chunk.set_tenant(shared.client.vhost.as_bytes());
         let blob = if chunk.blob.is_empty() { Blob::default() } else { chunk.blob.finish() };
         chunk.pending.bytes = blob.as_bytes().len() + chunk.command_bytes();
         shared.client.in_flight_bytes += chunk.pending.bytes;

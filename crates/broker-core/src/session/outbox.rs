@@ -4,6 +4,8 @@
 //! in the batch they stand: enqueuing, settling and granting credit do not depend on each other's order. Nothing moves
 //! across any other command.
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
 use queue::{Command, Enqueue, Provenance};
 use types::{BlobBuilder, GroupId, QueueId, RecordMeta, RecordParts, SeqRange};
 
@@ -178,10 +180,21 @@ impl ChunkDraft {
         let enqueue = Enqueue { first_slot: slot, ..Enqueue::default() };
         self.open_runs.close();
         self.commands.push(match source {
-            Some(source) => Command::EnqueueOnce(enqueue, Box::new(Provenance { source, positions: Vec::new() })),
+            Some(source) => {
+                Command::EnqueueOnce(enqueue, Box::new(Provenance { source, tenant: 0, positions: Vec::new() }))
+            }
             None => Command::Enqueue(enqueue),
         });
         *self.enqueue_at.insert(self.commands.len() - 1)
+    }
+
+    /// Marks the forwarded messages as those of a virtual host, so that their receipts evict those of no other.
+    pub(crate) fn set_tenant(&mut self, vhost: &[u8]) {
+        for command in &mut self.commands {
+            if let Command::EnqueueOnce(_, provenance) = command {
+                provenance.tenant = BuildHasherDefault::<DefaultHasher>::new().hash_one(vhost);
+            }
+        }
     }
 
     /// Adds deliveries that a client is done with.

@@ -26,7 +26,7 @@ fn the_restart_of_a_group_and_its_offers_are_written_and_read_as_ever() {
         Command::CreateQueue { queue: moved, config: QueueConfig::default() },
         Command::Enqueue(Enqueue { source, ..enqueue.clone() }),
         Command::Restart(Box::new(restart)),
-        Command::EnqueueOnce(enqueue, Box::new(queue::Provenance { source: 9, positions: vec![1] })),
+        Command::EnqueueOnce(enqueue, Box::new(queue::Provenance { source: 9, tenant: 0, positions: vec![1] })),
     ];
     let written = [Chunk { slots: 1, commands, ..Chunk::default() }];
     machine.apply_entry(At { index: 1, proposed_at: Timestamp(1000) }, &written, &mut Outcome::default());

@@ -37,12 +37,13 @@ fn apply_part(
     machine: &mut Machine,
     scope: &Scope,
     enqueue: &Enqueue,
-    Provenance { source, positions }: &Provenance,
+    Provenance { source, tenant, positions }: &Provenance,
     out: &mut Outcome,
 ) -> Reply {
     // Older formats cannot store receipts.
     machine.adopt_stream_format(out);
-    let mut receipt = machine.receipts.take(*source, machine.time);
+    let tenant = if machine.has_format_4() { *tenant } else { 0 };
+    let mut receipt = machine.receipts.take(*source, tenant, machine.time);
     let (mut not_taken, mut fates) = (NotTaken::default(), vec![Fate::default(); positions.len()]);
     let places = |SlotRange { first, count }| -> Option<Range<usize>> {
         let first = number::index(first.checked_sub(enqueue.first_slot)?);

@@ -9,8 +9,9 @@ use types::{ConsumerKey, NodeId, QueueId, SessionId, Timestamp};
 use super::{
     FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, RestoreError, TAG_CLIENT, TAG_CONFIG, TAG_CONSUMER,
     TAG_ENDED, TAG_HELD, TAG_LEASES, TAG_LETTER, TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_MOVES, TAG_OFFERED, TAG_OFFERS,
-    TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RECEIPT, TAG_RETRY, TAG_RUN, TAG_SOURCE, TAG_TABLES, TAG_WITHHELD,
-    VERSION, VERSION_BEFORE_STREAM_FORMAT, VERSION_MIN, config, keyed, legacy_runs, letters, moves, receipts,
+    TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RECEIPT, TAG_RETRY, TAG_RUN, TAG_SOURCE, TAG_TABLES,
+    TAG_TENANT_RECEIPT, TAG_WITHHELD, VERSION, VERSION_BEFORE_STREAM_FORMAT, VERSION_MIN, config, keyed, legacy_runs,
+    letters, moves, receipts,
     values::{COUNTER_MAX, Parsed, Values},
     varint,
 };
@@ -177,8 +178,8 @@ impl Reader {
                 TAG_HELD => self.held(&mut values)?,
                 TAG_ENDED => self.ended(&mut values)?,
                 TAG_SOURCE => letters::source_from_values(&mut values, moves::open_tables(&mut self.machine).0)?,
-                TAG_RECEIPT if self.machine.has_stream_format => {
-                    receipts::from_values(&mut values, moves::open_tables(&mut self.machine).1)?
+                TAG_RECEIPT | TAG_TENANT_RECEIPT if self.machine.has_stream_format => {
+                    receipts::from_values(tag, &mut values, moves::open_tables(&mut self.machine).1)?
                 }
                 TAG_MOVES..=TAG_TABLES | TAG_OFFERS | TAG_OFFERED if self.may_have_moves => {
                     moves::read(tag, &mut values, &mut self.machine, &mut self.inactive)?

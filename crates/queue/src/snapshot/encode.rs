@@ -8,8 +8,8 @@ use types::{ConsumerKey, MessageRef, QueueId, Timestamp};
 use super::{
     FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, TAG_CONFIG, TAG_CONSUMER, TAG_ENDED, TAG_HELD, TAG_LETTER,
     TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RECEIPT, TAG_RETRY, TAG_RUN,
-    TAG_SOURCE, TAG_WITHHELD, VERSION, VERSION_BEFORE_STREAM_FORMAT, config, legacy_runs, letters, moves, receipts,
-    varint,
+    TAG_SOURCE, TAG_TENANT_RECEIPT, TAG_WITHHELD, VERSION, VERSION_BEFORE_STREAM_FORMAT, config, legacy_runs, letters,
+    moves, receipts, varint,
 };
 use crate::{
     Machine, QueueConfig, consumers::Consumer, held::Taken, letters::Letter, number, queue::Queue, receipts::Receipts,
@@ -53,7 +53,8 @@ impl Segments<'_> {
             self.item(TAG_SOURCE, &letters::source_to_values(queue, source));
         }
         for (source, receipt) in receipts.iter() {
-            self.item(TAG_RECEIPT, &receipts::to_values(source, receipt));
+            let tag = if receipt.tenant == 0 { TAG_RECEIPT } else { TAG_TENANT_RECEIPT };
+            self.item(tag, &receipts::to_values(source, receipt));
         }
     }
 

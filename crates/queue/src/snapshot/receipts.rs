@@ -8,15 +8,22 @@ use crate::{
     receipts::{Receipt, Receipts},
 };
 
-pub(super) fn to_values(source: u64, Receipt { used_at, runs, rejections }: &Receipt) -> Vec<u64> {
+pub(super) fn to_values(source: u64, Receipt { used_at, tenant, runs, rejections }: &Receipt) -> Vec<u64> {
     let head = [source, used_at.0, number::count(runs.len()), number::count(rejections.len())];
     let runs = runs.iter().flat_map(|(first, last)| [*first, last - first]);
-    head.into_iter().chain(runs).chain(rejections.iter().flat_map(|(position, queue)| [*position, queue.0])).collect()
+    (*tenant != 0)
+        .then_some(*tenant)
+        .into_iter()
+        .chain(head)
+        .chain(runs)
+        .chain(rejections.iter().flat_map(|(position, queue)| [*position, queue.0]))
+        .collect()
 }
 
-pub(super) fn from_values(values: &mut Values<'_>, receipts: &mut Receipts) -> Parsed<()> {
+pub(super) fn from_values(tag: u8, values: &mut Values<'_>, receipts: &mut Receipts) -> Parsed<()> {
+    let tenant = if tag == super::TAG_TENANT_RECEIPT { values.value()? } else { 0 };
     let source = values.value()?;
-    let mut receipt = Receipt { used_at: Timestamp(values.value()?), ..Receipt::default() };
+    let mut receipt = Receipt { used_at: Timestamp(values.value()?), tenant, ..Receipt::default() };
     let (runs, rejections) = (values.value()?, values.value()?);
     for _ in 0..runs {
         let first = values.value()?;

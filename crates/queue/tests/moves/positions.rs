@@ -138,7 +138,7 @@ fn a_new_message_of_a_link_is_taken_once_after_each_event() {
             let located = world.source.run(Command::Locate { queue, number: GET, range: range(seq, seq)[0] });
             let Reply::Positions(runs) = located else { panic!("not held") };
             world.source.run(Command::Settle { queue, number: GET, ranges: range(seq, seq) });
-            let provenance = Provenance { source: queue.0, positions: vec![runs[0].first] };
+            let provenance = Provenance { source: queue.0, tenant: 0, positions: vec![runs[0].first] };
             world.offer(&Command::EnqueueOnce(one_for(OTHER), Box::new(provenance)))
         });
         assert_eq!(taken, [1, 1], "{event:?}");
