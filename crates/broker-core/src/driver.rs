@@ -215,3 +215,10 @@ impl<P: SingleSession> Driver<P> {
         self.core.close(&mut self.inbox);
     }
 }
+
+impl<P: SingleSession> Drop for Driver<P> {
+    /// Logs the requests that are still held.
+    fn drop(&mut self) {
+        self.gate.clear(self.core.client());
+    }
+}

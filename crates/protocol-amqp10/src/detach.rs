@@ -76,6 +76,12 @@ impl Amqp10Connection {
     }
 
     fn clean_up(&mut self, id: LinkId, is_closed: bool) -> Step {
+        let publishes =
+            self.links.get(&id).is_some_and(|link| link.channel.is_some() && matches!(link.role, Role::Publisher(_)));
+        if publishes && self.core.client().is_held_back() {
+            // Settled messages that a quota holds have no outcome to wait for.
+            self.call(id, Call::Barrier, |_, _| Ok(()))?;
+        }
         let Some(link) = self.links.get_mut(&id) else { return Ok(()) };
         let tag = if let Role::Consumer(consumer) = &link.role { Some(consumer.tag.clone()) } else { None };
         let is_consuming = tag.is_some();

@@ -132,6 +132,7 @@ impl MqttConnection {
 
     pub(crate) fn on_client_event(&mut self, event: ClientEvent) -> Result<(), Error> {
         if event == ClientEvent::Opened {
+            self.departure.identify(self.driver.core.client().vhost().clone(), self.session.publisher);
             self.limit_expiry();
         }
         match (event, &self.phase) {

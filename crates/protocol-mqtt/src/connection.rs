@@ -129,6 +129,11 @@ impl SingleSession for MqttConnection {
 
     fn demand(packet: &Packet) -> Demand {
         match packet {
+            Packet::Publish(publish)
+                if publish.retain && publish.payload.is_empty() && publish.properties.0.is_empty() =>
+            {
+                Demand::Delete
+            }
             Packet::Publish(publish) => Demand::Publish {
                 messages: 1,
                 bytes: publish.properties.0.len() + publish.payload.len(),
@@ -145,6 +150,9 @@ impl SingleSession for MqttConnection {
         let now = self.driver.now;
         self.outbound.scan_pause.take_if(|pause| !pause.contains(&now));
         self.retry_at = if matches!(self.phase, Phase::New) { self.departure.wait(now) } else { None };
+        if matches!(self.phase, Phase::Open) && self.client().is_gone() && self.client().is_held_back() {
+            self.departure.begin_held();
+        }
         match self.try_step(slice) {
             Ok(true) => return true,
             Ok(false) if self.driver.has_ended => self.departure.begin(),

@@ -12,6 +12,9 @@ use crate::{Charge, Holding};
 /// The memory of a request that is held back, beside its content. Unit: bytes.
 const REQUEST_BYTES: usize = 256;
 
+/// The allowance that a [`Demand::Delete`] takes: no more than it frees. Unit: bytes.
+const DELETE_BYTES: usize = 64;
+
 /// How a request is treated while its client is held back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Demand {
@@ -24,6 +27,8 @@ pub enum Demand {
         /// Set if the client does not take it for stored before it is told so. Acknowledgements may then overtake it.
         is_confirmed: bool,
     },
+    /// It is an empty message that deletes a stored one, so it may pass a block from the allowance.
+    Delete,
     /// It declares this many objects, and waits for the rate of declarations.
     Declare(usize),
     /// It only waits for earlier requests.
@@ -104,8 +109,10 @@ impl<T> Gate<T> {
             return Some(request);
         }
         // An acknowledgement may cover earlier deliveries, so it stays behind earlier settlements too.
-        let stops_acks =
-            matches!(demand, Demand::Publish { is_confirmed: false, .. } | Demand::Acknowledge | Demand::Settle);
+        let stops_acks = matches!(
+            demand,
+            Demand::Publish { is_confirmed: false, .. } | Demand::Delete | Demand::Acknowledge | Demand::Settle
+        );
         let place = client.unconfirmed.place(stops_acks);
         match demand {
             Demand::Close | Demand::Leave => self.close(),
@@ -135,11 +142,13 @@ impl<T> Gate<T> {
             self.abandon();
         }
         let holds_up_ack = number < client.unconfirmed.last_ack;
+        let relieves = holds_up_ack || demand == Demand::Delete;
+        let bytes = if demand == Demand::Delete { DELETE_BYTES } else { bytes };
         let passes = match self.admit(client, demand, number) {
             Verdict::Pass => true,
             Verdict::Later => return None,
-            Verdict::Alarm => (holds_up_ack || self.stage >= Stage::Closing) && client.excuse(bytes),
-            Verdict::QuotaFull => holds_up_ack && client.excuse(bytes),
+            Verdict::Alarm => (relieves || self.stage >= Stage::Closing) && client.excuse(bytes),
+            Verdict::QuotaFull => relieves && client.excuse(bytes),
         };
         if passes {
             if holds_up_ack {
@@ -180,6 +189,7 @@ impl<T> Gate<T> {
     fn admit(&mut self, client: &mut Client, demand: Demand, number: u64) -> Verdict {
         match demand {
             Demand::Publish { messages, bytes, .. } => client.admit_publish(messages, bytes, &mut self.reservation),
+            Demand::Delete => client.admit_publish(1, 0, &mut self.reservation),
             Demand::Declare(count) => client.admit_declarations(count, &mut self.reservation),
             Demand::Acknowledge if client.unconfirmed.has_any_before(number) => {
                 client.retry_in(Duration::MAX);

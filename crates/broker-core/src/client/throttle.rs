@@ -99,7 +99,8 @@ impl Client {
         }
     }
 
-    pub(crate) fn is_gone(&self) -> bool {
+    /// Returns whether the client has closed its socket.
+    pub fn is_gone(&self) -> bool {
         self.throttle.gone_at.is_some()
     }
 
@@ -153,6 +154,16 @@ impl Client {
     pub fn transaction_bytes_max(&self) -> usize {
         let quotas = self.throttle.accounts.iter().filter_map(|account| usize::try_from(account.storage_limit()?).ok());
         quotas.fold(self.services.config().transaction_bytes_max, usize::min)
+    }
+
+    /// Returns how many bytes of a message's properties count like its body. Headers would otherwise evade a storage quota.
+    #[inline]
+    pub(crate) fn charged_property_bytes(&self, bytes: usize) -> usize {
+        /// Ordinary messages keep the size that they have in RabbitMQ.
+        const FREE_BYTES: usize = 128;
+        let is_charged =
+            bytes > FREE_BYTES && self.throttle.accounts.iter().any(|account| account.storage_limit().is_some());
+        if is_charged { bytes - FREE_BYTES } else { 0 }
     }
 
     /// Notes the queues that a message with a body of this size goes to. Its first copy was counted when it passed.

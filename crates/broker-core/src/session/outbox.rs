@@ -188,6 +188,16 @@ impl ChunkDraft {
         *self.enqueue_at.insert(self.commands.len() - 1)
     }
 
+    /// Adds to the size with which the last message counts in its queues. Unit: bytes.
+    pub(crate) fn enlarge_last(&mut self, bytes: usize) {
+        if let Some(at) = self.enqueue_at
+            && let Command::Enqueue(enqueue) | Command::EnqueueOnce(enqueue, _) = &mut self.commands[at]
+            && let Some(size) = enqueue.sizes.last_mut()
+        {
+            *size = size.saturating_add(u32::try_from(bytes).unwrap_or(u32::MAX));
+        }
+    }
+
     /// Marks the forwarded messages as those of a virtual host, so that their receipts evict those of no other.
     pub(crate) fn set_tenant(&mut self, vhost: &[u8]) {
         for command in &mut self.commands {

@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// Starts a broker in data format 3 that records senders, with the empty queue `q` and a client of each protocol.
-async fn start() -> (Arc<Fake>, Arc<Broker>, Client, Peer) {
+pub(crate) async fn start() -> (Arc<Fake>, Arc<Broker>, Client, Peer) {
     let (fake, broker) = Fake::start();
     fake.change(Command::adopt_stream_format());
     let name = types::ShortStr::from_bytes([metadata::senders::KEY_PREFIX, b"test"].concat().into()).unwrap();

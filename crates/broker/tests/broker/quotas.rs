@@ -3,15 +3,18 @@
 use std::time::Duration;
 
 use amqp_codec::{
-    ReplyCode,
+    BasicProperties, ReplyCode,
     methods::{basic, connection, queue},
 };
 use metadata::{Command, Quota, SetUserLimit, SetVhostLimit, UserLimit, VhostLimit};
+use mqtt_codec::{Packet, Publish, Qos, Version};
 use tokio::time::Instant;
 
 use crate::{
+    amqp10,
     client::{Client, consume, short},
     fake::Fake,
+    mqtt::peer as mqtt,
 };
 
 const VHOST: &str = "vhost '/'";
@@ -170,4 +173,52 @@ async fn an_ack_on_another_channel_is_dropped_with_the_unconfirmed_result_before
         let left = Client::connect(&broker).await.declare("tasks").await.message_count;
         assert_eq!(left, u32::from(!has_confirms));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_properties_count_as_stored_bytes() {
+    let (fake, broker) = Fake::start();
+    let (mut client, mut other) = (Client::connect(&broker).await, Client::connect(&broker).await);
+    client.declare("q").await;
+    set(&fake, VHOST, "max-stored-bytes", Some(10_000));
+    let headers = types::FieldTable(vec![(short("h"), types::FieldValue::LongStr("m".repeat(5100).into()))]);
+    let properties = BasicProperties { headers: Some(headers), ..BasicProperties::default() };
+    (0..5).for_each(|_| client.publish_with("", "q", false, &properties, ""));
+    client.work();
+    client.expect::<connection::Blocked>().await;
+    assert_eq!(other.declare("q").await.message_count, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_quota_admits_the_deletion_of_a_retained_message() {
+    let (fake, broker) = Fake::start();
+    fake.change(Command::adopt_stream_format());
+    let (mut peer, _) =
+        mqtt::Peer::connect(&broker, protocol_mqtt::Config::default(), mqtt::persistent(Version::V311)).await;
+    set(&fake, VHOST, "max-stored-bytes", Some(0));
+    for (payload, acks) in [("", 1), ("m", 0)] {
+        let publish = Publish { retain: true, ..mqtt::message(Qos::AtLeastOnce, payload) };
+        assert_eq!(peer.ask(&Packet::Publish(publish)).await.len(), acks, "{payload:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_detach_waits_for_the_settled_messages_that_a_quota_holds() {
+    let (fake, _broker, mut client, mut peer) = amqp10::start().await;
+    let handle = peer.sender(amqp10::target("/queues/q")).await;
+    set(&fake, VHOST, "max-stored-bytes", Some(0));
+    let delivery_tag = amqp10_codec::DeliveryTag::new(b"t");
+    peer.transfer_as(
+        amqp10_codec::Transfer { handle, delivery_tag, settled: Some(true), ..Default::default() },
+        amqp10::data("m"),
+    );
+    peer.detach(handle, true).await;
+    assert!(peer.link(handle).detach.is_none());
+
+    set(&fake, VHOST, "max-stored-bytes", None);
+    tokio::time::advance(Duration::from_secs(1)).await;
+    peer.sync().await;
+    assert!(peer.link(handle).detach.is_some());
+    client.send(1, queue::Purge { queue: short("q"), ..queue::Purge::default() });
+    assert_eq!(client.expect::<queue::PurgeOk>().await.message_count, 1);
 }

@@ -107,6 +107,8 @@ impl Storage {
 
     /// Ends a round of the meter.
     pub(super) fn measured(&mut self, stored: u64, nodes: u64) {
+        // A tenant that frees space may go on doing so.
+        self.excused = self.excused.saturating_sub(self.stored.saturating_sub(stored));
         self.stored = stored;
         self.nodes = if self.quota.is_per_connection() { 1 } else { nodes };
         self.admitted.rotate_right(1);

@@ -168,9 +168,10 @@ impl Publishing {
             Some(number) if route.parts.len() > 1 => Some(self.confirms.add(number, route)),
             Some(_) | None => None,
         };
+        let property_bytes = cx.shared.client.charged_property_bytes(publish.properties.len());
         if cx.shared.client.has_quotas() {
             let queues: SmallVec<[QueueId; 4]> = route.parts.iter().flat_map(|part| part.destinations()).collect();
-            cx.shared.client.note_stored(publish.body.len(), &queues);
+            cx.shared.client.note_stored(publish.body.len() + property_bytes, &queues);
         }
         cx.shared.client.stamp_next();
         let id = publish.forward.as_ref().and_then(|forward| forward.id);
@@ -179,6 +180,9 @@ impl Publishing {
             let cost_before = chunk.publish_cost;
             let meta = publish.format.meta(&cx.shared.client.stamps.bytes);
             let (slot, bytes) = chunk.publish(part, &record, &meta, *asks, id);
+            if property_bytes > 0 {
+                chunk.enlarge_last(property_bytes);
+            }
             cx.shared.flow.gathered_cost += chunk.publish_cost - cost_before;
             match (publish.confirm_seq, shared) {
                 (Some(number), Some(id)) => chunk.pending.number_shared(id, slot, number),
