@@ -8,7 +8,8 @@ use std::sync::Arc;
 use crate::{
     pattern::{Pattern, PatternCache},
     permission::Access,
-    variables::{Variables, escaped},
+    spelling::Spelling,
+    variables::Variables,
 };
 
 /// The values of the variables in a user's topic patterns.
@@ -25,10 +26,8 @@ pub struct TopicContext<'a> {
 impl TopicContext<'_> {
     /// Replaces the variables in a pattern and compiles it, or takes it from the cache.
     pub fn compile(&self, cache: &PatternCache, pattern: &str) -> Arc<Pattern> {
-        match expand(pattern, self) {
-            Some(pattern) => cache.get_for(self.username, &pattern),
-            None => Arc::new(Pattern::Nothing),
-        }
+        let who = Variables { username: self.username, vhost: self.vhost, hosts: &[] };
+        cache.get_for(self.username, &who.expand_keys(pattern, self.client_id, Spelling::Literal))
     }
 }
 
@@ -62,35 +61,7 @@ impl TopicGrants {
 /// # Errors
 /// When the pattern is no regular expression, or too large a one.
 pub fn check_topic_pattern(pattern: &str) -> Result<(), crate::PatternError> {
-    let context = TopicContext { username: b"u", vhost: b"v", client_id: Some(b"c") };
-    Variables::check(&expand(pattern, &context).unwrap_or_default())
-}
-
-/// Replaces the variables in a pattern. Returns `None` when the pattern has a variable without a value.
-fn expand(pattern: &str, context: &TopicContext<'_>) -> Option<String> {
-    let mut expanded = String::with_capacity(pattern.len());
-    let mut rest = pattern;
-    while let Some((before, from_brace)) = rest.find('{').and_then(|at| rest.split_at_checked(at)) {
-        expanded.push_str(before);
-        let variables = [
-            ("{username}", Some(context.username)),
-            ("{vhost}", Some(context.vhost)),
-            ("{client_id}", context.client_id),
-        ];
-        let known = variables.into_iter().find_map(|(name, value)| Some((from_brace.strip_prefix(name)?, value)));
-        match known {
-            Some((after, value)) => {
-                expanded.push_str(&escaped(value?));
-                rest = after;
-            }
-            None => {
-                expanded.push('{');
-                rest = from_brace.strip_prefix('{').unwrap_or_default();
-            }
-        }
-    }
-    expanded.push_str(rest);
-    Some(expanded)
+    Variables::check(&Spelling::Literal.fill(pattern, "{client_id}", &["c"]))
 }
 
 #[cfg(test)]
@@ -123,10 +94,19 @@ mod tests {
 
     #[test]
     fn a_name_cannot_widen_a_pattern() {
-        for name in [&b".*"[..], b"a|b", b"(", b"{vhost}", b"\xff"] {
+        for name in [&b".+"[..], b"a|b", b"(", b"{vhost}", b"\xff"] {
             let context = TopicContext { username: name, ..CONTEXT };
             assert!(allows("^{username}$", &context, name), "{name:?}");
             assert!(!allows("^{username}$", &context, b"a"), "{name:?}");
+        }
+    }
+
+    #[test]
+    fn a_name_with_a_wildcard_matches_no_key() {
+        for name in [&b".*"[..], b"#", b"a.#"] {
+            let context = TopicContext { username: name, ..CONTEXT };
+            assert!(!allows("^{username}$", &context, name), "{name:?}");
+            assert!(allows("^({username}|public)$", &context, b"public"), "{name:?}");
         }
     }
 

@@ -2,10 +2,10 @@
 
 use std::fmt::Write;
 
-use crate::{Pattern, PatternError};
+use crate::{Pattern, PatternError, Spelling};
 
 /// A pattern that matches nothing.
-const NOTHING: &str = "a^";
+pub(crate) const NOTHING: &str = "a^";
 
 /// The values of `{username}`, `{vhost}` and `{san}` for one client.
 #[derive(Clone, Copy, Debug)]
@@ -29,6 +29,20 @@ impl Variables<'_> {
         with_literal(&with_literal(&pattern, "{username}", self.username), "{vhost}", self.vhost)
     }
 
+    /// Does as [`Variables::expand`] for a pattern of routing keys. Without a client id, one with `{client_id}` matches nothing.
+    pub fn expand_keys(&self, pattern: &str, client_id: Option<&[u8]>, spelling: Spelling) -> String {
+        let lacks_host = self.hosts.is_empty() && has_variable(pattern, "{san}");
+        if lacks_host || (client_id.is_none() && has_variable(pattern, "{client_id}")) {
+            return NOTHING.to_owned();
+        }
+        let pattern = spelling.fill(pattern, "{san}", self.hosts);
+        let pattern = spelling.fill(&pattern, "{username}", &[self.username]);
+        let pattern = spelling.fill(&pattern, "{client_id}", client_id.as_slice());
+        // All clients of a virtual host share its name, so neither form can be another's.
+        let of_vhost = if spelling == Spelling::Literal { spelling } else { Spelling::Both };
+        of_vhost.fill(&pattern, "{vhost}", &[self.vhost])
+    }
+
     /// Checks that a pattern, with its variables, can be used as a permission.
     ///
     /// # Errors
@@ -48,7 +62,7 @@ fn has_variable(pattern: &str, variable: &str) -> bool {
 }
 
 /// Behind a backslash a brace is itself, and begins no variable.
-fn replace(pattern: &str, variable: &str, expression: &str) -> String {
+pub(crate) fn replace(pattern: &str, variable: &str, expression: &str) -> String {
     let mut parts = pattern.split(variable);
     let mut out = parts.next().unwrap_or_default().to_owned();
     for part in parts {

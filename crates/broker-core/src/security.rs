@@ -13,11 +13,18 @@ pub struct Security {
     pub records_senders: bool,
     /// If set, a publisher to the default exchange also needs the permission to write to the queue.
     pub checks_default_exchange: bool,
+    /// The exchange whose routing keys are the topics of MQTT.
+    pub mqtt_exchange: ShortStr,
 }
 
 impl Default for Security {
     fn default() -> Self {
-        Security { backends: Chain::default(), records_senders: true, checks_default_exchange: false }
+        Security {
+            backends: Chain::default(),
+            records_senders: true,
+            checks_default_exchange: false,
+            mqtt_exchange: ShortStr::from_static("amq.topic"),
+        }
     }
 }
 

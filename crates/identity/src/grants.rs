@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use auth::{Access, PatternCache, Variables, wildcard};
+use auth::{Access, PatternCache, Spelling, Variables, wildcard};
 use types::ShortStr;
 
 use crate::Question;
@@ -17,6 +17,8 @@ pub(crate) struct Grant {
     pub read: Option<String>,
     pub topic_write: Option<String>,
     pub topic_read: Option<String>,
+    /// The back end's own variables in those two patterns, with their values.
+    pub names: Vec<(&'static str, String)>,
     pub tags: Vec<String>,
 }
 
@@ -58,7 +60,7 @@ impl Granted {
         tags
     }
 
-    pub(crate) fn allow(&self, who: &Variables<'_>, question: &Question) -> bool {
+    pub(crate) fn allow(&self, who: &Variables<'_>, question: &Question, spelling: Spelling) -> bool {
         let matches = |pattern: &str, name: &ShortStr| {
             self.patterns.get_for(who.username, &who.expand(pattern)).matches(name.as_bytes())
         };
@@ -68,7 +70,14 @@ impl Granted {
             Question::Resource(access, _, name) => grant.of(*access).0.is_some_and(|names| matches(names, name)),
             Question::Topic(access, exchange, key) => {
                 let (names, keys) = grant.of(*access);
-                names.is_some_and(|names| matches(names, exchange)) && keys.is_none_or(|keys| matches(keys, key))
+                let has_key = |keys: &str| {
+                    let mut keys = who.expand_keys(keys, None, spelling);
+                    for (variable, name) in &grant.names {
+                        keys = spelling.fill(&keys, variable, &[name]);
+                    }
+                    self.patterns.get_for(who.username, &keys).matches(key.as_bytes())
+                };
+                names.is_some_and(|names| matches(names, exchange)) && keys.is_none_or(has_key)
             }
         })
     }

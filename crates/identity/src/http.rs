@@ -84,6 +84,11 @@ impl Http {
         self.answers.known(self.key(who, url, &fields)).map(|answer| answer.is_ok())
     }
 
+    pub(crate) fn is_undecided(&self, who: &Identity, vhost: &[u8], question: &Question) -> bool {
+        let Some((url, fields)) = self.request(who, vhost, question) else { return false };
+        matches!(self.answers.known(self.key(who, url, &fields)), None | Some(Err(Error::Unavailable(_))))
+    }
+
     pub(crate) async fn find_out(self: &Arc<Self>, who: &Identity, vhost: &[u8], question: &Question) -> bool {
         let Some((url, fields)) = self.request(who, vhost, question) else { return true };
         let key = self.key(who, url, &fields);

@@ -2,7 +2,7 @@
 
 use std::{net::IpAddr, sync::Arc};
 
-use auth::{Access, Kind, Variables};
+use auth::{Access, Kind, Spelling, Variables};
 use types::ShortStr;
 
 use crate::{Identity, grants::Granted, http::Http, oauth2::scopes::Scopes};
@@ -45,11 +45,21 @@ impl Identity {
 
     /// Answers at once for a client whose certificate names these hosts; `None`: [`Identity::find_out`] has to ask a service.
     pub fn allows(&self, vhost: &[u8], question: &Question, hosts: &[String]) -> Option<bool> {
+        self.allows_as(vhost, question, hosts, Spelling::Literal)
+    }
+
+    /// Returns whether a question is refused only because its service is unavailable.
+    pub fn is_undecided(&self, vhost: &[u8], question: &Question) -> bool {
+        matches!(&self.rights, Rights::Asked(http) if http.is_undecided(self, vhost, question))
+    }
+
+    /// Does as [`Identity::allows`], with that spelling of names in routing keys.
+    pub fn allows_as(&self, vhost: &[u8], question: &Question, hosts: &[String], spelling: Spelling) -> Option<bool> {
         match &self.rights {
             Rights::Internal => Some(false),
-            Rights::Scopes(scopes) => Some(scopes.allow(vhost, question)),
+            Rights::Scopes(scopes) => Some(scopes.allow(vhost, question, spelling)),
             Rights::Rules(rules) => {
-                Some(rules.allow(&Variables { username: self.name.as_bytes(), vhost, hosts }, question))
+                Some(rules.allow(&Variables { username: self.name.as_bytes(), vhost, hosts }, question, spelling))
             }
             Rights::Asked(http) => http.known(self, vhost, question),
         }

@@ -28,7 +28,10 @@ impl Broker {
             let table = self.services.tables().read();
             let is_local =
                 |queue: QueueRef| machine.queue_by_id(queue.queue).is_some_and(|queue| led.contains(&queue.group));
-            way::find(&machine, &table, inquiry, Here { is_local: &is_local, fullness, random, wants_near })
+            let username = inquiry.user.as_ref().map_or(&[][..], |user| user.as_bytes());
+            let who = auth::Variables { username, vhost: inquiry.vhost.as_bytes(), hosts: &[] };
+            let spelling = self.services.spelling(&machine, &who, &inquiry.exchange);
+            way::find(&machine, &table, inquiry, Here { is_local: &is_local, fullness, random, wants_near, spelling })
         };
         // The first look finds the queues. These are locked, too, when they are asked, which must not happen under the lock
         // of metadata.

@@ -1,6 +1,6 @@
 //! Checks what a client may do: by the permissions of an internal user, or by the rights that a back end gives.
 
-use auth::{Access, Kind, Variables, text};
+use auth::{Access, Kind, Spelling, Variables, text};
 use identity::Question;
 use types::ShortStr;
 
@@ -149,7 +149,12 @@ impl Client {
             return external.has_expired.then_some(false);
         }
         let (question, hosts) = (question(), self.certified.as_ref().map_or(&[][..], |certified| &certified.hosts));
-        let answer = external.identity.allows(vhost.unwrap_or(&self.vhost).as_bytes(), &question, hosts);
+        let spelling = match &question {
+            _ if self.client_id.is_some() => Spelling::Level,
+            Question::Topic(_, exchange, _) if *exchange == self.services.security().mqtt_exchange => Spelling::Both,
+            _ => Spelling::Literal,
+        };
+        let answer = external.identity.allows_as(vhost.unwrap_or(&self.vhost).as_bytes(), &question, hosts, spelling);
         if answer.is_none() && !external.is_rechecking {
             external.unanswered = Some(question);
         }

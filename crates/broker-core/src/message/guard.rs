@@ -1,7 +1,7 @@
 //! The policy `require-origin`. It holds for every exchange on a message's way and for every queue at its end, so that
 //! no binding, alternate exchange or dead letter leads around it.
 
-use auth::{PatternCache, Variables, wildcard};
+use auth::{PatternCache, Spelling, Variables, wildcard};
 use metadata::{AppliedPolicies, Machine, senders};
 use routing::Routes;
 use types::{QueueId, ShortStr};
@@ -24,12 +24,19 @@ pub(crate) struct Guard<'a> {
     pub(crate) via: Option<&'a [u8]>,
     /// Its routing keys.
     pub(crate) keys: &'a [&'a [u8]],
+    /// Of the sender's names in those.
+    pub(crate) spelling: Spelling,
 }
 
 impl Guard<'_> {
     /// Returns the guard of a stored message whose own publisher has chosen its way, such as a will.
     pub(crate) fn direct(self) -> Self {
-        Guard { via: None, ..self }
+        Guard { via: None, ..self.of_mqtt(true) }
+    }
+
+    /// Returns the guard of a message that may have come by MQTT.
+    pub(crate) fn of_mqtt(self, is_mqtt: bool) -> Self {
+        if is_mqtt { Guard { spelling: Spelling::Level, ..self } } else { self }
     }
 
     /// Refuses with 403 unless everything on the way takes the message.
@@ -74,8 +81,9 @@ impl Guard<'_> {
     fn passes(&self, policies: Option<&AppliedPolicies>) -> bool {
         let Some(required) = policies.and_then(|policies| policies.value(senders::REQUIRED)) else { return true };
         let rules = senders::rules(required).into_iter().flatten().filter(|(_, list)| self.is_among(list));
-        let allowed: Vec<_> =
-            rules.map(|(keys, _)| self.patterns.get_for(self.who.username, &self.who.expand(keys))).collect();
+        let allowed: Vec<_> = rules
+            .map(|(keys, _)| self.patterns.get_for(self.who.username, &self.who.expand_keys(keys, None, self.spelling)))
+            .collect();
         self.keys.iter().all(|key| allowed.iter().any(|pattern| pattern.matches(key)))
     }
 

@@ -202,6 +202,8 @@ pub(crate) struct Here<'a> {
     pub(crate) random: u64,
     /// Whether bindings that do not match are looked for, too.
     pub(crate) wants_near: bool,
+    /// Of the user's name in routing keys.
+    pub(crate) spelling: auth::Spelling,
 }
 
 impl fmt::Debug for Here<'_> {
@@ -273,7 +275,7 @@ pub(crate) fn find(machine: &Machine, table: &Table, inquiry: &Inquiry, here: He
     let mut graph = Graph::new(machine, table, &inquiry.vhost, &properties, here);
     let first = graph.start(&inquiry.exchange);
     let guarded = |options| refusal::of_origin(machine, table, inquiry, &properties, options);
-    match refusal::of(machine, inquiry, options).and_then(guarded) {
+    match refusal::of(machine, inquiry, options, here.spelling).and_then(guarded) {
         Ok(options) => graph.follow(first, inquiry, options),
         Err((note, refusal)) => graph.refuse(first, note, refusal),
     }

@@ -8,7 +8,8 @@ use std::{
     },
 };
 
-use auth::{Access, Grants, Pattern, PatternCache, TopicContext, Variables};
+use auth::{Access, Grants, Pattern, PatternCache, Spelling, Variables};
+use metadata::Machine;
 use parking_lot::Mutex;
 use types::ShortStr;
 
@@ -76,9 +77,24 @@ impl Services {
             Access::Read => permissions.read.clone(),
             Access::Configure => return None,
         };
+        let spelling = if client_id.is_some() { Spelling::Level } else { self.spelling(&machine, who, exchange) };
         // A change of metadata must not wait for the compilation.
         drop(machine);
-        let context = TopicContext { username: who.username, vhost: who.vhost, client_id };
-        Some(context.compile(&self.access().patterns, &who.expand(&pattern)))
+        Some(self.access().patterns.get_for(who.username, &who.expand_keys(&pattern, client_id, spelling)))
+    }
+
+    /// Returns how a client of a protocol other than MQTT writes its names in routing keys.
+    ///
+    /// On the exchange of MQTT, the user `pump.7` keeps the literal form only while that is not among the topics of another,
+    /// such as `pump`.
+    pub(crate) fn spelling(&self, machine: &Machine, who: &Variables<'_>, exchange: &ShortStr) -> Spelling {
+        if *exchange != self.security().mqtt_exchange {
+            return Spelling::Literal;
+        }
+        let first_word = who.username.split(|byte| *byte == b'.').next().unwrap_or_default();
+        let other = message::mqtt::topic(first_word);
+        let collides =
+            other != who.username && machine.topic_permissions(&other, who.vhost, exchange.as_bytes()).is_some();
+        if collides { Spelling::Level } else { Spelling::Both }
     }
 }

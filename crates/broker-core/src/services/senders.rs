@@ -91,7 +91,7 @@ impl Senders {
 
     /// Returns the guard of a message with these routing keys that comes straight from its publisher.
     pub(crate) fn guard<'a>(&'a self, machine: &'a Machine, who: Variables<'a>, keys: &'a [&'a [u8]]) -> Guard<'a> {
-        Guard { machine, patterns: &self.patterns, who, via: None, keys }
+        Guard { machine, patterns: &self.patterns, who, via: None, keys, spelling: auth::Spelling::Literal }
     }
 
     /// Returns the guard of a stored message that the broker passes on.

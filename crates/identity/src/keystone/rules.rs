@@ -93,16 +93,18 @@ impl Rule {
         [configure, write, read, topic_write, topic_read].into_iter().flatten()
     }
 
-    fn into_grant(self) -> Grant {
-        let Rule { vhost, configure, write, read, topic_write, topic_read, tags, .. } = self;
-        Grant { vhost: vhost.into_iter().collect(), configure, write, read, topic_write, topic_read, tags }
+    fn grant(&self, token: &Value) -> Option<Grant> {
+        let Rule { vhost, configure, write, read, tags, .. } = self.filled_in(token)?;
+        // The form of a name in a routing key depends on the client's protocol.
+        let (topic_write, topic_read) = (self.topic_write.clone(), self.topic_read.clone());
+        let names = VARIABLES.map(|(variable, pointer)| (variable, text(token, pointer).to_owned())).into();
+        Some(Grant { vhost: vhost.into_iter().collect(), configure, write, read, topic_write, topic_read, names, tags })
     }
 }
 
 /// Returns the grants of the rules that apply to a token, with its values filled in.
 pub(super) fn grants(rules: &[Rule], token: &Value) -> Vec<Grant> {
-    let rules = rules.iter().filter(|rule| rule.applies_to(token)).filter_map(|rule| rule.filled_in(token));
-    rules.map(Rule::into_grant).collect()
+    rules.iter().filter(|rule| rule.applies_to(token)).filter_map(|rule| rule.grant(token)).collect()
 }
 
 /// Returns the names of a token's roles.
@@ -151,7 +153,9 @@ mod tests {
         let rule =
             "role = 'service'; project = '*'; vhost = '{project_name}'; read = '^{user_name}$'; topic_read = '^k$'";
         let granted = granted(rule, ["Default"; 2]);
-        let allows = |vhost, question| granted.allow(&Variables { username: b"", vhost, hosts: &[] }, &question);
+        let allows = |vhost, question| {
+            granted.allow(&Variables { username: b"", vhost, hosts: &[] }, &question, auth::Spelling::Literal)
+        };
         let queue = |access, name| Question::Resource(access, Kind::Queue, ShortStr::from_static(name));
         let topic = |key| Question::Topic(Access::Read, ShortStr::from_static("c.1"), ShortStr::from_static(key));
         assert!(allows(b"nova", queue(Access::Read, "c.1")) && allows(b"nova", topic("k")));

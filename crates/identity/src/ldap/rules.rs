@@ -76,6 +76,7 @@ impl Rule {
             read: self.read.clone(),
             topic_write: self.topic_write.clone(),
             topic_read: self.topic_read.clone(),
+            names: Vec::new(),
             tags: self.tags.clone(),
         }
     }

@@ -22,7 +22,11 @@ fn granted(rule: &str, name: &str, groups: &[&str]) -> Granted {
 
 fn reads(granted: &Granted, name: &str, vhost: &str, queue: &str) -> bool {
     let who = Variables { username: name.as_bytes(), vhost: vhost.as_bytes(), hosts: &[] };
-    granted.allow(&who, &Question::Resource(Access::Read, Kind::Queue, ShortStr::truncated(queue)))
+    granted.allow(
+        &who,
+        &Question::Resource(Access::Read, Kind::Queue, ShortStr::truncated(queue)),
+        auth::Spelling::Literal,
+    )
 }
 
 #[test]

@@ -8,11 +8,11 @@ mod pattern;
 
 use std::collections::BTreeSet;
 
-use auth::Access;
+use auth::{Access, Spelling};
 use serde_json::Value;
 use types::ShortStr;
 
-use self::pattern::Pattern;
+use self::pattern::{Claims, Pattern};
 use super::Settings;
 use crate::{Error, Question, refused};
 
@@ -30,6 +30,8 @@ struct Scope {
     vhost: Pattern,
     name: Pattern,
     routing_key: Option<Pattern>,
+    /// The same with each name as one level of an MQTT topic.
+    topic: Option<Pattern>,
 }
 
 impl Scopes {
@@ -42,6 +44,7 @@ impl Scopes {
         let own: BTreeSet<_> = all.filter_map(|scope| scope.strip_prefix(&prefix)).collect();
         let tags = own.iter().filter_map(|scope| scope.strip_prefix("tag:")).map(ShortStr::truncated).collect();
         let (mut scopes, mut budget) = (Vec::new(), EXPANDED_BYTES_MAX);
+        let claims = Claims { values: claims, names: &settings.preferred_username_claims, spelling: Spelling::Literal };
         for scope in own {
             scopes.extend(Scope::parse(scope, claims, &mut budget));
             if budget == 0 {
@@ -51,26 +54,33 @@ impl Scopes {
         Ok((Scopes(scopes), tags))
     }
 
-    pub(crate) fn allow(&self, vhost: &[u8], question: &Question) -> bool {
+    pub(crate) fn allow(&self, vhost: &[u8], question: &Question, spelling: Spelling) -> bool {
         let matches = |pattern: &Pattern, name: &ShortStr| pattern.matches(name.as_bytes(), vhost);
         self.0.iter().filter(|scope| scope.vhost.matches(vhost, vhost)).any(|scope| match question {
             Question::Vhost(_) => true,
             Question::Resource(access, _, name) => scope.access == *access && matches(&scope.name, name),
             Question::Topic(access, exchange, key) => {
+                let literal = scope.routing_key.iter().filter(|_| spelling != Spelling::Level);
+                let level = scope.topic.iter().filter(|_| spelling != Spelling::Literal);
+
                 scope.access == *access
                     && matches(&scope.name, exchange)
-                    && scope.routing_key.as_ref().is_some_and(|keys| matches(keys, key))
+                    && literal.chain(level).any(|keys| matches(keys, key))
             }
         })
     }
 }
 
 impl Scope {
-    fn parse(scope: &str, claims: &Value, budget: &mut usize) -> Option<Self> {
+    fn parse(scope: &str, claims: Claims<'_>, budget: &mut usize) -> Option<Self> {
         let (access, patterns) = scope.split_once(':')?;
         let access = [Access::Configure, Access::Read, Access::Write].into_iter().find(|one| one.as_str() == access)?;
-        let mut patterns = Pattern::parse_all(patterns, claims, budget)?.into_iter();
-        let scope = Scope { access, vhost: patterns.next()?, name: patterns.next()?, routing_key: patterns.next() };
+        let mut second_budget = *budget;
+        let literal = Pattern::parse_all(patterns, claims, budget)?;
+        let level = Pattern::parse_all(patterns, Claims { spelling: Spelling::Level, ..claims }, &mut second_budget)?;
+        let (mut patterns, topic) = (literal.into_iter(), level.into_iter().nth(2));
+        let scope =
+            Scope { access, vhost: patterns.next()?, name: patterns.next()?, routing_key: patterns.next(), topic };
         patterns.next().is_none().then_some(scope)
     }
 }

@@ -1,6 +1,6 @@
 //! Whether a client may publish a message at all: the checks of a channel, in its order.
 
-use auth::{Access, Grants, Kind, PatternCache, TopicContext, TopicGrants, Variables, text};
+use auth::{Access, Grants, Kind, PatternCache, Spelling, Variables, text};
 use bytes::Bytes;
 use message::View;
 use metadata::{ExchangeKind, Machine};
@@ -21,6 +21,7 @@ pub(super) fn of(
     machine: &Machine,
     inquiry: &Inquiry,
     options: Result<MessageOptions, Failure>,
+    spelling: Spelling,
 ) -> Result<MessageOptions, Refusal> {
     let Inquiry { vhost, exchange, routing_key, user, .. } = inquiry;
     let refused = |code, failure: Failure| Err(refusal(code, failure));
@@ -48,7 +49,8 @@ pub(super) fn of(
     if let Some(user) = user {
         let more = options.more_keys.iter().filter_map(|key| ShortStr::from_bytes(key.clone()).ok());
         for key in std::iter::once(routing_key.clone()).chain(more).filter(|_| is_topic) {
-            check_topic(machine, inquiry, user, &key).map_err(|failure| refusal("no-topic-permission", failure))?;
+            check_topic(machine, inquiry, user, &key, spelling)
+                .map_err(|failure| refusal("no-topic-permission", failure))?;
         }
         check_user_id(machine, inquiry, user).map_err(|failure| refusal("invalid", failure))?;
     }
@@ -71,20 +73,25 @@ pub(super) fn of_origin(
     let outcome = table.route_part(who.vhost, inquiry.exchange.as_bytes(), &message, &mut routes, STEPS_MAX);
     if outcome != Some(RouteOutcome::NoSuchExchange) {
         let keys: Vec<_> = more_keys.iter().map(|key| &key[..]).chain([key]).collect();
-        let guard = Guard { machine, patterns: &PatternCache::new(), who, via: None, keys: &keys };
+        let guard =
+            Guard { machine, patterns: &PatternCache::new(), who, via: None, keys: &keys, spelling: Spelling::Literal };
         guard.check(&inquiry.exchange, &routes).map_err(|failure| refusal("no-permission", failure))?;
     }
     Ok(options)
 }
 
-fn check_topic(machine: &Machine, inquiry: &Inquiry, user: &ShortStr, key: &ShortStr) -> Result<(), Failure> {
+fn check_topic(
+    machine: &Machine,
+    inquiry: &Inquiry,
+    user: &ShortStr,
+    key: &ShortStr,
+    spelling: Spelling,
+) -> Result<(), Failure> {
     let Inquiry { vhost, exchange, .. } = inquiry;
     let permissions = machine.topic_permissions(user.as_bytes(), vhost.as_bytes(), exchange.as_bytes());
     let Some(patterns) = permissions else { return Ok(()) };
-    let who = TopicContext { username: user.as_bytes(), vhost: vhost.as_bytes(), client_id: None };
-    if TopicGrants::new(&PatternCache::new(), &who, &patterns.write, &patterns.read)
-        .allows(Access::Write, key.as_bytes())
-    {
+    let who = Variables { username: user.as_bytes(), vhost: vhost.as_bytes(), hosts: &[] };
+    if PatternCache::new().get(&who.expand_keys(&patterns.write, None, spelling)).matches(key.as_bytes()) {
         return Ok(());
     }
     Err(Failure::access_refused(text::topic_refused(Access::Write, key.as_bytes(), exchange, vhost, user)))

@@ -89,7 +89,13 @@ impl Site {
     fn ask(&self, inquiry: &Inquiry, fullness: Option<Fullness>) -> Way {
         let tables = Tables::default();
         tables.rebuild(&self.0);
-        let here = Here { is_local: &|_| true, fullness: &|_| fullness, random: 7, wants_near: true };
+        let here = Here {
+            spelling: auth::Spelling::Literal,
+            is_local: &|_| true,
+            fullness: &|_| fullness,
+            random: 7,
+            wants_near: true,
+        };
         find(&self.0, &tables.read(), inquiry, here).unwrap()
     }
 
@@ -192,7 +198,13 @@ fn a_message_that_goes_nowhere_says_why() {
     }
     assert!(site.way("direct", "eu").near[0].differs.ends_with("they differ only in case"));
     let missing = Inquiry { vhost: s("none"), ..Inquiry::default() };
-    let here = Here { is_local: &|_| true, fullness: &|_| None, random: 0, wants_near: true };
+    let here = Here {
+        spelling: auth::Spelling::Literal,
+        is_local: &|_| true,
+        fullness: &|_| None,
+        random: 0,
+        wants_near: true,
+    };
     assert_eq!(find(&site.0, &Table::new(), &missing, here), None);
 }
 

@@ -240,7 +240,10 @@ fn check_destinations(shared: &mut Shared, publish: &Publish, more_keys: &[Bytes
     }
     let keys: Vec<_> = more_keys.iter().map(|key| &key[..]).chain([publish.routing_key.as_bytes()]).collect();
     let machine = shared.client.services.metadata().read();
-    senders.guard(&machine, shared.client.variables(), &keys).check(&publish.exchange, &shared.routes)
+    senders
+        .guard(&machine, shared.client.variables(), &keys)
+        .of_mqtt(publish.format == message::Format::Mqtt)
+        .check(&publish.exchange, &shared.routes)
 }
 
 /// Adds the direct reply-to queues that routing keys name; returns whether any key is such a name. A reply whose asker

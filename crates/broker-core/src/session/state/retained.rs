@@ -36,6 +36,7 @@ pub(super) fn check_publish(
         .services
         .senders()
         .guard(&machine, client.variables(), &[routing_key.as_bytes()])
+        .of_mqtt(true)
         .check(exchange, &Routes::new())
 }
 

@@ -2,7 +2,21 @@
 //!
 //! Unlike in RabbitMQ, a value is literal text: a `*` or `/` in a user's name cannot widen a permission.
 
+use auth::Spelling;
 use serde_json::Value;
+
+/// The standard claims that name a user or a client. Any other may hold several words of a key on purpose.
+const NAME_CLAIMS: [&str; 7] = ["sub", "client_id", "azp", "email", "preferred_username", "user_name", "username"];
+
+/// The values of the variables.
+#[derive(Clone, Copy)]
+pub(super) struct Claims<'a> {
+    pub(super) values: &'a Value,
+    /// Further claims that are names.
+    pub(super) names: &'a [String],
+    /// Of names in the pattern of routing keys.
+    pub(super) spelling: Spelling,
+}
 
 /// One part of a scope: the pattern of virtual hosts, of names, or of routing keys.
 #[derive(Clone)]
@@ -16,21 +30,23 @@ enum Symbol {
     Vhost,
     /// The slash between two patterns.
     Separator,
-    /// A `%` without two hexadecimal digits, which matches nothing.
+    /// A `%` without two hexadecimal digits, or a name that no key may have. It matches nothing.
     Invalid,
 }
 
 impl Pattern {
     /// Reads the patterns of `VHOST/NAME/...`, and subtracts their length from `budget`. Returns `None` when a variable
     /// is malformed or the budget is used up.
-    pub(super) fn parse_all(text: &str, claims: &Value, budget: &mut usize) -> Option<Vec<Self>> {
+    pub(super) fn parse_all(text: &str, claims: Claims<'_>, budget: &mut usize) -> Option<Vec<Self>> {
         let (mut symbols, mut rest) = (Vec::new(), text);
+        let mut separators = 0;
         while !rest.is_empty() {
             let before = symbols.len();
             rest = match rest.strip_prefix('{') {
-                Some(variable) => push_variable(&mut symbols, variable, claims)?,
+                Some(variable) => push_variable(&mut symbols, variable, claims, separators == 2)?,
                 None => push_text(&mut symbols, rest),
             };
+            separators += symbols[before..].iter().filter(|symbol| **symbol == Symbol::Separator).count();
             *budget = budget.saturating_sub(symbols.len() - before);
             if *budget == 0 {
                 return None;
@@ -89,12 +105,18 @@ fn push_text<'a>(symbols: &mut Vec<Symbol>, text: &'a str) -> &'a str {
 
 /// Reads a variable after its `{`, and returns the rest. As in RabbitMQ, a claim that is missing or is not a string
 /// stands for its own name.
-fn push_variable<'a>(symbols: &mut Vec<Symbol>, text: &'a str, claims: &Value) -> Option<&'a str> {
+fn push_variable<'a>(symbols: &mut Vec<Symbol>, text: &'a str, claims: Claims<'_>, is_in_key: bool) -> Option<&'a str> {
     let (name, rest) = text.split_at(text.find(['{', '.', '*', '}']).unwrap_or(text.len()));
     let rest = if rest.is_empty() { rest } else { rest.strip_prefix('}')? };
+    let value = claims.values[name].as_str().unwrap_or(name);
+    let is_name = NAME_CLAIMS.contains(&name) || claims.names.iter().any(|claim| claim == name);
     match name {
         "vhost" => symbols.push(Symbol::Vhost),
-        _ => symbols.extend(claims[name].as_str().unwrap_or(name).bytes().map(Symbol::Byte)),
+        _ if is_in_key && is_name => match claims.spelling.forms(value.as_bytes()).pop() {
+            Some(form) => symbols.extend(form.into_iter().map(Symbol::Byte)),
+            None => symbols.extend(value.bytes().map(|_| Symbol::Invalid)),
+        },
+        _ => symbols.extend(value.bytes().map(Symbol::Byte)),
     }
     Some(rest)
 }

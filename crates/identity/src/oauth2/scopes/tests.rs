@@ -133,7 +133,7 @@ fn scopes(settings: &str, claims: &Value) -> Result<(Scopes, Vec<ShortStr>), Err
 
 fn publish(claims: &Value, vhost: &str, exchange: &str, key: Option<&str>) -> Verdict {
     let ((scopes, _), exchange) = (scopes(SETTINGS, claims).unwrap(), ShortStr::truncated(exchange));
-    let allows = |question| scopes.allow(vhost.as_bytes(), &question);
+    let allows = |question| scopes.allow(vhost.as_bytes(), &question, Spelling::Literal);
     if !allows(Question::Vhost([127, 0, 0, 1].into())) {
         return NoVhost;
     }
@@ -196,4 +196,19 @@ fn a_token_cannot_multiply_its_size_with_variables() {
     let token = |uses| json!({"scope": format!("mq.read:*/{}", "{a}".repeat(uses)), "a": "x".repeat(20_000)});
     assert!(scopes("", &token(10)).is_ok());
     assert!(matches!(scopes("", &token(10_000)), Err(Error::Refused(why)) if why.contains("expand")));
+}
+
+#[test]
+fn a_name_is_one_level_of_an_mqtt_topic_and_never_a_wildcard() {
+    for (sub, key, spelling, is_allowed) in [
+        ("a.b", "s.1.a/b", Spelling::Level, true),
+        ("a.b", "s.1.a.b", Spelling::Level, false),
+        ("a.b", "s.1.a.b", Spelling::Literal, true),
+        ("a/b", "s.1.a/b", Spelling::Level, false),
+        ("#", "s.1.#", Spelling::Both, false),
+    ] {
+        let (scopes, _) = scopes("", &json!({"scope": "mq.read:*/*/{site}.{sub}", "site": "s.1", "sub": sub})).unwrap();
+        let question = Question::Topic(Access::Read, ShortStr::truncated("x"), ShortStr::truncated(key));
+        assert_eq!(scopes.allow(b"/", &question, spelling), is_allowed, "{sub} {key}");
+    }
 }
