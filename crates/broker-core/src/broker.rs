@@ -270,6 +270,7 @@ impl MetadataObserver for Broker {
         self.queue_warnings.check(&self.services, machine, events);
         self.services.quotas().follow(machine, events);
         self.start_meter();
+        events.iter().for_each(|event| self.services.recheck_readers(machine, event));
         self.close_orphans(events);
         for vhost in events.iter().filter_map(changed_vhost) {
             self.services.traced_vhosts().follow_one(machine, vhost);
@@ -290,6 +291,7 @@ impl MetadataObserver for Broker {
         self.services.quotas().rebuild(machine);
         self.start_meter();
         self.dead_letters.topology_changed();
+        self.services.registry().broadcast(|| Mail::RightsChanged);
         self.watches.replaced();
     }
 }

@@ -16,6 +16,7 @@ mod protocol_connection;
 mod rights;
 mod scram;
 mod stamp;
+mod subscriptions;
 mod throttle;
 mod topic_cache;
 mod unconfirmed;
@@ -34,6 +35,7 @@ pub use self::{
     event::ClientEvent,
     gate::{Demand, Gate},
     protocol_connection::{ProtocolConnection, UNREAD_MAX},
+    subscriptions::TopicRight,
 };
 use self::{
     external::External,
@@ -104,6 +106,8 @@ pub struct Client {
     connection_name: Option<ShortStr>,
     /// The value of `{client_id}` in topic permissions.
     client_id: Option<ShortStr>,
+    /// The version of the permissions at which it may read every topic of MQTT.
+    reads_all_at: Option<u64>,
     /// Set if a web page has opened the connection.
     is_browser: bool,
     /// Its description of itself, encoded.
@@ -164,6 +168,7 @@ impl Client {
             mechanism: ShortStr::EMPTY,
             connection_name: None,
             client_id: None,
+            reads_all_at: None,
             is_browser: false,
             client_properties: Bytes::new(),
             is_refused: false,
@@ -335,6 +340,7 @@ impl Client {
             Mail::LoginChecked(verdict) => self.login_checked(verdict),
             Mail::Backend(news) if !self.is_closed => self.on_news(*news),
             Mail::AlarmChanged => self.follow_blocks(),
+            Mail::RightsChanged if self.is_open && !self.is_closed => self.emit(ClientEvent::RightsChanged),
             Mail::Admit => self.retry_admission(),
             Mail::ForceClose(reason) => self.emit(ClientEvent::ForceClose(reason)),
             _ => {}

@@ -57,10 +57,11 @@ pub use broker::{
     AdminError, Broker, ClientError, Feature, Fetched, LocalClient, LoginRefused, Moved, NewQueue, NewSuperStream,
     Principal, Seen, Settlement,
 };
-pub use client::{Client, ClientEvent, Demand, Gate, ProtocolConnection, ProtocolLabel, UNREAD_MAX};
+pub use client::{Client, ClientEvent, Demand, Gate, ProtocolConnection, ProtocolLabel, TopicRight, UNREAD_MAX};
 pub use config::Config;
 pub use failure::{Failure, FailureKind};
 pub use holdings::{Charge, Holding};
+pub use metadata::subscriptions;
 pub use output::Output;
 pub use replication::clock::now as wall_clock;
 pub use secured::{ClientCertificate, Secured};

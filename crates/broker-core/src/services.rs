@@ -20,6 +20,7 @@ pub(crate) mod quotas;
 pub(crate) mod registry;
 pub(crate) mod scram_salts;
 pub(crate) mod senders;
+pub(crate) mod subscriptions;
 pub(crate) mod tables;
 pub(crate) mod traced_vhosts;
 pub(crate) mod usage;

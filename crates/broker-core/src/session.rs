@@ -255,11 +255,9 @@ impl Connection {
 
     /// Ends the consumers of queues that the user may not read any more.
     pub fn recheck(&mut self, protocol: &mut impl Protocol) {
-        self.shared.client.set_rechecking(true);
         for session in self.channels.values_mut() {
             session.touch(&mut self.shared.touched);
             session.recheck_consumers(&mut Context::new(&mut self.shared, protocol));
         }
-        self.shared.client.set_rechecking(false);
     }
 }

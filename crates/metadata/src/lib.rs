@@ -39,6 +39,7 @@ mod reply;
 mod reply_text;
 pub mod senders;
 mod stream;
+pub mod subscriptions;
 mod user;
 mod vhost;
 

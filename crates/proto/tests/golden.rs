@@ -316,6 +316,7 @@ fn client_ids_retained_messages_and_leases_are_written_and_read_as_ever() {
             expiry_ms: 50,
             will,
             quota: Quota { messages: 8, bytes: 99 },
+            ..Claim::default()
         })
     };
     let keyed = |number, command| Command::Keyed { queue, number, command: Box::new(command) };
@@ -353,6 +354,7 @@ fn commands_and_receipts_of_shovels_are_written_and_read_as_ever() {
     check_receipts("format-4-receipts.bin", 7);
 }
 
+#[cfg(test)]
 fn check_receipts(file: &str, tenant: u64) {
     let (queue, config) = (QueueId(5), QueueConfig::default());
     let runs = vec![EnqueueRun { queue, count: 3, ..EnqueueRun::default() }];
@@ -460,4 +462,24 @@ fn withheld_entries_with_dead_letters_are_written_and_read_as_ever() {
     let restored = Machine::restore((0..).zip(kept[1..].to_vec())).unwrap();
     assert_eq!(Vec::from_iter(restored.withheld()), [(queue, 1); 2]);
     assert_eq!(restored.stats(queue).unwrap().delayed, 1, "the other is a dead letter");
+}
+
+#[test]
+fn the_user_of_a_client_id_is_written_and_read_as_ever() {
+    let (queue, number, text, mut machine) = (QueueId(5), 2, ShortStr::from_static, Machine::new());
+    let user = Some(queue::SessionUser { name: text("ann"), will_key: text("a.b") });
+    let claim = queue::Claim { id: text("id"), user, handover: queue::Handover::Discard, ..Default::default() };
+    let commands = vec![
+        Command::AdoptFormat4,
+        Command::CreateQueue { queue, config: QueueConfig::default() },
+        Command::Attach { queue, number, options: Default::default() },
+        Command::Keyed { queue, number, command: Box::new(queue::KeyedCommand::Claim(claim)) },
+    ];
+    let written = [Chunk { commands, ..Chunk::default() }];
+    machine.apply_entry(At { index: 1, proposed_at: Timestamp(1000) }, &written, &mut Outcome::default());
+    let mut parts = vec![chunk::encode(&written[0])];
+    parts.extend(machine.snapshot().into_iter().map(|(_, segment)| segment));
+    let kept = golden("format-4-session-user.bin", &parts);
+    assert_eq!(chunk::decode(kept[0].clone()).as_ref(), Ok(&written[0]));
+    assert_eq!(Machine::restore((0..).zip(kept[1..].to_vec())).unwrap().snapshot(), machine.snapshot());
 }

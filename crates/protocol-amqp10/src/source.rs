@@ -140,7 +140,7 @@ impl Amqp10Connection {
         }
         link.source.dynamic_node_properties = dynamic::actual_properties(&link.source.dynamic_node_properties)?;
         if !has(&link.source.capabilities, "rabbitmq:volatile-queue") {
-            return self.declare_temporary(link.id, |this, queue| {
+            return self.declare_temporary(link.id, false, |this, queue| {
                 link.source.address = Some(address::of_queue(&queue));
                 this.consume(link, queue)
             });

@@ -7,6 +7,7 @@ use amqp10_connection::LinkId;
 use broker_core::{
     Response,
     request::{Binding, Call, DeclareQueue, DeleteQueue, Destination, FindQueue, Purpose},
+    subscriptions::ARGUMENT,
 };
 use bytes::{BufMut, Bytes, BytesMut};
 use message::amqp10::{Value, put};
@@ -27,8 +28,6 @@ const SELECTOR_BYTES_MAX: usize = 16 * 1024;
 /// The time after which the queue of a shared subscription that is not durable is deleted if no consumer has come.
 /// Unit: milliseconds.
 const UNUSED_MS: i64 = 60_000;
-/// The argument that has the definition.
-const ARGUMENT: &str = "x-subscription";
 
 /// The messages that a subscription with a name gets.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -111,7 +110,8 @@ impl Amqp10Connection {
         let (is_shared, is_global) = (has(capabilities, "shared"), has(capabilities, "global"));
         let is_durable = link.source.durable != Durability::None && link.source.expiry_policy == ExpiryPolicy::Never;
         if !is_durable && !is_shared {
-            return self.declare_temporary(link.id, |this, queue| this.bind_and_consume(link, exchange, key, queue));
+            return self
+                .declare_temporary(link.id, false, |this, queue| this.bind_and_consume(link, exchange, key, queue));
         }
         let (selector, no_local) = (link.filters.jms_selector.clone(), link.filters.no_local);
         if link.filters.has_expressions || selector.len() > SELECTOR_BYTES_MAX || (no_local && is_shared) {

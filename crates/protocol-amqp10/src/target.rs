@@ -8,9 +8,9 @@ use amqp10_codec::{
 use amqp10_connection::{LinkId, LinkOptions};
 use broker_core::{
     QueueDescription, Response,
-    request::{Call, DeclareQueue, FindQueue, Purpose},
+    request::{Call, DeclareQueue, FindQueue, Purpose, TEMPORARY_TOPIC},
 };
-use types::ShortStr;
+use types::{FieldValue, ShortStr};
 
 use crate::{
     Amqp10Connection, dynamic, errors,
@@ -47,7 +47,7 @@ impl Amqp10Connection {
         if target.dynamic {
             target.dynamic_node_properties = dynamic::actual_properties(&target.dynamic_node_properties)?;
             // A temporary topic is the key that is named like the queue, and exists as long as that does.
-            return self.declare_temporary(id, move |this, queue| {
+            return self.declare_temporary(id, is_topic, move |this, queue| {
                 let (address, destination) = if is_topic {
                     (address::of_exchange(&TOPICS, &queue), Destination::topic(queue))
                 } else {
@@ -102,9 +102,13 @@ impl Amqp10Connection {
     pub(crate) fn declare_temporary(
         &mut self,
         id: LinkId,
+        is_topic: bool,
         then: impl FnOnce(&mut Self, ShortStr) -> Step + Send + 'static,
     ) -> Step {
-        let declare = DeclareQueue { exclusive: true, ..DeclareQueue::default() };
+        let mut declare = DeclareQueue { exclusive: true, ..DeclareQueue::default() };
+        if is_topic {
+            declare.arguments.push(ShortStr::from_static(TEMPORARY_TOPIC), FieldValue::Bool(true));
+        }
         self.call(id, Call::DeclareQueue(declare), move |this, response| {
             let Response::QueueDeclared { queue, .. } = response else { return Err(errors::unexpected_response()) };
             this.change(id, |link| link.owned_queue = Some(queue.clone()));

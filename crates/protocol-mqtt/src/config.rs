@@ -15,6 +15,8 @@ pub struct Config {
     pub allows_anonymous: bool,
     /// Set if a client without a user name logs in by its certificate, if it has one.
     pub certificate_login: bool,
+    /// The client ids that a user may have, with the variables of permissions; `None`: all.
+    pub client_id_pattern: Option<String>,
     /// Set if a colon in a user name is part of the name, and does not follow a virtual host.
     pub ignores_colon_in_user_name: bool,
     /// Set to close the connection of a client that lacks a right, even if the protocol can report that otherwise.
@@ -46,6 +48,7 @@ impl Default for Config {
             exchange: ShortStr::from_static("amq.topic"),
             allows_anonymous: true,
             certificate_login: false,
+            client_id_pattern: None,
             ignores_colon_in_user_name: false,
             disconnects_unauthorized: true,
             session_expiry_s_max: 24 * 60 * 60,

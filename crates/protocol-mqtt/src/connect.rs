@@ -34,7 +34,7 @@ pub(crate) struct Session {
     expiry_s: u32,
     expiry_s_max: u32,
     has_asked_expiry: bool,
-    has_will: bool,
+    pub(crate) will_key: Option<ShortStr>,
 }
 
 /// The parts of a CONNECT that are needed until its CONNACK.
@@ -98,7 +98,7 @@ impl MqttConnection {
             expiry_s: asked_s.min(self.config.session_expiry_s_max),
             expiry_s_max: self.config.session_expiry_s_max,
             has_asked_expiry: asked_s > 0,
-            has_will: connect.will.is_some(),
+            will_key: connect.will.as_ref().and_then(|will| message::mqtt::routing_key(&will.topic)),
         };
         let offers = [
             (
@@ -118,6 +118,7 @@ impl MqttConnection {
             id,
             is_clean: connect.clean_start,
             queues: self.session.queues.own.to_vec(),
+            exchange: self.config.exchange.clone(),
             expiry_ms: self.session.expiry_ms(),
             will: connect.will.map(|will| self.will(will)).transpose()?,
             quota: Quota { messages: self.config.retained_max, bytes: self.config.retained_bytes_max },
@@ -133,6 +134,7 @@ impl MqttConnection {
     pub(crate) fn on_client_event(&mut self, event: ClientEvent) -> Result<(), Error> {
         if event == ClientEvent::Opened {
             self.departure.identify(self.driver.core.client().vhost().clone(), self.session.publisher);
+            self.check_client_id()?;
             self.limit_expiry();
         }
         match (event, &self.phase) {
@@ -149,6 +151,7 @@ impl MqttConnection {
                 let calls = [prefetch, state(StateCall::Claim(opening.claim.clone())), self.survey()];
                 self.job = Some(Job::new(Goal::Connect(Box::default()), calls.map(Item::Call)));
             }
+            (ClientEvent::RightsChanged, _) => self.recheck_will(),
             (ClientEvent::LoginRefused, _) => {
                 return Err(Error::new(
                     Reason::BAD_USER_NAME_OR_PASSWORD,
@@ -165,6 +168,20 @@ impl MqttConnection {
             _ => {}
         }
         Ok(())
+    }
+
+    /// Refuses a client id that is not the user's own. One that the broker has assigned is nobody else's.
+    fn check_client_id(&self) -> Result<(), Error> {
+        let (Phase::Opening(opening), Some(pattern)) = (&self.phase, &self.config.client_id_pattern) else {
+            return Ok(());
+        };
+        let client = self.driver.core.client();
+        if opening.conn_ack.bytes(Property::AssignedClientId).is_some() || client.has_client_id_like(pattern) {
+            return Ok(());
+        }
+        let text = format!("client id '{}' does not match mqtt.client_id_pattern for this user", opening.claim.id);
+        client.note_refusal(&text);
+        Err(Error::new(Reason::CLIENT_IDENTIFIER_NOT_VALID, text))
     }
 
     /// Lets the session of a user without rights end with its connection, so that it takes no room from others.
@@ -220,7 +237,7 @@ impl MqttConnection {
         }
         self.session.expiry_s = asked_s.map_or(before_s, |s| s.min(self.session.expiry_s_max));
         let (ms, has_changed) = (self.session.expiry_ms(), self.session.expiry_s != before_s);
-        let release = (has_changed || self.session.has_will)
+        let release = (has_changed || self.session.will_key.is_some())
             .then_some(StateCall::Release { expiry_ms: ms, keeps_will: reason != Reason::SUCCESS });
         let consumers = std::mem::take(&mut self.session.queues.consumed).into_iter().filter(|_| has_changed);
         for call in consumers.map(|consumer_tag| StateCall::Lease { consumer_tag, ms }).chain(release) {

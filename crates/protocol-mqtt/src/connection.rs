@@ -20,6 +20,7 @@ use crate::{
     job::Job,
     progress::Pending,
     publish::Inbound,
+    rights::Rights,
     subscriptions::Subscriptions,
     update::Update,
     wire::Wire,
@@ -43,6 +44,7 @@ pub struct MqttConnection {
     pub(crate) inbound: Inbound,
     pub(crate) outbound: Outbound,
     pub(crate) flights: Flights,
+    pub(crate) rights: Rights,
     pub(crate) departure: Departure,
     /// Set while CONNECT waits for other connections to end.
     pub(crate) retry_at: Option<Timestamp>,
@@ -84,6 +86,7 @@ impl MqttConnection {
             inbound: Inbound::default(),
             outbound: Outbound::default(),
             flights: Flights::default(),
+            rights: Rights::default(),
         }
     }
 
@@ -107,6 +110,10 @@ impl MqttConnection {
         }
         if matches!(reason, Reason::MALFORMED_PACKET | Reason::PROTOCOL_ERROR | Reason::PACKET_TOO_LARGE) {
             self.client().note_error();
+        }
+        if matches!(self.phase, Phase::Open) {
+            self.recheck_will();
+            self.drop_will();
         }
         self.store_last_notes();
         self.phase = Phase::Closed(error);

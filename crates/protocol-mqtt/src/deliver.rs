@@ -102,8 +102,16 @@ impl MqttConnection {
                 self.locate(unlocated);
                 return Ok(true);
             }
-            let Some((queue, delivery)) = self.driver.inbox.next_delivery() else { break };
-            self.prepare_delivery(&queue, delivery);
+            let waiting = self.rights.waiting.take().map(|waiting| (waiting.0, waiting.1));
+            let Some((queue, delivery)) = waiting.or_else(|| self.driver.inbox.next_delivery()) else { break };
+            if let Some(delivery) = self.authorize(&queue, delivery)? {
+                self.prepare_delivery(&queue, delivery);
+            } else if self.rights.waiting.is_some() {
+                if unlocated.is_empty() && !self.update.is_due() {
+                    self.ask_about_delivery();
+                }
+                break;
+            }
         }
         self.locate(unlocated);
         Ok(self.pending.is_some() || self.update.is_due())
@@ -166,7 +174,7 @@ impl MqttConnection {
         let (head, key, mut matches) =
             (Head::decode(&message.properties).unwrap_or_default(), message.routing_key.as_bytes(), Matches::default());
         if let Some(lowest) = self.session.queues.qos_of(queue) {
-            self.subscriptions.for_each_match(key, &mut |terms| {
+            self.subscriptions.for_each_match(key, &mut |_, terms| {
                 if terms.options.qos.min(Qos::AtLeastOnce) == lowest {
                     matches.add(terms, head.publisher == self.session.publisher);
                 }

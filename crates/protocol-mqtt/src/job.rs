@@ -123,7 +123,11 @@ impl MqttConnection {
                     }
                 } else {
                     self.undo_change(&change).into_iter().rev().for_each(|call| job.items.push_front(Item::Call(call)));
-                    job.refuse_item(errors::of_failure(&failure))?;
+                    // A stored share whose topic is withdrawn stays inactive, and does not lock its client out.
+                    let is_inactive = matches!((&job.goal, &item), (Goal::Connect(_), Item::Subscribe(filter, _)) if self.is_share_denied(filter));
+                    if !is_inactive {
+                        job.refuse_item(errors::of_failure(&failure))?;
+                    }
                 }
             }
             _ => {}

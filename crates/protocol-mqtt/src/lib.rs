@@ -18,6 +18,7 @@ mod progress;
 mod publish;
 mod queues;
 mod resume;
+mod rights;
 mod subscribe;
 mod subscriptions;
 mod update;

@@ -20,6 +20,9 @@ pub(crate) enum Pending {
     Job,
     Update(Vec<Action>),
     Scan,
+    /// Asks a login back end about the next delivery.
+    Authorize,
+    DropWill,
     /// Finds the positions of deliveries at QoS 2.
     Locate(Vec<Outgoing>),
     /// Makes sure that earlier acknowledgements are committed.
@@ -53,6 +56,8 @@ impl MqttConnection {
         }
         if let Some(settled) = self.flights.unsure.take() {
             self.call(Call::Locate(settled), Pending::Barrier);
+        } else if matches!(self.phase, Phase::Open) && self.drop_will() {
+            self.pending = Some(Box::new(Pending::DropWill));
         } else if self.update.is_due() {
             self.store_update();
         } else if let Some(job) = self.job.take() {
@@ -91,6 +96,7 @@ impl MqttConnection {
     fn on_response(&mut self, response: Response) -> Result<(), Error> {
         match (self.pending.take().map(|pending| *pending), response) {
             (Some(Pending::Job), response) => self.on_job_response(response)?,
+            (Some(Pending::Authorize), Response::Failed(failure)) if failure.is_denial() => {}
             (_, Response::Failed(failure)) => return Err(errors::of_failure(&failure)),
             (Some(Pending::Update(actions)), Response::State(StateResponse::Updated(refused))) => {
                 self.on_updated(actions, &refused)?
@@ -103,7 +109,7 @@ impl MqttConnection {
                 self.outbound.scan_pause = Some(self.driver.now..end);
             }
             (Some(Pending::Locate(batch)), Response::Positions(runs)) => self.on_located(batch, &runs)?,
-            (Some(Pending::Barrier), _) => {}
+            (Some(Pending::Barrier | Pending::Authorize | Pending::DropWill), _) => {}
             _ => return Err(Error::new(Reason::UNSPECIFIED_ERROR, "unexpected answer from the cluster")),
         }
         Ok(())

@@ -1,15 +1,16 @@
 //! The queues behind subscriptions: their names and declarations.
 
-use broker_core::request::{Call, DeclareQueue, Lease, Subscribe};
+use broker_core::{
+    request::{Call, DeclareQueue, Lease, Subscribe},
+    subscriptions::{SESSION_PREFIX, SHARE_PREFIX},
+};
 use mqtt_codec::Qos;
 use types::{FieldTable, FieldValue, ShortStr, limits::NAME_BYTES_MAX};
 
 use crate::MqttConnection;
 
-const OWN_PREFIX: &str = "mqtt-subscription-";
-const SHARED_PREFIX: &str = "mqtt-share-";
 /// The longest client id that fits the names of its queues. Unit: bytes.
-pub(crate) const CLIENT_ID_BYTES_MAX: usize = NAME_BYTES_MAX - OWN_PREFIX.len() - "qos0".len();
+pub(crate) const CLIENT_ID_BYTES_MAX: usize = NAME_BYTES_MAX - SESSION_PREFIX.len() - "qos0".len();
 /// The most messages that wait at QoS 0 in memory for a slow client.
 const TRANSIENT_LENGTH_MAX: i64 = 100_000;
 /// The same in bytes.
@@ -29,7 +30,7 @@ pub(crate) struct Queues {
 impl Queues {
     pub(crate) fn of(id: &ShortStr) -> Self {
         Queues {
-            own: [0, 1].map(|qos| ShortStr::truncated(&format!("{OWN_PREFIX}{id}qos{qos}"))),
+            own: [0, 1].map(|qos| ShortStr::truncated(&format!("{SESSION_PREFIX}{id}qos{qos}"))),
             consumed: Vec::new(),
         }
     }
@@ -46,7 +47,7 @@ impl Queues {
 
 /// Returns the name of a shared subscription's queue, if there can be one.
 pub(crate) fn shared(group: &[u8], filter: &[u8]) -> Option<ShortStr> {
-    let name = [SHARED_PREFIX.as_bytes(), group, b"/", filter].concat();
+    let name = [SHARE_PREFIX.as_bytes(), group, b"/", filter].concat();
     ShortStr::from_bytes(name.into())
         .ok()
         .filter(|name| !name.as_bytes().iter().any(|byte| matches!(byte, b'\r' | b'\n')))

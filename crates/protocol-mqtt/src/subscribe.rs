@@ -87,6 +87,9 @@ impl MqttConnection {
             );
         } else if self.subscriptions.shared.contains_key(&change.queue) {
             calls.extend(self.store(&Note::Shared(filter.clone(), None)).into_iter().chain(leave(&change.queue)));
+        } else {
+            // It may be stored, and inactive for lack of rights.
+            calls.extend(self.store(&Note::Shared(filter.clone(), None)));
         }
         Ok((calls, change))
     }

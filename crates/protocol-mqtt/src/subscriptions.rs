@@ -73,21 +73,25 @@ pub(crate) fn hides(pattern: &[u8], key: &[u8]) -> bool {
 }
 
 impl Subscriptions {
-    /// Calls `on_match` with each subscription that matches a routing key, apart from shared ones.
-    pub(crate) fn for_each_match(&self, key: &[u8], on_match: &mut impl FnMut(Terms)) {
+    /// Calls `on_match` with the key and the terms of each subscription that matches a routing key, apart from shared ones.
+    pub(crate) fn for_each_match(&self, key: &[u8], on_match: &mut impl FnMut(&ShortStr, Terms)) {
         self.walk(&mut Vec::with_capacity(2 * key.len() + 4), Some(key), on_match);
     }
 
     /// Treats the sorted keys as a trie. `path` is a node with its final dot, and `rest` the words of the key below it. The
     /// depth is at most the 256 words of a key.
-    fn walk(&self, path: &mut Vec<u8>, rest: Option<&[u8]>, on_match: &mut impl FnMut(Terms)) {
+    fn walk(&self, path: &mut Vec<u8>, rest: Option<&[u8]>, on_match: &mut impl FnMut(&ShortStr, Terms)) {
         let first_below = self.own.range::<[u8], _>((Bound::Included(&path[..]), Bound::Unbounded)).next();
         if first_below.is_none_or(|(key, _)| !key.as_bytes().starts_with(path)) {
             return;
         }
         let (len, takes_wildcards) = (path.len(), !path.is_empty() || !rest.is_some_and(|key| hides(b"#", key)));
         path.push(b'#');
-        self.own.get(&path[..]).filter(|_| takes_wildcards).into_iter().for_each(|found| on_match(found.terms));
+        self.own
+            .get_key_value(&path[..])
+            .filter(|_| takes_wildcards)
+            .into_iter()
+            .for_each(|(key, found)| on_match(key, found.terms));
         let mut parts = rest.into_iter().flat_map(|rest| rest.splitn(2, |byte| *byte == b'.'));
         let (Some(word), below) = (parts.next(), parts.next()) else { return };
         let literal = Some(word).filter(|word| !matches!(*word, b"*" | b"#"));
@@ -95,9 +99,9 @@ impl Subscriptions {
             path.truncate(len);
             path.extend_from_slice(word);
             if below.is_none()
-                && let Some(found) = self.own.get(&path[..])
+                && let Some((key, found)) = self.own.get_key_value(&path[..])
             {
-                on_match(found.terms);
+                on_match(key, found.terms);
             }
             path.push(b'.');
             self.walk(path, below, on_match);
@@ -128,7 +132,7 @@ mod tests {
             ("#", "# *"),
         ] {
             let mut found = Vec::new();
-            all.for_each_match(key.as_bytes(), &mut |terms| found.push(usize::try_from(terms.id.unwrap()).unwrap()));
+            all.for_each_match(key.as_bytes(), &mut |_, terms| found.push(usize::try_from(terms.id.unwrap()).unwrap()));
             found.sort_unstable();
             assert_eq!(Vec::from_iter(found.into_iter().map(|at| filters[at])).join(" "), wanted, "{key}");
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use broker_core::request::DeclareQueue;
+use broker_core::{request::DeclareQueue, subscriptions::STOMP_PREFIX};
 use md5::{Digest, Md5};
 use stomp_codec::Frame;
 use types::ShortStr;
@@ -95,7 +95,7 @@ pub(crate) fn of_subscription(frame: &Frame, destination: &Destination) -> Resul
     } else {
         rand::random()
     };
-    Ok(ShortStr::truncated(&format!("stomp-subscription-{}", URL_SAFE_NO_PAD.encode(suffix))))
+    Ok(ShortStr::truncated(&format!("{STOMP_PREFIX}{}", URL_SAFE_NO_PAD.encode(suffix))))
 }
 
 /// Returns the MD5 of a pair of strings in Erlang's external term format, by which RabbitMQ names a durable subscription.

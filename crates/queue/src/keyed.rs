@@ -8,7 +8,7 @@ mod seek;
 
 use types::{ConsumerKey, MessageRef, ShortStr, Timestamp};
 
-pub use self::command::{Claim, Earlier, KeyedCommand, NewRetained, NewWill, Quota};
+pub use self::command::{Claim, Earlier, Handover, KeyedCommand, NewRetained, NewWill, Quota, SessionUser};
 pub(crate) use self::{
     clients::{ClientState, Clients, Presence, Will},
     retained::{Retained, RetainedChange, Retention},
@@ -115,13 +115,21 @@ impl Queue {
         &mut self,
         owner: ConsumerKey,
         claim: &Claim,
+        user: Option<&SessionUser>,
         will: Option<Will>,
         work: &mut Work<'_>,
     ) -> Reply {
         let keyed = self.keyed.get_or_insert_default();
         keyed.retention.quota = claim.quota;
-        let refusal =
-            (!keyed.clients.has_room_for(&claim.id, will.as_ref())).then_some(Reply::Refused(Refusal::TooManyNames));
+        let change = keyed.clients.user_of(&claim.id, work.now).zip(user).filter(|(old, new)| old.name != new.name);
+        let handover = if change.is_some() { claim.handover } else { Handover::Resume };
+        let is_clean = claim.is_clean || handover == Handover::Discard;
+        let cancels_will = !is_clean && change.is_none_or(|(old, new)| old.will_key == new.will_key);
+        let refusal = if handover == Handover::Refuse {
+            Some(Reply::Refused(Refusal::ExclusiveUse))
+        } else {
+            (!keyed.clients.has_room_for(&claim.id, will.as_ref())).then_some(Reply::Refused(Refusal::TooManyNames))
+        };
         if let Some(reply) = keyed.clients.of_owner(owner).map(ClientState::claimed).or(refusal) {
             will.iter().flat_map(Will::records).for_each(|record| record.release(work));
             return reply;
@@ -134,19 +142,21 @@ impl Queue {
         let keyed = self.keyed.get_or_insert_default();
         let mut old = keyed.clients.remove(claim.id.as_bytes());
         match old.as_mut().and_then(|old| old.will.take()) {
-            Some(will) if claim.is_clean => keyed.publish(*will, &mut self.letters, work),
+            Some(will) if !cancels_will => keyed.publish(*will, &mut self.letters, work),
             Some(will) => will.records().for_each(|record| record.release(work)),
             None => {}
         }
         let earlier = match &old {
-            Some(old) if !claim.is_clean && !old.has_expired(work.now) => Earlier::Resumed,
-            None if !claim.is_clean => Earlier::Unknown,
+            Some(old) if !is_clean && !old.has_expired(work.now) => Earlier::Resumed,
+            None if !is_clean => Earlier::Unknown,
             Some(_) | None => Earlier::Ended,
         };
         let old = old.filter(|_| earlier == Earlier::Resumed);
         let presence = Presence::Connected { owner, earlier };
+        let user = user.map(|user| SessionUser { name: user.name.compact(), will_key: user.will_key.compact() });
         let client = ClientState {
             presence,
+            user: user.map(Box::new),
             expiry_ms: claim.expiry_ms,
             will: will.map(Box::new),
             notes: old.map(|old| old.notes).unwrap_or_default(),

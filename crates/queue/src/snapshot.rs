@@ -37,7 +37,8 @@
 //! quota    = tag 23 | messages | bytes (3), if it has keyed state, then its
 //! retained = tag 24 | key | record | expiry, where a key is a length and bytes, and a record is index | slot | size
 //! client   = tag 25 | key | 1, node, serial, number and earlier session, or 0 and since | duration | 1 and will, or 0
-//!                  | how many | name and value as keys, for each note
+//!                  | how many | name and value as keys, for each note; in data format 4 also tag 30 | key | user and
+//!                  key of the will, as keys | the same
 //! will     = record | delay | 0, or 1 | key | 1 or 0 | time to live | 1 and record, or 0
 //! consumer = tag 4 | place in the ring + 1 or 0 | node | serial | number | flags | prefetch | initial credit | credit
 //!                  | next seq | order (2) | priority, zigzag (2) | 1 or 0 | timeout (2), then its
@@ -104,6 +105,7 @@ const TAG_WITHHELD: u8 = 26;
 const TAG_OFFERS: u8 = 27;
 const TAG_OFFERED: u8 = 28;
 const TAG_TENANT_RECEIPT: u8 = 29;
+const TAG_USER_CLIENT: u8 = 30;
 
 const FLAG_ATTACHED: u64 = 1;
 const FLAG_NO_ACK: u64 = 2;

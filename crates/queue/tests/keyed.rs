@@ -40,6 +40,7 @@ fn claim(is_clean: bool, expiry_ms: u64, will_delay_ms: Option<u64>) -> KeyedCom
         expiry_ms,
         will,
         quota: Quota { messages: 10_000, bytes: 1 << 20 },
+        ..Claim::default()
     })
 }
 

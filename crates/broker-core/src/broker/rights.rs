@@ -1,12 +1,27 @@
 //! What users may do outside of AMQP: the same permissions hold.
 
 use auth::{Access, Kind, Variables, text};
+use identity::Question;
 use routing::ExchangeKind;
 use types::ShortStr;
 
 use super::Broker;
+use crate::{
+    names,
+    services::subscriptions::{Bindings, Reader},
+};
 
 impl Broker {
+    /// Returns the rights that a user needs to read a queue, beside that to the queue itself.
+    pub fn subscribed_rights(&self, user: &ShortStr, vhost: &ShortStr, queue: &ShortStr) -> Vec<Question> {
+        self.services.subscribed_rights(Reader { user, vhost, is_external: true }, queue, Bindings::ToRead)
+    }
+
+    /// Returns whether a routing key is that of a temporary topic, to which only its own connection may subscribe.
+    pub fn is_temporary_topic(exchange: &ShortStr, key: &ShortStr) -> bool {
+        names::is_temporary_topic(exchange, key)
+    }
+
     /// Checks that the user has a permission on an exchange or queue, which need not be there.
     ///
     /// # Errors

@@ -26,8 +26,8 @@ use crate::{
 pub(crate) struct External {
     pub(super) identity: Arc<Identity>,
     pub(super) has_expired: bool,
-    /// The question for whose answer the last check has failed.
-    pub(super) unanswered: Option<Question>,
+    /// The questions for whose answers the last check has failed.
+    pub(super) unanswered: Vec<Question>,
     /// Set while things are checked again that were allowed before: they stay so until the back end says no.
     pub(super) is_rechecking: bool,
     /// The name for a queue that the server names, kept until the back end has answered about it.
@@ -68,16 +68,25 @@ impl Client {
 
     /// Returns whether a check has failed only because a back end has not been asked yet.
     pub(crate) fn has_unanswered(&self) -> bool {
-        self.external.as_ref().is_some_and(|external| external.unanswered.is_some())
+        self.external.as_ref().is_some_and(|external| !external.unanswered.is_empty())
     }
 
     /// Asks the question for whose answer a check has failed, if there is one; `then` comes when the answer is known.
     pub(crate) fn ask_unanswered(&mut self, vhost: ShortStr, then: Mail) -> bool {
         let Some(external) = &mut self.external else { return false };
-        let Some(question) = external.unanswered.take() else { return false };
+        let questions = std::mem::take(&mut external.unanswered);
+        if questions.is_empty() {
+            return false;
+        }
         let identity = Arc::clone(&external.identity);
         self.mail_later(async move {
-            identity.find_out(vhost.as_bytes(), &question).await;
+            for question in &questions {
+                if !identity.find_out(vhost.as_bytes(), question).await
+                    && identity.is_undecided(vhost.as_bytes(), question)
+                {
+                    break;
+                }
+            }
             then
         });
         true
@@ -90,7 +99,7 @@ impl Client {
         self.external = Some(Box::new(External {
             identity,
             has_expired: false,
-            unanswered: None,
+            unanswered: Vec::new(),
             is_rechecking: false,
             drawn_name: None,
             claimed,

@@ -54,6 +54,7 @@ impl Client {
 
     /// Refuses with 403 unless the user may use that routing key with that topic exchange.
     pub(crate) fn check_topic(&mut self, access: Access, exchange: &ShortStr, key: &ShortStr) -> Result<(), Failure> {
+        self.check_reserved_topic(access, exchange, key)?;
         let answer = self.backend_allows(None, || Question::Topic(access, exchange.clone(), key.clone()));
         if answer.unwrap_or_else(|| self.allows_topic(access, exchange, key)) {
             return Ok(());
@@ -156,7 +157,7 @@ impl Client {
         };
         let answer = external.identity.allows_as(vhost.unwrap_or(&self.vhost).as_bytes(), &question, hosts, spelling);
         if answer.is_none() && !external.is_rechecking {
-            external.unanswered = Some(question);
+            external.unanswered = vec![question];
         }
         Some(answer.unwrap_or(external.is_rechecking))
     }

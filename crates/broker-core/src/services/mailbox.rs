@@ -126,6 +126,15 @@ pub(crate) enum Mail {
     },
     /// The connection has work that is kept elsewhere, such as the results of stream operations.
     Wake,
+    /// The permissions of the client's user have changed.
+    RightsChanged,
+    /// The queue of a consumer has a new binding.
+    Bound {
+        /// The channel.
+        to: Address,
+        /// The consumer.
+        number: u32,
+    },
     /// The client's password was checked.
     LoginChecked(Verdict),
     /// A login back end has answered.

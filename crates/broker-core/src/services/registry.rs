@@ -179,6 +179,14 @@ impl Registry {
         }
     }
 
+    /// Notifies the consumers of a queue that has a new binding.
+    pub(crate) fn queue_bound(&self, queue: QueueId) {
+        let watchers = self.watchers.lock().get(&queue).cloned().unwrap_or_default();
+        for ConsumerKey { session, number } in watchers {
+            self.post(session, |to| Mail::Bound { to, number });
+        }
+    }
+
     /// Adds a connection; `serial` is unique among this node's connections.
     pub(crate) fn connect(&self, client: &Arc<Client>, mailbox: Arc<Mailbox>) {
         let (serial, client) = (client.serial(), Arc::clone(client));

@@ -50,7 +50,7 @@ pub(super) fn find_queue(
                 client.check(Access::Write, Kind::Queue, name)?;
             }
         }
-        Purpose::Consume => client.check(Access::Read, Kind::Queue, name)?,
+        Purpose::Consume => client.check_resumable(name)?,
         Purpose::Describe => client.check_any(Kind::Queue, name)?,
     }
     let found = {

@@ -121,7 +121,10 @@ impl Connection {
                 self.on_client_events(protocol);
                 self.release_held(protocol);
             }
-            Mail::LoginChecked(_) | Mail::Backend(_) | Mail::ForceClose(_) | Mail::Wake => {
+            Mail::Bound { to, number } => {
+                self.with_channel(protocol, to, |channel, cx| channel.recheck_consumer(cx, number))
+            }
+            Mail::RightsChanged | Mail::LoginChecked(_) | Mail::Backend(_) | Mail::ForceClose(_) | Mail::Wake => {
                 self.shared.client.on_mail(mail);
                 self.on_client_events(protocol);
             }
@@ -167,7 +170,10 @@ impl Mail {
 
     /// Returns whether it concerns the connection as a whole, and need not wait for the mail of its sessions.
     fn may_overtake(&self) -> bool {
-        matches!(self, Mail::NextSlice | Mail::AlarmChanged | Mail::Admit | Mail::ForceClose(_) | Mail::Wake)
+        matches!(
+            self,
+            Mail::RightsChanged | Mail::NextSlice | Mail::AlarmChanged | Mail::Admit | Mail::ForceClose(_) | Mail::Wake
+        )
     }
 }
 

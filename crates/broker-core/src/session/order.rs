@@ -178,10 +178,16 @@ impl Session {
         self.endpoint.rest(cx.shared, self.consuming.has_waiting());
     }
 
-    /// Cancels the consumers of queues that the user may no longer read.
+    /// Cancels the consumers of queues that the user may not read.
     pub(crate) fn recheck_consumers(&mut self, cx: &mut Context<'_, impl Protocol>) {
+        let numbers: Vec<u32> = self.consuming.consumers.iter().map(|(number, _)| number).collect();
+        numbers.into_iter().for_each(|number| self.recheck_consumer(cx, number));
+    }
+
+    /// Does the same for one consumer.
+    pub(crate) fn recheck_consumer(&mut self, cx: &mut Context<'_, impl Protocol>, number: u32) {
         let is_deleting = self.declaring.is_deleting();
-        self.consuming.recheck_consumers(cx, &mut self.endpoint, is_deleting);
+        self.consuming.recheck(cx, &mut self.endpoint, number, is_deleting);
     }
 
     /// Reports an error to the client and ends the session. A tolerant session survives a failed call, unless the error

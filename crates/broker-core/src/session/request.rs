@@ -502,3 +502,6 @@ impl std::fmt::Debug for Publish {
         f.debug_tuple("Publish").field(exchange).field(routing_key).field(body).field(confirm_seq).finish()
     }
 }
+
+/// The argument of an exclusive, server-named queue whose name is also a key of `amq.topic` that only its connection can read.
+pub const TEMPORARY_TOPIC: &str = "x-temporary-topic";

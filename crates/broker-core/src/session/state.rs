@@ -64,6 +64,12 @@ impl Session {
             }
             StateCall::Scan(scan) => retained::scan(&mut cx.shared.client, scan)?,
             StateCall::Survey { queues, exchange } => return queues::survey(cx, &self.endpoint, queues, exchange),
+            StateCall::Authorize { exchange, key } => {
+                cx.shared.client.check(Access::Read, Kind::Exchange, exchange)?;
+                cx.shared.client.check_topic(Access::Read, exchange, key)?;
+                self.endpoint.send(cx, Response::State(StateResponse::Done));
+                return Ok(());
+            }
             StateCall::DropQueue(name) => return self.drop_queue(cx, caller, name),
             StateCall::Lease { consumer_tag, ms } => {
                 self.change_lease(cx, consumer_tag, *ms);
@@ -102,6 +108,12 @@ impl Session {
             (_, Answer::Reply(Reply::Refused(Refusal::TooManyNames))) => {
                 let queue = failure::queue(&STATE_QUEUE, &cx.shared.client.vhost);
                 return Err(Failure::not_allowed(format!("{queue} has no room for more session state")));
+            }
+            (StateCall::Claim(claim), Answer::Reply(Reply::Refused(Refusal::ExclusiveUse))) => {
+                return Err(Failure::access_refused(format!(
+                    "the session of client id '{}' belongs to another user",
+                    claim.id
+                )));
             }
             (_, Answer::Reply(Reply::Refused(_))) => return Err(client_id_lost()),
             (_, Answer::Reply(Reply::Claimed { earlier, notes })) => StateResponse::Claimed { earlier, notes },
@@ -144,6 +156,7 @@ impl Session {
     /// Attaches the owner, and returns the command that has to follow in the same chunk.
     fn claim(&mut self, shared: &mut Shared, place: Place, claim: &Claim) -> Result<KeyedCommand, Failure> {
         queues::check_claim(&mut shared.client, claim)?;
+        let handover = queues::handover(&mut shared.client, claim)?;
         claim.will.iter().try_for_each(|will| retained::check_publish(&mut shared.client, &will.publish))?;
         // The queue's declarer may not have come that far.
         let create = create_command(&shared.client.services.metadata().read(), place.queue);
@@ -158,7 +171,9 @@ impl Session {
             NewWill { slot, size, delay_ms: will.delay_ms, retained }
         });
         let Claim { is_clean, expiry_ms, quota, .. } = *claim;
-        Ok(KeyedCommand::Claim(queue::Claim { id: claim.id.clone(), is_clean, expiry_ms, will, quota }))
+        let will_key = claim.will.as_ref().map(|will| will.publish.routing_key.clone()).unwrap_or_default();
+        let user = Some(queue::SessionUser { name: shared.client.user_name(), will_key });
+        Ok(KeyedCommand::Claim(queue::Claim { id: claim.id.clone(), is_clean, expiry_ms, will, quota, user, handover }))
     }
 }
 

@@ -20,7 +20,7 @@ impl Stream {
     /// Returns the stream of that name, if the client may use it so.
     pub(super) fn find(client: &mut Client, access: Access, name: &Bytes) -> Result<Self, Obstacle> {
         let name = ShortStr::from_bytes(name.clone()).map_err(|_| Obstacle::Missing)?;
-        client.check(access, Kind::Queue, &name)?;
+        check(client, access, &name)?;
         let machine = client.services.metadata().read();
         machine.queue(client.vhost.as_bytes(), name.as_bytes()).and_then(Stream::of).ok_or(Obstacle::Missing)
     }
@@ -36,6 +36,10 @@ impl Stream {
     }
 }
 
+fn check(client: &mut Client, access: Access, name: &ShortStr) -> Result<(), Failure> {
+    if access == Access::Read { client.check_readable(name) } else { client.check(access, Kind::Queue, name) }
+}
+
 impl Streams {
     /// Ends the publishers and subscriptions that changed permissions or policies, or an expired token, do not allow.
     pub(super) fn recheck(&mut self, client: &mut Client) {
@@ -48,7 +52,7 @@ impl Streams {
         client.set_rechecking(true);
         for (access, stream) in writers.chain(self.subscriptions.values().map(|one| (Access::Read, &one.stream))) {
             let origin = if access == Access::Write { stream.check_origin(client) } else { Ok(()) };
-            if let Err(failure) = client.check(access, Kind::Queue, &stream.name).and(origin) {
+            if let Err(failure) = check(client, access, &stream.name).and(origin) {
                 audit::access_refused(&client.who(), &failure.text);
                 refused.push(stream.id);
             }

@@ -1,9 +1,9 @@
 //! What callers may do with exchanges and queues: what their permissions allow, as through AMQP. Administrators may do everything.
 
 use auth::{Access, Kind, text};
-use broker_core::AdminError;
+use broker_core::{AdminError, Broker};
 use identity::Question;
-use metadata::{ExchangeKind, Target, senders};
+use metadata::{Target, senders};
 use types::{FieldTable, FieldValue, ShortStr};
 
 use super::{caller::Caller, outcome::Failure};
@@ -19,6 +19,27 @@ impl Caller {
     /// # Errors
     /// 401 when the caller lacks the permission.
     pub(super) async fn may(
+        &self,
+        app: &App,
+        access: Access,
+        kind: Kind,
+        (vhost, name): (&ShortStr, &ShortStr),
+    ) -> Result<(), Failure> {
+        self.may_use(app, access, kind, (vhost, name)).await?;
+        let Some(user) = self.limited().filter(|_| access == Access::Read && kind == Kind::Queue) else {
+            return Ok(());
+        };
+        for question in app.broker.subscribed_rights(user, vhost, name) {
+            match question {
+                Question::Resource(access, kind, name) => self.may_use(app, access, kind, (vhost, &name)).await?,
+                Question::Topic(_, source, key) => self.may_read_topic(app, vhost, &source, &key).await?,
+                Question::Vhost(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    async fn may_use(
         &self,
         app: &App,
         access: Access,
@@ -84,12 +105,21 @@ impl Caller {
         };
         self.may(app, Access::Write, kind, (vhost, name)).await?;
         self.may(app, Access::Read, Kind::Exchange, (vhost, source)).await?;
+        self.may_read_topic(app, vhost, source, key).await
+    }
+
+    async fn may_read_topic(
+        &self,
+        app: &App,
+        vhost: &ShortStr,
+        source: &ShortStr,
+        key: &ShortStr,
+    ) -> Result<(), Failure> {
         let Some(user) = self.limited() else { return Ok(()) };
-        let is_topic = app
-            .broker
-            .read_metadata()
-            .exchange(vhost.as_bytes(), source.as_bytes())
-            .is_some_and(|exchange| exchange.kind.routes_as(&exchange.arguments) == ExchangeKind::Topic);
+        if Broker::is_temporary_topic(source, key) {
+            return Err(Failure::access_refused(format!("the temporary topic '{key}' belongs to a connection")));
+        }
+        let is_topic = app.broker.read_metadata().is_topic_exchange(vhost.as_bytes(), source.as_bytes());
         let question = Question::Topic(Access::Read, source.clone(), key.clone());
         match self.deciding() {
             None => app.broker.check_topic(user, vhost, Access::Read, (source, key)),

@@ -6,8 +6,8 @@ use types::{ShortStr, Timestamp};
 
 use super::Machine;
 use crate::{
-    Binding, Command, ConnectionId, Event, LimitReached, Measure, Quota, Quotas, Refusal, Reply, Tenant,
-    binding::BindingKey, commands::put_vhost::PREDECLARED,
+    Binding, Command, ConnectionId, Event, LimitReached, Measure, Quota, Quotas, Refusal, Reply, Target, Tenant,
+    binding::BindingKey, commands::put_vhost::PREDECLARED, subscriptions,
 };
 
 /// The client that has created an exchange or a binding.
@@ -153,13 +153,29 @@ impl Machine {
         self.creators.by_connection.get(&(measure, connection)).copied().unwrap_or(0)
     }
 
-    /// Wraps a command in [`Command::Attributed`] if a quota needs to know its creator.
+    /// Wraps a command in [`Command::Attributed`] if a quota or a topic permission needs to know its creator.
     pub fn attribute(&self, command: Command, creator: Creator) -> Command {
         let Some((vhost, measure)) = subject(&command) else { return command };
-        if self.quotas_of_creator(&creator, vhost, measure).is_empty() {
+        if self.quotas_of_creator(&creator, vhost, measure).is_empty() && !self.needs_subscriber(&command) {
             return command;
         }
         Command::Attributed(creator, Box::new(command))
+    }
+
+    /// Returns the user that has created a binding, if that was recorded.
+    pub fn creator_of(&self, binding: &Binding) -> Option<&ShortStr> {
+        let (_, creator) = self.creators.objects.get(&Key::Binding(binding.vhost.clone(), binding.key()))?;
+        Some(&creator.user)
+    }
+
+    /// Returns whether a command subscribes to a topic with a queue that does not show whose it is.
+    fn needs_subscriber(&self, command: &Command) -> bool {
+        let Command::Bind(bind) = command else { return false };
+        let (vhost, Target::Queue(queue)) = (bind.vhost.as_bytes(), &bind.destination) else { return false };
+        self.has_format_4()
+            && self.is_topic_exchange(vhost, bind.source.as_bytes())
+            && !subscriptions::is_session(queue.as_bytes())
+            && self.queue(vhost, queue.as_bytes()).is_none_or(|queue| queue.owner.is_none())
     }
 
     /// Checks that a vhost's quota allows one more exchange or binding.

@@ -24,6 +24,17 @@ impl Machine {
         self.vhosts.get(vhost)?.topic_permissions.get(user)?.get(exchange)
     }
 
+    /// Returns whether a user has topic permissions for any exchange of a vhost.
+    pub fn has_topic_permissions(&self, user: &[u8], vhost: &[u8]) -> bool {
+        self.vhosts.get(vhost).is_some_and(|state| state.topic_permissions.contains_key(user))
+    }
+
+    /// Returns whether topic permissions apply to an exchange.
+    pub fn is_topic_exchange(&self, vhost: &[u8], name: &[u8]) -> bool {
+        self.exchange(vhost, name)
+            .is_some_and(|exchange| exchange.kind.routes_as(&exchange.arguments) == crate::ExchangeKind::Topic)
+    }
+
     /// Returns all topic permissions, by vhost, user and exchange.
     pub fn all_topic_permissions(&self) -> impl Iterator<Item = TopicPermissionsRef<'_>> {
         self.vhosts.values().flat_map(|state| {

@@ -3,7 +3,7 @@
 use std::{num::NonZeroU16, sync::Arc};
 
 use amqp_server::MqttClients;
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
 use types::ShortStr;
 
@@ -18,6 +18,8 @@ pub(crate) struct MqttSection {
     pub exchange: String,
     pub allow_anonymous: bool,
     pub certificate_login: bool,
+    /// Empty: any client id.
+    pub client_id_pattern: String,
     pub ignore_colon_in_user_name: bool,
     pub disconnect_on_unauthorized: bool,
     pub session_expiry_s_max: u32,
@@ -37,6 +39,7 @@ impl Default for MqttSection {
             exchange: usual.exchange.to_string_lossy(),
             allow_anonymous: usual.allows_anonymous,
             certificate_login: usual.certificate_login,
+            client_id_pattern: String::new(),
             ignore_colon_in_user_name: usual.ignores_colon_in_user_name,
             disconnect_on_unauthorized: usual.disconnects_unauthorized,
             session_expiry_s_max: usual.session_expiry_s_max,
@@ -66,6 +69,8 @@ impl Config {
             exchange: ShortStr::truncated(&mqtt.exchange),
             allows_anonymous: mqtt.allow_anonymous,
             certificate_login: mqtt.certificate_login,
+            client_id_pattern: (!mqtt.client_id_pattern.is_empty())
+                .then(|| format!("^(?:{})$", mqtt.client_id_pattern)),
             ignores_colon_in_user_name: mqtt.ignore_colon_in_user_name,
             disconnects_unauthorized: mqtt.disconnect_on_unauthorized,
             session_expiry_s_max: mqtt.session_expiry_s_max,
@@ -88,6 +93,7 @@ impl Config {
             (1..=255).contains(&mqtt.exchange.len()),
             "mqtt.exchange must name a topic exchange, in 1 to 255 bytes"
         );
+        auth::Variables::check(&mqtt.client_id_pattern).context("mqtt.client_id_pattern")?;
         ensure!(mqtt.prefetch > 0, "mqtt.prefetch must be at least 1");
         ensure!(
             !mqtt.certificate_login || (secure.is_on() && self.tls.client_certificates != "off"),

@@ -1,7 +1,7 @@
 //! Encodes and decodes the commands for keyed state.
 
 use bytes::Bytes;
-use queue::{Claim, Command, KeyedCommand, NewRetained, NewWill, Quota};
+use queue::{Claim, Command, Handover, KeyedCommand, NewRetained, NewWill, Quota, SessionUser};
 use types::{QueueId, ShortStr};
 
 use super::wire::{
@@ -11,7 +11,7 @@ use super::wire::{
 
 pub(super) fn to_wire(queue: QueueId, number: u32, command: &KeyedCommand) -> Keyed {
     let command = match command {
-        KeyedCommand::Claim(Claim { id, is_clean, expiry_ms, will, quota }) => W::Claim(w::Claim {
+        KeyedCommand::Claim(Claim { id, is_clean, expiry_ms, will, quota, user, handover }) => W::Claim(w::Claim {
             id: id.bytes(),
             is_clean: *is_clean,
             expiry_ms: *expiry_ms,
@@ -23,6 +23,13 @@ pub(super) fn to_wire(queue: QueueId, number: u32, command: &KeyedCommand) -> Ke
             }),
             messages_max: quota.messages,
             bytes_max: quota.bytes,
+            user: user.as_ref().map(|user| user.name.bytes()),
+            will_key: user.as_ref().map(|user| user.will_key.bytes()).unwrap_or_default(),
+            handover: match handover {
+                Handover::Resume => 0,
+                Handover::Discard => 1,
+                Handover::Refuse => 2,
+            },
         }),
         &KeyedCommand::Release { expiry_ms, keeps_will } => W::Release(w::Release { expiry_ms, keeps_will }),
         KeyedCommand::Update { notes, retained } => W::Update(w::Update {
@@ -36,7 +43,7 @@ pub(super) fn to_wire(queue: QueueId, number: u32, command: &KeyedCommand) -> Ke
 
 pub(super) fn from_wire(Keyed { queue, number, command }: Keyed) -> Option<Command> {
     let command = match command? {
-        W::Claim(w::Claim { id, is_clean, expiry_ms, will, messages_max, bytes_max }) => {
+        W::Claim(w::Claim { id, is_clean, expiry_ms, will, messages_max, bytes_max, user, will_key, handover }) => {
             let will = match will {
                 Some(will) => Some(will_from_wire(will)?),
                 None => None,
@@ -47,6 +54,16 @@ pub(super) fn from_wire(Keyed { queue, number, command }: Keyed) -> Option<Comma
                 expiry_ms,
                 will,
                 quota: Quota { messages: messages_max, bytes: bytes_max },
+                user: match user {
+                    Some(name) => Some(SessionUser { name: short(name)?, will_key: short(will_key)? }),
+                    None => None,
+                },
+                handover: match handover {
+                    0 => Handover::Resume,
+                    1 => Handover::Discard,
+                    2 => Handover::Refuse,
+                    _ => return None,
+                },
             })
         }
         W::Release(w::Release { expiry_ms, keeps_will }) => KeyedCommand::Release { expiry_ms, keeps_will },

@@ -18,8 +18,9 @@ pub(super) fn apply(
 ) -> Reply {
     // Older formats cannot store keyed state.
     machine.adopt_stream_format(out);
+    let has_users = machine.has_format_4();
     let reply = machine.with_queue(queue, out, |state, work| {
-        let reply = apply_to(state, scope, number, command, work);
+        let reply = apply_to(state, scope, number, command, has_users, work);
         state.keyed_due(&mut 0, work);
         reply.unwrap_or(Reply::Refused(Refusal::NoSuchConsumer))
     });
@@ -31,6 +32,7 @@ fn apply_to(
     scope: &Scope,
     number: u32,
     command: &KeyedCommand,
+    has_users: bool,
     work: &mut Work<'_>,
 ) -> Option<Reply> {
     let owner = Some(scope.consumer(number)).filter(|key| state.is_attached(key))?;
@@ -38,7 +40,7 @@ fn apply_to(
     Some(match command {
         KeyedCommand::Claim(claim) => {
             let will = claim.will.as_ref().and_then(|will| will_in(scope, will, work));
-            state.claim(owner, claim, will, work)
+            state.claim(owner, claim, claim.user.as_ref().filter(|_| has_users), will, work)
         }
         KeyedCommand::Release { expiry_ms, keeps_will } => {
             keyed?.clients.change(owner, |client| {

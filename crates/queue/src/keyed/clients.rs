@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use types::{ConsumerKey, ShortStr, Timestamp};
 
-use super::{Earlier, Record, RetainedChange};
+use super::{Earlier, Record, RetainedChange, SessionUser};
 use crate::{Reply, machine::NEVER, number};
 
 /// The weight beyond which all sessions of a queue together do not grow. Unit: bytes.
@@ -33,6 +33,8 @@ pub(crate) struct Clients {
 #[derive(Clone, Debug)]
 pub(crate) struct ClientState {
     pub(crate) presence: Presence,
+    /// `None` if it was last claimed before data format 4.
+    pub(crate) user: Option<Box<SessionUser>>,
     pub(crate) expiry_ms: u64,
     pub(crate) will: Option<Box<Will>>,
     /// Only the client's protocol reads them.
@@ -111,6 +113,10 @@ impl Clients {
 
     pub(super) fn owner_of(&self, id: &ShortStr) -> Option<ConsumerKey> {
         if let Presence::Connected { owner, .. } = self.by_id.get(id)?.presence { Some(owner) } else { None }
+    }
+
+    pub(super) fn user_of(&self, id: &ShortStr, now: Timestamp) -> Option<&SessionUser> {
+        self.by_id.get(id).filter(|client| !client.has_expired(now))?.user.as_deref()
     }
 
     pub(super) fn has_room_for(&self, id: &ShortStr, will: Option<&Will>) -> bool {

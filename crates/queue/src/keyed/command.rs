@@ -46,6 +46,31 @@ pub struct Claim {
     pub will: Option<NewWill>,
     /// Replaces the queue's limits.
     pub quota: Quota,
+    /// The user that the session belongs to from now on. Ignored before data format 4.
+    pub user: Option<SessionUser>,
+    /// Applies if the session belongs to another user.
+    pub handover: Handover,
+}
+
+/// The user that a session belongs to.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SessionUser {
+    /// Its name.
+    pub name: ShortStr,
+    /// The routing key of its will, or empty. Another user can cancel that will only by setting one with the same key.
+    pub will_key: ShortStr,
+}
+
+/// The result of an attempt to resume another user's session.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Handover {
+    /// The session is resumed.
+    #[default]
+    Resume,
+    /// It ends, as at a clean start.
+    Discard,
+    /// It is left alone. Reply: a refusal `ExclusiveUse`.
+    Refuse,
 }
 
 /// The session that a claim has found under its client id.

@@ -6,13 +6,13 @@ use bytes::Bytes;
 use types::{ConsumerKey, MessageRef, NodeId, SessionId, ShortStr, Timestamp};
 
 use super::{
-    TAG_CLIENT, TAG_LEASES, TAG_QUOTA, TAG_RETAINED,
+    TAG_CLIENT, TAG_LEASES, TAG_QUOTA, TAG_RETAINED, TAG_USER_CLIENT,
     decode::refer,
     encode::Segments,
     values::{Parsed, Values},
 };
 use crate::{
-    Earlier, Machine, Quota,
+    Earlier, Machine, Quota, SessionUser,
     keyed::{ClientState, Presence, Record, Retained, RetainedChange, Will},
     number,
     queue::Queue,
@@ -33,7 +33,11 @@ pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
         out.values(&[retained.expires_at.0.wrapping_add(1)]);
     }
     for (id, client) in keyed.clients.iter() {
-        out.bytes(TAG_CLIENT, id.as_bytes());
+        out.bytes(if client.user.is_some() { TAG_USER_CLIENT } else { TAG_CLIENT }, id.as_bytes());
+        if let Some(user) = &client.user {
+            out.more_bytes(user.name.as_bytes());
+            out.more_bytes(user.will_key.as_bytes());
+        }
         match client.presence {
             Presence::Connected { owner: ConsumerKey { session, number }, earlier } => {
                 out.values(&[1, session.node.0, session.serial, number.into(), earlier.number().into()])
@@ -71,7 +75,7 @@ pub(super) fn read(tag: u8, values: &mut Values<'_>, queue: &mut Queue, machine:
         TAG_RETAINED => keyed
             .retention
             .insert(key(values)?, Retained { record: record(values, machine)?, expires_at: values.expiry()? }),
-        TAG_CLIENT => keyed.clients.insert(key(values)?, client(values, machine)?),
+        TAG_CLIENT | TAG_USER_CLIENT => keyed.clients.insert(key(values)?, client(tag, values, machine)?),
         _ => {
             keyed.retention.quota = Quota { messages: values.value()?, bytes: values.value()? };
             true
@@ -80,7 +84,11 @@ pub(super) fn read(tag: u8, values: &mut Values<'_>, queue: &mut Queue, machine:
     if is_new { Ok(()) } else { Err("a key or an owner is there twice") }
 }
 
-fn client(values: &mut Values<'_>, machine: &mut Machine) -> Parsed<ClientState> {
+fn client(tag: u8, values: &mut Values<'_>, machine: &mut Machine) -> Parsed<ClientState> {
+    let user = match tag {
+        TAG_USER_CLIENT => Some(Box::new(SessionUser { name: key(values)?, will_key: key(values)? })),
+        _ => None,
+    };
     let presence = match values.flag()? {
         true => Presence::Connected {
             owner: consumer(values)?,
@@ -93,7 +101,7 @@ fn client(values: &mut Values<'_>, machine: &mut Machine) -> Parsed<ClientState>
     for _ in 0..values.value()? {
         notes.insert(key(values)?, Bytes::copy_from_slice(values.bytes()?));
     }
-    Ok(ClientState { presence, expiry_ms, will, notes })
+    Ok(ClientState { presence, user, expiry_ms, will, notes })
 }
 
 fn will(values: &mut Values<'_>, machine: &mut Machine) -> Parsed<Will> {

@@ -187,7 +187,7 @@ fn the_notes_of_unreleased_packet_ids_are_kept_only_by_a_state_that_is_current()
             let queue = world.queue;
             let keyed = |command| Command::Keyed { queue, number: 1, command: Box::new(command) };
             let quota = Quota { messages: 1, bytes: 1 };
-            let claim = Claim { id: ShortStr::from_static("id"), is_clean: false, expiry_ms: 9000, will: None, quota };
+            let claim = Claim { id: ShortStr::from_static("id"), expiry_ms: 9000, quota, ..Claim::default() };
             let notes = ["i", "o"].map(|name| (ShortStr::from_static(name), "1".into())).to_vec();
             let commands = vec![
                 Command::Attach { queue, number: 1, options: credit(0) },

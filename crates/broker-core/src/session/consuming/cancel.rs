@@ -1,6 +1,5 @@
 //! Ends consumers, with or without a request of their client.
 
-use auth::{Access, Kind};
 use queue::{CancelReason, Command};
 use telemetry::audit;
 
@@ -78,23 +77,24 @@ impl Consuming {
         }
     }
 
-    /// Ends the consumers of queues that the user may not read any more.
-    pub(crate) fn recheck_consumers(
+    /// Ends a consumer if the user may not read its queue.
+    pub(crate) fn recheck(
         &mut self,
         cx: &mut Context<'_, impl Protocol>,
         endpoint: &mut Endpoint,
+        number: u32,
         is_deleting: bool,
     ) {
-        let consumers: Vec<_> = self.consumers.iter().map(|(number, consumer)| (number, consumer.queue)).collect();
-        for (number, queue) in consumers {
-            let machine = cx.shared.client.services.metadata().read();
-            let name = machine.queue_by_id(queue).map(|queue| queue.name.clone());
-            drop(machine);
-            let Some(name) = name else { continue };
-            if let Err(failure) = cx.shared.client.check(Access::Read, Kind::Queue, &name) {
-                audit::access_refused(&cx.shared.client.who(), &failure.text);
-                self.revoke(cx, endpoint, number, is_deleting);
-            }
+        let Some(consumer) = self.consumers.get(number) else { return };
+        let client = &mut cx.shared.client;
+        let name = client.services.metadata().read().queue_by_id(consumer.queue).map(|queue| queue.name.clone());
+        let Some(name) = name else { return };
+        client.set_rechecking(true);
+        let checked = client.check_readable(&name);
+        client.set_rechecking(false);
+        if let Err(failure) = checked {
+            audit::access_refused(&client.who(), &failure.text);
+            self.revoke(cx, endpoint, number, is_deleting);
         }
     }
 

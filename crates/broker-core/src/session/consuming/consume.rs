@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 
-use auth::{Access, Kind};
 use queue::{ConsumerOptions, Refusal, Reply};
 use types::{FieldTable, FieldValue, ShortStr};
 
@@ -47,7 +46,7 @@ impl Consuming {
             return self.consume_replies(cx, endpoint, consume);
         }
         let name = last_queue.unless_named(&consume.queue)?;
-        cx.shared.client.check(Access::Read, Kind::Queue, &name)?;
+        cx.shared.client.check_readable(&name)?;
         cx.shared.client.check_holdings()?;
         if name == metadata::STATE_QUEUE {
             return Err(Failure::exclusive_use(&name, &cx.shared.client.vhost));

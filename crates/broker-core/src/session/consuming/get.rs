@@ -6,7 +6,6 @@
 
 use std::collections::BTreeMap;
 
-use auth::{Access, Kind};
 use bytes::Bytes;
 use message::Stored;
 use origin::Stamped;
@@ -259,7 +258,7 @@ pub(super) fn readable(
     method: &str,
 ) -> Result<(ShortStr, Place), Failure> {
     let name = last_queue.unless_named(name)?;
-    cx.shared.client.check(Access::Read, Kind::Queue, &name)?;
+    cx.shared.client.check_readable(&name)?;
     let machine = cx.shared.client.services.metadata().read();
     let queue = machine
         .queue_for(&cx.shared.client.vhost, &name, cx.shared.client.id)

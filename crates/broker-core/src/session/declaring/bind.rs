@@ -75,7 +75,10 @@ impl Declaring {
     ) -> Result<Prepared, Failure> {
         let answer = (!binding.no_wait).then(|| Response::Done(binding.unbind_kind()));
         let asked = self.resolve(binding)?;
-        check_rights(cx, &asked)?;
+        // An MQTT client may end a subscription whose topic it has lost. Any other would gain the messages that wait in its queue.
+        if !cx.shared.client.has_client_id() {
+            check_rights(cx, &asked)?;
+        }
         let command = Command::Unbind(Unbind {
             vhost: cx.shared.client.vhost.clone(),
             source: asked.source,

@@ -18,7 +18,10 @@ pub(crate) fn declare(
 ) -> Result<Prepared, Failure> {
     let name = names::stripped(&declare.queue);
     let server_named = name.is_empty();
-    let name = if server_named { cx.shared.client.draw_name() } else { name };
+    let mut name = if server_named { cx.shared.client.draw_name() } else { name };
+    if server_named && declare.arguments.get(request::TEMPORARY_TOPIC).is_some() {
+        name = names::of_temporary_topic(&name);
+    }
     cx.shared.client.check(Access::Configure, Kind::Queue, &name)?;
     let mut command = DeclareQueue {
         vhost: cx.shared.client.vhost.clone(),
@@ -93,7 +96,7 @@ fn check_dead_letter_rights(
 ) -> Result<(), Failure> {
     let Some(FieldValue::LongStr(exchange)) = arguments.get("x-dead-letter-exchange") else { return Ok(()) };
     let Ok(exchange) = ShortStr::from_bytes(exchange.clone()) else { return Ok(()) };
-    cx.shared.client.check(Access::Read, Kind::Queue, name)?;
+    cx.shared.client.check_readable(name)?;
     if let Some(target) = cx.shared.client.services.security().dead_letter_target(arguments) {
         cx.shared.client.check(Access::Write, Kind::Queue, &target)?;
     }

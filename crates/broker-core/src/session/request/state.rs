@@ -32,6 +32,13 @@ pub enum StateCall {
         /// The positions of the notes that belong to a message, ascending. They are stored only if the client may publish it.
         conditions: Vec<(usize, Publish)>,
     },
+    /// Has the login back end asked about the right to subscribe to an exchange with a key. Fails without that right.
+    Authorize {
+        /// The exchange.
+        exchange: ShortStr,
+        /// The key.
+        key: ShortStr,
+    },
     /// Reads a page of retained messages. Response: `Retained`.
     Scan(Scan),
     /// Looks for queues in the newest metadata, whoever owns them. Response: `Surveyed`.
@@ -61,6 +68,8 @@ pub struct Claim {
     pub is_clean: bool,
     /// The queues that the id may have. For those that exist, a clean start needs the right to configure, and any other to read.
     pub queues: Vec<ShortStr>,
+    /// The exchange of its subscriptions. Another user resumes the session only with the rights to all of them.
+    pub exchange: ShortStr,
     /// The time for which that state outlives the session. Unit: milliseconds.
     pub expiry_ms: u64,
     /// The message that the cluster publishes when the session has ended.

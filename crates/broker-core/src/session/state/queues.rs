@@ -1,8 +1,9 @@
 //! The queues of client ids: the state queue, and those that a client's last connection has left.
 
 use auth::{Access, Kind};
+use identity::Question;
 use metadata::{DeclareQueue, Destination, STATE_QUEUE};
-use queue::Command;
+use queue::{Command, Handover};
 use types::{FieldTable, FieldValue, GroupId, ShortStr};
 
 use crate::{
@@ -66,6 +67,32 @@ pub(super) fn check_claim(client: &mut Client, claim: &Claim) -> Result<(), Fail
         }
     }
     Ok(())
+}
+
+/// Returns what the client may do with the session if that is another user's.
+pub(super) fn handover(client: &mut Client, claim: &Claim) -> Result<Handover, Failure> {
+    if claim.is_clean || client.reads_all_topics(&claim.exchange) {
+        return Ok(Handover::Resume);
+    }
+    let (mut to_resume, mut to_discard) = (Vec::new(), Vec::new());
+    let (machine, vhost) = (client.services.metadata().read(), client.vhost.as_bytes());
+    for queue in claim.queues.iter().filter_map(|name| machine.queue(vhost, name.as_bytes())) {
+        to_discard.push(Question::resource(Access::Configure, Kind::Queue, &queue.name));
+        to_resume.push(Question::resource(Access::Read, Kind::Exchange, &claim.exchange));
+        for binding in machine.bindings_between(vhost, &claim.exchange, &Destination::Queue(queue.id)) {
+            to_resume.push(Question::Topic(Access::Read, claim.exchange.clone(), binding.routing_key.clone()));
+        }
+    }
+    drop(machine);
+    for (needs, handover) in [(to_resume, Handover::Resume), (to_discard, Handover::Discard)] {
+        match client.check_all(&needs) {
+            Ok(()) => return Ok(handover),
+            Err(failure) if client.has_unanswered() => return Err(failure),
+            Err(_) if client.is_undecided(&needs) => break,
+            Err(_) => {}
+        }
+    }
+    Ok(Handover::Refuse)
 }
 
 pub(super) fn survey(

@@ -1,0 +1,25 @@
+//! Recognizes the queues that stand for subscriptions. Reading one takes the rights to its bindings (ADR 0067).
+
+use crate::Queue;
+
+/// The start of the names of an MQTT session's queues.
+pub const SESSION_PREFIX: &str = "mqtt-subscription-";
+/// The start of the name of a shared MQTT subscription's queue.
+pub const SHARE_PREFIX: &str = "mqtt-share-";
+/// The start of the name of a STOMP subscription's queue.
+pub const STOMP_PREFIX: &str = "stomp-subscription-";
+/// The argument that defines a durable or shared subscription of AMQP 1.0.
+pub const ARGUMENT: &str = "x-subscription";
+
+/// Returns whether a queue of this name belongs to an MQTT session.
+pub fn is_session(queue: &[u8]) -> bool {
+    queue.starts_with(SESSION_PREFIX.as_bytes())
+}
+
+impl Queue {
+    /// Returns whether it is a subscription that any client can join or resume by its name, apart from MQTT sessions.
+    pub fn is_named_subscription(&self) -> bool {
+        let has_prefix = |prefix: &str| self.name.as_bytes().starts_with(prefix.as_bytes());
+        has_prefix(SHARE_PREFIX) || has_prefix(STOMP_PREFIX) || self.arguments.get(ARGUMENT).is_some()
+    }
+}
