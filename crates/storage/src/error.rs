@@ -23,6 +23,12 @@ pub enum Error {
         /// The format version that this program reads and writes.
         known: u32,
     },
+    /// The store is sealed, and no key is given.
+    #[error("the store is sealed: set storage.key_file to the file with its key")]
+    KeyMissing,
+    /// None of the given keys has sealed the store.
+    #[error("the store is sealed with another key: add that key as a further line of storage.key_file")]
+    KeyWrong,
     /// The folder does not hold what was written to it.
     #[error("the store in {} is damaged: {what}", .path.display())]
     StoreDamaged {
@@ -121,6 +127,8 @@ impl Error {
             | Error::StoreDamaged { .. }
             | Error::Unreadable { .. }
             | Error::Body { .. }
+            | Error::KeyMissing
+            | Error::KeyWrong
             | Error::Closed
             | Error::Missing { .. }
             | Error::OutOfOrder { .. }
@@ -138,6 +146,8 @@ impl Error {
             | Error::Body { .. }
             | Error::Locked { .. }
             | Error::Format { .. }
+            | Error::KeyMissing
+            | Error::KeyWrong
             | Error::Closed
             | Error::OutOfOrder { .. } => false,
         }

@@ -22,11 +22,17 @@ pub(crate) const FORMAT_STAMPED: u32 = 2;
 pub(crate) const FORMAT_TARGET_SETS: u32 = 3;
 /// The same layouts, with log entries that may have the commands for lost messages.
 pub(crate) const FORMAT_LOST_MESSAGES: u32 = 4;
+/// The first format in which the metadata may be sealed.
+pub(crate) const FORMAT_SEALED: u32 = 4;
 /// The highest format that this version reads.
 pub(crate) const FORMAT_LATEST: u32 = FORMAT_LOST_MESSAGES;
 /// Key of [`FORMAT`] in the default family.
 pub(crate) const FORMAT_KEY: &[u8] = b"format";
 
+/// Key of the record of a sealed store, in the default family.
+pub(crate) const SEAL_KEY: &[u8] = b"seal";
+/// Present while files may have values from before the last change of the seal.
+pub(crate) const UNSWEPT_KEY: &[u8] = b"seal-unswept";
 /// The first format in which blobs may be [packed](crate::packed).
 pub(crate) const FORMAT_PACKED: u32 = 3;
 

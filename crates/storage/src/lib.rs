@@ -34,6 +34,8 @@ mod options;
 #[cfg(feature = "rocks")]
 mod rocks;
 #[cfg(feature = "rocks")]
+mod seal_keys;
+#[cfg(feature = "rocks")]
 mod syncer;
 #[cfg(feature = "rocks")]
 mod watch;
@@ -47,3 +49,5 @@ pub use error::{DiskError, Error};
 pub use options::{Fault, OnFatal, Options};
 #[cfg(feature = "rocks")]
 pub use rocks::{RocksStore, Space, StorageStatistics};
+#[cfg(feature = "rocks")]
+pub use seal_keys::SealKeys;

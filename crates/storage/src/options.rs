@@ -4,7 +4,7 @@
 
 use std::{fmt, io, sync::Arc, time::Duration};
 
-use crate::Error;
+use crate::{Error, SealKeys};
 
 /// Called once, when the store has failed for good: a write or a sync failed, or a read found damage. The process must
 /// stop, as nobody knows what of the page cache is on the disk. It must not block for long; completions fail after it
@@ -59,6 +59,8 @@ pub struct Options {
     pub quiet_after: Duration,
     /// Called when the store has failed for good.
     pub on_fatal: OnFatal,
+    /// The keys that seal the metadata group.
+    pub keys: SealKeys,
     /// Faults that a test injects.
     pub fault: Option<Arc<dyn Fault>>,
 }
@@ -79,6 +81,7 @@ impl Options {
             direct_io: false,
             quiet_after: Duration::from_secs(5),
             on_fatal,
+            keys: SealKeys::default(),
             fault: None,
         }
     }

@@ -12,6 +12,7 @@ mod mark;
 mod open;
 mod reads;
 pub(crate) mod rebuild;
+mod seal;
 mod space;
 mod statistics;
 mod store;
@@ -30,7 +31,7 @@ use std::{
 use parking_lot::Mutex;
 use rocksdb::Cache;
 
-use self::{compactor::Compactor, space::Pace};
+use self::{compactor::Compactor, seal::Seal, space::Pace};
 pub(crate) use self::{
     compactor::folder_bytes,
     disk::{Disk, Families},
@@ -52,6 +53,7 @@ pub struct RocksStore {
     watch: Arc<Watch>,
     path: PathBuf,
     pace: Pace,
+    seal: Option<Seal>,
     /// The folder's format, which never falls.
     format: Mutex<u32>,
     /// Blocks of table files.
@@ -70,11 +72,13 @@ impl RocksStore {
     /// Opens the store in this folder, or makes one if the folder is empty or missing.
     ///
     /// # Errors
-    /// When another process holds the folder, when it was written by another version, or when the disk fails.
+    /// When another process holds the folder, when it was written by another version or sealed with another key, or when the disk fails.
     pub fn open(path: impl AsRef<Path>, options: Options) -> Result<Arc<Self>, Error> {
         let path = path.as_ref().to_path_buf();
         let cache = Cache::new_lru_cache(options.cache_bytes);
         let (disk, flush_size, format) = open::open(&path, &options, &cache)?;
+        let seal = Seal::update(&disk, &options.keys)?;
+        let format = if seal.is_some() { format.max(crate::keys::FORMAT_SEALED) } else { format };
         let disk = Arc::new(disk);
         let watch = Arc::new(Watch::new(options.on_fatal));
         // No call may wait for the disk: it may come from a thread that everything else runs on. What is large is held back by who
@@ -86,6 +90,7 @@ impl RocksStore {
             watch: Arc::clone(&watch),
             path,
             pace: Pace::new(),
+            seal,
             format: Mutex::new(format),
             cache,
             cache_bytes_max: options.cache_bytes,

@@ -24,7 +24,9 @@ const FAMILIES: [&str; 5] = [keys::CF_DEFAULT, keys::CF_LOG, keys::CF_BODY, keys
 
 pub(super) fn open(path: &Path, options: &Options, cache: &rocksdb::Cache) -> Result<(Disk, FlushSize, u32), Error> {
     fs::create_dir_all(path).map_err(|e| Error::disk(OPEN, e))?;
-    drop(open_for_reading(path, options, cache)?);
+    if let Some(disk) = open_for_reading(path, options, cache)? {
+        super::Seal::of(&disk, &options.keys)?;
+    }
     let sizes = Sizes::new(options, space::disk_bytes(path)?);
     if sizes.memory < options.memory_bytes {
         let (memory_bytes, wanted_bytes) = (sizes.memory, options.memory_bytes);

@@ -11,8 +11,23 @@ use crate::{
     op::Op,
 };
 
+impl RocksStore {
+    fn unseal<'a>(&self, group: GroupId, values: impl Iterator<Item = &'a mut Bytes>) -> Result<(), Error> {
+        let Some(seal) = self.seal.as_ref().filter(|_| group == GroupId::META) else { return Ok(()) };
+        for value in values {
+            *value = self.checked(seal.decrypt(value))?;
+        }
+        Ok(())
+    }
+}
+
 impl LogStore for RocksStore {
-    fn queue_change(&self, change: Change) {
+    fn queue_change(&self, mut change: Change) {
+        if let Some(seal) = &self.seal
+            && change.op.group() == Some(GroupId::META)
+        {
+            seal.apply_to(&mut change.op);
+        }
         self.queue(change.op);
     }
 
@@ -22,7 +37,8 @@ impl LogStore for RocksStore {
             // Later an entry may be purged while it is read; not now.
             self.watch.fail(Error::Damaged { group, what: "an entry of the log is missing" });
         }
-        let (state, orphans) = recovered?;
+        let (mut state, orphans) = recovered?;
+        self.unseal(group, state.last.iter_mut().map(|record| &mut record.head))?;
         if orphans {
             self.queue(Op::DropOrphans { group });
         }
@@ -30,11 +46,15 @@ impl LogStore for RocksStore {
     }
 
     fn read_log(&self, group: GroupId, range: Range<u64>, max_bytes: usize) -> Result<Vec<LogRecord>, Error> {
-        self.checked(self.disk.read_log(group, range, max_bytes))
+        let mut records = self.checked(self.disk.read_log(group, range, max_bytes))?;
+        self.unseal(group, records.iter_mut().map(|record| &mut record.head))?;
+        Ok(records)
     }
 
     fn read_heads(&self, group: GroupId, range: Range<u64>, max_bytes: usize) -> Result<Vec<LogRecord>, Error> {
-        self.checked(self.disk.read_heads(group, range, max_bytes))
+        let mut records = self.checked(self.disk.read_heads(group, range, max_bytes))?;
+        self.unseal(group, records.iter_mut().map(|record| &mut record.head))?;
+        Ok(records)
     }
 
     fn read_blob(&self, group: GroupId, index: u64) -> Result<Option<Bytes>, Error> {
@@ -46,7 +66,9 @@ impl LogStore for RocksStore {
     }
 
     fn read_checkpoint(&self, group: GroupId) -> Result<Option<Checkpoint>, Error> {
-        self.checked(self.disk.read_checkpoint(group))
+        let Some(mut checkpoint) = self.checked(self.disk.read_checkpoint(group))? else { return Ok(None) };
+        self.unseal(group, checkpoint.segments.iter_mut().map(|(_, segment)| segment))?;
+        Ok(Some(checkpoint))
     }
 
     fn read_node_value(&self, name: &str) -> Result<Option<Bytes>, Error> {

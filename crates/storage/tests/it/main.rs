@@ -6,6 +6,7 @@ mod crash_points;
 mod damage;
 mod faults;
 mod model;
+mod seal;
 mod snapshots;
 mod space;
 mod store;
