@@ -215,6 +215,8 @@ pub(crate) struct StorageSection {
     pub scrub_interval_hours: u32,
     /// The rate of a scrub. Unit: MiB per second.
     pub scrub_mb_per_second: u32,
+    /// The keys that seal the metadata. Empty: none.
+    pub key_file: PathBuf,
 }
 
 /// `[memory]`

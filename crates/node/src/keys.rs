@@ -165,6 +165,10 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key("storage.scrub_mb_per_second", "Rate at which a check of stored data reads, in MiB per second"),
     key(
+        "storage.key_file",
+        "File with the keys that encrypt link passwords, signing keys and all other metadata in the store; empty: none",
+    ),
+    key(
         "memory.high_watermark",
         "The node blocks publishers when it uses more than this fraction of its available memory, 0 to 1",
     ),
@@ -228,6 +232,10 @@ pub(crate) const KEYS: &[Key] = &[
     key(
         "mqtt.allow_anonymous",
         "Whether MQTT clients without a user name log in as auth.anonymous_user, if that is set",
+    ),
+    key(
+        "mqtt.client_id_pattern",
+        "Regular expression that a whole MQTT client id must match, with {username}, {vhost} and {san}; empty: any id",
     ),
     key("mqtt.certificate_login", "Whether MQTT clients without a user name log in by their TLS certificate"),
     key(

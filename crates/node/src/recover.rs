@@ -47,9 +47,16 @@ pub(crate) fn main(args: &Args) -> anyhow::Result<ExitCode> {
     }
     damage::refuse_known(&config.node.data_dir)?;
     predecessor::wait(&[Held::Store(config.node.data_dir.clone())], |what| println!("{what}"))?;
-    let options = storage::Options::new(Arc::new(|error: &storage::Error| tracing::error!(%error, "storage failed")));
-    let store = RocksStore::open(&path, options)
-        .with_context(|| format!("cannot open {}: is the node still running? Stop it first", path.display()))?;
+    let mut options =
+        storage::Options::new(Arc::new(|error: &storage::Error| tracing::error!(%error, "storage failed")));
+    options.keys = config.seal_keys()?;
+    let store = RocksStore::open(&path, options);
+    let advice = if matches!(store, Err(storage::Error::Locked { .. })) {
+        ": is the node still running? Stop it first"
+    } else {
+        ""
+    };
+    let store = store.with_context(|| format!("cannot open {}{advice}", path.display()))?;
     let store: Arc<dyn LogStore> = store;
     let survivors = other_survivors(&config, &store)?;
     if !survivors.is_empty() {

@@ -51,6 +51,7 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
     let mut config = Config::load(flags)?;
     let has_data = damage::store(&config.node.data_dir).exists();
     config.check_first_start(has_data)?;
+    config.seal_keys()?;
     backup::refuse_unfinished(&config.node.data_dir)?;
     logging::start_node(&config.log)?;
     tracing::info!(version = version::NUMBER, commit = version::COMMIT, "starting quorate");
@@ -352,6 +353,7 @@ fn open_store(config: &Config, open_files: usize, root: &Shutdown) -> anyhow::Re
     }));
     options.memory_bytes = store_memory_bytes(config);
     options.open_files = open_files;
+    options.keys = config.seal_keys()?;
     let store = RocksStore::open(damage::store(dir), options);
     if let Err(error) = &store
         && error.is_damage()

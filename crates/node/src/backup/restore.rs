@@ -109,6 +109,7 @@ fn build(
     // The operation that fails reports it.
     let mut options = storage::Options::new(Arc::new(|_: &storage::Error| {}));
     options.memory_bytes = server::store_memory_bytes(config);
+    options.keys = config.seal_keys()?;
     let store = RocksStore::open(path, options).with_context(|| format!("cannot create {}", path.display()))?;
     if contents.metadata.has_format_4() {
         store.mark_format_4()?;

@@ -90,6 +90,7 @@ impl Default for StorageSection {
             recover_from_damage: true,
             scrub_interval_hours: 7 * 24,
             scrub_mb_per_second: 4,
+            key_file: PathBuf::new(),
         }
     }
 }

@@ -77,7 +77,7 @@ const ADVICE: &[(&str, &[&str])] = &[
     ("STOMP clients must log in with CONNECT", &["stomp.implicit_connect", "web_stomp.use_http_auth"]),
     ("MQTT clients without a user name log in as auth.anonymous_user", &["mqtt.default_user", "mqtt.default_pass"]),
     ("limits.message_bytes_max also limits MQTT packets", &["mqtt.max_packet_size_authenticated"]),
-    ("client ids are not checked against certificates", &["mqtt.ssl_cert_client_id_from", "mqtt.ssl_cert_login_san"]),
+    ("set mqtt.client_id_pattern to {username} or {san}", &["mqtt.ssl_cert_client_id_from", "mqtt.ssl_cert_login_san"]),
     ("all listeners share the certificate and the checks of clients in [tls]", &["web_mqtt.ssl.", "web_stomp.ssl."]),
     ("proxy_protocol.from applies to all protocols", &["web_mqtt.proxy_protocol", "web_stomp.proxy_protocol"]),
     ("AMQP 1.0 clients that name no virtual host get defaults.vhost", &["amqp1_0.default_vhost"]),
