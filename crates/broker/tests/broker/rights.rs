@@ -5,6 +5,9 @@
 
 mod amqp10;
 mod mqtt;
+mod names;
+mod over_time;
+mod sessions;
 mod stomp;
 mod table;
 mod zeromq;

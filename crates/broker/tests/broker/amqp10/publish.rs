@@ -160,6 +160,12 @@ async fn a_temporary_topic_takes_any_publisher_and_its_owner_as_subscriber_until
     let (mut other, subscription) = (Peer::connect(&broker).await, source(topic.address.as_ref().unwrap()));
     let stranger = other.receiver(subscription.clone()).await;
     assert_eq!(other.condition(stranger).unwrap(), "amqp:resource-locked");
+    let named = |name: &str| Source { capabilities: symbols(&["topic"]), ..source(name) };
+    let by_name = other.receiver(named(topic.address.as_ref().unwrap().rsplit('/').next().unwrap())).await;
+    assert_eq!(other.condition(by_name).unwrap(), "amqp:unauthorized-access");
+    let by_wildcard = other.receiver(named("#")).await;
+    assert_eq!(peer.publish(link, data("m")).await, "accepted");
+    assert!(other.bodies(by_wildcard, 1).await.is_empty());
     peer.detach(owner, true).await;
     for late in [peer.sender(topic).await, peer.receiver(subscription).await] {
         assert_eq!(peer.condition(late).unwrap(), "amqp:not-found");

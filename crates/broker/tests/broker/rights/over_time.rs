@@ -1,0 +1,238 @@
+//! A right that is granted, used, withdrawn and granted again, for each way to subscribe to the topic `a.b`.
+
+use std::sync::Arc;
+
+use amqp_codec::{
+    Method,
+    methods::{basic, queue},
+};
+use amqp10_codec::{Durability, ExpiryPolicy, Source};
+use broker::Broker;
+use metadata::{Command, SetTopicPermissions, TopicPermissions};
+use mqtt_codec::{Connect, Packet, Qos, Version};
+
+use super::{LOOPBACK, permit, site};
+use crate::{
+    amqp10,
+    client::{Client, consume, short},
+    fake::Fake,
+    mqtt::peer as mqtt,
+    stomp, zeromq,
+};
+
+#[derive(Clone, Copy, Debug)]
+enum Way {
+    Amqp091 { exclusive: bool },
+    Amqp10(&'static str, &'static [&'static str], Durability),
+    Mqtt(&'static str, Qos),
+    Stomp(&'static str),
+    ZeroMq(&'static str),
+}
+
+const WAYS: &[Way] = &[
+    Way::Amqp091 { exclusive: true },
+    Way::Amqp091 { exclusive: false },
+    Way::Amqp10("a.b", &["topic"], Durability::None),
+    Way::Amqp10("/topic/a.b", &[], Durability::None),
+    Way::Amqp10("/exchange/amq.topic/a.*", &[], Durability::None),
+    Way::Amqp10("/exchanges/amq.topic/%61.b", &[], Durability::None),
+    Way::Amqp10("a.b", &["topic"], Durability::UnsettledState),
+    Way::Amqp10("a.b", &["topic", "shared"], Durability::None),
+    Way::Amqp10("a.#", &["topic", "shared", "global"], Durability::UnsettledState),
+    Way::Mqtt("a/b", Qos::AtMostOnce),
+    Way::Mqtt("a/+", Qos::AtLeastOnce),
+    Way::Mqtt("a/#", Qos::ExactlyOnce),
+    Way::Mqtt("$share/g/a/b", Qos::AtLeastOnce),
+    Way::Stomp("/topic/a.b"),
+    Way::Stomp("/exchange/amq.topic/a.*"),
+    Way::Stomp("/topic/a.b durable:true auto-delete:false"),
+    Way::Stomp("/topic/a.b durable:true auto-delete:false x-queue-name:s"),
+    Way::ZeroMq("key=a.b"),
+    Way::ZeroMq("key=a.b&queue=s"),
+];
+
+enum Subscriber {
+    Amqp091(Box<Client>),
+    Amqp10(Box<amqp10::Peer>),
+    Mqtt(mqtt::Peer, usize),
+    Stomp(Box<stomp::Peer>),
+    ZeroMq(Box<zeromq::Socket>),
+}
+
+impl Subscriber {
+    /// Subscribes as `app`. With `resumes`, it names no topic where the protocol allows that.
+    async fn start(broker: &Arc<Broker>, way: Way, resumes: bool) -> Self {
+        match way {
+            Way::Amqp091 { exclusive } => {
+                let mut client = app(broker).await;
+                client.send(
+                    1,
+                    queue::Declare { queue: short("s"), exclusive, durable: !exclusive, ..Default::default() },
+                );
+                if !resumes {
+                    client.send(1, binding("s"));
+                }
+                client.send(1, basic::Consume { no_ack: true, ..consume("s", "tag") });
+                Subscriber::Amqp091(Box::new(client))
+            }
+            Way::Amqp10(address, capabilities, durable) => {
+                let mut peer = amqp10::Peer::log_in(broker, "app", "pw", "c").await;
+                let (capabilities, expiry_policy) = (amqp10::symbols(capabilities), ExpiryPolicy::Never);
+                let link =
+                    peer.receiver(Source { capabilities, durable, expiry_policy, ..amqp10::source(address) }).await;
+                peer.flow(link, 100, false, false);
+                Subscriber::Amqp10(Box::new(peer))
+            }
+            Way::Mqtt(filter, qos) => {
+                let (mut peer, answers) = mqtt::Peer::connect(broker, Default::default(), as_app()).await;
+                assert!(
+                    matches!(answers[0], Packet::ConnAck { reason, .. } if !reason.is_failure()),
+                    "{way:?}: {answers:?}"
+                );
+                if !resumes {
+                    peer.send(&mqtt::subscribe(filter, qos));
+                }
+                Subscriber::Mqtt(peer, publishes(&answers))
+            }
+            Way::Stomp(destination) => {
+                let mut peer = stomp::Peer::log_in(broker, "app", "pw").await;
+                let answer = peer.ask(&format!("SUBSCRIBE id:1 destination:{destination}")).await;
+                assert!(!resumes || !answer.split("; ").any(|frame| frame == "m"), "{way:?}: {answer}");
+                Subscriber::Stomp(Box::new(peer))
+            }
+            Way::ZeroMq(options) => {
+                let mut socket = zeromq::Socket::start(broker, 0, "SUB", &format!("app?{options}"), "pw");
+                socket.send("\x01");
+                Subscriber::ZeroMq(Box::new(socket))
+            }
+        }
+    }
+
+    /// Returns the number of messages since the last call.
+    async fn count(&mut self) -> usize {
+        match self {
+            Subscriber::Amqp091(client) => deliveries(client).await,
+            Subscriber::Amqp10(peer) => peer.take(0).await.len(),
+            Subscriber::Mqtt(peer, early) => std::mem::take(early) + publishes(&peer.take().await),
+            Subscriber::Stomp(peer) => peer.heard().await.split("; ").filter(|frame| *frame == "m").count(),
+            Subscriber::ZeroMq(socket) => socket.received().await.iter().filter(|one| one.ends_with("|m")).count(),
+        }
+    }
+}
+
+/// Starts a broker in data format 4, where `app` may use all names, and the topics below `a`.
+pub(super) async fn start() -> (Arc<Fake>, Arc<Broker>) {
+    let (fake, broker) = site().await;
+    fake.change(Command::adopt_stream_format());
+    fake.change(Command::adopt_format_4());
+    let nobody = types::SessionId { node: broker.config().node, serial: 0 };
+    for group in broker.groups().shards() {
+        broker.groups().submit(group, nobody, 0, vec![::queue::Command::AdoptFormat4], types::Blob::default());
+    }
+    permit(&fake, "/", [".*"; 3].map(str::to_owned));
+    permit_topics(&fake, "app", r"^a\.");
+    (fake, broker)
+}
+
+pub(super) fn permit_topics(fake: &Fake, user: &str, pattern: &str) {
+    let permissions = TopicPermissions { write: pattern.to_owned(), read: pattern.to_owned() };
+    let (user, vhost, exchange) = (short(user), short("/"), short("amq.topic"));
+    fake.change(Command::SetTopicPermissions(SetTopicPermissions { user, vhost, exchange, permissions }));
+}
+
+pub(super) fn as_app() -> Connect {
+    Connect { user_name: Some("app".into()), password: Some("pw".into()), ..mqtt::persistent(Version::V5) }
+}
+
+pub(super) fn publishes(packets: &[Packet]) -> usize {
+    packets.iter().filter(|packet| matches!(packet, Packet::Publish(_))).count()
+}
+
+pub(super) async fn publish(broker: &Arc<Broker>) {
+    let mut client = Client::connect(broker).await;
+    client.publish("amq.topic", "a.b", "m");
+    client.heard_so_far().await;
+}
+
+pub(super) async fn app(broker: &Arc<Broker>) -> Client {
+    let mut client = Client::log_in(broker, "app", "pw", LOOPBACK).await;
+    client.open_vhost("/").await;
+    client.open_channel(1).await;
+    client
+}
+
+pub(super) fn binding(queue: &str) -> queue::Bind {
+    queue::Bind { queue: short(queue), exchange: short("amq.topic"), routing_key: short("a.b"), ..Default::default() }
+}
+
+pub(super) async fn deliveries(client: &mut Client) -> usize {
+    client
+        .heard_so_far()
+        .await
+        .iter()
+        .filter(|heard| matches!(heard.method, Method::BasicDeliver(_) | Method::BasicGetOk(_)))
+        .count()
+}
+
+#[tokio::test]
+async fn a_subscription_delivers_only_while_its_topic_is_permitted() {
+    for &way in WAYS {
+        let (fake, broker) = start().await;
+        let mut subscriber = Subscriber::start(&broker, way, false).await;
+        assert_eq!(subscriber.count().await, 0);
+        for (pattern, count) in [(r"^a\.", 1), (r"^[ab]\.", 1), (r"^b\.", 0)] {
+            permit_topics(&fake, "app", pattern);
+            publish(&broker).await;
+            assert_eq!(subscriber.count().await, count, "{way:?} with {pattern}");
+        }
+        drop(subscriber);
+
+        publish(&broker).await;
+        let mut resumed = Subscriber::start(&broker, way, true).await;
+        assert_eq!(resumed.count().await, 0, "{way:?} resumed");
+        publish(&broker).await;
+        assert_eq!(resumed.count().await, 0, "{way:?} resumed");
+        drop(resumed);
+
+        permit_topics(&fake, "app", r"^a\.");
+        publish(&broker).await;
+        let mut again = Subscriber::start(&broker, way, false).await;
+        again.count().await;
+        publish(&broker).await;
+        assert_eq!(again.count().await, 1, "{way:?} granted again");
+    }
+}
+
+#[tokio::test]
+async fn a_subscription_ends_with_the_right_to_read_its_queue() {
+    for &way in WAYS {
+        let (fake, broker) = start().await;
+        let mut subscriber = Subscriber::start(&broker, way, false).await;
+        subscriber.count().await;
+        permit(&fake, "/", [".*", ".*", "^amq.topic$"].map(str::to_owned));
+        publish(&broker).await;
+        assert_eq!(subscriber.count().await, 0, "{way:?}");
+    }
+}
+
+#[tokio::test]
+async fn another_users_binding_is_a_grant_on_a_plain_queue_but_not_on_a_subscription() {
+    for (queue, count) in
+        [("plain", 1), ("mqtt-share-g/a/b", 0), ("stomp-subscription-1", 0), ("mqtt-subscription-cqos1", 0)]
+    {
+        let (fake, broker) = start().await;
+        permit_topics(&fake, "app", "^$");
+        let (mut other, mut early, mut late) = (Client::connect(&broker).await, app(&broker).await, app(&broker).await);
+        other.declare(queue).await;
+        early.qos(1, false).await;
+        early.send(1, consume(queue, "tag"));
+        early.heard_so_far().await;
+        other.send(1, binding(queue));
+        other.expect::<queue::BindOk>().await;
+        publish(&broker).await;
+        publish(&broker).await;
+        assert_eq!(deliveries(&mut early).await, count, "{queue}");
+        late.send(1, basic::Get { queue: short(queue), no_ack: true });
+        assert_eq!(deliveries(&mut late).await, count, "{queue}");
+    }
+}

@@ -1,0 +1,122 @@
+//! MQTT sessions, wills and client ids that pass from one user to another.
+
+use std::sync::Arc;
+
+use amqp_codec::methods::queue;
+use broker::Broker;
+use mqtt_codec::{Connect, Packet, Property, Publish, Qos, Reason, Version, Will, properties::Value};
+use protocol_mqtt::Config;
+
+use super::{
+    over_time::{as_app, binding, deliveries, permit_topics, publish, publishes, start},
+    permit,
+};
+use crate::{
+    client::Client,
+    mqtt::peer::{Peer, message, persistent, subscribe},
+};
+
+/// Returns the reason code, whether the session was present, and the number of messages that follow.
+async fn visit(broker: &Arc<Broker>, config: Config, connect: Connect) -> (Reason, bool, usize) {
+    let (mut peer, mut answers) = Peer::connect(broker, config, connect).await;
+    answers.extend(peer.take().await);
+    let Packet::ConnAck { reason, session_present, .. } = answers[0] else { panic!("{answers:?}") };
+    (reason, session_present, publishes(&answers))
+}
+
+async fn watcher(broker: &Arc<Broker>) -> Client {
+    let mut client = Client::connect(broker).await;
+    client.declare("wills").await;
+    client.send(1, binding("wills"));
+    client.expect::<queue::BindOk>().await;
+    client.consume("wills", "tag").await;
+    client
+}
+
+fn will(delay_s: u32) -> Option<Will> {
+    let properties = [(Property::WillDelay, Value::Number(delay_s))].into_iter().collect();
+    Some(Will { topic: "a/b".into(), properties, ..Will::default() })
+}
+
+#[tokio::test]
+async fn another_user_resumes_a_session_only_with_the_rights_to_its_topics() {
+    for (topics, configure, outcome) in [
+        (r"^a\.", "", (Reason::SUCCESS, true, 1)),
+        (r"^b\.", ".*", (Reason::SUCCESS, false, 0)),
+        (r"^b\.", "", (Reason::NOT_AUTHORIZED, false, 0)),
+    ] {
+        let (fake, broker) = start().await;
+        permit(&fake, "/", [configure, ".*", ".*"].map(str::to_owned));
+        permit_topics(&fake, "app", topics);
+        let (mut owner, _) = Peer::connect(&broker, Config::default(), persistent(Version::V5)).await;
+        owner.ask(&subscribe("a/#", Qos::AtLeastOnce)).await;
+        owner.hang_up().await;
+        publish(&broker).await;
+        assert_eq!(visit(&broker, Config::default(), as_app()).await, outcome);
+        if outcome.0.is_failure() {
+            assert_eq!(visit(&broker, Config::default(), persistent(Version::V5)).await, (Reason::SUCCESS, true, 1));
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_permission_for_exactly_one_filter_covers_its_messages() {
+    let (fake, broker) = start().await;
+    permit_topics(&fake, "app", r"^a\.#$");
+    let (mut peer, _) = Peer::connect(&broker, Config::default(), as_app()).await;
+    peer.ask(&subscribe("a/#", Qos::AtLeastOnce)).await;
+    publish(&broker).await;
+    assert_eq!(publishes(&peer.take().await), 1);
+}
+
+#[tokio::test]
+async fn a_will_is_dropped_with_the_right_to_publish_it() {
+    for (topics, count) in [(r"^[ab]\.", 1), (r"^b\.", 0)] {
+        let (fake, broker) = start().await;
+        let mut watcher = watcher(&broker).await;
+        let (mut peer, _) = Peer::connect(&broker, Config::default(), Connect { will: will(0), ..as_app() }).await;
+        permit_topics(&fake, "app", topics);
+        peer.hang_up().await;
+        fake.pass_ms(1);
+        assert_eq!(deliveries(&mut watcher).await, count, "{topics}");
+    }
+}
+
+#[tokio::test]
+async fn another_user_cancels_a_delayed_will_only_with_one_for_the_same_topic() {
+    for (next, count) in [(persistent(Version::V5), 0), (Connect { will: will(60), ..as_app() }, 0), (as_app(), 1)] {
+        let (_fake, broker) = start().await;
+        let mut watcher = watcher(&broker).await;
+        visit(&broker, Config::default(), Connect { will: will(60), ..persistent(Version::V5) }).await;
+        visit(&broker, Config::default(), next).await;
+        assert_eq!(deliveries(&mut watcher).await, count);
+    }
+}
+
+#[tokio::test]
+async fn a_pattern_ties_client_ids_to_their_user() {
+    let (_fake, broker) = start().await;
+    for (id, reason) in
+        [("app:1", Reason::SUCCESS), ("", Reason::SUCCESS), ("guest:1", Reason::CLIENT_IDENTIFIER_NOT_VALID)]
+    {
+        let config = Config { client_id_pattern: Some("^{username}:".to_owned()), ..Config::default() };
+        assert_eq!(visit(&broker, config, Connect { client_id: id.into(), ..as_app() }).await.0, reason, "{id}");
+    }
+}
+
+#[tokio::test]
+async fn a_client_may_publish_only_its_own_bridge_state_below_sys() {
+    let (_fake, broker) = start().await;
+    for (topic, is_allowed) in [
+        ("$SYS", false),
+        ("$SYS/broker/connection/d/state", false),
+        ("$SYS/broker/connection/c/state", true),
+        ("$SYSTEM", true),
+    ] {
+        for retain in [false, true] {
+            let (mut peer, _) = Peer::connect(&broker, Config::default(), persistent(Version::V311)).await;
+            let publish = Publish { topic: topic.into(), retain, ..message(Qos::AtLeastOnce, "m") };
+            assert_eq!(peer.ask(&Packet::Publish(publish)).await.len(), usize::from(is_allowed), "{topic}");
+        }
+    }
+}
