@@ -15,8 +15,11 @@
 //! So a frame that is missing, moved or from another archive is noticed, and each leader can write its group alone.
 //! The chain of a manifest or a failure covers only that frame.
 //!
+//! A file may have the archive compressed and encrypted; see [`packing`].
+//!
 //! Architecture invariant: segments and blobs are opaque here, and no length is used before its checksum matches.
 
+pub mod packing;
 mod read;
 mod write;
 

@@ -15,7 +15,7 @@ const RESERVED_MAX: usize = 4 * 1024 * 1024;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// It has another beginning.
-    #[error("this is not a backup of Quorate; if it is compressed or encrypted, unpack it first")]
+    #[error("this is not a backup of Quorate; if it is packed with anything but zstd and binary age, unpack it first")]
     NoArchive,
     /// Its version is not known.
     #[error("the backup has format {0}, which needs a later version of Quorate")]
