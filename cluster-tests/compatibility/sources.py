@@ -10,7 +10,12 @@ from typing import Any
 
 PACKAGE = "quorate_sender"
 # The files with which other tests compare what the code reads and writes.
-GOLDEN_FILES = ["crates/proto/tests/golden/*.bin", "crates/replication/golden/*.bin", "cluster-tests/links/*.backup"]
+GOLDEN_FILES = [
+    "crates/proto/tests/golden/*.bin",
+    "crates/replication/golden/*.bin",
+    "cluster-tests/links/*.backup",
+    "cluster-tests/links/packed/*.age",
+]
 
 
 def column_candidates(tree: Path) -> set[str]:

@@ -1,9 +1,12 @@
 //! Runs the tests in `cluster-tests/links`, which start clusters of their own.
 
-use std::{path::Path, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use anyhow::Result;
-use xtask::{paths, python, rabbitmq::RabbitMq};
+use xtask::{install, paths, python, rabbitmq::RabbitMq, shell};
 
 use crate::{
     program::{Program, pytest, run_all},
@@ -22,6 +25,7 @@ pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) ->
     let mut command = pytest(&interpreter, root, "links", broker, port_offset)?;
     command.current_dir(root.join("cluster-tests/links"));
     command.args(report.is_quick().then_some(["-m", "not slow"]).into_iter().flatten());
+    command.env("AGE_BINARY", stock_tool("age")?).env("ZSTD_BINARY", stock_tool("zstd")?);
     let rabbitmq =
         (!report.is_quick()).then(|| RabbitMq::start(root.join("target/links-rabbitmq"), true)).transpose()?;
     if let Some(rabbitmq) = &rabbitmq {
@@ -29,4 +33,12 @@ pub fn run(root: &Path, broker: &Path, port_offset: u16, report: &mut Report) ->
     }
     run_all(vec![Ok(Program { title: "links".to_owned(), command, limit: TIMEOUT })], report);
     Ok(())
+}
+
+/// Returns a program that is installed, or else takes it from the Debian package of its name.
+fn stock_tool(name: &str) -> Result<PathBuf> {
+    match shell::which(name) {
+        Some(program) => Ok(program),
+        None => Ok(install::unpack(name, &[])?.join("usr/bin").join(name)),
+    }
 }

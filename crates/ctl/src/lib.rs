@@ -10,6 +10,7 @@ mod bytes;
 mod client;
 mod commands;
 pub mod compat;
+pub mod key_files;
 mod missing;
 mod moves;
 mod output;

@@ -3,23 +3,23 @@
 
 mod one_queue;
 mod restore;
+mod source;
 
 use std::{
-    fs::File,
-    io::{self, BufReader, Read},
-    os::fd::AsFd,
+    io::{self, Read},
     path::{Path, PathBuf},
     process::ExitCode,
 };
 
-use anyhow::{Context, Result};
-use ctl::progress::{Progress, size, utc};
+use anyhow::Result;
+use ctl::progress::{size, utc};
 use replication::{
     clock,
     restore::{Contents, Part, Totals},
 };
 
 pub(crate) use self::restore::{Restore, refuse_unfinished};
+use self::source::Keys;
 
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Command {
@@ -30,32 +30,25 @@ pub(crate) enum Command {
         /// Also list each durable queue and stream: virtual host, name, type and messages
         #[arg(long)]
         list: bool,
+        #[command(flatten)]
+        keys: Keys,
     },
     /// Adds the messages of one queue in a backup to a running cluster, and declares the queue if it is missing
     RestoreQueue(Box<one_queue::Args>),
 }
 
-/// An archive that reports how far it is read.
-struct Source {
-    file: File,
-    /// Zero for a pipe.
-    size: u64,
-    position: u64,
-    progress: Option<Progress>,
-}
-
 impl Command {
     pub(crate) fn run(&self) -> Result<ExitCode> {
         match self {
-            Command::Verify { file, list } => verify(file, *list)?,
+            Command::Verify { file, list, keys } => verify(file, keys, *list)?,
             Command::RestoreQueue(args) => args.run()?,
         }
         Ok(ExitCode::SUCCESS)
     }
 }
 
-fn verify(path: &Path, lists: bool) -> Result<()> {
-    let (mut contents, mut depths) = (Contents::open(open(path)?)?, Vec::new());
+fn verify(path: &Path, keys: &Keys, lists: bool) -> Result<()> {
+    let (mut contents, mut depths) = (Contents::open(source::open(path, keys)?)?, Vec::new());
     let totals = contents.read_shards(clock::now(), &mut |_, part| {
         if let (Part::State(queues), true) = (part, lists) {
             depths.extend(
@@ -105,26 +98,4 @@ fn describe(contents: &Contents<impl Read>, Totals { bytes, messages, overdue }:
             &format!("Messages past their TTL or maximum age, which expire when a restored node starts: {overdue}\n");
     }
     text
-}
-
-fn open(path: &Path) -> Result<BufReader<Source>> {
-    anyhow::ensure!(!path.is_dir(), "{} is a directory: name the backup in it", path.display());
-    let file = if path == Path::new("-") {
-        io::stdin().as_fd().try_clone_to_owned().map(File::from)
-    } else {
-        File::open(path)
-    };
-    let file = file.with_context(|| format!("cannot open {}", path.display()))?;
-    let source = Source { size: file.metadata()?.len(), file, position: 0, progress: Some(Progress::start()) };
-    Ok(BufReader::with_capacity(128 * 1024, source))
-}
-
-impl Read for Source {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.file.read(buffer)?;
-        self.position += u64::try_from(count).unwrap_or(0);
-        self.progress.take_if(|_| count == 0);
-        self.progress.iter_mut().for_each(|progress| progress.update(self.position, self.position, self.size));
-        Ok(count)
-    }
 }

@@ -1,4 +1,4 @@
-//! `quorate ctl backup`: downloads an archive, and checks it on the way (ADR 0060).
+//! `quorate ctl backup`: downloads an archive, and checks and packs it on the way (ADR 0060, 0069).
 
 mod destination;
 
@@ -10,14 +10,18 @@ use std::{
 };
 
 use anyhow::{Context, Result, anyhow, ensure};
-use archive::{Item, Reader};
+use archive::{
+    Item, Reader,
+    packing::{Layers, Packer},
+};
 use clap::Subcommand;
 
 use self::destination::Destination;
 use crate::{
     bytes,
     client::{Client, Error},
-    progress::Progress,
+    key_files,
+    progress::{self, Progress},
     terminal,
 };
 
@@ -27,7 +31,7 @@ pub(crate) enum Backup {
     Create {
         /// A file, a directory in which the file is named by its time, or - for standard output
         path: PathBuf,
-        /// Most bytes per second; 0 for no limit
+        /// Most bytes per second, before compression; 0 for no limit
         #[arg(long, default_value = "20MiB", value_name = "BYTES", value_parser = bytes::parsed)]
         rate: u64,
         /// After a successful backup into a directory, delete all but this many of the newest there
@@ -39,20 +43,40 @@ pub(crate) enum Backup {
         /// Leave out the messages of groups without a majority. Such a backup says so, and makes --keep delete nothing
         #[arg(long)]
         skip_unavailable: bool,
+        #[command(flatten)]
+        packing: Packing,
     },
 }
 
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct Packing {
+    /// Compress the backup with zstd
+    #[arg(long)]
+    compress: bool,
+    /// Encrypt the backup to this public key of age (age1…); may be repeated
+    #[arg(long, value_name = "KEY")]
+    recipient: Vec<String>,
+    /// Encrypt the backup to the public keys in this file, one on each line; may be repeated
+    #[arg(long, value_name = "FILE")]
+    recipients_file: Vec<PathBuf>,
+}
+
 /// Writes all that is read.
-struct Copying<'a, R>(R, &'a mut Destination);
+struct Copying<'a, 'b, R>(R, &'a mut Packer<'b>);
 
 /// Prints nothing to standard output, where the archive may be.
 pub(super) fn act(
     client: &Client,
-    Backup::Create { path, rate, keep, timeout, skip_unavailable }: &Backup,
+    Backup::Create { path, rate, keep, timeout, skip_unavailable, packing }: &Backup,
 ) -> Result<String> {
     ensure!(keep.is_none() || path.is_dir(), "--keep needs a directory, and {} is none", path.display());
     let cannot_write = || format!("cannot write the backup to {}", path.display());
-    let mut destination = Destination::open(path).with_context(cannot_write)?;
+    let layers = packing.layers()?;
+    let is_encrypted = layers.suffix().ends_with(".age");
+    if !is_encrypted && path.extension().is_some_and(|ending| ending == "age") {
+        terminal::complain("Warning: the backup is NOT encrypted; add --recipient or --recipients-file.");
+    }
+    let mut destination = Destination::open(path, layers.suffix()).with_context(cannot_write)?;
     let skip = if *skip_unavailable { "&skip_unavailable=true" } else { "" };
     let download =
         match client.download(&format!("quorate/backup?rate={rate}{skip}"), Duration::from_secs((*timeout).into())) {
@@ -60,17 +84,27 @@ pub(super) fn act(
             download => download?,
         };
     let (mut progress, mut blobs) = (Progress::start(), 0);
-    let mut reader = Reader::open(BufReader::with_capacity(128 * 1024, Copying(download, &mut destination)))?;
+    let mut packer = layers.write_to(&mut destination).with_context(cannot_write)?;
+    let mut reader = Reader::open(BufReader::with_capacity(128 * 1024, Copying(download, &mut packer)))?;
     while let Some(item) = reader.next_item()? {
         blobs += u64::from(matches!(item, Item::Blob(..)));
         progress.update(reader.position(), blobs, reader.manifest().blobs);
     }
     let (manifest, size) = (reader.manifest().clone(), reader.position());
     drop(reader);
+    packer.finish().with_context(cannot_write)?;
+    let compressed = if packing.compress {
+        format!(", compressed to {}", progress::size(destination.size()))
+    } else {
+        String::new()
+    };
     let written = destination.complete(manifest.time_ms, manifest.left_out.is_empty()).with_context(cannot_write)?;
     let (summary, pause_ms) = (progress.summary(size), manifest.pause_us.div_ceil(1000));
     drop(progress);
-    terminal::complain(&format!("Wrote {}: {summary}. Queues were paused for {pause_ms} ms.", written.display()));
+    terminal::complain(&format!(
+        "Wrote {}: {summary}{compressed}. Queues were paused for {pause_ms} ms.",
+        written.display()
+    ));
     if !manifest.left_out.is_empty() {
         terminal::complain(&format!(
             "INCOMPLETE: the unavailable groups {:?} are left out. `quorate backup verify --list` names their queues.",
@@ -82,7 +116,18 @@ pub(super) fn act(
     Ok(String::new())
 }
 
-impl<R: Read> Read for Copying<'_, R> {
+impl Packing {
+    fn layers(&self) -> Result<Layers> {
+        let mut recipients = key_files::read(&self.recipients_file)?;
+        // Parsed here, because clap would print a secret key that was given by mistake.
+        for (number, key) in (1..).zip(&self.recipient) {
+            recipients.push(key.trim().parse().with_context(|| format!("cannot use --recipient number {number}"))?);
+        }
+        Ok(Layers::new(self.compress, &recipients)?)
+    }
+}
+
+impl<R: Read> Read for Copying<'_, '_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let explain = |what: &str, error: io::Error| io::Error::new(error.kind(), format!("{what}: {error}"));
         let count = self

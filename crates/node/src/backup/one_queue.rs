@@ -1,8 +1,9 @@
 //! `quorate backup restore-queue`: checks the whole archive, then sends one queue's messages to a running cluster.
 
-use std::{fs::File, io::Read, os::unix::fs::FileExt, path::PathBuf, time::Duration};
+use std::{io::Read, path::PathBuf, time::Duration};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
+use archive::{Item, Manifest, Reader};
 use bytes::BufMut;
 use ctl::{Client, part, progress::Progress};
 use management::{RESTORE_BYTES_MAX, RESTORE_MESSAGES_MAX};
@@ -11,7 +12,9 @@ use replication::{
     restore::{Contents, Part},
 };
 use serde_json::json;
-use types::{Blob, MessageRef};
+use types::{Blob, GroupId, MessageRef};
+
+use super::source::{Keys, Rereadable};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// The size of a request that has more than one message. Unit: bytes.
@@ -19,7 +22,7 @@ const BATCH_BYTES: usize = 2 * 1024 * 1024;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The backup; a file, since it is read twice
+    /// The backup, or - for standard input. A pipe is copied to an encrypted temporary file, since it is read twice
     file: PathBuf,
     /// The queue's name in the backup
     queue: String,
@@ -36,24 +39,23 @@ pub(crate) struct Args {
     #[arg(long, value_name = "NUMBER", num_args = 0..=1, require_equals = true, default_missing_value = "1")]
     again: Option<u16>,
     #[command(flatten)]
+    keys: Keys,
+    #[command(flatten)]
     target: ctl::Target,
 }
 
-/// The blobs of one group in an archive.
-struct Blobs {
-    file: File,
-    /// The index, the end and the size of each, ascending.
-    places: Vec<(u64, u64, usize)>,
+/// The blobs of one group, in a second pass through the archive.
+struct Blobs<'a> {
+    reader: Reader<Box<dyn Read + 'a>>,
     last: Option<(u64, Blob)>,
 }
 
 impl Args {
     pub(super) fn run(&self) -> Result<()> {
         let Args { file, queue: name, vhost, .. } = self;
-        ensure!(file.is_file(), "{} is not a file", file.display());
-        let (client, source) = (Client::new(&self.target, TIMEOUT)?, super::open(file)?);
-        let mut blobs = Blobs { file: source.get_ref().file.try_clone()?, places: Vec::new(), last: None };
-        let mut contents = Contents::open(source)?;
+        let client = Client::new(&self.target, TIMEOUT)?;
+        let mut source = Rereadable::open(file, &self.keys)?;
+        let mut contents = Contents::open(source.read(true)?)?;
         let queue = self.find_queue(&contents)?;
         ensure!(
             exists(&client, &format!("vhosts/{}", part(vhost)))?,
@@ -61,13 +63,11 @@ impl Args {
         );
         let mut messages = None;
         contents.read_shards(clock::now(), &mut |group, part| {
-            match part {
-                _ if group != queue.group => {}
-                Part::Blob { index, blob, end } => blobs.places.push((index, end, blob.as_bytes().len())),
-                Part::State(queues) => {
-                    messages =
-                        Some((queues.messages_of(queue.id), queues.stats(queue.id).map_or(0, |stats| stats.delayed)))
-                }
+            if let Part::State(queues) = part
+                && group == queue.group
+            {
+                messages =
+                    Some((queues.messages_of(queue.id), queues.stats(queue.id).map_or(0, |stats| stats.delayed)));
             }
             Ok(())
         })?;
@@ -79,6 +79,9 @@ impl Args {
         let name = self.into.as_ref().unwrap_or(name);
         let path = format!("{}/{}", part(vhost), part(name));
         let (mut definition, mut bindings) = management::queue_definitions(&contents.metadata, &queue);
+        let manifest = contents.manifest().clone();
+        drop(contents);
+        let mut blobs = Blobs::open(&mut source, &manifest, queue.group)?;
         let is_new = !exists(&client, &format!("queues/{path}"))?;
         if is_new {
             definition["name"] = json!(name);
@@ -90,8 +93,7 @@ impl Args {
         }
         bindings.retain(|_| self.into.is_none());
         let run = u64::from(self.again.unwrap_or(0));
-        let path =
-            format!("quorate/restore/{path}?source={}", contents.manifest().id ^ queue.id.0 ^ run.reverse_bits());
+        let path = format!("quorate/restore/{path}?source={}", manifest.id ^ queue.id.0 ^ run.reverse_bits());
         let sent = send(&client, &path, &mut blobs, messages);
         // Late, so that new messages come behind the old ones. But also after a failure: the next run finds the queue.
         let bound = is_new.then(|| client.post_for("definitions", &json!({"bindings": bindings}))).transpose();
@@ -130,7 +132,7 @@ fn exists(client: &Client, path: &str) -> Result<bool, ctl::Error> {
 fn send(
     client: &Client,
     path: &str,
-    blobs: &mut Blobs,
+    blobs: &mut Blobs<'_>,
     messages: impl Iterator<Item = MessageRef> + Clone,
 ) -> Result<u64> {
     let (total, mut progress) = (u64::try_from(messages.clone().count())?, Progress::start());
@@ -157,18 +159,33 @@ fn send(
     Ok(total)
 }
 
-impl Blobs {
+impl<'a> Blobs<'a> {
+    /// Skips the groups before this one. `checked` is the manifest of the first pass.
+    fn open(source: &'a mut Rereadable, checked: &Manifest, group: GroupId) -> Result<Self> {
+        let mut reader = Reader::open(source.read(false)?)?;
+        ensure!(reader.manifest() == checked, "the backup was overwritten while it was read: repeat the command");
+        for _ in 0..group.0 {
+            while reader.next_item()?.is_some_and(|item| item != Item::End) {}
+        }
+        Ok(Blobs { reader, last: None })
+    }
+
+    /// Returns a blob. Indexes must be asked for in ascending order.
     fn read(&mut self, index: u64) -> Result<&Blob> {
         let blob = match self.last.take() {
             Some((last, blob)) if last == index => blob,
-            _ => {
-                let at = self.places.binary_search_by_key(&index, |place| place.0).ok();
-                let (_, end, size) = self.places[at.context("the backup lacks a message")?];
-                let mut bytes = vec![0; size];
-                self.file.read_exact_at(&mut bytes, end - u64::try_from(size)?)?;
-                Blob::from_bytes(bytes.into())?
-            }
+            _ => self.skip_to(index)?,
         };
         Ok(&self.last.insert((index, blob)).1)
+    }
+
+    fn skip_to(&mut self, wanted: u64) -> Result<Blob> {
+        loop {
+            match self.reader.next_item()? {
+                Some(Item::Blob(index, bytes)) if index == wanted => return Ok(Blob::from_bytes(bytes)?),
+                Some(Item::Blob(..) | Item::Segment(..)) => {}
+                Some(Item::End) | None => bail!("the backup lacks a message"),
+            }
+        }
     }
 }

@@ -13,6 +13,7 @@ use replication::restore::{self, Contents, Totals};
 use rustix::fs::{FlockOperation, flock};
 use storage::{LogStore, RocksStore, damage};
 
+use super::source::{self, Keys};
 use crate::{certificates::Certificates, config::Config, keys::Flags, server};
 
 const PARTIAL: &str = "restore.partial";
@@ -26,6 +27,8 @@ pub(crate) struct Restore {
     /// cluster does not exist yet
     #[arg(long, value_name = "NAME")]
     only_on: Option<String>,
+    #[command(flatten)]
+    keys: Keys,
     #[command(flatten, next_help_heading = "Settings of the node, as for `quorate server`")]
     flags: Flags,
 }
@@ -60,7 +63,7 @@ impl Restore {
     }
 
     fn restore(&self, config: &Config, cluster: &replication::Config) -> Result<()> {
-        let (mut source, dir) = (super::open(&self.file)?, &config.node.data_dir);
+        let (mut source, dir) = (source::open(&self.file, &self.keys)?, &config.node.data_dir);
         let mut contents = Contents::<&mut dyn Read>::open(&mut source)?;
         let links = links::store::stop_all(&mut contents.metadata);
         let folder = fs::create_dir_all(dir).and_then(|()| File::open(dir));

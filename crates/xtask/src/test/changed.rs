@@ -28,6 +28,7 @@ const PATHS: &[(&str, &[&str])] = &[
     ("cluster-tests/conformance/", &["Python lints", "conformance: ", "manual: "]),
     ("cluster-tests/faults/", &["faults", "rolling upgrade"]),
     ("cluster-tests/fuzz/", &[]),
+    ("cluster-tests/links/packed/", &["conformance: links", "compatibility", "chart: pods"]),
     ("cluster-tests/links/format-1.backup", &["conformance: links", "compatibility", "chart: pods"]),
     (
         "cluster-tests/links/brokers.py",
