@@ -9,12 +9,15 @@ use anyhow::{Context, Result};
 
 mod amqp;
 mod amqp10;
+mod archives;
 mod http;
+mod links;
 mod metadata;
 mod mqtt;
 mod queues;
 mod raft;
 mod stomp;
+mod websocket;
 
 /// A file of a corpus.
 #[derive(Clone, Debug)]
@@ -40,12 +43,15 @@ impl Seed {
 pub fn all(golden: &Path) -> Result<Vec<Seed>> {
     let mut seeds = amqp::seeds();
     seeds.extend(amqp10::seeds());
+    seeds.extend(archives::seeds()?);
     seeds.extend(http::seeds());
+    seeds.extend(links::seeds());
     seeds.extend(metadata::seeds());
     seeds.extend(mqtt::seeds());
     seeds.extend(queues::seeds());
     seeds.extend(raft::seeds(golden)?);
     seeds.extend(stomp::seeds());
+    seeds.extend(websocket::seeds());
     Ok(seeds)
 }
 

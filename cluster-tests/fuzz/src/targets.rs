@@ -1,6 +1,8 @@
 //! The fuzz targets: one function for each decoder. Most of them also check how much memory decoding takes.
 
 mod amqp10;
+mod archives;
+mod certificates;
 mod checkpoints;
 mod chunks;
 mod connection;
@@ -8,6 +10,7 @@ mod definitions;
 mod filters;
 mod frames;
 mod headers;
+mod link_replies;
 mod logins;
 mod messages;
 mod metadata_commands;
@@ -21,10 +24,14 @@ mod stomp_frames;
 mod stream_frames;
 mod tables;
 mod topics;
+mod websocket;
 mod zmtp_frames;
 
 pub(crate) use amqp10::encoded as amqp10_encoded;
 pub use amqp10::{amqp10_connection, amqp10_frames};
+pub(crate) use archives::{BACKUP, item_piece};
+pub use archives::{archive_contents, archives};
+pub use certificates::{certificates, revocation_lists};
 pub use checkpoints::checkpoints;
 pub use chunks::chunks;
 pub use connection::connection;
@@ -33,6 +40,8 @@ pub use definitions::definitions;
 pub use filters::filters;
 pub use frames::frames;
 pub use headers::headers;
+pub(crate) use link_replies::UNFRAMED;
+pub use link_replies::{link_replies, link_transcript};
 pub use logins::logins;
 pub use messages::messages;
 pub use metadata_commands::metadata_commands;
@@ -47,13 +56,14 @@ pub use stomp_frames::stomp_frames;
 pub use stream_frames::stream_frames;
 pub use tables::tables;
 pub use topics::topics;
+pub use websocket::{websocket_frames, websocket_handshakes};
 pub use zmtp_frames::zmtp_frames;
 
 /// A function that feeds bytes to a decoder. It returns, or panics because something is wrong.
 pub type Target = fn(&[u8]);
 
 /// All targets, by their names. Their binaries and their folders in `corpus` have the same names.
-pub const ALL: [(&str, Target); 24] = [
+pub const ALL: [(&str, Target); 31] = [
     ("frames", frames),
     ("methods", methods),
     ("tables", tables),
@@ -78,4 +88,11 @@ pub const ALL: [(&str, Target); 24] = [
     ("zmtp_frames", zmtp_frames),
     ("http_requests", http_requests),
     ("metrics_requests", metrics_requests),
+    ("websocket_frames", websocket_frames),
+    ("websocket_handshakes", websocket_handshakes),
+    ("archives", archives),
+    ("archive_contents", archive_contents),
+    ("link_replies", link_replies),
+    ("certificates", certificates),
+    ("revocation_lists", revocation_lists),
 ];

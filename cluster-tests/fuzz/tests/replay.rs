@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use std::{
-    fs,
+    env, fs,
     path::{Path, PathBuf},
     sync::{Mutex, PoisonError},
 };
@@ -12,14 +12,24 @@ use fuzz::targets;
 
 /// The number of changed copies of each file. They take a second or two in all.
 const CHANGES: u64 = 2000;
-/// The same for HTTP requests, each of which takes far longer than a decoder.
-const REQUEST_CHANGES: u64 = 200;
+/// The same for the targets that take far longer than a decoder.
+const SLOW_CHANGES: u64 = 200;
+const SLOW: [&str; 8] = [
+    "http_requests",
+    "metrics_requests",
+    "websocket_handshakes",
+    "archives",
+    "archive_contents",
+    "link_replies",
+    "certificates",
+    "revocation_lists",
+];
 
 /// Lets one target run at a time, since memory is counted for the whole process.
 static TURN: Mutex<()> = Mutex::new(());
 
 fn folder(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join(name)
+    Path::new(&env::var_os("CARGO_MANIFEST_DIR").unwrap()).join(name)
 }
 
 /// The files of a corpus, by name.
@@ -83,7 +93,11 @@ fn feed(target: targets::Target, from: &Path, bytes: &[u8]) {
 fn replay(name: &str) {
     let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     let (_, target) = targets::ALL.iter().find(|(known, _)| *known == name).unwrap();
-    let changes = if name.ends_with("_requests") { REQUEST_CHANGES } else { CHANGES };
+    let changes = match env::var("FUZZ_CHANGES") {
+        Ok(count) => count.parse().expect("FUZZ_CHANGES is a number"),
+        Err(_) if SLOW.contains(&name) => SLOW_CHANGES,
+        Err(_) => CHANGES,
+    };
     target(b"");
     for (path, bytes) in corpus(name) {
         feed(*target, &path, &bytes);
@@ -108,7 +122,17 @@ macro_rules! targets {
 targets! {
     frames methods tables headers connection topics definitions metadata_commands metadata_snapshots chunks checkpoints
     peer_messages raft_records logins stream_frames messages amqp10_frames amqp10_connection filters mqtt_packets
-    stomp_frames zmtp_frames http_requests metrics_requests
+    stomp_frames zmtp_frames http_requests metrics_requests websocket_frames websocket_handshakes archives
+    archive_contents link_replies certificates revocation_lists
+}
+
+#[test]
+fn the_seeds_of_links_get_as_far_as_forwarding() {
+    let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+    for name in ["amqp091-source", "amqp091-destination", "amqp10-source", "amqp10-destination"] {
+        let seed = fs::read(folder("corpus/link_replies").join(name)).unwrap();
+        assert_eq!(targets::link_transcript(&seed).1.forwarded, 2, "{name}");
+    }
 }
 
 #[test]

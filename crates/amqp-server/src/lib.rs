@@ -11,6 +11,8 @@ mod amqp10;
 mod clock;
 mod config;
 mod driver;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
 mod input;
 mod lingering_close;
 mod listener;

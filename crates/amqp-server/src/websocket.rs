@@ -3,8 +3,8 @@
 //! [`WebSocket`] wraps a connection and is driven like one. It has no timers: the HTTP request counts towards the
 //! handshake timeout of the connection inside, and only its own frames count as signs of life.
 
-mod frames;
-mod handshake;
+pub(crate) mod frames;
+pub(crate) mod handshake;
 
 use std::{io, sync::Arc};
 

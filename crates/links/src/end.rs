@@ -5,7 +5,7 @@ mod amqp091;
 mod amqp10;
 mod dial;
 mod local;
-mod remote;
+pub(crate) mod remote;
 
 use std::{collections::VecDeque, ops::RangeInclusive, time::Duration};
 
@@ -247,6 +247,6 @@ impl End {
     }
 }
 
-fn client_properties(link: &Link) -> FieldTable {
-    tables::of([("connection_name", tables::text(&link.id)), ("product", tables::text("Quorate"))])
+fn client_properties(name: &str) -> FieldTable {
+    tables::of([("connection_name", tables::text(name)), ("product", tables::text("Quorate"))])
 }

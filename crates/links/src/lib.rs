@@ -11,6 +11,8 @@ mod config;
 mod definition;
 mod end;
 mod environment;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
 mod hosts;
 pub mod metrics;
 mod plan;

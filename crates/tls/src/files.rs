@@ -14,7 +14,7 @@ const FILE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Files by their paths. Equal contents are equal values.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub(crate) struct Files(BTreeMap<PathBuf, Vec<u8>>);
+pub(crate) struct Files(pub(crate) BTreeMap<PathBuf, Vec<u8>>);
 
 impl Files {
     /// Reads the files at these paths. Links are followed, so a changed link is a changed file.

@@ -13,6 +13,8 @@ mod client;
 mod distinguished_name;
 mod error;
 mod files;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
 mod identity;
 mod lenient;
 mod login;

@@ -73,7 +73,8 @@ fn versions(min: VersionMin) -> &'static [&'static SupportedProtocolVersion] {
     }
 }
 
-fn clients_verifier(
+/// Makes the verifier of client certificates, if clients are asked for one.
+pub(crate) fn clients_verifier(
     settings: &Settings,
     files: &Files,
     asked: ClientCertificates,

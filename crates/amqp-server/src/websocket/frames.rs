@@ -20,7 +20,7 @@ const PROTOCOL_HEADER_BYTES: usize = 8;
 
 /// Why a client's frames have ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum End {
+pub(crate) enum End {
     /// It has sent a close frame, or closed its socket.
     Closed,
     Violation(Violation),
@@ -28,7 +28,7 @@ pub(super) enum End {
 
 /// A frame that the client must not send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Violation {
+pub(crate) enum Violation {
     #[error("a WebSocket frame has a reserved bit or opcode")]
     Reserved,
     #[error("a WebSocket frame is not masked")]
@@ -43,7 +43,7 @@ pub(super) enum Violation {
 
 impl End {
     /// Returns the server's close frame.
-    pub(super) fn close_frame(self) -> Bytes {
+    pub(crate) fn close_frame(self) -> Bytes {
         let (code, reason) = match self {
             End::Closed => (CloseCode::Normal, String::new()),
             End::Violation(violation @ Violation::Text) => (CloseCode::Unsupported, violation.to_string()),
@@ -55,7 +55,7 @@ impl End {
 
 /// Reads a client's frames.
 #[derive(Debug, Default)]
-pub(super) struct Reader {
+pub(crate) struct Reader {
     /// Set if a text message is read like a binary one.
     accepts_text: bool,
     /// The part of the current data frame that has not been read. Unit: bytes.
@@ -69,12 +69,12 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    pub(super) fn new(accepts_text: bool) -> Self {
+    pub(crate) fn new(accepts_text: bool) -> Self {
         Reader { accepts_text, ..Reader::default() }
     }
 
     /// Takes frames from the front of `bytes`, and appends their data to `payload`.
-    pub(super) fn read(&mut self, bytes: &mut BytesMut, payload: &mut BytesMut) -> Result<(), End> {
+    pub(crate) fn read(&mut self, bytes: &mut BytesMut, payload: &mut BytesMut) -> Result<(), End> {
         payload.reserve(bytes.len());
         loop {
             let count = usize::try_from(self.left).unwrap_or(usize::MAX).min(bytes.len());
@@ -89,7 +89,7 @@ impl Reader {
     }
 
     /// Takes the pong frame that is to be sent, if there is one.
-    pub(super) fn take_pong(&mut self) -> Option<Bytes> {
+    pub(crate) fn take_pong(&mut self) -> Option<Bytes> {
         self.pong.take()
     }
 
@@ -134,7 +134,7 @@ impl Reader {
 
 /// Appends the payload to `pieces` as binary messages, without copying it. A protocol header at its start gets a message
 /// of its own.
-pub(super) fn put_messages(payload: Vec<Bytes>, pieces: &mut Vec<Bytes>) {
+pub(crate) fn put_messages(payload: Vec<Bytes>, pieces: &mut Vec<Bytes>) {
     let is_header = payload.first().is_some_and(|first| first.starts_with(b"AMQP"));
     let mut limit = if is_header { PROTOCOL_HEADER_BYTES } else { MESSAGE_BYTES_MAX };
     let (mut left, mut room) = (payload.iter().map(Bytes::len).sum::<usize>(), 0);
@@ -153,7 +153,7 @@ pub(super) fn put_messages(payload: Vec<Bytes>, pieces: &mut Vec<Bytes>) {
 }
 
 /// Appends each part of the payload to `pieces` as a message, which is text if the part is UTF-8.
-pub(super) fn put_each(payload: Vec<Bytes>, pieces: &mut Vec<Bytes>) {
+pub(crate) fn put_each(payload: Vec<Bytes>, pieces: &mut Vec<Bytes>) {
     for part in payload {
         let kind = if str::from_utf8(&part).is_ok() { Data::Text } else { Data::Binary };
         pieces.extend([frame_header(OpCode::Data(kind), part.len()).freeze(), part]);

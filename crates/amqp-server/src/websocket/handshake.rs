@@ -20,15 +20,15 @@ const REQUEST_BYTES_MAX: usize = 16 * 1024;
 
 /// A request that opens a WebSocket.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Accepted {
-    pub(super) response: Bytes,
+pub(crate) struct Accepted {
+    pub(crate) response: Bytes,
     /// Set if its origin is accepted only because it is listed.
-    pub(super) is_from_browser: bool,
+    pub(crate) is_from_browser: bool,
 }
 
 /// Why a request is refused. The text goes to the client and to the log.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Refusal {
+pub(crate) enum Refusal {
     #[error("the HTTP request is longer than {REQUEST_BYTES_MAX} bytes")]
     TooLong,
     #[error("this port serves {0}, and takes an HTTP request only as the handshake of a WebSocket")]
@@ -43,7 +43,7 @@ pub(super) enum Refusal {
 
 impl Refusal {
     /// Returns the HTTP response.
-    pub(super) fn response(&self) -> Bytes {
+    pub(crate) fn response(&self) -> Bytes {
         let status = match self {
             Refusal::TooLong => StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
             Refusal::NotWebSocket(_) | Refusal::Subprotocol(_) => StatusCode::BAD_REQUEST,
@@ -68,7 +68,7 @@ impl Refusal {
 }
 
 /// Takes a request from the front of `bytes`, and returns the response. Returns `None` while the request is incomplete.
-pub(super) fn accept(bytes: &mut BytesMut, binding: &Binding, origins: &[String]) -> Result<Option<Accepted>, Refusal> {
+pub(crate) fn accept(bytes: &mut BytesMut, binding: &Binding, origins: &[String]) -> Result<Option<Accepted>, Refusal> {
     let refusal = |error: Error| Refusal::of(&error, binding);
     let Some((length, request)) = Request::try_parse(&bytes[..bytes.len().min(REQUEST_BYTES_MAX)]).map_err(refusal)?
     else {

@@ -17,13 +17,9 @@ use types::{FieldTable, MessageRecord, ShortStr};
 
 use super::{
     Delivery, Error, Event, Events, Outcome, Requests, client_properties,
-    remote::{OUTPUT_HIGH, Wire},
+    remote::{OUTPUT_HIGH, Wire, WireSettings},
 };
-use crate::{
-    run::Link,
-    spec::Spec,
-    uri::{Login, Uri},
-};
+use crate::{spec::Spec, uri::Login};
 
 /// The largest frame that is read. Brokers send properties in one frame, whatever size was agreed. Unit: bytes.
 const READ_FRAME_BYTES_MAX: u32 = 16 * 1024 * 1024;
@@ -41,7 +37,7 @@ pub(super) struct Amqp091 {
 }
 
 impl Amqp091 {
-    pub(super) fn new(link: &Link, uri: &Uri, heartbeat_s: u16) -> Self {
+    pub(super) fn new(WireSettings { name, spec, uri, heartbeat_s, message_bytes_max }: WireSettings<'_>) -> Self {
         let login = match uri.login.clone() {
             Login::Default => client::Login::guest(),
             Login::Plain { user, password } => client::Login::Plain { user, password },
@@ -50,16 +46,16 @@ impl Amqp091 {
         let config = Config {
             login,
             vhost: uri.vhost.clone(),
-            properties: client_properties(link),
+            properties: client_properties(name),
             heartbeat_s,
             frame_max: None,
             read_frame_max: Some(READ_FRAME_BYTES_MAX),
-            body_bytes_max: link.node.config.message_bytes_max,
+            body_bytes_max: message_bytes_max,
         };
         let mut output = BytesMut::new();
         let client = Client::new(config, &mut output);
         Amqp091 {
-            spec: Arc::clone(&link.spec),
+            spec: Arc::clone(spec),
             output,
             client,
             vhost: uri.vhost.clone(),

@@ -17,12 +17,11 @@ use types::{FieldTable, FieldValue, MessageRecord, ShortStr};
 
 use super::{
     Delivery, Error, Event, Events, NOT_FOUND, Outcome, PRECONDITION_FAILED, Requests,
-    remote::{FRAME_BYTES_MAX, OUTPUT_HIGH, Wire},
+    remote::{FRAME_BYTES_MAX, OUTPUT_HIGH, Wire, WireSettings},
 };
 use crate::{
-    run::Link,
     spec::{Source, Spec, Target},
-    uri::{Login, Uri},
+    uri::Login,
 };
 
 const OFFSET_FILTER: &str = "rabbitmq:stream-offset-spec";
@@ -47,13 +46,13 @@ pub(super) struct Amqp10 {
 }
 
 impl Amqp10 {
-    pub(super) fn new(link: &Link, uri: &Uri, heartbeat_s: u16) -> Self {
+    pub(super) fn new(WireSettings { name, spec, uri, heartbeat_s, message_bytes_max }: WireSettings<'_>) -> Self {
         let login = match uri.login.clone() {
             Login::Default => client::Login::Anonymous,
             Login::Plain { user, password } => client::Login::Plain { user, password },
             Login::External => client::Login::External,
         };
-        let (name, idle_timeout_ms) = (link.id.to_string(), u32::from(heartbeat_s) * 1000);
+        let (name, idle_timeout_ms) = (name.to_owned(), u32::from(heartbeat_s) * 1000);
         let mut client =
             Client::new(Config { name, login, idle_timeout_ms, frame_bytes_max: FRAME_BYTES_MAX, ..Config::default() });
         client.set_hostname(match &uri.options.hostname {
@@ -62,12 +61,12 @@ impl Amqp10 {
             None => format!("vhost:{}", uri.vhost),
         });
         Amqp10 {
-            spec: Arc::clone(&link.spec),
+            spec: Arc::clone(spec),
             client,
             output: BytesMut::new(),
             payload: Vec::new(),
             is_open: false,
-            payload_bytes_max: link.node.config.message_bytes_max + SECTIONS_BYTES_MAX,
+            payload_bytes_max: message_bytes_max + SECTIONS_BYTES_MAX,
             sender: None,
             receiver: None,
             is_attached: false,

@@ -52,7 +52,7 @@ impl Local {
             Owner::Operator => None,
             Owner::User(name) => Some(ShortStr::truncated(name)),
         };
-        client.log_in_for_link(user.as_ref(), &client_properties(link));
+        client.log_in_for_link(user.as_ref(), &client_properties(&link.id.to_string()));
         let (connection, results) = (Connection::new(client), Results::default());
         Local {
             link: link.clone(),

@@ -4,6 +4,7 @@ use std::{
     future::poll_fn,
     io,
     pin::{Pin, pin},
+    sync::Arc,
     task::{Context, Poll, ready},
     time::Duration,
 };
@@ -15,7 +16,12 @@ use tokio::{
 };
 
 use super::{Error, Event, Events, Requests, amqp10::Amqp10, amqp091::Amqp091};
-use crate::{Socket, run::Link, spec::Protocol, uri::Uri};
+use crate::{
+    Socket,
+    run::Link,
+    spec::{Protocol, Spec},
+    uri::Uri,
+};
 
 /// The output at which publishing waits for the socket. Unit: bytes.
 pub(super) const OUTPUT_HIGH: usize = 256 * 1024;
@@ -25,7 +31,7 @@ const READ_BYTES: usize = 128 * 1024;
 const HEARTBEAT_S_DEFAULT: u16 = 10;
 
 /// The client of a protocol, without IO.
-pub(super) trait Wire: Requests {
+pub(crate) trait Wire: Requests {
     /// Takes the whole frames from the front of `input`.
     fn receive(&mut self, input: &mut BytesMut, events: &mut Events) -> Result<(), Error>;
 
@@ -34,6 +40,15 @@ pub(super) trait Wire: Requests {
 
     /// Sends a heartbeat if the connection is open, and returns how soon the server demands the next one.
     fn heartbeat(&mut self) -> Option<Duration>;
+}
+
+/// What a [`Wire`] needs to know of its link.
+pub(crate) struct WireSettings<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) spec: &'a Arc<Spec>,
+    pub(crate) uri: &'a Uri,
+    pub(crate) heartbeat_s: u16,
+    pub(crate) message_bytes_max: usize,
 }
 
 pub(super) struct Remote {
@@ -47,14 +62,23 @@ pub(super) struct Remote {
     heard_at: Instant,
 }
 
+impl WireSettings<'_> {
+    /// Returns a client that has begun its handshake.
+    pub(crate) fn open(self, protocol: Protocol) -> Box<dyn Wire> {
+        match protocol {
+            Protocol::Amqp10 => Box::new(Amqp10::new(self)),
+            Protocol::Amqp091 | Protocol::Local => Box::new(Amqp091::new(self)),
+        }
+    }
+}
+
 impl Remote {
     pub(super) fn new(stream: Box<dyn Socket>, link: &Link, uri: &Uri, protocol: Protocol) -> Self {
         // Without heartbeats a link would wait for ever after a network failure.
         let heartbeat_s = uri.options.heartbeat_s.filter(|seconds| *seconds > 0).unwrap_or(HEARTBEAT_S_DEFAULT);
-        let wire: Box<dyn Wire> = match protocol {
-            Protocol::Amqp10 => Box::new(Amqp10::new(link, uri, heartbeat_s)),
-            Protocol::Amqp091 | Protocol::Local => Box::new(Amqp091::new(link, uri, heartbeat_s)),
-        };
+        let message_bytes_max = link.node.config.message_bytes_max;
+        let wire = WireSettings { name: &link.id.to_string(), spec: &link.spec, uri, heartbeat_s, message_bytes_max }
+            .open(protocol);
         let (heartbeat, now) = (Duration::from_secs(heartbeat_s.into()), Instant::now());
         let heartbeat_at = now + Duration::from_millis(500);
         Remote { stream, wire, input: BytesMut::new(), discards_input: false, heartbeat, heartbeat_at, heard_at: now }
