@@ -21,6 +21,7 @@ use crate::{
     rights::Rights,
     service::Service,
     settings::{Settings, Times},
+    sign_in::{Provider, SignInSettings, TokenBackend},
     token::contains_token,
 };
 
@@ -38,6 +39,8 @@ pub struct Chain {
     notified: Vec<(String, String)>,
     /// The values of `iss` that the OAuth 2.0 back ends accept, quoted for the log.
     issuers: Vec<String>,
+    /// The OAuth 2.0 back ends, for single sign-on.
+    token_backends: Vec<TokenBackend>,
 }
 
 impl Chain {
@@ -58,6 +61,7 @@ impl Chain {
         for own in settings.oauth2 {
             let (service, rights) = (service(&own.name), chain.rights(own.authorize_by.as_deref())?);
             chain.issuers.extend(own.issuers().map(|issuer| format!("'{}'", redacted(issuer))));
+            chain.token_backends.push(own.for_sign_in(&client, times));
             chain.add(OAuth2::new(own, &client, times).map_err(of(&service))?, service, rights, times)?;
         }
         for own in settings.keystone {
@@ -79,6 +83,22 @@ impl Chain {
             chain.of_internal = Some(http);
         }
         Ok(chain)
+    }
+
+    /// Makes the provider at which users of the management UI get tokens for one of the back ends. Asks no service.
+    ///
+    /// # Errors
+    /// Says in words which setting is wrong.
+    pub fn provider(&self, settings: SignInSettings) -> Result<Provider, String> {
+        let missing = "auth.backends_file has no [[oauth2]] back end";
+        let backend = match settings.name.as_str() {
+            "" => self.token_backends.first().ok_or_else(|| format!("{missing}: add one that checks the tokens"))?,
+            name => {
+                let named = self.token_backends.iter().find(|backend| backend.name == name);
+                named.ok_or_else(|| format!("{missing} named '{name}'"))?
+            }
+        };
+        Provider::new(settings, backend).map_err(|why| format!("sign-in for back end '{}': {why}", backend.name))
     }
 
     /// Returns whether there is no back end.

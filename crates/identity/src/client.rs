@@ -4,6 +4,7 @@
 use std::{net::IpAddr, sync::Arc};
 
 use auth::url::redacted;
+use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::Value;
 use ureq::{
     Agent,
@@ -102,9 +103,25 @@ impl Answer {
         serde_json::from_slice(&self.body).is_ok_and(|body: Value| body["error"]["code"] == self.status)
     }
 
+    /// Returns the code and description of an OAuth 2.0 error response (RFC 6749, section 5.2).
+    pub(crate) fn oauth_error(&self) -> Option<String> {
+        let body: Value = serde_json::from_slice(&self.body).ok()?;
+        let code = body["error"].as_str()?;
+        Some(match body["error_description"].as_str() {
+            Some(description) => format!("{code:.100} ({description:.500})"),
+            None => format!("{code:.100}"),
+        })
+    }
+
     pub(crate) fn unusable(&self, what: &str) -> Error {
         Error::Unavailable(format!("{} responded with {what}", self.place))
     }
+}
+
+/// Returns the header `Authorization` of an OAuth 2.0 client (RFC 6749, section 2.3.1).
+pub(crate) fn basic_login(client_id: &str, secret: &str) -> String {
+    let pair = [client_id, secret].map(|part| encoded(part.as_bytes())).join(":");
+    format!("Basic {}", STANDARD.encode(pair))
 }
 
 /// Encodes fields as a form, or as the query of an address.

@@ -7,7 +7,6 @@ pub(crate) mod scopes;
 use std::{collections::BTreeMap, path::PathBuf};
 
 use auth::Credentials;
-use base64::{Engine, engine::general_purpose::STANDARD};
 use jsonwebtoken::dangerous::insecure_decode_claims;
 use origin::Authority;
 use serde::Deserialize;
@@ -20,11 +19,12 @@ use self::{
 };
 use crate::{
     Error, Identity,
-    client::{Client, FORM, encoded, form},
+    client::{Client, FORM, basic_login, form},
     login::{Verify, user_name},
     now_s, refused,
     rights::Rights,
     settings::Times,
+    sign_in::TokenBackend,
     values,
 };
 
@@ -81,6 +81,12 @@ impl Settings {
         self.issuer.iter().chain(&self.accepted_issuers)
     }
 
+    /// Returns what single sign-on needs of this back end.
+    pub(crate) fn for_sign_in(&self, client: &Client, times: Times) -> TokenBackend {
+        let issuers = self.issuers().cloned().collect();
+        TokenBackend { name: self.name.clone(), issuer: self.issuer.clone(), issuers, client: client.clone(), times }
+    }
+
     fn accepts_issuer(&self, claims: &Value) -> bool {
         match self.issuers().next() {
             Some(_) => self.issuers().any(|issuer| claims["iss"] == *issuer),
@@ -123,8 +129,7 @@ impl OAuth2 {
 
     fn check_active(&self, token: &[u8]) -> Result<(), Error> {
         let Some(Introspection { url, client_id, client_secret }) = &self.settings.introspection else { return Ok(()) };
-        let pair = [client_id, client_secret].map(|part| encoded(part.as_bytes())).join(":");
-        let login = format!("Basic {}", STANDARD.encode(pair));
+        let login = basic_login(client_id, client_secret);
         let answer = self.client.ask(url, &[FORM, ("Authorization", &login)], Some(&form(&[("token", token)])))?;
         match answer.json()?["active"].as_bool() {
             Some(true) => Ok(()),
@@ -158,4 +163,9 @@ impl Verify for OAuth2 {
             ..Identity::new(name, Authority::OAuth2, Rights::Scopes(scopes))
         })
     }
+}
+
+/// Returns the address of an issuer's discovery document.
+pub(crate) fn discovery_url(issuer: &str) -> String {
+    format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'))
 }

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tracing::warn;
 
-use super::{Settings, jwt::Jwt};
+use super::{Settings, discovery_url, jwt::Jwt};
 use crate::{Error, client::Client, files, settings::Times};
 
 /// The shortest time between two fetches, which any client can cause with the id of a key that does not exist.
@@ -103,8 +103,7 @@ impl Keys {
     }
 
     fn discover(&self, issuer: &str) -> Result<String, Error> {
-        let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
-        let answer = self.client.ask(&url, &[], None)?;
+        let answer = self.client.ask(&discovery_url(issuer), &[], None)?;
         let document = answer.json()?;
         let url = document["jwks_uri"].as_str().ok_or_else(|| answer.unusable("no jwks_uri"))?;
         self.client.check(url).map_err(Error::Unavailable)?;
