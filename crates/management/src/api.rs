@@ -43,6 +43,7 @@ mod rights;
 pub(crate) mod senders;
 mod session;
 mod shards;
+mod sign_in;
 pub(crate) mod stored;
 mod streams;
 mod trace;
@@ -84,6 +85,7 @@ pub(crate) fn routes() -> Routes {
         parameters::routes(),
         limits::routes(),
         session::routes(),
+        sign_in::routes(),
         attempts::routes(),
         senders::routes(),
         features::routes(),

@@ -22,6 +22,7 @@ mod json;
 mod lazy;
 mod limit_usage;
 mod listener;
+mod login_methods;
 mod logins;
 pub mod metrics;
 mod name_filter;
@@ -55,6 +56,7 @@ pub use definitions::{
     run::{ImportError, Imported, Refused, check as check_definitions, import, import_items},
     turn::ImportProgress,
 };
+pub use login_methods::LoginMethods;
 pub use metrics_exporter_prometheus::PrometheusHandle;
 pub use node::{Node, Process};
 pub use peers::{Answers, Informed};

@@ -16,7 +16,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::{
-    ClusterView, GroupView, LostMajorityView, NodeAccess, NodeView, SecureListener, Statistics, api,
+    ClusterView, GroupView, LoginMethods, LostMajorityView, NodeAccess, NodeView, SecureListener, Statistics, api,
     budgets::Budgets,
     prometheus::pages,
     route_table::{Access::Everybody, Routes},
@@ -36,6 +36,7 @@ pub(crate) struct App {
     pub(crate) replication: Option<replication::Replication>,
     /// Bearer token with administrator rights.
     pub(crate) token: Arc<str>,
+    pub(crate) login_methods: Arc<LoginMethods>,
     pub(crate) prometheus: PrometheusHandle,
     /// What clients do, over the whole cluster.
     pub(crate) statistics: Arc<Statistics>,

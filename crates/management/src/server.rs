@@ -11,7 +11,7 @@ use tokio::{net::TcpListener, sync::Semaphore};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    NodeAccess, SecureListener, Statistics, View,
+    LoginMethods, NodeAccess, SecureListener, Statistics, View,
     budgets::Budgets,
     listener::{BoundedListener, Peer},
     routes::{self, App},
@@ -51,6 +51,7 @@ pub struct Server {
     statistics: Arc<Statistics>,
     /// Where everything is served besides the root; empty: nowhere else.
     prefix: Arc<str>,
+    login_methods: Arc<LoginMethods>,
     configuration: Arc<str>,
     cluster_id: Arc<str>,
     clients_max: Option<usize>,
@@ -75,6 +76,7 @@ impl Server {
             secure_listeners: Arc::new([]),
             statistics: Statistics::new(),
             prefix: Arc::default(),
+            login_methods: Arc::default(),
             configuration: Arc::default(),
             cluster_id: Arc::default(),
             clients_max: None,
@@ -105,6 +107,11 @@ impl Server {
         }
         let prefix: String = parts.iter().flat_map(|part| ["/", part]).collect();
         Ok(Server { prefix: prefix.into(), ..self })
+    }
+
+    /// Sets how users log in to the management UI and the API.
+    pub fn with_login_methods(self, methods: LoginMethods) -> Self {
+        Server { login_methods: Arc::new(methods), ..self }
     }
 
     /// Names all listeners of the node that show certificates, so that the server can say when these expire.
@@ -159,6 +166,7 @@ impl Server {
             view,
             broker,
             token: token.into(),
+            login_methods: Arc::clone(&self.login_methods),
             prometheus: self.prometheus.clone(),
             secure_listeners: Arc::clone(&self.secure_listeners),
             configuration: Arc::clone(&self.configuration),

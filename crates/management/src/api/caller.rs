@@ -1,7 +1,11 @@
 //! Authenticates the caller of a request and says what the caller may do. A caller is a user with name, password and
 //! tags, or somebody who can read the node's token file.
 
-use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+};
 
 use axum::{
     extract::{ConnectInfo, FromRequestParts},
@@ -211,14 +215,17 @@ impl Caller {
         let at = pair.iter().position(|byte| *byte == b':').ok_or_else(refused)?;
         let (name, password) = (&pair[..at], &pair[at + 1..]);
         let peer = parts.extensions.get::<ConnectInfo<Peer>>().ok_or_else(refused)?.0.address;
+        if mechanism == "Basic" && !app.login_methods.allows_password_of(name) {
+            log_refusal(name, peer, mechanism, "management.disable_basic_auth turns passwords off for this user");
+            // The response is that of a wrong password, so it does not name the users that may have one.
+            return Err(refused());
+        }
         let user = match app.broker.log_in_by_chain(name, password, peer.ip()).await {
             Ok(user) => user,
             // A node knows no users before the cluster has its first one, or while it has not copied the metadata.
             Err(_) if !app.broker.read_metadata().is_bootstrapped() => return Err(Failure::unavailable(NOT_SET_UP)),
             Err(reason) => {
-                let (user, reason) = (String::from_utf8_lossy(name), reason.to_string());
-                tracing::warn!(user = &*user, remote = %peer, reason, "login to the HTTP API refused");
-                audit::login_refused(&Who::http(name, peer), mechanism, &reason);
+                log_refusal(name, peer, mechanism, &reason.to_string());
                 return Err(refused());
             }
         };
@@ -231,6 +238,12 @@ impl Caller {
         caller.find_vhosts(app, peer.ip()).await;
         Ok(caller)
     }
+}
+
+fn log_refusal(name: &[u8], peer: SocketAddr, mechanism: &str, reason: &str) {
+    let user = String::from_utf8_lossy(name);
+    tracing::warn!(user = &*user, remote = %peer, reason, "login to the HTTP API refused");
+    audit::login_refused(&Who::http(name, peer), mechanism, reason);
 }
 
 /// Compares two texts in a time that does not show where they differ.

@@ -39,7 +39,7 @@ pub(super) fn routes() -> Routes {
         )
         .delete(Everybody, "Returns 204: the node keeps no login sessions", log_out)
         .at("/auth")
-        .get(Everybody, "Reports that the management UI does not redirect logins to an OAuth 2.0 issuer", auth)
+        .get(Everybody, "Shows how users sign in to the management UI", auth)
         .at("/version")
         .get(Everybody, "Shows the RabbitMQ version that the API is compatible with", version)
         .at("/extensions")
@@ -73,8 +73,18 @@ async fn log_out() -> Outcome {
     no_content()
 }
 
-async fn auth() -> Outcome {
-    found(&json!({"oauth_enabled": false}))
+async fn auth(State(app): State<App>) -> Outcome {
+    let methods = &app.login_methods;
+    if methods.providers.is_empty() && methods.shows_password_form() {
+        return found(&json!({"oauth_enabled": false}));
+    }
+    let providers: Vec<_> =
+        methods.providers.iter().map(|provider| json!({"name": provider.name(), "label": provider.label()})).collect();
+    found(&json!({
+        "oauth_enabled": !providers.is_empty(),
+        "oauth_disable_basic_auth": !methods.shows_password_form(),
+        "providers": providers,
+    }))
 }
 
 async fn version(State(app): State<App>) -> Outcome {

@@ -1,0 +1,27 @@
+//! The ways in which callers may log in over HTTP. `api/caller.rs` enforces them.
+
+use identity::Provider;
+
+/// How users log in to the management UI and the HTTP API. The default allows passwords, and has no single sign-on.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct LoginMethods {
+    /// The OpenID providers that the UI offers.
+    pub providers: Vec<Provider>,
+    /// Whether the UI has no form for passwords. This alone does not restrict the API.
+    pub hides_password_form: bool,
+    /// The only users that may log in with a password; `None`: all users.
+    pub password_users: Option<Vec<String>>,
+}
+
+impl LoginMethods {
+    /// Returns whether a user may log in with a password.
+    pub fn allows_password_of(&self, user: &[u8]) -> bool {
+        self.password_users.as_ref().is_none_or(|users| users.iter().any(|name| name.as_bytes() == user))
+    }
+
+    /// Returns whether the UI asks for a name and a password.
+    pub fn shows_password_form(&self) -> bool {
+        !self.hides_password_form && self.password_users.as_ref().is_none_or(|users| !users.is_empty())
+    }
+}
