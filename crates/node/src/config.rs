@@ -7,6 +7,7 @@ mod defaults;
 mod file;
 mod links;
 mod load;
+mod management_ui;
 mod mqtt;
 mod names;
 mod nesting;
@@ -45,6 +46,7 @@ pub(crate) use self::{
     amqp10::{Amqp10Section, WebSocketSection},
     convert::Command,
     links::LinksSection,
+    management_ui::ManagementSection,
     mqtt::MqttSection,
     ports::Port,
     rabbitmq_variables::PREFIX as RABBITMQ_PREFIX,
@@ -332,14 +334,6 @@ pub(crate) struct DefinitionsSection {
     pub file: PathBuf,
     pub skip_if_unchanged: bool,
     pub strict: bool,
-}
-
-/// `[management]`: the page and the API.
-#[derive(Clone, Debug, Default, Deserialize, Serialize)]
-#[serde(deny_unknown_fields, default)]
-pub(crate) struct ManagementSection {
-    /// Empty: they are served at the root only.
-    pub path_prefix: String,
 }
 
 /// `[kubernetes]`: the release that the node's pod belongs to.

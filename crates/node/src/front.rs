@@ -3,6 +3,7 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use anyhow::Context;
+use identity::Chain;
 use management::{SecureListener, Server, Statistics};
 use telemetry::{Shutdown, task::TaskKind};
 use tls::Identity;
@@ -17,6 +18,7 @@ use crate::{
 /// Serves probes and scrapes; the rest from the moment that the server is opened. Returns where it listens, too: one address, or several.
 pub(crate) fn serve(
     config: &Config,
+    backends: &Chain,
     certificates: &Certificates,
     connections_max: usize,
     statistics: &Arc<Statistics>,
@@ -26,6 +28,7 @@ pub(crate) fn serve(
     let server = server.with_clients_max(config.listen.connections_max);
     let server = server.knowing(secure_listeners(config, certificates)?).showing(&shown(config)?);
     let server = server.below(&config.management.path_prefix).context("management.path_prefix")?;
+    let server = server.with_login_methods(config.management.login_methods(backends)?);
     let plain = listen(&server, "listen.http", &config.listen.http, None, root)?;
     let secure = certificates.clients.as_ref();
     listen(&server, "listen.https", &config.listen.https, secure, root)?;
@@ -34,6 +37,8 @@ pub(crate) fn serve(
 
 /// The settings as TOML, without secrets.
 fn shown(config: &Config) -> anyhow::Result<String> {
+    let mut config = config.clone();
+    config.management.hide_secrets();
     let mut table = toml::Table::try_from(config)?;
     if let Some(toml::Value::Table(defaults)) = table.get_mut("defaults") {
         defaults.remove("password");
@@ -116,9 +121,11 @@ mod tests {
     }
 
     #[test]
-    fn settings_are_shown_without_the_password() {
+    fn settings_are_shown_without_secrets() {
         let mut config = Config::default();
         config.defaults.password = "s3cret".to_owned();
+        let secrets = "oauth_client_secret = 's3cret'\noauth_resource_servers = [{ oauth_client_secret = 's3cret' }]";
+        config.management = toml::from_str(secrets).unwrap();
         let shown = shown(&config).unwrap();
         assert!(shown.contains("[defaults]") && shown.contains("user = \"guest\""), "{shown}");
         assert!(!shown.contains("s3cret") && !shown.contains("password ="), "{shown}");

@@ -24,6 +24,9 @@ const fn key(name: &'static str, help: &'static str) -> Key {
     Key { name, help }
 }
 
+/// Keys whose values the help must not show.
+const SECRETS: [&str; 3] = ["defaults.password", "management.oauth_client_secret", "management.oauth_resource_servers"];
+
 /// All keys, in the order of the reference.
 pub(crate) const KEYS: &[Key] = &[
     key("node.name", "This node's name in the cluster"),
@@ -331,6 +334,45 @@ pub(crate) const KEYS: &[Key] = &[
         "Additional path prefix for the management UI and the HTTP API, for use behind a reverse proxy; empty: none",
     ),
     key(
+        "management.disable_basic_auth",
+        "Whether the HTTP API and the management UI refuse passwords, and accept only bearer tokens",
+    ),
+    key("management.basic_auth_users", "Users whose passwords are accepted despite management.disable_basic_auth"),
+    key(
+        "management.oauth_enabled",
+        "Whether the management UI offers single sign-on; needs an OAuth 2.0 back end in auth.backends_file",
+    ),
+    key(
+        "management.oauth_disable_basic_auth",
+        "Whether single sign-on replaces the password form of the management UI. This does not restrict the HTTP API",
+    ),
+    key("management.oauth_client_id", "Client id of the management UI at the OpenID provider"),
+    key(
+        "management.oauth_client_secret",
+        "Secret of that client, which is never sent to browsers; empty: a public client",
+    ),
+    key(
+        "management.oauth_scopes",
+        "Scopes that the management UI requests besides openid, separated by spaces; empty: profile",
+    ),
+    key(
+        "management.oauth_provider_url",
+        "Issuer URL of the OpenID provider; empty: the issuer of the first OAuth 2.0 back end",
+    ),
+    key(
+        "management.oauth_metadata_url",
+        "URL of the provider's discovery document; empty: .well-known/openid-configuration below the issuer URL",
+    ),
+    key(
+        "management.oauth_authorization_endpoint_params",
+        "Additional parameters of authorization requests, as a URL query such as audience=rabbitmq",
+    ),
+    key("management.oauth_token_endpoint_params", "Additional parameters of token requests, as a URL query"),
+    key(
+        "management.oauth_resource_servers",
+        "Several OpenID providers, as a TOML list. Each has the name of its back end, a label, and its own oauth_client_id and related settings",
+    ),
+    key(
         "kubernetes.config_map",
         "ConfigMap in the pod's namespace to which the nodes write cluster_id once the cluster is created; empty: none",
     ),
@@ -446,7 +488,7 @@ fn argument(key: &Key, defaults: &Table) -> Arg {
         None => key.help.to_owned(),
     };
     let argument = Arg::new(key.name).long(flag(key.name)).env(variable(key.name)).value_name("VALUE").help(help);
-    let argument = argument.hide_env_values(key.name == "defaults.password");
+    let argument = argument.hide_env_values(SECRETS.contains(&key.name));
     match SHORT.iter().find(|(name, _)| *name == key.name) {
         Some((_, short)) => argument.visible_alias(*short),
         None => argument,

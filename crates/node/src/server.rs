@@ -83,7 +83,7 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     let certificates = Certificates::load(&config)?;
     let statistics = Statistics::announcing(config.product.rabbitmq_version.clone(), config.auth.mechanisms.clone());
     let on_http_threads = http_threads.enter();
-    let (front, http) = front::serve(&config, &certificates, files.http, &statistics, &root)?;
+    let (front, http) = front::serve(&config, &security.backends, &certificates, files.http, &statistics, &root)?;
     metrics::describe();
     metrics::connections_max(&config);
     let prometheus = scraping::serve(&front, &config, &root);

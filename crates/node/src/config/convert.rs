@@ -11,6 +11,7 @@ mod leftovers;
 mod listeners;
 mod mqtt;
 mod oauth2;
+mod sign_in;
 mod source;
 mod stomp;
 #[cfg(test)]
@@ -99,7 +100,7 @@ impl Convert {
             write_private(path, text).with_context(|| format!("cannot write {}", path.display()))?;
             writeln!(stderr, "Wrote {}", path.display())?;
             let metadata = fs::metadata(path)?;
-            let is_secret = *path == backends_file || has_password(text);
+            let is_secret = *path == backends_file || has_password(text) || text.contains("oauth_client_secret = ");
             if metadata.is_file()
                 && let Some(advice) = access_advice(path, metadata.permissions().mode(), is_secret)
             {
@@ -181,6 +182,7 @@ fn convert(mut conversion: Conversion, name: Option<&str>, backends_file: &Path)
         conversion
             .set("auth.backends_file", backends_file.to_str().context("the path of the back ends' file is not UTF-8")?);
     }
+    sign_in::convert(&mut conversion, backends.as_deref().unwrap_or_default())?;
     conversion.load().context("the converted configuration is not valid")?;
     let report = leftovers::report(&conversion);
     let comment: String =

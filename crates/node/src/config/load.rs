@@ -29,6 +29,7 @@ impl Config {
         let mut config = Config::from_settings(table)?;
         (config.notes, config.first_start_errors) = (notes, findings.errors);
         config.warnings.extend(empty_file.map(|path| format!("{} has no settings", path.display())));
+        config.warnings.extend(config.management.warnings());
         config.check_names();
         Ok(config)
     }

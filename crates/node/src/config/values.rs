@@ -8,7 +8,7 @@ use toml::{Table, Value};
 use super::{Config, address, nesting, quantity};
 
 /// Settings whose values are lists of tables, given as TOML.
-const TABLES: [&str; 2] = ["default_limits.vhosts", "default_policies.operator"];
+const TABLES: [&str; 3] = ["default_limits.vhosts", "default_policies.operator", "management.oauth_resource_servers"];
 /// Settings whose values are lists of paths.
 const PATHS: [&str; 3] = ["tls.revoked", "tls.other_certificates", "peer_tls.revoked"];
 
@@ -65,7 +65,7 @@ fn words(name: &str, text: &str) -> anyhow::Result<Value> {
     let items: Vec<String> = match address::usual_port(name) {
         Some(port) => address::split(text).map(|item| address::whole(item, port)).collect::<Result<_, _>>()?,
         // Names of users may have spaces.
-        None if name == "defaults.loopback_users" => {
+        None if matches!(name, "defaults.loopback_users" | "management.basic_auth_users") => {
             text.split([',', ';']).map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
         }
         // A space separates paths, unless it is part of the path of an existing file.

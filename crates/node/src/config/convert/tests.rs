@@ -8,6 +8,7 @@ use crate::{config::Config, keys::Flags};
 
 const TLS_CLUSTER: &str = include_str!("../../../tests/rabbitmq/tls-cluster.conf");
 const BACKENDS: &str = include_str!("../../../tests/rabbitmq/backends.conf");
+const SIGN_IN: &str = include_str!("../../../tests/rabbitmq/sign-in.conf");
 
 fn converted(text: &str) -> Converted {
     let mut source = Source::default();
@@ -222,6 +223,59 @@ fn back_ends_become_a_file_that_loads() {
         ],
     );
     assert!(!converted.configuration.contains("s3cret"));
+}
+
+#[test]
+fn single_sign_on_keeps_all_its_settings() {
+    let converted = converted(SIGN_IN);
+    let expected = r#"
+        disable_basic_auth = true
+        oauth_enabled = true
+        oauth_disable_basic_auth = false
+        oauth_client_id = "ui"
+        oauth_client_secret = "s3cret"
+        oauth_scopes = "openid mq.tag:management"
+        oauth_provider_url = "https://login.example.org/ui"
+        oauth_metadata_url = "https://login.example.org/metadata"
+        oauth_authorization_endpoint_params = "audience=a%26b%2Bc%25&prompt=login"
+        oauth_token_endpoint_params = "resource=api://mq"
+    "#;
+    assert_eq!(table(&converted.configuration)["management"], Value::from(table(expected)));
+    assert_reports(&converted, &["redirect URI"]);
+    for unexpected in ["Not converted", "refuse to start", "s3cret"] {
+        assert!(!converted.report.contains(unexpected), "{}", converted.report);
+    }
+}
+
+#[test]
+fn resource_servers_inherit_sign_in_settings_but_not_another_clients_secret() {
+    let servers = "
+        auth_oauth2.resource_servers.1.id = dev
+        auth_oauth2.resource_servers.2.id = apps
+        management.oauth_resource_servers.7.id = dev
+        management.oauth_resource_servers.7.label = Development
+        management.oauth_resource_servers.7.oauth_client_id = dev-ui
+        management.oauth_resource_servers.apps.disabled = true";
+    let servers = load(&converted(&format!("{SIGN_IN}{servers}"))).management.oauth_resource_servers;
+    let found: Vec<_> =
+        servers.iter().map(|one| [&*one.name, &*one.label, &*one.oauth_client_id, &*one.oauth_client_secret]).collect();
+    assert_eq!(found, [["oauth2", "", "ui", "s3cret"], ["oauth2-1", "Development", "dev-ui", ""]]);
+    assert_eq!(servers[1].oauth_scopes, "openid mq.tag:management");
+}
+
+#[test]
+fn sign_in_settings_that_cannot_work_are_reported() {
+    for (line, expected) in [
+        ("management.oauth_response_type = token", "oauth_response_type: the UI always"),
+        ("management.oauth_initiated_logon_type = idp_initiated", "logon_type: a sign-in starts in the UI"),
+        ("management.oauth_enabled = false", "oauth_client_id: no equivalent, or single sign-on is not"),
+        ("management.oauth_resource_servers.none.label = x", "none.label: no equivalent"),
+        ("management.oauth_token_endpoint_params.code = x", "a node would refuse to start"),
+        ("management.oauth_client_id =", "no sign-in for mq"),
+        ("auth_backends.1 = internal", "oauth_enabled: no OAuth 2.0 back end"),
+    ] {
+        assert_reports(&converted(&format!("{SIGN_IN}{line}")), &[expected]);
+    }
 }
 
 #[test]
