@@ -26,11 +26,11 @@ pub fn check(root: &Path) -> Result<()> {
 }
 
 /// Drives the page of a three-node cluster in Chromium, which is installed where that is possible. The broker must be
-/// built.
+/// built. A full run also tests single sign-on.
 ///
 /// # Errors
 /// When a test fails.
-pub fn browser(root: &Path) -> Result<()> {
+pub fn browser(root: &Path, is_full: bool) -> Result<()> {
     let Some(folder) = ready(root)? else { return Ok(()) };
     if shell::which("chromium").is_none()
         && let Err(error) = install::install(&["chromium"])
@@ -45,6 +45,9 @@ pub fn browser(root: &Path) -> Result<()> {
     }
     let mut tests = npm(&folder);
     tests.args(["run", "--silent", "browser", "--", "--broker"]).arg(broker);
+    if is_full {
+        tests.arg("--full");
+    }
     shell::run(tests.env("PATH", env::join_paths(path)?))
 }
 

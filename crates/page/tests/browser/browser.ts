@@ -45,9 +45,9 @@ export async function openWindow(
 /** Answers with a file of the last build, under the content security policy of the node. */
 async function serve(route: Route, folder: string): Promise<void> {
   const path = new URL(route.request().url()).pathname;
-  const { headers } = await fetch(new URL("/", route.request().url()));
+  const { headers } = await fetch(new URL(".", route.request().url()));
   const policy = headers.get("content-security-policy") ?? "";
-  const file = join(folder, path === "/" ? "index.html" : path);
+  const file = join(folder, /(assets\/.*|icon\.svg)$/.exec(path)?.[0] ?? "index.html");
   await route.fulfill({ path: file, headers: { "content-security-policy": policy } });
 }
 

@@ -1,7 +1,7 @@
 /** A cluster of three real nodes on loopback, in a folder of its own. */
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { createWriteStream, readFileSync, writeFileSync } from "node:fs";
+import { createWriteStream, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 
@@ -24,11 +24,12 @@ export class Cluster {
     private readonly ports: Record<NodeName, Ports>,
   ) {}
 
-  /** Starts the nodes. Who runs the tests ends them, by the ids that are left in the folder. */
-  static async start(binary: string, folder: string): Promise<Cluster> {
+  /** Starts the nodes, with `settings` in TOML. `run.mjs` ends them, by the ids that are left in the folder. */
+  static async start(binary: string, folder: string, settings?: Record<NodeName, string>): Promise<Cluster> {
     const free = await freePorts(9);
     const portsOf = (at: number): Ports => ({ amqp: free[at] ?? 0, http: free[at + 1] ?? 0, peer: free[at + 2] ?? 0 });
     const cluster = new Cluster(binary, folder, { n1: portsOf(0), n2: portsOf(3), n3: portsOf(6) });
+    for (const name of NAMES) writeFileSync(join(folder, `${name}.toml`), settings?.[name] ?? "[node]");
     for (const name of NAMES) cluster.run(name);
     for (const name of NAMES) await cluster.ready(name);
     return cluster;
@@ -37,7 +38,7 @@ export class Cluster {
   run(name: NodeName): void {
     const { amqp, http, peer } = this.ports[name];
     const nodes = NAMES.map((one) => `${one}=127.0.0.1:${this.ports[one].peer}`).join(",");
-    const child = spawn(this.binary, ["server"], {
+    const child = spawn(this.binary, ["server", "--config", `${name}.toml`], {
       cwd: this.folder,
       stdio: ["ignore", "pipe", "pipe"],
       env: {
@@ -70,6 +71,7 @@ export class Cluster {
     const gone = new Promise((resolve) => child.once("exit", resolve));
     child.kill("SIGKILL");
     await gone;
+    rmSync(join(this.folder, `${name}.pid`));
   }
 
   url(name: NodeName): string {

@@ -6,18 +6,18 @@ import { join } from "node:path";
 import { freePorts, until } from "./cluster";
 
 /** Starts nginx and returns the URL of the UI. `run.mjs` ends it, by the id that is left in the folder. */
-export async function startNginx(program: string, folder: string, upstream: string): Promise<string> {
+export async function startNginx(program: string, folder: string, upstream: string, path = "/"): Promise<string> {
   const [port = 0] = await freePorts(1);
   const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path nginx;`);
   const configuration = `
     daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
     http {
       access_log off; ${temporary.join(" ")}
-      server { listen 127.0.0.1:${port}; location / { proxy_pass ${upstream}; } }
+      server { listen 127.0.0.1:${port}; location ${path} { proxy_pass ${upstream}; } }
     }`;
   writeFileSync(join(folder, "nginx.conf"), configuration);
   spawn(program, ["-p", folder, "-e", "stderr", "-c", "nginx.conf"], { stdio: ["ignore", "ignore", "inherit"] });
-  const url = `http://127.0.0.1:${port}/`;
+  const url = `http://127.0.0.1:${port}${path}`;
   await until("nginx is ready", () =>
     fetch(url).then(
       ({ ok }) => ok,

@@ -77,6 +77,7 @@ async function act(button: string, fields: Record<string, string> = {}): Promise
 test("a wrong password is told, and the right one shows that the cluster is well", async () => {
   const { page, context, complaints } = await openWindow(browser);
   await page.goto(cluster.url("n1"));
+  await page.getByLabel("User").waitFor();
   await expectAccessible(page, "login");
   await page.getByLabel("User").fill("guest");
   await page.getByLabel("Password").fill("wrong");

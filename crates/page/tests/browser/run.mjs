@@ -1,9 +1,10 @@
 // Drives the management page of a real cluster in a browser.
 //
-//   npm run browser -- --broker PATH [--screenshots FOLDER] [--only NAME] [--built]
+//   npm run browser -- --broker PATH [--screenshots FOLDER] [--only NAME] [--built] [--full]
 //
 // PATH is a `quorate` binary. With --built, the files in dist/ stand for those in the binary, so that a change of the page
 // needs no new one. The browser is Chromium from PATH, or the one that QUORATE_CHROMIUM names.
+// --full adds the tests of single sign-on, which wait for tokens to expire.
 import { accessSync, constants, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join, resolve } from "node:path";
@@ -35,6 +36,7 @@ const { values } = parseArgs({
     broker: { type: "string" },
     screenshots: { type: "string" },
     only: { type: "string" },
+    full: { type: "boolean" },
     built: { type: "boolean" },
   },
 });
@@ -60,7 +62,7 @@ if (values.screenshots !== undefined) process.env.QUORATE_SCREENSHOTS = resolve(
 const folder = mkdtempSync(join(tmpdir(), "quorate-page-"));
 process.env.QUORATE_FOLDER = folder;
 process.on("exit", () => {
-  for (const name of readdirSync(folder).filter((file) => file.endsWith(".pid"))) {
+  for (const name of readdirSync(folder, { recursive: true }).filter((file) => file.endsWith(".pid"))) {
     try {
       process.kill(Number(readFileSync(join(folder, name), "utf8")), "SIGKILL");
     } catch {
@@ -77,7 +79,7 @@ setTimeout(() => {
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 if (values.built === true) process.env.QUORATE_BUILT = join(root, "dist");
-const vitest = await startVitest("test", [], {
+const vitest = await startVitest("test", values.full === true ? [] : ["page.test.ts"], {
   ...(values.only === undefined ? {} : { testNamePattern: values.only }),
   root,
   config: join(root, "tests/browser/vitest.config.ts"),

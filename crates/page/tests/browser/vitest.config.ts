@@ -3,7 +3,7 @@ import { defineConfig } from "vitest/config";
 export default defineConfig({
   test: {
     include: ["tests/browser/*.test.ts"],
-    // The tests share one cluster and one window.
+    // The tests of a file share one cluster.
     fileParallelism: false,
     sequence: { concurrent: false },
     testTimeout: 30_000,

@@ -1,9 +1,10 @@
 import { render } from "preact";
 import { useEffect } from "preact/hooks";
-import { login } from "./core/client";
 import { listen } from "./core/keys";
 import { useLive } from "./core/live";
+import { login } from "./core/login";
 import { here } from "./core/router";
+import { completeSignIn } from "./core/sign-in";
 import "./core/theme";
 import { me, type WhoAmI } from "./core/user";
 import { Login } from "./pages/login";
@@ -41,5 +42,6 @@ function Inside() {
 }
 
 listen();
+void completeSignIn();
 const root = document.getElementById("page");
 if (root !== null) render(<Page />, root);

@@ -172,14 +172,14 @@ fn cluster_tests(is_full: bool) -> Stage {
 /// The last stage of a usual run. Its cluster tests leave one core idle, which the simulation uses.
 fn last_tests() -> Stage {
     let pods = step("chart: pods", |root| chart::with_helm(root, &["pods", "--quick"]));
-    vec![vec![rolling_upgrade(false), pods, browser()], vec![special_seeds().in_background()]]
+    vec![vec![rolling_upgrade(false), pods, browser(false)], vec![special_seeds().in_background()]]
 }
 
 /// The last stage of a release: the tests with time bounds, and beside them those that only need the CPU.
 fn release_tests() -> Stage {
     let timed = vec![
         rolling_upgrade(true),
-        browser(),
+        browser(true),
         step("chart: pods", |root| {
             with_release(root, true, |old| chart::with_helm(root, &["pods", "--old-binary", &old.to_string_lossy()]))
         }),
@@ -203,8 +203,8 @@ fn rolling_upgrade(is_full: bool) -> Step {
 }
 
 /// These tests have timeouts, and Chromium needs most of a core, so only background steps may run beside them.
-fn browser() -> Step {
-    step("management UI in a browser", page::browser)
+fn browser(is_full: bool) -> Step {
+    step("management UI in a browser", move |root| page::browser(root, is_full))
 }
 
 fn special_seeds() -> Step {
@@ -301,7 +301,7 @@ mod tests {
         for stage in [false, true].into_iter().flat_map(|is_full| stages(is_full, &[])) {
             let busy_lanes = stage.iter().filter(|lane| lane.iter().any(|step| !step.is_background)).count();
             for step in stage.iter().flatten() {
-                let has_time_bounds = step.name == browser().name || step.name == "chart: pods";
+                let has_time_bounds = step.name == browser(false).name || step.name == "chart: pods";
                 assert!(
                     !has_time_bounds || busy_lanes == 1,
                     "{} is in a stage with {busy_lanes} busy lanes",

@@ -1,62 +1,69 @@
-import { useState } from "preact/hooks";
-import { loginOf, RequestError, send, signIn } from "../core/client";
-import { me, type WhoAmI } from "../core/user";
+import { useLive } from "../core/live";
+import { isSigningOut, loginProblem } from "../core/login";
+import { isSigningIn, type LoginMethods, signInAt, signInWithPassword } from "../core/sign-in";
 
 export function Login() {
-  const [error, setError] = useState<string>();
-  const [isBusy, setBusy] = useState(false);
-
-  const submit = async (event: SubmitEvent): Promise<void> => {
-    event.preventDefault();
-    if (!(event.currentTarget instanceof HTMLFormElement) || isBusy) return;
-    const form = new FormData(event.currentTarget);
-    const [name, password] = [form.get("name"), form.get("password")];
-    if (typeof name !== "string" || typeof password !== "string") return;
-    setBusy(true);
-    setError(undefined);
-    try {
-      const header = loginOf(name, password);
-      const response = await send("whoami", {}, header);
-      me.value = (await response.json()) as WhoAmI;
-      signIn(header);
-    } catch (failure) {
-      setError(told(failure));
-      setBusy(false);
-    }
-  };
+  const { data, error } = useLive<LoginMethods>("auth", undefined, Infinity);
+  const providers = data?.providers ?? [];
+  // A proxy may refuse requests without a login, and a password is then the only way in.
+  const hasForm = data === undefined ? error !== undefined : data.oauth_disable_basic_auth !== true;
+  const problem = loginProblem.value ?? error?.message;
+  const isBusy = isSigningIn.value || isSigningOut.value;
 
   return (
     <main class="login">
-      <form onSubmit={(event) => void submit(event)}>
+      <div aria-busy={isBusy}>
         <h1>
           <img src="icon.svg" alt="" width="40" height="40" /> Quorate
         </h1>
-        <label class="field">
-          <span>User</span>
-          <input name="name" required autofocus autocomplete="username" spellcheck={false} autocapitalize="none" />
-        </label>
-        <label class="field">
-          <span>Password</span>
-          <input name="password" type="password" autocomplete="current-password" />
-        </label>
-        {error !== undefined && (
+        {problem !== undefined && (
           <p class="notice error" role="alert">
-            {error}
+            {problem}
           </p>
         )}
-        <button type="submit" class="primary" disabled={isBusy}>
-          {isBusy ? "Signing in…" : "Sign in"}
-        </button>
-      </form>
+        {providers.map(({ name, label }) => (
+          <button key={name} type="button" class="primary" disabled={isBusy} onClick={() => void signInAt(name)}>
+            Sign in with {label ?? (providers.length === 1 ? "single sign-on" : name)}
+          </button>
+        ))}
+        {hasForm && <PasswordForm isBusy={isBusy} isOnly={providers.length === 0} />}
+        {data !== undefined && !hasForm && providers.length === 0 && (
+          <p>Passwords are turned off on this node, and single sign-on is not set up. Ask your administrator.</p>
+        )}
+      </div>
     </main>
   );
 }
 
-function told(failure: unknown): string {
-  if (!(failure instanceof RequestError)) return String(failure);
-  if (failure.status !== 401) return failure.message;
-  if (failure.message === "Not_Authorized") {
-    return "Wrong user name or password, or this user can only log in from localhost.";
-  }
-  return `${failure.message}: the user needs one of the tags management, policymaker, monitoring or administrator.`;
+function PasswordForm({ isBusy, isOnly }: { isBusy: boolean; isOnly: boolean }) {
+  const submit = (event: SubmitEvent): void => {
+    event.preventDefault();
+    if (!(event.currentTarget instanceof HTMLFormElement) || isBusy) return;
+    const form = new FormData(event.currentTarget);
+    const [name, password] = [form.get("name"), form.get("password")];
+    if (typeof name === "string" && typeof password === "string") void signInWithPassword(name, password);
+  };
+
+  return (
+    <form onSubmit={submit}>
+      <label class="field">
+        <span>User</span>
+        <input
+          name="name"
+          required
+          autofocus={isOnly}
+          autocomplete="username"
+          spellcheck={false}
+          autocapitalize="none"
+        />
+      </label>
+      <label class="field">
+        <span>Password</span>
+        <input name="password" type="password" autocomplete="current-password" />
+      </label>
+      <button type="submit" class={isOnly ? "primary" : undefined} disabled={isBusy}>
+        {isSigningIn.value ? "Signing in…" : "Sign in"}
+      </button>
+    </form>
+  );
 }

@@ -2,10 +2,10 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { signOut } from "../core/client";
 import type { LostMajority } from "../core/documents";
 import { areKeysShown, PLACES } from "../core/keys";
 import { troubles, useLive } from "../core/live";
+import { signOut } from "../core/login";
 import { here } from "../core/router";
 import { nextTheme, theme } from "../core/theme";
 import { me, monitors, administrates, setsPolicies } from "../core/user";
@@ -75,7 +75,7 @@ export function Layout({ children }: { children: ComponentChildren }) {
           ?
         </button>
         <span class="user">{me.value !== undefined && <Name name={me.value.name} />}</span>
-        <button type="button" onClick={signOut}>
+        <button type="button" onClick={() => void signOut()}>
           Sign out
         </button>
       </header>
