@@ -18,6 +18,7 @@ pub struct Client {
     hostname: Option<String>,
     input: BytesMut,
     session: Session,
+    greeting: Greeting,
     heartbeat_interval: Option<Duration>,
 }
 
@@ -31,13 +32,29 @@ enum State {
     Close,
 }
 
+/// How far the server has got with its `open` and `begin`, which set the limits for all other frames.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Greeting {
+    AwaitsOpen,
+    AwaitsBegin,
+    Complete,
+}
+
 impl Client {
     /// Begins the handshake.
     pub fn new(config: Config) -> Self {
         let mut session = Session::new(config.incoming_window);
         session.output.put_header(ProtocolHeader::Sasl);
         let hostname = config.vhost.as_ref().map(|vhost| format!("vhost:{vhost}"));
-        Client { config, hostname, state: State::SaslHeader, input: BytesMut::new(), session, heartbeat_interval: None }
+        Client {
+            config,
+            hostname,
+            state: State::SaslHeader,
+            input: BytesMut::new(),
+            session,
+            greeting: Greeting::AwaitsOpen,
+            heartbeat_interval: None,
+        }
     }
 
     /// Names the host to the server, in place of a virtual host. To be called before anything is received.
@@ -162,15 +179,20 @@ impl Client {
             Performative::Flow(flow) => self.session.on_flow(&flow),
             Performative::Attach(attach) => self.session.on_attach(&attach),
             Performative::Detach(detach) => self.session.on_detach(detach),
-            Performative::Open(open) => {
+            Performative::Open(open) if self.greeting == Greeting::AwaitsOpen => {
+                self.greeting = Greeting::AwaitsBegin;
                 let timeout = Duration::from_millis(open.idle_time_out.into());
                 self.heartbeat_interval = (!timeout.is_zero()).then(|| timeout / 2);
                 self.session.begin(open.max_frame_size.min(self.config.frame_bytes_max).max(FRAME_BYTES_MIN));
                 Ok(None)
             }
-            Performative::Begin(begin) => {
+            Performative::Begin(begin) if self.greeting == Greeting::AwaitsBegin => {
+                self.greeting = Greeting::Complete;
                 self.session.on_begin(&begin);
                 Ok(Some(Event::Opened))
+            }
+            Performative::Open(_) | Performative::Begin(_) => {
+                Err(Error::violation("an open or a begin is out of order"))
             }
             Performative::End(end) => Err(Error::Closed { scope: "session", cause: end.error }),
             Performative::Close(Close { error: None }) if self.state == State::Close => Ok(Some(Event::Closed)),

@@ -28,6 +28,8 @@ pub(crate) struct Link {
     pub(crate) delivery_count: Option<u32>,
     pub(crate) credit: u32,
     pub(crate) is_draining: bool,
+    /// Set once the server's `attach` has arrived.
+    pub(crate) is_answered: bool,
     pub(crate) is_detaching: bool,
     /// A delivery whose last frame has not arrived, with its bytes so far.
     pub(crate) partial: Option<(Delivery, BytesMut)>,
@@ -43,7 +45,16 @@ impl LinkId {
 impl Link {
     pub(crate) fn new(role: Role, settling: Settling) -> Self {
         let delivery_count = (role == Role::Sender).then_some(0);
-        Link { role, settling, delivery_count, credit: 0, is_draining: false, is_detaching: false, partial: None }
+        Link {
+            role,
+            settling,
+            delivery_count,
+            credit: 0,
+            is_draining: false,
+            is_answered: false,
+            is_detaching: false,
+            partial: None,
+        }
     }
 
     /// Returns the frame that attaches it to the node with this address.

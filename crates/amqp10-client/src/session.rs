@@ -142,6 +142,9 @@ impl Session {
     pub(crate) fn on_attach(&mut self, attach: &Attach) -> Result<Option<Event>, Error> {
         let id = attach.name.parse().ok().filter(|id| usize::from(*id) < self.links.len()).map(LinkId);
         let id = id.ok_or_else(|| Error::violation("an attach names an unknown link"))?;
+        if std::mem::replace(&mut self.link_mut(id).is_answered, true) {
+            return Err(Error::violation("a link is attached twice"));
+        }
         self.by_server_handle.insert(attach.handle, id);
         let link = self.link_mut(id);
         // A server that refuses the link leaves out its terminus, and gives the reason in a `detach`.
@@ -224,6 +227,9 @@ impl Session {
 
     #[inline]
     fn begin_delivery(&mut self, link: LinkId, transfer: Part) -> Result<Delivery, Error> {
+        if self.link_mut(link).role == Role::Sender {
+            return Err(Error::violation("a transfer arrives on a sending link"));
+        }
         if self.received == 0 {
             self.first_delivery_id = transfer.delivery_id.unwrap_or(0);
         }

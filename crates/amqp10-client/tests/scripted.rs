@@ -108,6 +108,27 @@ fn another_protocol_a_refused_login_and_a_refused_link_are_errors() {
 }
 
 #[test]
+fn a_begin_before_the_open_is_a_violation() {
+    let mut script = Script::logging_in(Config::default());
+    script.frame(FrameKind::Sasl, &sasl::Outcome { code: sasl::Code::Ok, additional_data: None }, &[]).unwrap();
+    script.0.receive(&ProtocolHeader::Amqp.bytes());
+    assert!(matches!(script.frame(FrameKind::Amqp, &Begin::default(), &[]), Err(Error::Violation(_))));
+}
+
+#[test]
+fn a_repeated_open_begin_or_attach_and_a_transfer_to_a_sender_are_violations() {
+    let sender = || Script::attached(Role::Sender, Settling::First).0;
+    for result in [
+        sender().frame(FrameKind::Amqp, &Open::default(), &[]),
+        sender().frame(FrameKind::Amqp, &Begin::default(), &[]),
+        sender().frame(FrameKind::Amqp, &Attach { handle: HANDLE + 1, ..refusal() }, &[]),
+        sender().transfer(1, false, &[]),
+    ] {
+        assert!(matches!(result, Err(Error::Violation(_))), "{result:?}");
+    }
+}
+
+#[test]
 fn credit_counts_the_messages_that_the_server_has_not_seen() {
     let (mut script, link) = Script::attached(Role::Sender, Settling::First);
     assert!(!script.0.session().can_send(link));
