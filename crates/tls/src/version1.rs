@@ -12,7 +12,10 @@ use rustls::{
 use webpki::RawPublicKeyEntity;
 use x509_parser::{certificate::X509Certificate, prelude::FromDer, x509::X509Version};
 
-use crate::{revocation::Issued, signed::name_content};
+use crate::{
+    revocation::Issued,
+    signed::{has_strict_envelope, name_content},
+};
 
 /// A certificate of version 1.
 pub(crate) struct Version1<'a> {
@@ -23,9 +26,9 @@ pub(crate) struct Version1<'a> {
 impl<'a> Version1<'a> {
     /// Returns `None` for anything but a well-formed certificate of version 1.
     pub(crate) fn parse(der: &'a CertificateDer<'_>) -> Option<Self> {
-        let (rest, parsed) = X509Certificate::from_der(der).ok()?;
+        let (_, parsed) = X509Certificate::from_der(der).ok()?;
         let is_version1 = parsed.version() == X509Version::V1 && parsed.extensions().is_empty();
-        let is_well_formed = rest.is_empty() && parsed.signature_algorithm == parsed.tbs_certificate.signature;
+        let is_well_formed = has_strict_envelope(der) && parsed.signature_algorithm == parsed.tbs_certificate.signature;
         (is_version1 && is_well_formed).then_some(Version1 { der, parsed })
     }
 
