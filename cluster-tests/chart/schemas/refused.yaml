@@ -73,3 +73,9 @@
 - { says: UTF-16, values: { definitions: { inline: "{\0}\0" } } }
 - { says: the text is empty, values: { definitions: { inline: "\r\n" } } }
 - { says: none of the sections, values: { definitions: { inline: { queue: [] } } } }
+
+# Single sign-on.
+- { says: config.auth.backends_file, values: { config: { management: { oauth_enabled: true, oauth_client_id: ui } } } }
+- { says: oauth_client_id, values: { config: { auth: { backends_file: /b.toml }, management: { oauth_enabled: "on" } } } }
+- { says: add that user, values: { config: { management: { disable_basic_auth: true, basic_auth_users: [ann] } } } }
+- { says: oauth_initiated_logon_type, values: { config: { management: { oauth_initiated_logon_type: idp_initiated } } } }

@@ -30,7 +30,7 @@
 {{- if and .Values.topologyOperator.enabled .Values.auth.existingSecret (not (include "quorate.credentials" . | fromJson).password) -}}
   {{- $wrong = append $wrong (printf "topologyOperator: the Secret %s cannot be read while rendering; disable topologyOperator.enabled, and create a Secret with uri, username and password yourself" .Values.auth.existingSecret) -}}
 {{- end -}}
-{{- range list "definitions" "names" "resources" "pod" "volume" "lookup" -}}
+{{- range list "definitions" "names" "resources" "pod" "volume" "lookup" "signIn" -}}
   {{- $wrong = concat $wrong (include (printf "quorate.%sGuard" .) $ | fromJsonArray) -}}
 {{- end -}}
 {{- if $wrong }}{{ fail (printf "\n\n- %s\n" (join "\n- " $wrong)) }}{{ end -}}

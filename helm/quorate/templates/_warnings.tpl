@@ -1,6 +1,6 @@
 {{/* Values that have no effect or probably not the intended one, as a JSON list of messages. */}}
 {{- define "quorate.warnings" -}}
-{{- $warnings := list -}}
+{{- $warnings := include "quorate.signInWarnings" . | fromJsonArray -}}
 {{- with .Values.tls -}}
   {{- if and (not .enabled) (or .existingSecret .certManager.issuerRef.name .names (ne (.clientCertificates | default "none") "none")) -}}
     {{- $warnings = append $warnings "tls: the certificate values have no effect, because tls.enabled is false." -}}
