@@ -50,7 +50,8 @@ impl Machine {
         self.time = self.time.max(now);
         for (id, queue) in &mut self.queues {
             let queue = Arc::make_mut(queue);
-            queue.used_at = self.time;
+            // Deadlines may only move later here, since they are not registered again.
+            queue.used_at = queue.used_at.max(self.time);
             queue.leases.iter_mut().for_each(|leases| leases.until = leases.until.plus_ms(age_ms));
             queue.keyed.iter_mut().for_each(|keyed| keyed.clients.resume_after(age_ms));
             if kept.binary_search(id).is_ok() {
