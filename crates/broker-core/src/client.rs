@@ -340,7 +340,10 @@ impl Client {
             Mail::LoginChecked(verdict) => self.login_checked(verdict),
             Mail::Backend(news) if !self.is_closed => self.on_news(*news),
             Mail::AlarmChanged => self.follow_blocks(),
-            Mail::RightsChanged if self.is_open && !self.is_closed => self.emit(ClientEvent::RightsChanged),
+            Mail::RightsChanged if self.is_open && !self.is_closed => {
+                self.forget_grants();
+                self.emit(ClientEvent::RightsChanged);
+            }
             Mail::Admit => self.retry_admission(),
             Mail::ForceClose(reason) => self.emit(ClientEvent::ForceClose(reason)),
             _ => {}

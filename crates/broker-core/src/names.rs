@@ -25,20 +25,15 @@ pub(crate) fn stripped(name: &ShortStr) -> ShortStr {
     ShortStr::from_bytes(kept).expect("a name does not grow by losing bytes")
 }
 
-/// The end of a temporary topic's name. No other name that the broker generates has it.
-const TOPIC_SUFFIX: &str = "~topic";
-
 /// Returns the name of a temporary topic, given a generated name.
 pub(crate) fn of_temporary_topic(generated: &ShortStr) -> ShortStr {
-    ShortStr::truncated(&format!("{generated}{TOPIC_SUFFIX}"))
+    ShortStr::truncated(&format!("{generated}{}", routing::PRIVATE_KEY_SUFFIX))
 }
 
 /// Returns whether a routing key is that of a temporary topic, which may have ended.
 #[inline]
 pub(crate) fn is_temporary_topic(exchange: &ShortStr, key: &ShortStr) -> bool {
-    key.as_bytes().ends_with(TOPIC_SUFFIX.as_bytes())
-        && key.as_bytes().starts_with(b"amq.gen-")
-        && *exchange == "amq.topic"
+    routing::is_private_key(key.as_bytes()) && *exchange == "amq.topic"
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Settings of the broker for logins and senders.
 
+use auth::Spelling;
 use identity::Chain;
 use types::{FieldTable, FieldValue, ShortStr};
 
@@ -29,6 +30,18 @@ impl Default for Security {
 }
 
 impl Security {
+    /// Returns how a user of a login back end writes its names in routing keys, in protocols other than MQTT.
+    pub fn external_spelling(&self, user: &ShortStr, exchange: &ShortStr) -> Spelling {
+        if *exchange != self.mqtt_exchange {
+            Spelling::Literal
+        } else if user.as_bytes().contains(&b'/') {
+            // Its literal form is the topic level of the same name with dots.
+            Spelling::Level
+        } else {
+            Spelling::Both
+        }
+    }
+
     /// Returns the queue that somebody must be allowed to write to, who declares a queue with these arguments: its dead
     /// letters go there through the default exchange. Without a routing key they may go anywhere, and the name is empty,
     /// which only a pattern for all names matches.

@@ -101,6 +101,17 @@ pub fn routing_key(topic: &[u8]) -> Option<ShortStr> {
     ShortStr::from_bytes(translate(topic, b'/').into()).ok()
 }
 
+/// Returns whether a routing key is that of a topic below `$SYS`, which is reserved for the broker.
+#[inline]
+pub fn is_system_key(key: &[u8]) -> bool {
+    key == b"$SYS" || key.starts_with(b"$SYS.")
+}
+
+/// Returns the client id of the Mosquitto bridge that reports its state under a routing key.
+pub fn bridge_of(key: &[u8]) -> Option<Bytes> {
+    key.strip_prefix(b"$SYS.broker.connection.")?.strip_suffix(b".state").map(topic)
+}
+
 /// Returns the topic of a routing key. It is a valid topic name, whatever the key is.
 pub fn topic(key: &[u8]) -> Bytes {
     let topic = translate(key, b'.');

@@ -88,6 +88,7 @@ impl MqttConnection {
         let mut sent = Vec::new();
         for note in found.notes.iter().filter_map(Note::decode) {
             match note {
+                Note::Untrusted => self.rights.is_untrusted = true,
                 Note::Received(id, Some(received)) => self.inbound.restore(id, received),
                 // The queue was declared again, and another message may have that position now.
                 Note::Sent(id, Some(one)) if one.queue.is_some_and(|queue| !found.queues.contains(&queue)) => {

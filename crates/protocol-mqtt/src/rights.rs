@@ -4,8 +4,9 @@ use broker_core::{
     Delivery, TopicRight,
     request::{Disposition, Request, Settled, StateCall},
 };
+use message::mqtt;
 use mqtt_codec::{Error, Reason, topic};
-use types::{SeqRange, ShortStr};
+use types::{QueueId, SeqRange, ShortStr};
 
 use crate::{
     MqttConnection, errors,
@@ -22,6 +23,10 @@ pub(crate) struct Rights {
     pub(crate) waiting: Option<Box<(ShortStr, Delivery, ShortStr)>>,
     questions: u8,
     has_logged: bool,
+    /// See [`Note::Untrusted`](crate::notes::Note::Untrusted).
+    pub(crate) is_untrusted: bool,
+    /// `None` until it is needed after a change of rights.
+    pub(crate) has_denied_filter: Option<bool>,
     /// Set if the will is not permitted any more, and is still stored.
     pub(crate) must_drop_will: bool,
 }
@@ -30,6 +35,11 @@ impl MqttConnection {
     /// Returns the delivery if the client may read it. Otherwise it is discarded, or [waits](Rights::waiting).
     #[inline]
     pub(crate) fn authorize(&mut self, queue: &ShortStr, delivery: Delivery) -> Result<Option<Delivery>, Error> {
+        let key = delivery.message.routing_key.as_bytes();
+        if mqtt::is_system_key(key) && mqtt::bridge_of(key).is_none() {
+            // It has come as a dead letter or through another exchange, and would pass for the broker's own.
+            return self.discard(queue, &delivery).map(|()| None);
+        }
         // The core cancels the consumer of a shared queue instead, whose messages other members may read.
         if self.driver.core.client_mut().reads_all_topics(&self.config.exchange)
             || self.session.queues.qos_of(queue).is_none()
@@ -64,7 +74,7 @@ impl MqttConnection {
 
     /// Returns whether the user is known to lack the right to a shared subscription's filter.
     pub(crate) fn is_share_denied(&mut self, filter: &[u8]) -> bool {
-        let key = topic::split_shared(filter).and_then(|(_, own)| message::mqtt::routing_key(own));
+        let key = topic::split_shared(filter).and_then(|(_, own)| mqtt::routing_key(own));
         key.is_some_and(|key| {
             self.driver.core.client_mut().right_to_read(&self.config.exchange, &key) == TopicRight::Denied
         })
@@ -74,7 +84,7 @@ impl MqttConnection {
     pub(crate) fn recheck_will(&mut self) {
         let client = self.driver.core.client_mut();
         if let Some(key) =
-            self.session.will_key.take_if(|key| client.right_to_write(&self.config.exchange, key) == TopicRight::Denied)
+            self.session.will_key.take_if(|key| client.has_lost_right_to_write(&self.config.exchange, key))
         {
             client.note_refusal(&format!(
                 "dropped the will with the routing key '{key}', which the user may not publish"
@@ -94,17 +104,16 @@ impl MqttConnection {
     }
 
     /// A permission names filters, so a message may be read by any filter that matches it, or by its own topic.
-    fn best_right(&mut self, Delivery { message, .. }: &Delivery) -> (TopicRight, ShortStr) {
-        let mut keys = Vec::new();
+    fn best_right(&mut self, delivery: &Delivery) -> (TopicRight, ShortStr) {
+        let (message, mut keys) = (&delivery.message, Vec::new());
         self.subscriptions.for_each_match(message.routing_key.as_bytes(), &mut |key, _| keys.push(key.clone()));
-        if keys.is_empty() && message.exchange != self.config.exchange {
-            // It has come by an operator's binding, or was sent to the queue itself.
+        if keys.is_empty() && self.trusts_unmatched(delivery) {
             return (TopicRight::Granted, ShortStr::EMPTY);
         }
         keys.push(message.routing_key.clone());
         let mut best = (TopicRight::Denied, ShortStr::EMPTY);
         for key in keys {
-            let right = self.driver.core.client_mut().right_to_read(&self.config.exchange, &key);
+            let right = self.right_to_filter(delivery.queue, &key);
             if right < best.0 {
                 best = (right, key);
             }
@@ -115,10 +124,38 @@ impl MqttConnection {
         best
     }
 
+    /// A binding that an operator has added to the session is a grant to its user.
+    fn right_to_filter(&mut self, queue: QueueId, key: &ShortStr) -> TopicRight {
+        let (client, exchange) = (self.driver.core.client_mut(), &self.config.exchange);
+        match client.right_to_read(exchange, key) {
+            TopicRight::Denied if !self.rights.is_untrusted && client.is_bound_by_other(queue, exchange, key) => {
+                TopicRight::Granted
+            }
+            right => right,
+        }
+    }
+
+    /// A message that matches no filter has come by `CC` or by an operator's binding, or its subscription has ended.
+    fn trusts_unmatched(&mut self, Delivery { queue, message, .. }: &Delivery) -> bool {
+        let is_foreign = message.exchange != self.config.exchange;
+        if is_foreign && self.driver.core.client().is_bound(*queue, &message.exchange) {
+            return true;
+        }
+        if self.rights.is_untrusted {
+            return false;
+        }
+        if self.rights.has_denied_filter.is_none() {
+            let filters: Vec<ShortStr> = self.subscriptions.own.keys().cloned().collect();
+            self.rights.has_denied_filter =
+                Some(filters.iter().any(|key| self.right_to_filter(*queue, key) == TopicRight::Denied));
+        }
+        self.rights.has_denied_filter == Some(false)
+    }
+
     fn discard(&mut self, queue: &ShortStr, delivery: &Delivery) -> Result<(), Error> {
         let client = self.driver.core.client_mut();
         // A user that has lost the queue too, perhaps for a moment, leaves its messages in it.
-        client.check_readable(queue).map_err(|failure| errors::of_failure(&failure))?;
+        client.recheck_readable(queue).map_err(|failure| errors::of_failure(&failure))?;
         if !std::mem::replace(&mut self.rights.has_logged, true) {
             let key = &delivery.message.routing_key;
             client.note_refusal(&format!(

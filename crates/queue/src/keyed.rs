@@ -8,7 +8,9 @@ mod seek;
 
 use types::{ConsumerKey, MessageRef, ShortStr, Timestamp};
 
-pub use self::command::{Claim, Earlier, Handover, KeyedCommand, NewRetained, NewWill, Quota, SessionUser};
+pub use self::command::{
+    Claim, Earlier, Handover, KeyedCommand, NewRetained, NewWill, Quota, SessionUser, UNTRUSTED_NOTE,
+};
 pub(crate) use self::{
     clients::{ClientState, Clients, Presence, Will},
     retained::{Retained, RetainedChange, Retention},
@@ -122,7 +124,8 @@ impl Queue {
         let keyed = self.keyed.get_or_insert_default();
         keyed.retention.quota = claim.quota;
         let change = keyed.clients.user_of(&claim.id, work.now).zip(user).filter(|(old, new)| old.name != new.name);
-        let handover = if change.is_some() { claim.handover } else { Handover::Resume };
+        let changes_user = change.is_some();
+        let handover = if changes_user { claim.handover } else { Handover::Resume };
         let is_clean = claim.is_clean || handover == Handover::Discard;
         let cancels_will = !is_clean && change.is_none_or(|(old, new)| old.will_key == new.will_key);
         let refusal = if handover == Handover::Refuse {
@@ -151,7 +154,10 @@ impl Queue {
             None if !is_clean => Earlier::Unknown,
             Some(_) | None => Earlier::Ended,
         };
-        let old = old.filter(|_| earlier == Earlier::Resumed);
+        let mut old = old.filter(|_| earlier == Earlier::Resumed);
+        if changes_user && let Some(old) = &mut old {
+            old.notes.insert(UNTRUSTED_NOTE, bytes::Bytes::from_static(&[1]));
+        }
         let presence = Presence::Connected { owner, earlier };
         let user = user.map(|user| SessionUser { name: user.name.compact(), will_key: user.will_key.compact() });
         let client = ClientState {

@@ -39,4 +39,5 @@ pub use route::{RouteOutcome, Routed};
 pub use routes::Routes;
 pub use table::{Binding, Destination, ExchangeInfo, Table};
 pub use targets::QueueRef;
+pub use topic::{PRIVATE_KEY_SUFFIX, is_private_key};
 pub use trace::{Stop, Trace};

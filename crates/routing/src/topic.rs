@@ -194,6 +194,15 @@ fn steps(pattern: &ShortStr) -> impl Iterator<Item = Step> {
     })
 }
 
+/// The end of a [private key](is_private_key).
+pub const PRIVATE_KEY_SUFFIX: &str = "~topic";
+
+/// Returns whether a key is that of a temporary topic, which the broker has named. No wildcard matches it.
+#[inline]
+pub fn is_private_key(key: &[u8]) -> bool {
+    key.starts_with(b"amq.gen-") && key.ends_with(PRIVATE_KEY_SUFFIX.as_bytes())
+}
+
 /// Returns the words of a key. The empty key has none.
 pub(crate) fn words(key: &[u8]) -> impl Iterator<Item = &[u8]> {
     let some = (!key.is_empty()).then_some(key);

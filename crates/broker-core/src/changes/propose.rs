@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use metadata::{Command, Creator, Reply};
+use metadata::{Command, Machine, Reply};
 use replication::AppliedChange;
 use telemetry::TaskKind;
 
@@ -20,10 +20,10 @@ pub(crate) fn propose(
     to: Address,
     operation: u64,
     mut command: Command,
-    creator: Creator,
+    attribute: impl FnOnce(&Machine, Command) -> Command,
 ) {
     let follow = Follow::of(backend, &mut command);
-    let command = backend.metadata.read().attribute(command, creator);
+    let command = attribute(&backend.metadata.read(), command);
     let change = backend.metadata.change(command);
     let (backend, mailbox) = (Arc::clone(backend), Arc::clone(mailbox));
     telemetry::spawn(TaskKind::Background, "metadata-proposal", async move {

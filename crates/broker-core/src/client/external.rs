@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use auth::Credentials;
 use bytes::Bytes;
+use futures_util::future::join_all;
 use identity::{Change, Identity, Login, Question};
 use origin::Authority;
 use telemetry::{TaskKind, audit};
@@ -30,6 +31,8 @@ pub(crate) struct External {
     pub(super) unanswered: Vec<Question>,
     /// Set while things are checked again that were allowed before: they stay so until the back end says no.
     pub(super) is_rechecking: bool,
+    /// The questions of such checks to which no current answer is known.
+    pub(super) doubts: Vec<Question>,
     /// The name for a queue that the server names, kept until the back end has answered about it.
     pub(super) drawn_name: Option<ShortStr>,
     /// The user name that came with the secret.
@@ -80,16 +83,25 @@ impl Client {
         }
         let identity = Arc::clone(&external.identity);
         self.mail_later(async move {
-            for question in &questions {
-                if !identity.find_out(vhost.as_bytes(), question).await
-                    && identity.is_undecided(vhost.as_bytes(), question)
-                {
-                    break;
-                }
-            }
+            are_allowed(&identity, &vhost, &questions).await;
             then
         });
         true
+    }
+
+    /// Asks the back end about what a recheck has taken for granted. A refusal causes another recheck.
+    pub(super) fn ask_doubts(&mut self) {
+        let Some(external) = self.external.as_mut().filter(|external| !external.doubts.is_empty()) else { return };
+        let (identity, doubts, vhost) =
+            (Arc::clone(&external.identity), std::mem::take(&mut external.doubts), self.vhost.clone());
+        self.mail_later(async move {
+            let has_refusal = !are_allowed(&identity, &vhost, &doubts).await;
+            let is_denied = |question| {
+                identity.allows(vhost.as_bytes(), question, &[]) == Some(false)
+                    && !identity.is_undecided(vhost.as_bytes(), question)
+            };
+            if has_refusal && doubts.iter().any(is_denied) { Mail::RightsChanged } else { Mail::Wake }
+        });
     }
 
     /// Takes the rights of an identity from now on, and returns its user.
@@ -101,6 +113,7 @@ impl Client {
             has_expired: false,
             unanswered: Vec::new(),
             is_rechecking: false,
+            doubts: Vec::new(),
             drawn_name: None,
             claimed,
             number: self.rights_version,
@@ -204,4 +217,17 @@ impl Client {
         self.forget_grants();
         self.emit(ClientEvent::RightsChanged);
     }
+}
+
+/// Asks a back end until it refuses. A refusal is cached only briefly, so it has to be acted on at once.
+async fn are_allowed(identity: &Identity, vhost: &ShortStr, questions: &[Question]) -> bool {
+    /// Half of the requests that a back end takes at once.
+    const AT_ONCE: usize = 8;
+    for some in questions.chunks(AT_ONCE) {
+        let answers = join_all(some.iter().map(|question| identity.find_out(vhost.as_bytes(), question))).await;
+        if answers.contains(&false) {
+            return false;
+        }
+    }
+    true
 }

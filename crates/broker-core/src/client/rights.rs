@@ -95,6 +95,7 @@ impl Client {
     /// Begins or ends checks of things that were allowed before, and cannot wait for a back end.
     pub(crate) fn set_rechecking(&mut self, is_rechecking: bool) {
         self.external.iter_mut().for_each(|external| external.is_rechecking = is_rechecking);
+        self.ask_doubts();
     }
 
     /// Forgets what the user may do, and the routes that were allowed, to look them up anew.
@@ -152,12 +153,18 @@ impl Client {
         let (question, hosts) = (question(), self.certified.as_ref().map_or(&[][..], |certified| &certified.hosts));
         let spelling = match &question {
             _ if self.client_id.is_some() => Spelling::Level,
-            Question::Topic(_, exchange, _) if *exchange == self.services.security().mqtt_exchange => Spelling::Both,
+            Question::Topic(_, exchange, _) => {
+                self.services.security().external_spelling(&external.identity.name, exchange)
+            }
             _ => Spelling::Literal,
         };
-        let answer = external.identity.allows_as(vhost.unwrap_or(&self.vhost).as_bytes(), &question, hosts, spelling);
-        if answer.is_none() && !external.is_rechecking {
-            external.unanswered = vec![question];
+        let vhost = vhost.unwrap_or(&self.vhost).as_bytes();
+        let answer = external.identity.allows_as(vhost, &question, hosts, spelling);
+        match answer {
+            None if external.is_rechecking => external.doubts.push(question),
+            None => external.unanswered = vec![question],
+            Some(false) if external.is_rechecking => return Some(external.identity.is_undecided(vhost, &question)),
+            Some(_) => {}
         }
         Some(answer.unwrap_or(external.is_rechecking))
     }

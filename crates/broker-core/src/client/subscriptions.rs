@@ -2,9 +2,10 @@
 
 use auth::{Access, Kind, Pattern};
 use identity::Question;
-use metadata::subscriptions;
+use message::mqtt;
+use metadata::{Binding, Destination, subscriptions};
 use telemetry::audit;
-use types::ShortStr;
+use types::{FieldTable, QueueId, ShortStr};
 
 use super::Client;
 use crate::{
@@ -31,9 +32,38 @@ impl Client {
         self.topic_right(Access::Read, exchange, key)
     }
 
-    /// Returns the right to publish with it.
-    pub fn right_to_write(&mut self, exchange: &ShortStr, key: &ShortStr) -> TopicRight {
-        self.topic_right(Access::Write, exchange, key)
+    /// Returns whether the client has lost the right to publish with a key.
+    pub fn has_lost_right_to_write(&mut self, exchange: &ShortStr, key: &ShortStr) -> bool {
+        self.set_rechecking(true);
+        let right = self.topic_right(Access::Write, exchange, key);
+        self.set_rechecking(false);
+        right == TopicRight::Denied
+    }
+
+    /// Returns whether a queue has any binding from an exchange.
+    pub fn is_bound(&self, queue: QueueId, exchange: &ShortStr) -> bool {
+        let destination = Destination::Queue(queue);
+        self.services.metadata().read().bindings_between(self.vhost.as_bytes(), exchange, &destination).next().is_some()
+    }
+
+    /// Returns whether another user is known to have made a binding without arguments.
+    pub fn is_bound_by_other(&self, queue: QueueId, exchange: &ShortStr, key: &ShortStr) -> bool {
+        let binding = Binding {
+            vhost: self.vhost.clone(),
+            source: exchange.clone(),
+            destination: Destination::Queue(queue),
+            routing_key: key.clone(),
+            arguments: FieldTable::default(),
+        };
+        self.services.metadata().read().creator_of(&binding).is_some_and(|creator| *creator != self.user_name())
+    }
+
+    /// Checks again that the user may read a queue, without waiting for a back end.
+    pub fn recheck_readable(&mut self, queue: &ShortStr) -> Result<(), Failure> {
+        self.set_rechecking(true);
+        let checked = self.check_readable(queue);
+        self.set_rechecking(false);
+        checked
     }
 
     /// Returns whether no topic of an MQTT client needs a check. The exchange must be the same in each call.
@@ -71,7 +101,7 @@ impl Client {
     }
 
     /// Refuses with 403 unless the user may read a queue, and the topics that the queue subscribes to for it.
-    pub fn check_readable(&mut self, queue: &ShortStr) -> Result<(), Failure> {
+    pub(crate) fn check_readable(&mut self, queue: &ShortStr) -> Result<(), Failure> {
         self.check_queue(queue, Bindings::ToRead)
     }
 
@@ -104,9 +134,9 @@ impl Client {
                 )));
             }
         }
-        let is_system = *key == "$SYS" || key.as_bytes().starts_with(b"$SYS.");
         if access == Access::Write
-            && is_system
+            && mqtt::is_system_key(key.as_bytes())
+            && !self.has_all_rights
             && *exchange == self.services.security().mqtt_exchange
             && !self.is_bridge_state(key)
         {
@@ -174,9 +204,9 @@ impl Client {
         TopicRight::Granted
     }
 
-    /// A Mosquitto bridge reports its state there, also by its will.
+    /// Any protocol may carry a bridge's state, since links forward it.
     fn is_bridge_state(&self, key: &ShortStr) -> bool {
-        let topic = message::mqtt::topic(key.as_bytes());
-        self.client_id.as_ref().is_some_and(|id| topic == format!("$SYS/broker/connection/{id}/state"))
+        mqtt::bridge_of(key.as_bytes())
+            .is_some_and(|bridge| self.client_id.as_ref().is_none_or(|id| bridge == id.as_bytes()))
     }
 }

@@ -2,8 +2,8 @@
 
 use auth::{Access, Kind};
 use identity::Question;
-use metadata::{Destination, Event, Machine, subscriptions};
-use types::ShortStr;
+use metadata::{Destination, Event, Machine, Queue, subscriptions};
+use types::{FieldValue, ShortStr};
 
 use super::{Services, mailbox::Mail};
 
@@ -42,11 +42,17 @@ impl Services {
             return Vec::new();
         }
         let (destination, mut questions, mut last_source) = (Destination::Queue(queue.id), Vec::new(), None);
+        let defined = self.defined_binding(queue);
         for binding in machine.bindings_to(vhost, &destination) {
             let creator = || machine.creator_of(&binding.to_binding(reader.vhost));
+            // A further binding of a subscription that defines its own is a grant, as on any other queue.
+            let is_subscription = is_subscription
+                && defined
+                    .as_ref()
+                    .is_none_or(|(exchange, key)| exchange == binding.source && key == binding.routing_key);
             let counts = match wanted {
                 Bindings::ToRead => is_subscription || creator() == Some(reader.user),
-                Bindings::OfOthers => creator().is_some_and(|creator| creator != reader.user),
+                Bindings::OfOthers => is_subscription && creator().is_some_and(|creator| creator != reader.user),
             };
             if !counts {
                 continue;
@@ -62,13 +68,24 @@ impl Services {
         questions
     }
 
+    /// Returns the exchange and the key that a subscription has by its name or its arguments.
+    fn defined_binding(&self, queue: &Queue) -> Option<(ShortStr, ShortStr)> {
+        if let Some(share) = queue.name.as_bytes().strip_prefix(subscriptions::SHARE_PREFIX.as_bytes()) {
+            let filter = share.splitn(2, |byte| *byte == b'/').nth(1)?;
+            return Some((self.security().mqtt_exchange.clone(), message::mqtt::routing_key(filter)?));
+        }
+        let FieldValue::Table(fields) = queue.arguments.get(subscriptions::ARGUMENT)? else { return None };
+        let field = |name| ShortStr::copy_from(fields.get(name)?.as_str()?).ok();
+        field("exchange").zip(field("key")).filter(|_| queue.owner.is_none())
+    }
+
     /// Has the consumers that a change of metadata concerns check their rights again.
     pub(crate) fn recheck_readers(&self, machine: &Machine, event: &Event) {
         if let Event::PermissionsChanged { user, .. } | Event::TopicPermissionsChanged { user, .. } = event {
             self.registry().post_to(|entry| entry.user.as_ref() == Some(user), || Mail::RightsChanged);
         } else if let Event::Bound(binding) = event
             && let Destination::Queue(queue) = binding.destination
-            && machine.queue_by_id(queue).is_some_and(metadata::Queue::is_named_subscription)
+            && machine.queue_by_id(queue).is_some_and(Queue::is_named_subscription)
         {
             self.registry().queue_bound(queue);
         }

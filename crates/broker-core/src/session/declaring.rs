@@ -119,6 +119,13 @@ impl Declaring {
         self.operations.set(caller, step);
         let (backend, mailbox) = (cx.shared.client.services.backend(), &cx.shared.client.mailbox);
         cx.shared.client.services.holdings_grew(crate::services::pressure::declared_bytes(&command));
-        changes::propose(backend, mailbox, endpoint.address(), caller.operation, command, cx.shared.client.creator());
+        let client = &cx.shared.client;
+        changes::propose(backend, mailbox, endpoint.address(), caller.operation, command, |machine, command| {
+            if client.has_client_id() {
+                machine.attribute_for_quotas(command, client.creator())
+            } else {
+                machine.attribute(command, client.creator())
+            }
+        });
     }
 }

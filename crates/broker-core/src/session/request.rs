@@ -6,7 +6,8 @@
 mod state;
 
 pub use self::state::{
-    Claim, Earlier, Lease, Quota, RETAINED_PER_UPDATE_MAX, Scan, StateCall, StateResponse, SurveyedQueue, Will,
+    Claim, Earlier, Lease, Quota, RETAINED_PER_UPDATE_MAX, Scan, StateCall, StateResponse, SurveyedQueue,
+    UNTRUSTED_NOTE, Will,
 };
 
 use std::sync::Arc;

@@ -121,9 +121,19 @@ impl Caller {
         }
         let is_topic = app.broker.read_metadata().is_topic_exchange(vhost.as_bytes(), source.as_bytes());
         let question = Question::Topic(Access::Read, source.clone(), key.clone());
+        let spelling = app.broker.security().external_spelling(user, source);
+        let allows = async |identity: &identity::Identity| match identity.allows_as(
+            vhost.as_bytes(),
+            &question,
+            &[],
+            spelling,
+        ) {
+            Some(answer) => answer,
+            None => identity.find_out(vhost.as_bytes(), &question).await,
+        };
         match self.deciding() {
             None => app.broker.check_topic(user, vhost, Access::Read, (source, key)),
-            Some(identity) if !is_topic || identity.find_out(vhost.as_bytes(), &question).await => Ok(()),
+            Some(identity) if !is_topic || allows(identity).await => Ok(()),
             Some(_) => Err(text::topic_refused(Access::Read, key.as_bytes(), source, vhost, user)),
         }
         .map_err(Failure::access_refused)

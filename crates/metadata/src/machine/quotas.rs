@@ -7,7 +7,7 @@ use types::{ShortStr, Timestamp};
 use super::Machine;
 use crate::{
     Binding, Command, ConnectionId, Event, LimitReached, Measure, Quota, Quotas, Refusal, Reply, Target, Tenant,
-    binding::BindingKey, commands::put_vhost::PREDECLARED, subscriptions,
+    binding::BindingKey, commands::put_vhost::PREDECLARED,
 };
 
 /// The client that has created an exchange or a binding.
@@ -155,8 +155,17 @@ impl Machine {
 
     /// Wraps a command in [`Command::Attributed`] if a quota or a topic permission needs to know its creator.
     pub fn attribute(&self, command: Command, creator: Creator) -> Command {
+        if self.needs_subscriber(&command) {
+            Command::Attributed(creator, Box::new(command))
+        } else {
+            self.attribute_for_quotas(command, creator)
+        }
+    }
+
+    /// Does so only for a quota. That suffices for an MQTT client, whose bindings are many and all its own.
+    pub fn attribute_for_quotas(&self, command: Command, creator: Creator) -> Command {
         let Some((vhost, measure)) = subject(&command) else { return command };
-        if self.quotas_of_creator(&creator, vhost, measure).is_empty() && !self.needs_subscriber(&command) {
+        if self.quotas_of_creator(&creator, vhost, measure).is_empty() {
             return command;
         }
         Command::Attributed(creator, Box::new(command))
@@ -174,7 +183,6 @@ impl Machine {
         let (vhost, Target::Queue(queue)) = (bind.vhost.as_bytes(), &bind.destination) else { return false };
         self.has_format_4()
             && self.is_topic_exchange(vhost, bind.source.as_bytes())
-            && !subscriptions::is_session(queue.as_bytes())
             && self.queue(vhost, queue.as_bytes()).is_none_or(|queue| queue.owner.is_none())
     }
 

@@ -52,6 +52,9 @@ pub struct Claim {
     pub handover: Handover,
 }
 
+/// The name of the note that a session gets when it passes to another user. Its value is 1.
+pub const UNTRUSTED_NOTE: ShortStr = ShortStr::from_static("u");
+
 /// The user that a session belongs to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SessionUser {

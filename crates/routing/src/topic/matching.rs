@@ -30,6 +30,12 @@ pub(crate) struct Scratch {
 impl Topic {
     /// Adds the destinations of all patterns that match.
     pub(crate) fn find(&self, key: &[u8], routes: &mut Routes) {
+        if super::is_private_key(key) {
+            let exact = words(key).try_fold(ROOT, |node, word| self.at(node).words.get(word));
+            exact.into_iter().for_each(|node| routes.extend(&self.at(node).targets));
+            return routes.count(1);
+        }
+
         let mut scratch = std::mem::take(&mut routes.scratch);
         scratch.begin(key);
         self.visit_at(ROOT, 0, key, &mut scratch, routes);

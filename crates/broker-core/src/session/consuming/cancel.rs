@@ -89,10 +89,7 @@ impl Consuming {
         let client = &mut cx.shared.client;
         let name = client.services.metadata().read().queue_by_id(consumer.queue).map(|queue| queue.name.clone());
         let Some(name) = name else { return };
-        client.set_rechecking(true);
-        let checked = client.check_readable(&name);
-        client.set_rechecking(false);
-        if let Err(failure) = checked {
+        if let Err(failure) = client.recheck_readable(&name) {
             audit::access_refused(&client.who(), &failure.text);
             self.revoke(cx, endpoint, number, is_deleting);
         }

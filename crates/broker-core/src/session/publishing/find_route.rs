@@ -172,9 +172,6 @@ impl Publishing {
         }
         check_destinations(shared, publish, more_keys)?;
         let mut route = Route::of(&shared.routes);
-        if is_topic && crate::names::is_temporary_topic(&publish.exchange, &publish.routing_key) {
-            keep_private(shared, publish, &mut route);
-        }
         let has_replies = publish.exchange.is_empty() && add_replies(shared, &mut route, publish, more_keys);
         let route = self.shared_with_last(route);
         if cacheable && !has_replies {
@@ -247,19 +244,6 @@ fn check_destinations(shared: &mut Shared, publish: &Publish, more_keys: &[Bytes
         .guard(&machine, shared.client.variables(), &keys)
         .of_mqtt(publish.format == message::Format::Mqtt)
         .check(&publish.exchange, &shared.routes)
-}
-
-/// Limits the route of a temporary topic to the queues that are bound with its own key, which only its connection can do.
-fn keep_private(shared: &Shared, publish: &Publish, route: &mut Route) {
-    let (machine, vhost) = (shared.client.services.metadata().read(), shared.client.vhost.as_bytes());
-    let has_key = |queue| {
-        let destination = metadata::Destination::Queue(queue);
-        machine
-            .bindings_between(vhost, &publish.exchange, &destination)
-            .any(|binding| *binding.routing_key == publish.routing_key)
-    };
-    route.parts.retain_mut(|part| part.retain(has_key));
-    route.is_routed = !route.parts.is_empty();
 }
 
 /// Adds the direct reply-to queues that routing keys name; returns whether any key is such a name. A reply whose asker

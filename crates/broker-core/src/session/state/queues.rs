@@ -71,16 +71,24 @@ pub(super) fn check_claim(client: &mut Client, claim: &Claim) -> Result<(), Fail
 
 /// Returns what the client may do with the session if that is another user's.
 pub(super) fn handover(client: &mut Client, claim: &Claim) -> Result<Handover, Failure> {
-    if claim.is_clean || client.reads_all_topics(&claim.exchange) {
+    if claim.is_clean {
         return Ok(Handover::Resume);
     }
+    let reads_all = client.reads_all_topics(&claim.exchange);
     let (mut to_resume, mut to_discard) = (Vec::new(), Vec::new());
     let (machine, vhost) = (client.services.metadata().read(), client.vhost.as_bytes());
     for queue in claim.queues.iter().filter_map(|name| machine.queue(vhost, name.as_bytes())) {
         to_discard.push(Question::resource(Access::Configure, Kind::Queue, &queue.name));
         to_resume.push(Question::resource(Access::Read, Kind::Exchange, &claim.exchange));
-        for binding in machine.bindings_between(vhost, &claim.exchange, &Destination::Queue(queue.id)) {
-            to_resume.push(Question::Topic(Access::Read, claim.exchange.clone(), binding.routing_key.clone()));
+        for binding in machine.bindings_to(vhost, &Destination::Queue(queue.id)) {
+            if *binding.source != claim.exchange {
+                to_resume.push(Question::resource(Access::Read, Kind::Exchange, binding.source));
+            } else if reads_all {
+                continue;
+            }
+            if machine.is_topic_exchange(vhost, binding.source.as_bytes()) {
+                to_resume.push(Question::Topic(Access::Read, binding.source.clone(), binding.routing_key.clone()));
+            }
         }
     }
     drop(machine);

@@ -129,7 +129,7 @@ pub(super) fn scanned(
         let Ok(Stored { message, stamp, .. }) = Stored::decode(record.clone()) else { return !record.is_empty() };
         let keys = [message.routing_key.as_bytes()];
         let guard = services.senders().guard_of_stored(&machine, vhost.as_bytes(), &stamp, &keys).direct();
-        message.exchange == scan.exchange && guard.check_queue(queue).is_ok()
+        message.exchange == scan.exchange && !routing::is_private_key(keys[0]) && guard.check_queue(queue).is_ok()
     });
     drop(machine);
     Ok(StateResponse::Retained { messages: consuming::shown(cx, queue, page.records)?, next: page.next_key })

@@ -120,3 +120,33 @@ async fn a_client_may_publish_only_its_own_bridge_state_below_sys() {
         }
     }
 }
+
+#[tokio::test]
+async fn the_messages_of_an_ended_subscription_do_not_go_to_another_user() {
+    let (fake, broker) = start().await;
+    permit_topics(&fake, "app", r"^b\.");
+    let (mut owner, _) = Peer::connect(&broker, Config::default(), persistent(Version::V5)).await;
+    owner.ask(&subscribe("a/b", Qos::AtLeastOnce)).await;
+    assert_eq!(publishes(&owner.ask(&Packet::Publish(message(Qos::AtLeastOnce, "m"))).await), 1);
+    owner.ask(&Packet::Unsubscribe { id: 3, properties: Default::default(), filters: vec!["a/b".into()] }).await;
+    owner.hang_up().await;
+    assert_eq!(visit(&broker, Config::default(), as_app()).await, (Reason::SUCCESS, true, 0));
+}
+
+#[tokio::test]
+async fn an_operators_binding_is_a_grant_to_a_session_and_does_not_end_a_share() {
+    for (filter, queue) in [("b/c", "mqtt-subscription-cqos1"), ("$share/g/b/c", "mqtt-share-g/b/c")] {
+        let (fake, broker) = start().await;
+        permit_topics(&fake, "app", r"^b\.");
+        let (mut peer, _) = Peer::connect(&broker, Config::default(), as_app()).await;
+        peer.ask(&subscribe(filter, Qos::AtLeastOnce)).await;
+        let mut operator = Client::connect(&broker).await;
+        operator.send(1, binding(queue));
+        operator.expect::<queue::BindOk>().await;
+        publish(&broker).await;
+        assert_eq!(publishes(&peer.take().await), 1, "{filter}");
+        peer.hang_up().await;
+        publish(&broker).await;
+        assert_eq!(visit(&broker, Config::default(), as_app()).await, (Reason::SUCCESS, true, 1), "{filter}");
+    }
+}
