@@ -62,16 +62,19 @@ def test_a_local_end_has_the_rights_of_the_user_who_set_it(near):
         near.link("failed", reason)
 
 
-def test_passwords_show_only_in_an_export_and_survive_an_edit(near, other):
+def test_passwords_show_only_to_administrators_and_survive_an_edit(near, other):
     near.define(
         "shovel", src_uri=other.uri(), src_queue="in", dest_uri=near.local, dest_queue="out", add_forward_headers=True
     )
     near.link()
     path = f"parameters/shovel/{near.name}/link"
-    for shown in "parameters", path, "shovels", f"shovels/vhost/{near.name}/link", "quorate/links", "connections":
+    for shown in "shovels", "quorate/links", "connections":
         assert PASSWORD not in str(near.broker.api("GET", shown)), shown
-    value = near.broker.api("GET", path)["value"] | {"dest-queue": "next"}
-    near.tag_user("policymaker")
+    near.tag_user("policymaker,monitoring")
+    for shown in "parameters", f"parameters/shovel/{near.name}", f"shovels/vhost/{near.name}/link", path:
+        assert other.uri() in str(near.broker.api("GET", shown)), shown
+        assert PASSWORD not in str(near.broker.api("GET", shown, None, near.login)), shown
+    value = near.broker.api("GET", path, None, near.login)["value"] | {"dest-queue": "next"}
     assert near.broker.request("PUT", path, {"value": value}, near.login)[0] == 400
     assert near.broker.request("POST", f"quorate/links/shovel/{near.name}/link/start", None, near.login)[0] == 401
     near.broker.api("PUT", path, {"value": value})

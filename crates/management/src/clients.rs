@@ -19,6 +19,7 @@ use broker_core::{
 };
 use serde_json::{Value, json};
 
+pub(crate) use self::channel::written as time_text;
 use self::question::Id;
 use crate::{ClientsOf, fields};
 

@@ -53,6 +53,8 @@ pub(crate) struct Rule {
     pub(crate) access: Access,
     /// Whether the user whom the path names may use the route regardless of `access`.
     pub(crate) admits_named_user: bool,
+    /// Set if an administrator gets the handler's answer for a virtual host that does not exist.
+    pub(crate) admits_missing_vhost: bool,
     /// Whether the names in the path are bytes rather than text, which decides how a malformed one is refused.
     pub(crate) has_binary_names: bool,
     pub(crate) body_bytes_max: usize,
@@ -127,6 +129,7 @@ impl Routes {
         let rule = Rule {
             access,
             admits_named_user: false,
+            admits_missing_vhost: false,
             has_binary_names: self.has_binary_names,
             body_bytes_max: REQUEST_BODY_BYTES_MAX,
         };
@@ -137,6 +140,12 @@ impl Routes {
     /// Opens the route that was added last to the user whom its path names, too.
     pub(crate) fn or_named_user(mut self) -> Self {
         self.entries.last_mut().expect("a route was added").rule.admits_named_user = true;
+        self
+    }
+
+    /// Lets an administrator use the last route with a virtual host that does not exist.
+    pub(crate) fn or_missing_vhost(mut self) -> Self {
+        self.entries.last_mut().expect("a route was added").rule.admits_missing_vhost = true;
         self
     }
 

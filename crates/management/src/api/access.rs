@@ -48,6 +48,7 @@ async fn authorize(app: &App, rule: Rule, caller: &Caller, parts: &mut Parts) ->
         Access::Everybody | Access::User => Ok(()),
         Access::Monitoring => caller.monitors(),
         Access::Administrator => caller.administrates(),
+        Access::Vhost if rule.admits_missing_vhost && caller.administrates().is_ok() => Ok(()),
         Access::Vhost | Access::VhostOrMonitoring | Access::Permitted | Access::Policymaker => {
             let vhost = parameter(rule, parts, "vhost").await?;
             authorize_in_vhost(app, rule.access, caller, &parts.method, vhost.as_deref())

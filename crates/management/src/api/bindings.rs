@@ -82,9 +82,11 @@ pub(super) fn routes() -> Routes {
         .get(Vhost, "Lists the bindings of a virtual host", of_vhost)
         .at("/bindings/{vhost}/e/{source}/q/{destination}")
         .get(Vhost, "Lists the bindings from an exchange to a queue", between)
+        .or_missing_vhost()
         .post(Permitted, "Binds a queue to an exchange", bind)
         .at("/bindings/{vhost}/e/{source}/e/{destination}")
         .get(Vhost, "Lists the bindings from an exchange to another", between)
+        .or_missing_vhost()
         .post(Permitted, "Binds an exchange to another", bind)
         .at("/bindings/{vhost}/e/{source}/q/{destination}/{properties_key}")
         .get(Vhost, "Shows a binding of a queue", one)
@@ -124,13 +126,13 @@ async fn of_source(State(app): State<App>, Names([vhost, name]): Names<2>, query
             .chain(machine.bindings_from(vhost.as_bytes(), &source).filter_map(|one| Shown::of(&machine, &vhost, one)))
             .collect()
     };
-    check_exchange(&app, &vhost, &source)?;
+
     answer(&query, bindings)
 }
 
 async fn of_destination(State(app): State<App>, Names([vhost, name]): Names<2>, query: ListQuery) -> Outcome {
     let name = exchange(name);
-    check_exchange(&app, &vhost, &name)?;
+
     let bindings: Vec<Shown> = {
         let (machine, destination) = (app.broker.read_metadata(), Destination::Exchange(name));
         let bindings = machine.bindings_to(vhost.as_bytes(), &destination);
@@ -153,11 +155,7 @@ async fn of_queue(State(app): State<App>, Names([vhost, name]): Names<2>, query:
 }
 
 async fn between(State(app): State<App>, ends: Ends, query: ListQuery) -> Outcome {
-    let bindings: Vec<Shown> = {
-        let machine = app.broker.read_metadata();
-        ends.check(&machine)?;
-        ends.bindings(&machine)
-    };
+    let bindings = ends.bindings(&app.broker.read_metadata());
     answer(&query, bindings)
 }
 
@@ -199,18 +197,6 @@ fn name_of(target: &Target) -> &ShortStr {
 }
 
 impl Ends {
-    /// Checks that both ends are there.
-    fn check(&self, machine: &Machine) -> Result<(), Failure> {
-        let vhost = self.vhost.as_bytes();
-        let has = |name: &ShortStr| name.is_empty() || machine.exchange(vhost, name.as_bytes()).is_some();
-        let is_there = has(&self.source)
-            && match &self.destination {
-                Target::Queue(name) => machine.queue(vhost, name.as_bytes()).is_some(),
-                Target::Exchange(name) => has(name),
-            };
-        if is_there { Ok(()) } else { Err(Failure::not_found()) }
-    }
-
     /// Returns the bindings between the ends.
     fn bindings(&self, machine: &Machine) -> Vec<Shown> {
         let vhost = self.vhost.as_bytes();
@@ -234,11 +220,6 @@ impl Ends {
         let at = exact.or_else(|| keys.iter().position(|key| form_decoded(key) == self.key))?;
         Some(all.swap_remove(at))
     }
-}
-
-fn check_exchange(app: &App, vhost: &ShortStr, name: &ShortStr) -> Result<(), Failure> {
-    let is_there = name.is_empty() || app.broker.read_metadata().exchange(vhost.as_bytes(), name.as_bytes()).is_some();
-    if is_there { Ok(()) } else { Err(Failure::not_found()) }
 }
 
 /// Returns all bindings of a vhost, with those of the default exchange, which are not stored.

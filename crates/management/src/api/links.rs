@@ -103,8 +103,8 @@ async fn all(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcom
     answer(&query, links, |link| caller.knows(&app.broker.read_metadata(), link.id.vhost.as_bytes()), view::link)
 }
 
-async fn shovel(app: State<App>, Path((vhost, name)): Path<(String, String)>) -> Outcome {
-    parameters::one(app, Path((Component::Shovel.name().to_owned(), vhost, name))).await
+async fn shovel(app: State<App>, caller: Caller, Path((vhost, name)): Path<(String, String)>) -> Outcome {
+    parameters::one(app, caller, Path((Component::Shovel.name().to_owned(), vhost, name))).await
 }
 
 async fn delete_shovel(app: State<App>, caller: Caller, Path((vhost, name)): Path<(String, String)>) -> Outcome {

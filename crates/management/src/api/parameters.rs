@@ -80,27 +80,38 @@ fn seen(app: &App, caller: &Caller, query: &ListQuery, component: Option<&str>) 
     let machine = app.broker.read_metadata();
     let parameters = listed::list(&machine, component, |vhost| caller.sees(&machine, vhost.as_bytes()));
     drop(machine);
-    answer(query, parameters)
+    answer(caller, query, parameters)
 }
 
-fn answer(query: &ListQuery, parameters: Vec<Parameter>) -> Outcome {
-    query.without_page().answer_rows(parameters, |one| [one.vhost.as_bytes(), one.name.as_bytes()], |one, _| one.show())
+/// An administrator reads a parameter back as it was written: tools compare the two, and replace a link that differs.
+fn view_for(caller: &Caller) -> fn(&Parameter) -> Value {
+    if caller.administrates().is_ok() { Parameter::export } else { Parameter::show }
+}
+
+fn answer(caller: &Caller, query: &ListQuery, parameters: Vec<Parameter>) -> Outcome {
+    let show = view_for(caller);
+    query.without_page().answer_rows(
+        parameters,
+        |one| [one.vhost.as_bytes(), one.name.as_bytes()],
+        move |one, _| show(one),
+    )
 }
 
 async fn of_vhost(
     State(app): State<App>,
+    caller: Caller,
     Path((component, vhost)): Path<(String, String)>,
     query: ListQuery,
 ) -> Outcome {
-    answer(&query, in_vhost(&app, &component, &vhost))
+    answer(&caller, &query, in_vhost(&app, &component, &vhost))
 }
 
 fn in_vhost(app: &App, component: &str, vhost: &str) -> Vec<Parameter> {
     listed::list(&app.broker.read_metadata(), Some(component), |name| *name == *vhost)
 }
 
-pub(crate) async fn one(State(app): State<App>, Path((component, vhost, name)): Named) -> Outcome {
-    found_or_not(in_vhost(&app, &component, &vhost).iter().find(|one| one.name == *name).map(Parameter::show))
+pub(crate) async fn one(State(app): State<App>, caller: Caller, Path((component, vhost, name)): Named) -> Outcome {
+    found_or_not(in_vhost(&app, &component, &vhost).iter().find(|one| one.name == *name).map(view_for(&caller)))
 }
 
 pub(crate) async fn put(

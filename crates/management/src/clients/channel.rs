@@ -96,7 +96,7 @@ fn consumers(of: &Of, site: &Site<'_>) -> Value {
 }
 
 /// Writes a time as RabbitMQ does: in UTC, with milliseconds.
-fn written(time: Timestamp) -> Option<String> {
+pub(crate) fn written(time: Timestamp) -> Option<String> {
     let form =
         time::macros::format_description!("[year]-[month]-[day]T[hour]:[minute]:[second].[subsecond digits:3]+00:00");
     let nanoseconds = i128::from(time.0) * 1_000_000;

@@ -74,7 +74,6 @@ async fn missing_ends_and_the_default_exchange_are_refused_as_in_rabbitmq() {
         ("POST /api/bindings/%2F/e/amq.topic/e/none", 404, "no exchange 'none' in vhost '/'"),
         ("POST /api/bindings/none/e/amq.topic/q/q", 404, "Not Found"),
         ("POST /api/bindings/%2F/e/amq.default/q/q", 401, "Access refused."),
-        ("GET /api/bindings/%2F/e/none/q/q", 404, "Not Found"),
         ("GET /api/bindings/%2F/e/amq.topic/q/q/~", 404, "Not Found"),
     ] {
         let (answered, text) = call(&server, route, &Value::Null).await;

@@ -34,7 +34,11 @@ pub(super) fn federation(Status { id, ends, consumer_tag, activity, .. }: &Statu
         view["consumer_tag"] = json!(consumer_tag);
     }
     match activity.state {
-        State::Running | State::Blocked => view["local_connection"] = json!(id.to_string()),
+        State::Running | State::Blocked => {
+            view["local_connection"] = json!(id.to_string());
+            let message_stats = json!({"publish": activity.forwarded, "confirm": activity.forwarded});
+            view["local_channel"] = json!({"messages_unconfirmed": activity.pending, "message_stats": message_stats});
+        }
         State::Failed | State::Stopped => view["error"] = json!(activity.reason),
         State::Starting => {}
     }

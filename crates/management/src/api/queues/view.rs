@@ -1,13 +1,11 @@
 //! A queue as RabbitMQ's API shows it.
 
-use std::time::{Duration, UNIX_EPOCH};
-
-use metadata::{Machine, Queue};
+use metadata::{Machine, Queue, QueueType};
 use queue::QueueStats;
 use replication::clock;
 use serde_json::{Value, json};
-use time::{OffsetDateTime, format_description::well_known::Rfc3339};
-use types::{GroupId, QueueId};
+
+use types::{GroupId, QueueId, Timestamp};
 
 use super::{places::Places, stream};
 use crate::{
@@ -103,6 +101,8 @@ fn draft(app: &App, machine: &Machine, places: &Places, queue: &Queue) -> Draft 
     view["effective_policy_definition"] = effective.unwrap_or_else(|| json!({}));
     if let Some(limit) = machine.effective_queue(queue).delivery_limit {
         view["delivery_limit"] = json!(limit);
+    } else if queue.declared_type == QueueType::Quorum {
+        view["delivery_limit"] = json!("unlimited");
     }
     if let Some((name, peer)) = queue.owner.and_then(|owner| app.broker.connection_of(owner)) {
         view["owner_pid_details"] = json!({"name": name, "peer_host": peer.ip().to_string(), "peer_port": peer.port()});
@@ -216,11 +216,12 @@ impl Figures {
 
 /// Adds since when nothing has happened to the queue.
 fn add_idle(app: &App, queue: QueueId, view: &mut Value) {
-    let now = UNIX_EPOCH + Duration::from_millis(clock::now().0);
-    let last = app.statistics.last_change_of_queue(queue).map(|seconds| UNIX_EPOCH + Duration::from_secs(seconds));
-    let since = last.unwrap_or_else(|| now - Duration::from_millis(app.view.process().uptime_ms));
-    let is_idle = now.duration_since(since).is_ok_and(|idle| idle >= Duration::from_secs(IDLE_AFTER));
-    if is_idle && let Ok(text) = OffsetDateTime::from(since).format(&Rfc3339) {
+    let now = clock::now();
+    let last = app.statistics.last_change_of_queue(queue).map(|seconds| seconds * 1000);
+    let since = Timestamp(last.unwrap_or_else(|| now.0.saturating_sub(app.view.process().uptime_ms)));
+    if since.plus_ms(IDLE_AFTER * 1000) <= now
+        && let Some(text) = crate::clients::time_text(since)
+    {
         view["idle_since"] = json!(text);
     }
 }

@@ -93,6 +93,13 @@ function Actions({ link }: { link: LinkStatus }) {
   );
 }
 
+/** An administrator gets the passwords of URIs, which must not be on the screen unasked. */
+function withoutPasswords<T extends object>(settings: T): T {
+  const hide = (text: string): string =>
+    text.replace(/(:\/\/[^:]*:).*@/, "$1****@").replace(/(password=)[^&]*/g, "$1****");
+  return JSON.parse(JSON.stringify(settings), (_, one: unknown) => (typeof one === "string" ? hide(one) : one)) as T;
+}
+
 function Upstreams() {
   const component = "federation-upstream";
   const upstreams = useLive<Parameter[]>(`parameters/${component}`);
@@ -111,7 +118,7 @@ function Upstreams() {
             columns={[
               { title: "Name", cell: ({ name }) => <Name name={name} /> },
               { title: "Virtual host", cell: ({ vhost }) => <Name name={vhost} /> },
-              { title: "Settings", cell: ({ value }) => <Pairs of={{ ...value }} /> },
+              { title: "Settings", cell: ({ value }) => <Pairs of={withoutPasswords({ ...value })} /> },
               {
                 title: "Actions",
                 isUntitled: true,
