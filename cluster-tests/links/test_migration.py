@@ -89,6 +89,27 @@ def test_definitions_streams_and_messages_come_as_they_are(migrate):
     assert new.numbers("events", 14, stream_offset="first") == list(range(14))
 
 
+def test_a_queue_does_not_expire_while_its_consumers_are_in_the_other_cluster(migrate):
+    old, new = migrate.old, migrate.new
+
+    def outlives_a_twin(site):
+        site.queue("twin", expires=5000)
+        until(lambda: "twin" not in [queue["name"] for queue in site.get("queues")])
+        return [queue["name"] for queue in site.get("queues")] == ["jobs"]
+
+    old.queue("jobs", expires=4000)
+    with old.channel() as channel:
+        channel.basic_consume("jobs", print)
+        migrate("start")
+        assert outlives_a_twin(new)
+        migrate("back")
+    new.send("jobs", [1])
+    assert outlives_a_twin(old)
+    assert old.numbers("jobs", 1) == [1]
+    migrate("finish", "--ignore-clients")
+    until(lambda: not new.get("queues"))
+
+
 def test_queues_that_are_declared_during_the_start_do_not_fail_it(migrate):
     migrate.old.queue("first")
     with ThreadPoolExecutor(1) as pool:

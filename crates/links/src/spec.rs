@@ -16,6 +16,8 @@ pub(crate) struct Spec {
     pub(crate) prefetch: u16,
     /// Set if it takes messages only while consumers wait at its destination queue, which is local.
     pub(crate) is_on_demand: bool,
+    /// A queue at the destination that it declares passively each second, so that it does not expire.
+    pub(crate) kept_alive: Option<ShortStr>,
     pub(crate) to: Endpoint,
     pub(crate) target: Target,
     /// Unset if messages that no queue takes are dropped.

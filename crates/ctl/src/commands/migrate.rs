@@ -3,7 +3,9 @@
 //! A migration is one shovel for each queue and stream. All its state is in this cluster, so every command
 //! can be interrupted and repeated, on any machine.
 
+mod copied;
 mod definitions;
+mod expiry;
 mod old;
 mod plan;
 mod shovels;

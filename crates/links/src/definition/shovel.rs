@@ -48,6 +48,7 @@ pub(crate) fn read(name: &str, value: &Value) -> Read<(Spec, Checked)> {
         consumer_arguments: keys.table("src-consumer-args")?,
         prefetch: keys.prefetch(prefetch)?,
         is_on_demand: keys.flag("src-on-demand")?,
+        kept_alive: keys.name("dest-keep-alive")?,
         is_mandatory: keys.is_on_confirm()?,
         reconnect_delay: (delay_s > 0).then(|| Duration::from_secs(delay_s.into())),
         limit: limit(&mut keys)?,
@@ -72,6 +73,9 @@ fn check_combinations(spec: &Spec) -> Result<(), &'static str> {
         && spec.consumer_arguments.0.iter().any(|(name, _)| name != "x-stream-offset")
     {
         return Err("with amqp10, src-consumer-args may have only x-stream-offset");
+    }
+    if spec.to.protocol == Protocol::Amqp10 && spec.kept_alive.is_some() {
+        return Err("dest-keep-alive is not possible with amqp10");
     }
     if spec.edits.skipped_mark.is_some() && spec.consumer_arguments.get("x-stream-offset").is_none() {
         return Err("src-skip-mark needs a stream, and x-stream-offset in src-consumer-args");

@@ -95,6 +95,7 @@ impl Upstream {
         Spec {
             consumer_arguments: tables::of([("x-priority", FieldValue::I64(-1))]),
             is_on_demand: true,
+
             is_mandatory: self.is_on_confirm,
             ..self.link(&queue.vhost, source, Target::Queue { queue: local, keeps_routing: false })
         }
@@ -108,6 +109,7 @@ impl Upstream {
             consumer_arguments: FieldTable::default(),
             prefetch: self.prefetch,
             is_on_demand: false,
+            kept_alive: None,
             to: Endpoint::local(vhost),
             target,
             is_mandatory: false,

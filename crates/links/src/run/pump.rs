@@ -204,6 +204,12 @@ impl<'a> Pump<'a> {
         if self.tick_at <= now {
             self.tick_at = now + TICK;
             self.source.get().into_iter().for_each(|reader| reader.probe(self.link));
+            if let Some(queue) = &self.link.spec.kept_alive
+                && self.alarm.is_none()
+                && let Some(end) = self.destination.get()
+            {
+                end.requests().call(crate::setup::inspect(queue));
+            }
             self.saver.save(self.link, 0);
             self.window.trim();
             if let Some(approach) = self.source.get().and_then(|reader| reader.check.as_ref()?.overdue(now)) {

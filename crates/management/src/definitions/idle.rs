@@ -11,6 +11,7 @@ pub(crate) fn parameter(component: &[u8], name: &str, value: &Value) -> Vec<Stri
     match Component::parse(component).map(|component| component.check(name, value)) {
         Some(Ok(checked)) => checked.warnings,
         Some(Err(problem)) => vec![format!("it cannot run: {problem}")],
+        None if component == metadata::Machine::EXPIRY_HOLD.as_bytes() => Vec::new(),
         None => vec!["it has no effect: no part of this broker uses parameters of that component".to_owned()],
     }
 }

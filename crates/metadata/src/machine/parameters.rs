@@ -20,6 +20,9 @@ pub struct ParameterRef<'a> {
 }
 
 impl Machine {
+    /// The component of the parameters that each keep the queue of their name from expiring.
+    pub const EXPIRY_HOLD: &str = "expiry-hold";
+
     /// Name of the global parameter that holds the cluster's name, as a JSON string.
     pub const CLUSTER_NAME: &str = "cluster_name";
 
@@ -70,6 +73,7 @@ impl Machine {
         let (vhost, component, name) = (state.vhost.name.clone(), component.compact(), name.compact());
         let values = state.parameters.entry(component.clone()).or_default();
         let replaced = values.insert(name.clone(), value.into()).is_some();
+        events.extend(self.hold_changed(&vhost, &component, &name));
         events.push(Event::ParameterChanged { vhost, component, name });
         replaced
     }
@@ -88,8 +92,14 @@ impl Machine {
             state.parameters.remove(component);
         }
         let vhost = state.vhost.name.clone();
+        events.extend(self.hold_changed(&vhost, component, name));
         events.push(Event::ParameterChanged { vhost, component: component.compact(), name: name.compact() });
         true
+    }
+
+    fn hold_changed(&self, vhost: &ShortStr, component: &ShortStr, name: &ShortStr) -> Option<Event> {
+        let queue = self.queue(vhost.as_bytes(), name.as_bytes()).filter(|_| *component == Machine::EXPIRY_HOLD)?;
+        Some(Event::QueueSettingsChanged { queue: queue.id, group: queue.group })
     }
 
     /// Sets a global parameter. Returns whether it replaced another value.

@@ -26,7 +26,13 @@ struct PolicyChange {
 impl Machine {
     /// Returns the settings that are in force for a queue of this machine: its arguments, merged with its policies.
     pub fn effective_queue(&self, queue: &Queue) -> QueueSettings {
-        effective::queue_settings(queue, self.applied_to_queue(queue))
+        let mut settings = effective::queue_settings(queue, self.applied_to_queue(queue));
+        let is_held =
+            || self.parameter(queue.vhost.as_bytes(), Machine::EXPIRY_HOLD.as_bytes(), queue.name.as_bytes()).is_some();
+        if settings.expires_ms.is_some() && is_held() {
+            settings.expires_ms = None;
+        }
+        settings
     }
 
     /// Returns the settings that a declared queue has or would have; `None` when its vhost does not exist.

@@ -4,11 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::shovels::{Direction, EXCHANGE_PREFIX};
+use super::{
+    copied, expiry,
+    shovels::{Direction, EXCHANGE_PREFIX},
+};
 use crate::output::{items, text};
 
 /// The sections of a document, each with the fields that identify an item.
-const SECTIONS: [(&str, &[&str]); 10] = [
+pub(super) const SECTIONS: [(&str, &[&str]); 10] = [
     ("vhosts", &["name"]),
     ("users", &["name"]),
     ("permissions", &["vhost", "user"]),
@@ -60,9 +63,11 @@ pub(super) fn movable(document: &Value, vhost: Option<&str>) -> Value {
     let is_moved = |section, item: &Value| match section {
         "vhosts" => includes(&item["name"]),
         "users" => vhost.is_none() || users.contains(&text(&item["name"])),
-        "global_parameters" => vhost.is_none() && !OF_CLUSTER.iter().any(|own| item["name"] == *own),
+        "global_parameters" => {
+            vhost.is_none() && !copied::is_record(item) && !OF_CLUSTER.iter().any(|own| item["name"] == *own)
+        }
         _ if !includes(&item["vhost"]) => false,
-        "parameters" => Direction::of(item).is_none(),
+        "parameters" => Direction::of(item).is_none() && item["component"] != expiry::HOLD,
         "exchanges" => !is_of_link(&item["name"]),
         "queues" => queues.contains(&name(item)),
         "bindings" if item["destination_type"] == "queue" => {
@@ -123,7 +128,7 @@ pub(super) fn counts(document: &Value) -> Vec<(&'static str, usize)> {
         .collect()
 }
 
-fn identity(item: &Value, fields: &[&str]) -> String {
+pub(super) fn identity(item: &Value, fields: &[&str]) -> String {
     json!(fields.iter().map(|field| text(&item[field])).collect::<Vec<_>>()).to_string()
 }
 

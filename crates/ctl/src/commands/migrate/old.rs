@@ -89,6 +89,22 @@ impl Old {
         self.client.delete(path, None).map_err(named)
     }
 
+    /// Prints the AMQP address if the command line has none.
+    pub(super) fn report_guess(&self) {
+        if self.given.is_empty() {
+            crate::terminal::complain(&format!(
+                "Assuming that RabbitMQ serves AMQP at {}; --amqp names another address.",
+                self.guessed
+            ));
+        }
+    }
+
+    /// Lists the queues. Without its metrics collector, RabbitMQ counts their messages only on request.
+    pub(super) fn queues(&self) -> Result<Value> {
+        let totals = if self.overview["disable_stats"] == true { "&enable_queue_totals=true" } else { "" };
+        self.get(&format!("{}{totals}", super::status::QUEUES))
+    }
+
     /// Returns the URIs of a virtual host. `in_use` are those of an earlier command, if there was one.
     pub(super) fn uris(&self, vhost: &str, in_use: &[String]) -> Vec<String> {
         let guessed = std::slice::from_ref(&self.guessed);

@@ -40,7 +40,7 @@ impl Migration<'_> {
     pub(super) fn plan(&self, format: Format) -> Result<String> {
         let ((old, new), mut findings) = (self.definitions()?, Findings::default());
         let wanted = definitions::movable(&old, self.vhost);
-        let missing = definitions::missing(&wanted, &new);
+        let missing = super::copied::to_copy(&wanted, &new);
         self.check_definitions(&wanted, &missing, &new, &mut findings)?;
         let moved = self.check_queues(&new, &mut findings)?;
         let clients = self.clients(&self.old.get(CONNECTIONS)?);
@@ -121,6 +121,12 @@ impl Migration<'_> {
                 described("exchange", exchange),
             );
         }
+        for exchange in items(&wanted["exchanges"]).iter().filter(|one| one["type"] == "x-consistent-hash") {
+            findings.add(
+                "Maps keys to other queues in this cluster: if order matters, drain its queues first",
+                described("exchange", exchange),
+            );
+        }
         let permitted = items(&wanted["permissions"])
             .iter()
             .filter(|one| one["user"] == *self.old.user && one["read"] != "" && one["read"] != "^$")
@@ -142,7 +148,7 @@ impl Migration<'_> {
         let filled: BTreeSet<Name> =
             items(&self.new.get(QUEUES)?).iter().filter(|one| one["messages"].as_u64() > Some(0)).map(name).collect();
         let mut moved = Vec::new();
-        for queue in items(&self.old.get(QUEUES)?).iter().filter(|queue| self.includes(&queue["vhost"])) {
+        for queue in items(&self.old.queues()?).iter().filter(|queue| self.includes(&queue["vhost"])) {
             let mut add = |remark: &str| {
                 findings.add(remark, described(if is_stream(queue) { "stream" } else { "queue" }, queue))
             };
@@ -154,6 +160,11 @@ impl Migration<'_> {
                 continue;
             }
             moved.push(queue.clone());
+            if setting("message-ttl").is_some() {
+                add(
+                    "The TTL of its messages starts again when they are moved, so a delay by dead-lettering gets longer",
+                );
+            }
             if is_stream(queue) {
                 add(
                     "Not moved: stored offsets and publishing ids. Messages are copied in AMQP 0-9-1, and get new offsets and times",

@@ -7,8 +7,9 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::{
-    Migration,
+    Migration, copied,
     definitions::{self, Name, is_stream, name},
+    expiry::Expiring,
 };
 use crate::{
     client::{Error, part},
@@ -87,6 +88,9 @@ impl Migration<'_> {
         let remote =
             |value: &Value| [&value["src-uri"], &value["dest-uri"]].into_iter().flat_map(items).map(text).collect();
         let in_use: Vec<String> = present.values().copied().next().map(remote).unwrap_or_default();
+        if in_use.is_empty() {
+            self.old.report_guess();
+        }
         // A shovel that gets another address forgets its offset.
         if present.iter().any(|((vhost, _), value)| remote(value) != self.old.uris(vhost, &in_use)) {
             streams.advance(&self.new.get("quorate/links")?);
@@ -102,10 +106,16 @@ impl Migration<'_> {
             present.remove(shovel);
         }
         self.new.post_for("definitions", &streams.definitions())?;
-        let queues = if phase == Phase::Back { self.copy_back(&new, &old)? } else { self.copy_forward(&old, &new)? };
+        let expiring = Expiring::of([&old, &new]);
+        let queues =
+            if phase == Phase::Back { self.copy_back(&new, &old)? } else { self.copy_forward(&old, &new, &expiring)? };
         let wanted = queues.iter().map(|queue| {
             let of_stream = streams.settings(&name(queue), phase.direction()).filter(|_| is_stream(queue));
-            shovel(phase, &name(queue), &self.old.uris(&text(&queue["vhost"]), &in_use), of_stream)
+            let mut shovel = shovel(phase, &name(queue), &self.old.uris(&text(&queue["vhost"]), &in_use), of_stream);
+            if phase == Phase::Back && expiring.includes(queue) {
+                shovel["value"]["dest-keep-alive"] = queue["name"].clone();
+            }
+            shovel
         });
         let wanted: BTreeMap<Name, Value> = wanted.map(|shovel| (name(&shovel), shovel)).collect();
         for (shovel @ (vhost, name), value) in present.iter().filter(|(name, _)| !wanted.contains_key(name)) {
@@ -126,7 +136,9 @@ impl Migration<'_> {
         let mut streams = self.streams(&old, &new)?;
         streams.advance(&self.new.get("quorate/links")?);
         self.new.post_for("definitions", &streams.definitions())?;
+        self.release_holds(&new)?;
         self.shovels(&new).try_for_each(|shovel| self.delete_shovel(&name(shovel)))?;
+        self.forget_copied(&new)?;
         let exchanges = items(&old["exchanges"]).iter().filter(|exchange| self.includes(&exchange["vhost"])).map(name);
         for (vhost, name) in exchanges.filter(|(_, name)| name.starts_with(EXCHANGE_PREFIX)) {
             self.old.delete(&format!("exchanges/{}/{}", part(&vhost), part(&name)))?;
@@ -146,13 +158,18 @@ impl Migration<'_> {
 
     /// Returns the queues whose messages are to be moved. One that this cluster has refused is among them, so that its
     /// shovel fails and the migration cannot finish without it.
-    fn copy_forward(&self, old: &Value, new: &Value) -> Result<Vec<Value>> {
+    fn copy_forward(&self, old: &Value, new: &Value, expiring: &Expiring) -> Result<Vec<Value>> {
         let wanted = definitions::movable(old, self.vhost);
+        let mut missing = copied::to_copy(&wanted, new);
+        if let Some(parameters) = missing["parameters"].as_array_mut() {
+            parameters.extend(expiring.holds(items(&wanted["queues"])));
+        }
         // The old cluster's own links would take messages from systems that it still serves.
-        match self.new.post_for("definitions?links=stopped", &definitions::missing(&wanted, new)) {
+        match self.new.post_for("definitions?links=stopped", &missing) {
             Err(Error::Failed { status: 400, reason }) => terminal::complain(&format!("Warning: {reason}")),
             imported => drop(imported?),
         }
+        self.record_copied(&wanted)?;
         Ok(items(&wanted["queues"]).to_vec())
     }
 

@@ -38,7 +38,7 @@ impl Migration<'_> {
     }
 
     pub(super) fn status_of(&self, direction: Direction) -> Result<Status> {
-        let (old, new) = (self.old.get(QUEUES)?, self.new.get(QUEUES)?);
+        let (old, new) = (self.old.queues()?, self.new.get(QUEUES)?);
         let (sources, destinations, connections) = match direction {
             Direction::Forward => (old, new, self.old.get(CONNECTIONS)?),
             Direction::Back => (new, old, self.new.get(CONNECTIONS)?),
@@ -55,7 +55,11 @@ impl Migration<'_> {
             .map(|queue| row(queue, destinations.get(&name(queue)).copied(), links.get(&name(queue)).copied()))
             .collect();
         queues.sort_by_key(|row| (row["problem"].is_null(), Reverse(row["left"].as_u64())));
-        Ok(Status { direction, queues, clients: self.clients(&connections) })
+        let mut clients = self.clients(&connections);
+        if direction == Direction::Forward && self.old.overview["disable_stats"] == true {
+            discount_shovels(&mut clients, &queues, &self.old.user);
+        }
+        Ok(Status { direction, queues, clients })
     }
 
     pub(super) fn clients(&self, connections: &Value) -> Vec<Value> {
@@ -70,6 +74,22 @@ impl Migration<'_> {
         };
         items(connections).iter().filter(|connection| self.includes(&connection["vhost"])).filter_map(row).collect()
     }
+}
+
+/// Removes one connection of the migration's user for each running shovel. Without its metrics collector, RabbitMQ does
+/// not list the names that tell them from clients.
+fn discount_shovels(clients: &mut Vec<Value>, queues: &[Value], user: &str) {
+    let mut shovels: BTreeMap<String, usize> = BTreeMap::new();
+    for queue in queues.iter().filter(|queue| queue["state"] == "running") {
+        *shovels.entry(text(&queue["vhost"])).or_default() += 1;
+    }
+    clients.retain(|client| match shovels.get_mut(&text(&client["vhost"])) {
+        Some(count) if *count > 0 && client["user"] == user => {
+            *count -= 1;
+            false
+        }
+        _ => true,
+    });
 }
 
 fn row(source: &Value, destination: Option<&Value>, link: Option<&Value>) -> Value {
@@ -88,7 +108,8 @@ fn row(source: &Value, destination: Option<&Value>, link: Option<&Value>) -> Val
     json!({
         "vhost": source["vhost"], "queue": source["name"], "progress": link.is_object().then(|| bar(moved, left)), "moved": moved, "left": left,
         "consumers_at_source": source["consumers"], "consumers_at_destination": destination.map(|queue| &queue["consumers"]),
-        "state": link["state"], "problem": problem, "drained": is_drained && left == 0,
+        "state": link["state"], "problem": problem,
+        "drained": is_drained && left == 0 && (is_stream(source) || source["messages"].is_u64()),
     })
 }
 
@@ -184,6 +205,19 @@ fn table(rows: &[Value], paths: &[&str]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn without_statistics_only_as_many_connections_as_shovels_are_the_migrations() {
+        let client = |(vhost, user)| json!({"vhost": vhost, "user": user});
+        let mut clients = [("a", "admin"), ("a", "app"), ("a", "admin"), ("b", "admin")].map(client).to_vec();
+        let expected = clients[1..].to_vec();
+        discount_shovels(
+            &mut clients,
+            &["running", "failed"].map(|state| json!({"vhost": "a", "state": state})),
+            "admin",
+        );
+        assert_eq!(clients, expected);
+    }
 
     #[test]
     fn a_migration_ends_only_when_both_clusters_agree_that_nothing_is_left() {

@@ -1,0 +1,131 @@
+//! Records the definitions that this cluster has had during a migration, so that one that is deleted here stays deleted.
+//!
+//! The record is a list of hashes in global parameters. `finish` deletes it.
+
+use std::collections::BTreeSet;
+
+use anyhow::Result;
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+
+use super::{
+    Migration,
+    definitions::{self, SECTIONS, identity, name},
+};
+use crate::{
+    client::part,
+    output::{items, text},
+};
+
+const PREFIX: &str = "quorate-migrate-copied.";
+
+/// A parameter has at most 64 KiB.
+const HASHES_PER_PARAMETER: usize = 3000;
+
+pub(super) fn is_record(parameter: &Value) -> bool {
+    text(&parameter["name"]).starts_with(PREFIX)
+}
+
+/// Returns the items of `wanted` that this cluster lacks and has not deleted.
+///
+/// A queue or a virtual host returns in any case, with all that was deleted with it, since it may have messages to move.
+pub(super) fn to_copy(wanted: &Value, new: &Value) -> Value {
+    let (mut missing, recorded) = (definitions::missing(wanted, new), recorded(new));
+    let vhosts: BTreeSet<_> = items(&missing["vhosts"]).iter().map(|vhost| text(&vhost["name"])).collect();
+    let queues: BTreeSet<_> = items(&missing["queues"]).iter().map(name).collect();
+    let returns = |item: &Value| {
+        let vhost = text(&item["vhost"]);
+        vhosts.contains(&vhost)
+            || (item["destination_type"] == "queue" && queues.contains(&(vhost, text(&item["destination"]))))
+    };
+    for (section, fields) in recorded_sections() {
+        if let Some(Value::Array(list)) = missing.get_mut(section) {
+            list.retain(|item| returns(item) || !recorded.contains(&hash(section, item, fields)));
+        }
+    }
+    missing
+}
+
+impl Migration<'_> {
+    /// Records the items of `wanted` that this cluster has.
+    pub(super) fn record_copied(&self, wanted: &Value) -> Result<()> {
+        let new = self.new.clone().without_warnings().get("definitions")?;
+        let parameters = records(&self.record_prefix(), wanted, &new);
+        self.new.post_for("definitions", &json!({"global_parameters": parameters}))?;
+        Ok(())
+    }
+
+    pub(super) fn forget_copied(&self, new: &Value) -> Result<()> {
+        let prefix = self.record_prefix();
+        for (_, name) in items(&new["global_parameters"]).iter().map(name).filter(|(_, name)| name.starts_with(&prefix))
+        {
+            self.new.delete(&format!("global-parameters/{}", part(&name)), None)?;
+        }
+        Ok(())
+    }
+
+    fn record_prefix(&self) -> String {
+        self.vhost.map_or_else(|| PREFIX.to_owned(), |vhost| format!("{PREFIX}{}.", digest(vhost)))
+    }
+}
+
+/// Returns the parameters that complete the record under a prefix.
+fn records(prefix: &str, wanted: &Value, new: &Value) -> Vec<Value> {
+    let fresh = Vec::from_iter(&(&hashes(wanted) & &hashes(new)) - &recorded_under(prefix, new));
+    let record = |part: &[String]| json!({"name": format!("{prefix}{}", digest(&part.concat())), "value": part});
+    fresh.chunks(HASHES_PER_PARAMETER).map(record).collect()
+}
+
+fn recorded(new: &Value) -> BTreeSet<String> {
+    recorded_under(PREFIX, new)
+}
+
+fn recorded_under(prefix: &str, new: &Value) -> BTreeSet<String> {
+    let records = items(&new["global_parameters"]).iter().filter(|item| text(&item["name"]).starts_with(prefix));
+    records.flat_map(|record| items(&record["value"])).map(text).collect()
+}
+
+fn recorded_sections() -> impl Iterator<Item = (&'static str, &'static [&'static str])> {
+    SECTIONS.into_iter().filter(|(section, _)| !matches!(*section, "vhosts" | "queues"))
+}
+
+fn hashes(document: &Value) -> BTreeSet<String> {
+    recorded_sections()
+        .flat_map(|(section, fields)| items(&document[section]).iter().map(move |item| hash(section, item, fields)))
+        .collect()
+}
+
+fn hash(section: &str, item: &Value, fields: &[&str]) -> String {
+    digest(&format!("{section}{}", identity(item, fields)))
+}
+
+fn digest(text: &str) -> String {
+    format!("{:.16x}", Sha256::digest(text))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_was_deleted_here_is_not_copied_again_unless_it_went_with_a_queue() {
+        let [kept, gone] = ["kept", "gone"].map(|name| json!({"vhost": "v", "name": name}));
+        let binding = |queue| json!({"vhost": "v", "source": "x", "destination": queue, "destination_type": "queue"});
+        let bindings = ["kept", "gone"].map(binding);
+        let mut old = json!({"users": [{"name": "leaver"}], "queues": [kept, gone], "bindings": bindings});
+        let new = json!({"queues": [kept], "global_parameters": records(PREFIX, &old, &old)});
+        old["users"] = json!([{"name": "leaver"}, {"name": "late"}]);
+        assert_eq!(
+            to_copy(&old, &new),
+            json!({"users": [{"name": "late"}], "queues": [gone], "bindings": [binding("gone")]})
+        );
+    }
+
+    #[test]
+    fn a_long_record_fits_its_parameters() {
+        let users = json!({"users": Value::from_iter((0..3001).map(|name| json!({"name": name})))});
+        let sizes =
+            Vec::from_iter(records(PREFIX, &users, &users).iter().map(|record| record["value"].to_string().len()));
+        assert_eq!(sizes, [57_001, 20]);
+    }
+}
