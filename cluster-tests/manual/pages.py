@@ -18,6 +18,7 @@ SKIPPED_PAGES = {
     "how-to/run-in-containers.md": "needs Docker",
     "how-to/replay-a-fault.md": "needs a build and a failed fault test",
     "how-to/replay-a-simulation-seed.md": "needs a build",
+    "how-to/set-up-single-sign-on.md": "needs an OpenID provider and a browser",
 }
 
 # Patterns that are searched for in each shell block.
@@ -26,6 +27,7 @@ SKIPPED_BLOCKS = {
     r"pip install ": "needs a package registry",
     r"^(apt|install|systemctl) ": "needs the installed package and systemd",
     r"^rabbitmqctl export_definitions ": "needs RabbitMQ",
+    r"^age-keygen ": "needs age; cluster-tests/links runs these commands",
     r"^quorate (ctl migrate|restore) ": "needs a second cluster; cluster-tests/links runs these commands",
 }
 
