@@ -39,6 +39,11 @@ pub(crate) fn begin(data_dir: &Path, may_rejoin: bool) -> anyhow::Result<Option<
     Ok(why_new)
 }
 
+/// Returns whether [`begin`] may replace the store.
+pub(crate) fn is_noted(data_dir: &Path) -> bool {
+    note(data_dir).exists() || data_dir.join(REVERTED).exists()
+}
+
 fn move_aside(data_dir: &Path, note: &Path, reason: &str) -> anyhow::Result<()> {
     if damage::store(data_dir).exists() {
         let kept = damage::set_aside(data_dir, true)?;

@@ -161,6 +161,11 @@ async fn prepare_store(
     certificates: &Certificates,
     front: &Server,
 ) -> anyhow::Result<Option<&'static str>> {
+    let dir = &config.node.data_dir;
+    if rejoin::is_noted(dir) || damage::refuse_known(dir).is_err() {
+        // Without its key, the node would replace a sealed store with a plain one.
+        damage::check_key(dir, config.seal_keys()?)?;
+    }
     let outdated = rejoin::begin(&config.node.data_dir, config.cluster.rejoin)?;
     let waits_for = |what: String| {
         supervisor::status(&what);

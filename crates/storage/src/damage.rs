@@ -164,6 +164,19 @@ fn advice(data_dir: &Path) -> String {
     )
 }
 
+/// Checks the key of a store that is about to be replaced, as far as that store can be read. Changes nothing.
+///
+/// # Errors
+/// When it is sealed, and these keys do not open it.
+pub fn check_key(data_dir: &Path, keys: crate::SealKeys) -> Result<(), Error> {
+    let options = Options { keys, ..Options::new(Arc::new(|_| {})) };
+    match crate::rocks::check_key(&store(data_dir), &options, &rocksdb::Cache::new_lru_cache(0)) {
+        Err(error @ (Error::KeyMissing | Error::KeyWrong)) => Err(error),
+        // Any other error is the recovery's to deal with.
+        Err(_) | Ok(()) => Ok(()),
+    }
+}
+
 /// Moves a damaged store aside, so that the node starts with an empty one, and returns where it is now. With `anyway`,
 /// moves a store that shows no damage, too.
 ///
@@ -178,7 +191,9 @@ pub fn set_aside(data_dir: &Path, anyway: bool) -> Result<PathBuf, SetAsideError
     options.memory_bytes = Options::MEMORY_BYTES_MIN;
     match RocksStore::open(&from, options) {
         Err(error @ Error::Locked { .. }) => return Err(SetAsideError::InUse(error)),
-        Ok(_) if !anyway && !note.exists() => return Err(SetAsideError::Undamaged(data_dir.to_owned())),
+        Ok(_) | Err(Error::KeyMissing | Error::Format { .. }) if !anyway && !note.exists() => {
+            return Err(SetAsideError::Undamaged(data_dir.to_owned()));
+        }
         Err(_) | Ok(_) => {}
     }
     let to = free_name(data_dir, &from).and_then(|to| fs::rename(&from, &to).map(|()| to));

@@ -36,6 +36,7 @@ pub(crate) use self::{
     compactor::folder_bytes,
     disk::{Disk, Families},
     flush_size::FlushSize,
+    open::check_key,
 };
 pub use self::{space::Space, statistics::StorageStatistics};
 use crate::{

@@ -29,10 +29,16 @@ impl FromStr for SealKeys {
             current: (first != NONE).then(|| first.to_owned()),
             earlier: lines.map(str::to_owned).collect(),
         };
-        // The first line of a PEM file, or a sentence, is long enough and no secret.
-        let is_valid = |key: &String| key.len() >= KEY_BYTES_MIN && key.bytes().all(|byte| byte.is_ascii_graphic());
+        // The first line of a PEM file, a sentence or a rule of dashes is long enough and no secret.
+        let is_valid = |key: &String| {
+            key.len() >= KEY_BYTES_MIN
+                && key.bytes().all(|byte| byte.is_ascii_graphic())
+                && key.contains(char::is_alphanumeric)
+        };
         if !keys.current.iter().chain(&keys.earlier).all(is_valid) {
-            return Err(format!("each line must be a key of at least {KEY_BYTES_MIN} ASCII characters without spaces"));
+            return Err(format!(
+                "each line must be a key of at least {KEY_BYTES_MIN} random ASCII characters without spaces"
+            ));
         }
         Ok(keys)
     }
@@ -57,7 +63,7 @@ mod tests {
 
     #[test]
     fn a_file_without_a_usable_key_is_refused() {
-        for text in ["", "# nothing", "short", "none\nnone", "-----BEGIN ENCRYPTED PRIVATE KEY-----"] {
+        for text in ["", "# nothing", "short", &"-".repeat(40), "none\nnone", "-----BEGIN ENCRYPTED PRIVATE KEY-----"] {
             assert!(text.parse::<SealKeys>().is_err(), "{text}");
         }
     }

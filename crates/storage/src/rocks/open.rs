@@ -24,9 +24,7 @@ const FAMILIES: [&str; 5] = [keys::CF_DEFAULT, keys::CF_LOG, keys::CF_BODY, keys
 
 pub(super) fn open(path: &Path, options: &Options, cache: &rocksdb::Cache) -> Result<(Disk, FlushSize, u32), Error> {
     fs::create_dir_all(path).map_err(|e| Error::disk(OPEN, e))?;
-    if let Some(disk) = open_for_reading(path, options, cache)? {
-        super::Seal::of(&disk, &options.keys)?;
-    }
+    check_key(path, options, cache)?;
     let sizes = Sizes::new(options, space::disk_bytes(path)?);
     if sizes.memory < options.memory_bytes {
         let (memory_bytes, wanted_bytes) = (sizes.memory, options.memory_bytes);
@@ -43,6 +41,12 @@ pub(super) fn open(path: &Path, options: &Options, cache: &rocksdb::Cache) -> Re
         None => write_format(&db, keys::FORMAT).map(|()| keys::FORMAT)?,
     };
     Ok((Disk::new(db, rocks, mark, sizes, batches, options.fault.clone()), FlushSize::new(memtables), format))
+}
+
+/// Checks the database and its key without changing it.
+pub(crate) fn check_key(path: &Path, options: &Options, cache: &rocksdb::Cache) -> Result<(), Error> {
+    let Some(disk) = open_for_reading(path, options, cache)? else { return Ok(()) };
+    super::Seal::of(&disk, &options.keys).map(drop)
 }
 
 /// Opens the database without changing it, and checks that it has all writes and table files. Returns `None` for a

@@ -137,7 +137,10 @@ fn sweep(disk: &Disk) -> Result<(), Error> {
     for family in [families.log, families.checkpoint] {
         disk.db.compact_range_cf_opt(family, Some(from), Some(to), &options);
     }
-    // A compaction that has failed makes this write fail.
+    // RocksDB's C interface does not return the result of a compaction.
+    if disk.property(families.default, c"rocksdb.background-errors") > 0 {
+        return Err(Error::disk(SEAL, "a compaction has failed: check the disk and its free space, and start again"));
+    }
     let mut batch = WriteBatch::default();
     batch.delete(keys::UNSWEPT_KEY);
     disk.write(batch)?;

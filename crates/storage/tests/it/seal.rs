@@ -8,7 +8,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use storage::{Checkpoint, Completion, Error, LogRecord, LogStore, Options, RocksStore};
+use storage::{Checkpoint, Completion, Error, LogRecord, LogStore, Options, RocksStore, SealKeys, damage};
 use types::GroupId;
 
 const SECRET: Bytes = Bytes::from_static(b"the-password-of-a-link");
@@ -81,4 +81,12 @@ fn a_wrong_or_missing_key_changes_no_file() {
     assert!(matches!(open(folder.path(), "a"), Err(Error::KeyWrong)));
     assert!(files(folder.path()) == before);
     check(&open(folder.path(), "b").unwrap());
+}
+
+#[test]
+fn a_missing_key_is_not_taken_for_damage() {
+    let folder = tempfile::tempdir().unwrap();
+    write(&open(&damage::store(folder.path()), "a").unwrap(), 0);
+    assert!(matches!(damage::set_aside(folder.path(), false), Err(damage::SetAsideError::Undamaged(_))));
+    assert!(matches!(damage::check_key(folder.path(), SealKeys::default()), Err(Error::KeyMissing)));
 }
