@@ -116,6 +116,10 @@ backup:
   keep: 7
   # Most bytes per second; 0 is no limit.
   rate: 20MiB
+  # Compresses the files with zstd.
+  compress: false
+  # Public keys of age (age1...) to which the files are encrypted. Empty: no encryption.
+  recipients: []
 
 # Starts a new release from a backup. A cluster that exists is not changed.
 restore:
@@ -123,6 +127,8 @@ restore:
   file: ""
   # As in a pod's volume. All pods mount it, read-only.
   volume: {}
+  # For an encrypted backup: a Secret whose entry `identity` has the secret key. Only the init container mounts it.
+  identitySecret: ""
 
 # Requests and limits for each node. Publishers are blocked above 60 % of the memory limit. See docs/explanation/sizing.md.
 # A limit below one of these default requests lowers the request.

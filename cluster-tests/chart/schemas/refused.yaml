@@ -74,6 +74,10 @@
 - { says: the text is empty, values: { definitions: { inline: "\r\n" } } }
 - { says: none of the sections, values: { definitions: { inline: { queue: [] } } } }
 
+# Backups.
+- { says: recipients, values: { backup: { recipients: [AGE-SECRET-KEY-1QQQ] } } }
+- { says: recipients, values: { backup: { recipients: [age1cutshort] } } }
+
 # Single sign-on.
 - { says: config.auth.backends_file, values: { config: { management: { oauth_enabled: true, oauth_client_id: ui } } } }
 - { says: oauth_client_id, values: { config: { auth: { backends_file: /b.toml }, management: { oauth_enabled: "on" } } } }

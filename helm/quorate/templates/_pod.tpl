@@ -85,6 +85,11 @@ volumes:
   {{- end }}
   {{- if (.Values.restore).file }}
   - {{ merge (dict "name" "restore") (.Values.restore.volume | default dict) | toJson }}
+  {{- with .Values.restore.identitySecret }}
+  {{- /* Optional, so that pods still start when the Secret is deleted after the restore. */}}
+  - name: restore-identity
+    secret: { secretName: {{ . | quote }}, optional: true }
+  {{- end }}
   {{- end }}
   {{- with .Values.extraVolumes }}
   {{- toYaml . | nindent 2 }}
@@ -112,7 +117,14 @@ volumes:
 {{- define "quorate.restoreContainer" -}}
 name: restore
 {{ include "quorate.container" . }}
-args: [restore, {{ printf "/restore/%s" .Values.restore.file | quote }}, --only-on, {{ include "quorate.fullname" . }}-0]
+args:
+  - restore
+  - {{ printf "/restore/%s" .Values.restore.file | quote }}
+  - --only-on
+  - {{ include "quorate.fullname" . }}-0
+  {{- if .Values.restore.identitySecret }}
+  - --identity=/restore-identity/identity
+  {{- end }}
 env: {{- include "quorate.env" . | nindent 2 }}
 {{- with .Values.extraEnvFrom }}
 envFrom: {{- toYaml . | nindent 2 }}
@@ -120,6 +132,9 @@ envFrom: {{- toYaml . | nindent 2 }}
 resources: {{- include "quorate.resources" . | nindent 2 }}
 volumeMounts: {{- include "quorate.volumeMounts" . | nindent 2 }}
   - { name: restore, mountPath: /restore, readOnly: true }
+  {{- if .Values.restore.identitySecret }}
+  - { name: restore-identity, mountPath: /restore-identity, readOnly: true }
+  {{- end }}
 {{- end }}
 
 {{/* What the containers of all pods of the release have in common. */}}

@@ -3,6 +3,12 @@
 {{- $rate := dig "rate" "20MiB" $backup -}}
 {{- $rate = kindIs "string" $rate | ternary $rate (int64 $rate | toString) -}}
 {{- $args := list "ctl" "backup" "create" "/backups" "--keep" (dig "keep" 7 $backup | int | toString) "--rate" $rate -}}
+{{- if $backup.compress -}}
+  {{- $args = append $args "--compress" -}}
+{{- end -}}
+{{- range $backup.recipients -}}
+  {{- $args = concat $args (list "--recipient" .) -}}
+{{- end -}}
 {{- $pod := include "quorate.tool" (dict "root" . "args" $args) | fromYaml -}}
 {{- $container := first $pod.containers -}}
 {{- $_ := set $container "volumeMounts" (append ($container.volumeMounts | default list) (dict "name" "backups" "mountPath" "/backups")) -}}
