@@ -55,6 +55,11 @@ definitions:
   # The document's key in that Secret or ConfigMap.
   key: definitions.json
 
+# Encrypts link passwords, signing keys and the other metadata on the nodes' volumes.
+storeKey:
+  # Name of a Secret whose entry "key" is the file for storage.key_file. Restart the nodes after you change it. Empty: no encryption.
+  existingSecret: ""
+
 # Mutual TLS between the nodes. New certificates are loaded within two minutes, without a restart.
 peerTls:
   # If disabled, anyone who can reach port 25672 controls the cluster.

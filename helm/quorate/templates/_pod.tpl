@@ -79,6 +79,10 @@ volumes:
   - name: tls
     secret: {{- include "quorate.tlsVolume" (list . "tls") | nindent 6 }}
   {{- end }}
+  {{- with (.Values.storeKey).existingSecret }}
+  - name: store-key
+    secret: { secretName: {{ . | quote }} }
+  {{- end }}
   {{- if include "quorate.hasDefinitions" . }}
   - name: definitions
     {{- include "quorate.definitionsVolume" . | nindent 4 }}
@@ -104,6 +108,9 @@ volumes:
 {{- end }}
 {{- if .Values.tls.enabled }}
 - { name: tls, mountPath: /etc/quorate-tls, readOnly: true }
+{{- end }}
+{{- if (.Values.storeKey).existingSecret }}
+- { name: store-key, mountPath: /etc/quorate-store-key, readOnly: true }
 {{- end }}
 {{- if include "quorate.hasDefinitions" . }}
 - { name: definitions, mountPath: /etc/quorate-definitions, readOnly: true }
@@ -186,6 +193,9 @@ imagePullSecrets:
 {{- end }}
 {{- /* Empty: the first user may log in from everywhere. */}}
 - { name: QUORATE_DEFAULTS_LOOPBACK_USERS, value: "" }
+{{- if (.Values.storeKey).existingSecret }}
+- { name: QUORATE_STORAGE_KEY_FILE, value: /etc/quorate-store-key/key }
+{{- end }}
 {{- if include "quorate.hasDefinitions" . }}
 - { name: QUORATE_DEFINITIONS_FILE, value: /etc/quorate-definitions/{{ .Values.definitions.key }} }
 {{- end }}
