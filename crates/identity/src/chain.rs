@@ -113,6 +113,12 @@ impl Chain {
             || (!self.is_empty() && contains_token(&credentials.password))
     }
 
+    /// Returns whether the last request of a back end that checks this token has failed.
+    pub fn cannot_check(&self, token: &[u8]) -> bool {
+        let credentials = Credentials { user: ShortStr::EMPTY, password: token.to_vec().into() };
+        self.backends.iter().any(|backend| backend.logins.service.is_down() && backend.verifier.takes(&credentials))
+    }
+
     /// Asks the back ends that take such credentials, in turn. The secret of one kind of back end is never shown to
     /// another kind, except that LDAP and HTTP back ends both check passwords.
     ///

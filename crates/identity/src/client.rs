@@ -1,6 +1,7 @@
 //! The HTTP client of the back ends. It blocks, follows no redirect and uses no proxy: secrets go only where the
 //! settings say.
 
+use std::time::Duration;
 use std::{net::IpAddr, sync::Arc};
 
 use auth::url::redacted;
@@ -24,6 +25,8 @@ pub(crate) const FORM: (&str, &str) = ("Content-Type", "application/x-www-form-u
 pub(crate) struct Client {
     agent: Agent,
     allows_plain: bool,
+    /// Of a POST.
+    post_timeout: Duration,
 }
 
 /// An answer of any status.
@@ -50,7 +53,15 @@ impl Client {
             .max_idle_connections(0)
             .proxy(None)
             .user_agent("quorate");
-        Ok(Client { agent: config.build().into(), allows_plain: settings.allow_plain_http })
+        Ok(Client {
+            agent: config.build().into(),
+            allows_plain: settings.allow_plain_http,
+            post_timeout: settings.times().timeout,
+        })
+    }
+
+    pub(crate) fn with_post_timeout(&self, post_timeout: Duration) -> Self {
+        Client { post_timeout, ..self.clone() }
     }
 
     /// Checks that an address may be asked.
@@ -76,7 +87,10 @@ impl Client {
         };
         let headers = headers.iter().copied();
         let sent = match body {
-            Some(body) => headers.fold(self.agent.post(url), |post, (name, value)| post.header(name, value)).send(body),
+            Some(body) => {
+                let post = self.agent.post(url).config().timeout_global(Some(self.post_timeout)).build();
+                headers.fold(post, |post, (name, value)| post.header(name, value)).send(body)
+            }
             None => headers.fold(self.agent.get(url), |get, (name, value)| get.header(name, value)).call(),
         };
         let mut response = sent.map_err(failed)?;

@@ -9,7 +9,7 @@ mod settings;
 #[cfg(test)]
 mod tests;
 
-use std::{fmt, sync::Arc};
+use std::{fmt, sync::Arc, time::Duration};
 
 use serde_json::Value;
 use tokio::{sync::Semaphore, time::timeout};
@@ -26,6 +26,12 @@ use crate::{
 
 /// Most requests in flight to one provider. Anyone can cause them, so they are not shared with the checks of logins.
 const IN_FLIGHT_MAX: usize = 16;
+
+/// A refresh that is given up may have used up its token, so it gets nearly all the time of a request without a login.
+const TOKEN_TIMEOUT: Duration = Duration::from_secs(9);
+
+/// The error codes that concern the provider or this node's settings, and not the user's session.
+const OUTAGES: [&str; 3] = ["invalid_client", "temporarily_unavailable", "server_error"];
 
 /// The scopes that are requested unless others are set, as in RabbitMQ.
 const DEFAULT_SCOPES: &str = "openid profile";
@@ -71,7 +77,7 @@ impl Provider {
         Ok(Provider {
             discovery: Arc::new(Discovery::new(&settings, backend)?),
             settings,
-            client: backend.client.clone(),
+            client: backend.client.with_post_timeout(TOKEN_TIMEOUT),
             metadata: Cache::new(Arc::new(service), backend.times),
             in_flight: Arc::new(Semaphore::new(IN_FLIGHT_MAX)),
         })
@@ -156,8 +162,10 @@ impl Provider {
         let header = self.identify_client(metadata, &mut fields, origin);
         let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(fields).finish();
         let Ok(permit) = timeout(self.metadata.times.timeout, Arc::clone(&self.in_flight).acquire_owned()).await else {
+            crate::metrics::checked(&self.metadata.service.name, "unavailable");
             return Err(Error::Unavailable(format!("it is still busy with {IN_FLIGHT_MAX} earlier requests")));
         };
+        let wants_json = url == metadata.token_endpoint;
         let (client, url) = (self.client.clone(), url.to_owned());
         let send = move || {
             // The thread holds the permit, because it keeps running if the browser disconnects.
@@ -166,7 +174,9 @@ impl Provider {
             headers.extend(header.as_ref().map(|(name, value)| (*name, value.as_str())));
             let answer = client.ask(&url, &headers, Some(&body))?;
             match (answer.status, answer.oauth_error()) {
+                (200..300, _) if wants_json => answer.json().map(|_| answer),
                 (200..300, _) => Ok(answer),
+                (_, Some(error)) if OUTAGES.iter().any(|code| error.starts_with(code)) => Err(answer.unusable(&error)),
                 (400..=403, Some(error)) => Err(Error::Refused(error)),
                 (status, _) => Err(answer.unusable(&format!("status {status}"))),
             }

@@ -63,11 +63,13 @@ impl Discovery {
     }
 
     pub(super) fn read(&self, document: Value, client: &Client) -> Result<ProviderMetadata, String> {
-        let metadata: ProviderMetadata =
+        let mut metadata: ProviderMetadata =
             serde_json::from_value(document).map_err(|error| format!("an invalid discovery document: {error}"))?;
         if !self.issuers.contains(&metadata.issuer) {
             return Err(format!("another issuer, '{}'; if you trust it, add it to accepted_issuers", metadata.issuer));
         }
+        metadata.revocation_endpoint.take_if(|url| url.is_empty());
+        metadata.end_session_endpoint.take_if(|url| url.is_empty());
         let mut endpoints = vec![&metadata.authorization_endpoint, &metadata.token_endpoint];
         endpoints.extend(&metadata.revocation_endpoint);
         endpoints.extend(&metadata.end_session_endpoint);

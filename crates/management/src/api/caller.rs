@@ -226,6 +226,11 @@ impl Caller {
             Err(_) if !app.broker.read_metadata().is_bootstrapped() => return Err(Failure::unavailable(NOT_SET_UP)),
             Err(reason) => {
                 log_refusal(name, peer, mechanism, &reason.to_string());
+                if mechanism == "Bearer" && app.broker.security().backends.cannot_check(password) {
+                    return Err(Failure::unavailable(
+                        "the login back end that checks this token is unavailable, try again later",
+                    ));
+                }
                 return Err(refused());
             }
         };

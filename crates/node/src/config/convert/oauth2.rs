@@ -34,6 +34,9 @@ pub(super) fn sections(conversion: &mut Conversion, file: &mut Table) -> Vec<Tab
         keys(conversion, file, &mut section, &provider);
         sections.push(section);
     }
+    if sections.windows(2).any(|pair| pair[0].get("issuer") != pair[1].get("issuer")) {
+        conversion.check("set a username_prefix for each issuer, or one can impersonate the users of another");
+    }
     if sections.iter().any(|section| section.contains_key("issuer")) {
         conversion
             .check("a token's iss must equal issuer: list other values in accepted_issuers in the back ends' file");

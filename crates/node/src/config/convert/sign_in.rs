@@ -48,6 +48,10 @@ pub(super) fn convert(conversion: &mut Conversion, backends: &str) -> anyhow::Re
         [] => {
             let reason = "no OAuth 2.0 back end has both a client id and an issuer, so there is no single sign-on";
             conversion.source.reject(ENABLED, reason);
+            if conversion.load()?.management.disable_basic_auth {
+                conversion
+                    .check("nobody can log in to the UI until you set up single sign-on, or remove disable_basic_auth");
+            }
             return Ok(());
         }
         [only] if sections.len() == 1 && !only.contains_key("label") => {
@@ -87,15 +91,19 @@ fn provider(conversion: &mut Conversion, section: &Value) -> Option<Table> {
         if source.switch(&format!("{prefix}.disabled")) == Some(true) {
             return None;
         }
-        insert(&mut entry, "label", source.take(&format!("{prefix}.label")));
+        insert(&mut entry, "label", source.take(&format!("{prefix}.label")).or_else(|| Some(id.to_owned())));
     }
-    take_settings(source, ROOT, &mut entry);
+    let mut starts_in_portal = take_settings(source, ROOT, &mut entry);
     if let Some(prefix) = &own {
         if source.has(&format!("{prefix}.oauth_client_id")) {
             // The common secret belongs to another client.
             entry.remove("oauth_client_secret");
         }
-        take_settings(source, prefix, &mut entry);
+        starts_in_portal |= take_settings(source, prefix, &mut entry);
+    }
+    if starts_in_portal {
+        // RabbitMQ's setting then names that portal.
+        entry.remove("oauth_provider_url");
     }
     let has_issuer = section.get("issuer").is_some() || entry.contains_key("oauth_provider_url");
     if !has_issuer || !entry.contains_key("oauth_client_id") {
@@ -116,8 +124,9 @@ fn prefix_of(source: &mut Source, id: &str) -> Option<String> {
     None
 }
 
-/// Lays the settings below `prefix` over those in `entry`.
-fn take_settings(source: &mut Source, prefix: &str, entry: &mut Table) {
+/// Lays the settings below `prefix` over those in `entry`. Returns whether they let a sign-in start in a portal.
+fn take_settings(source: &mut Source, prefix: &str, entry: &mut Table) -> bool {
+    let mut starts_in_portal = false;
     for key in TEXTS.map(key_of) {
         insert(entry, key, source.take(&format!("{prefix}.{key}")));
     }
@@ -127,9 +136,11 @@ fn take_settings(source: &mut Source, prefix: &str, entry: &mut Table) {
     for (key, supported, reason) in FIXED {
         let key = format!("{prefix}.{key}");
         if !source.take_if(&key, supported) {
+            starts_in_portal |= supported == "sp_initiated" && source.has(&key);
             source.reject(&key, reason);
         }
     }
+    starts_in_portal
 }
 
 /// Takes the parameters `PREFIX.NAME`. Escapes only what would change their meaning, so that URLs stay readable.

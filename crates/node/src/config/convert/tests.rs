@@ -264,6 +264,12 @@ fn resource_servers_inherit_sign_in_settings_but_not_another_clients_secret() {
 }
 
 #[test]
+fn the_url_of_a_portal_does_not_become_the_issuer() {
+    let converted = converted(&format!("{SIGN_IN}management.oauth_initiated_logon_type = idp_initiated"));
+    assert!(!converted.configuration.contains("oauth_provider_url ="), "{}", converted.configuration);
+}
+
+#[test]
 fn sign_in_settings_that_cannot_work_are_reported() {
     for (line, expected) in [
         ("management.oauth_response_type = token", "oauth_response_type: the UI always"),

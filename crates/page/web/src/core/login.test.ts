@@ -37,7 +37,7 @@ test.each([
   [400, null],
 ])("after a refresh that fails with status %i, the login is %s", async (status, expected) => {
   vi.mocked(refresh).mockRejectedValue(new RequestError(status, "failed"));
-  await expect(withLogin(echo)).rejects.toThrow("failed");
+  expect(await withLogin(echo).catch(() => null)).toBe(expected);
   expect(login.value).toBe(expected);
 });
 

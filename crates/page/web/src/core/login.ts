@@ -40,7 +40,12 @@ export function setLogin(header: string | null, issued: openid.Tokens | null = n
 
 /** Makes a request with the login. A token is refreshed first if it is about to expire, or once if it is refused. */
 export async function withLogin<T>(request: (header: string | null) => Promise<T>): Promise<T> {
-  if (tokens?.refresh !== undefined && Date.now() >= (tokens.refreshAtMs ?? Infinity)) await refresh(tokens);
+  if (tokens?.refresh !== undefined && Date.now() >= (tokens.refreshAtMs ?? Infinity)) {
+    // During an outage, the token is used for as long as the node accepts it.
+    await refresh(tokens).catch((error: unknown) => {
+      if (!isOutage(error)) throw error;
+    });
+  }
   for (let isRetry = false; ; isRetry = true) {
     const header = login.value;
     try {
@@ -86,10 +91,13 @@ async function refresh(old: openid.Tokens): Promise<void> {
     if (tokens === old) setLogin(bearerOf(next), next);
   } catch (error) {
     // After an outage, the next request tries again.
-    const isOutage = error instanceof RequestError && (error.status === 0 || error.status >= 500);
-    if (tokens === old && !isOutage) expire(openid.describe(error));
+    if (tokens === old && !isOutage(error)) expire(openid.describe(error));
     throw error;
   }
+}
+
+function isOutage(error: unknown): boolean {
+  return error instanceof RequestError && (error.status === 0 || error.status >= 500);
 }
 
 function expire(reason: string): void {

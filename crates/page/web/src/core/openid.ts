@@ -127,6 +127,8 @@ export function describe(error: unknown): string {
     const detail = error.error_description === undefined ? "" : ` (${error.error_description})`;
     return `the identity provider returned ${error.error}${detail}`;
   }
+  if (error instanceof oauth.OperationProcessingError && error.code === oauth.JWT_TIMESTAMP_CHECK)
+    return `the token is not valid at this computer's time: check its clock (${error.message})`;
   if (error instanceof oauth.OperationProcessingError)
     return `the identity provider's response is not valid (${error.message})`;
   return (error instanceof Error ? error.message : String(error)).replace(/\.$/, "");
