@@ -16,6 +16,8 @@ pub struct Security {
     pub checks_default_exchange: bool,
     /// The exchange whose routing keys are the topics of MQTT.
     pub mqtt_exchange: ShortStr,
+    /// If set, a name in a topic permission is one word of the key for all protocols and exchanges, as it is for MQTT.
+    pub has_one_word_names: bool,
 }
 
 impl Default for Security {
@@ -24,6 +26,7 @@ impl Default for Security {
             backends: Chain::default(),
             records_senders: true,
             checks_default_exchange: false,
+            has_one_word_names: false,
             mqtt_exchange: ShortStr::from_static("amq.topic"),
         }
     }
@@ -32,6 +35,9 @@ impl Default for Security {
 impl Security {
     /// Returns how a user of a login back end writes its names in routing keys, in protocols other than MQTT.
     pub fn external_spelling(&self, user: &ShortStr, exchange: &ShortStr) -> Spelling {
+        if self.has_one_word_names {
+            return Spelling::Level;
+        }
         if *exchange != self.mqtt_exchange {
             Spelling::Literal
         } else if user.as_bytes().contains(&b'/') {

@@ -284,6 +284,8 @@ pub(crate) struct AuthSection {
     /// Empty: only the cluster's own users log in.
     pub backends_file: PathBuf,
     pub default_exchange_checks_queue: bool,
+    /// A name in a topic permission is always one word of the routing key.
+    pub one_word_names: bool,
 }
 
 impl AuthSection {

@@ -221,6 +221,10 @@ pub(crate) const KEYS: &[Key] = &[
         "auth.default_exchange_checks_queue",
         "Whether publishing to the default exchange also requires write permission on the queue",
     ),
+    key(
+        "auth.one_word_names",
+        "Whether a name in a topic permission is one word of the routing key in every protocol, with / for its dots",
+    ),
     key("senders.record", "Whether to store the sender with each message; false also acts as cluster.hold_upgrade"),
     key(
         "senders.key_days",

@@ -88,6 +88,9 @@ impl Services {
     /// On the exchange of MQTT, the user `pump.7` keeps the literal form only while that is not among the topics of another,
     /// such as `pump`.
     pub(crate) fn spelling(&self, machine: &Machine, who: &Variables<'_>, exchange: &ShortStr) -> Spelling {
+        if self.security().has_one_word_names {
+            return Spelling::Level;
+        }
         if *exchange != self.security().mqtt_exchange {
             return Spelling::Literal;
         }

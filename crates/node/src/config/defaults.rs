@@ -126,6 +126,7 @@ impl Default for AuthSection {
             password_hashing: "argon2id".to_owned(),
             backends_file: PathBuf::new(),
             default_exchange_checks_queue: false,
+            one_word_names: false,
         }
     }
 }

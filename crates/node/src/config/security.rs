@@ -40,6 +40,7 @@ impl Config {
         let (mut security, path) = (Security::default(), &self.auth.backends_file);
         security.records_senders = self.senders.record;
         security.checks_default_exchange = self.auth.default_exchange_checks_queue;
+        security.has_one_word_names = self.auth.one_word_names;
         security.mqtt_exchange = types::ShortStr::truncated(&self.mqtt.exchange);
         if !path.as_os_str().is_empty() {
             let read = || {
