@@ -89,6 +89,7 @@ def test_definitions_streams_and_messages_come_as_they_are(migrate):
     assert new.numbers("events", 14, stream_offset="first") == list(range(14))
 
 
+@pytest.mark.slow
 def test_a_queue_does_not_expire_while_its_consumers_are_in_the_other_cluster(migrate):
     old, new = migrate.old, migrate.new
 
@@ -121,6 +122,7 @@ def test_queues_that_are_declared_during_the_start_do_not_fail_it(migrate):
         assert "Queues and streams being moved" in started.result()
 
 
+@pytest.mark.slow
 def test_nothing_is_lost_there_and_back(migrate, tmp_path):
     old, new, cluster = migrate.old, migrate.new, migrate.cluster
     queues, rate = (10, 20) if isinstance(old.broker, Cluster) else (1000, 0.2)

@@ -1,5 +1,7 @@
 """Answers of the HTTP API that Terraform's provider, NServiceBus and monitoring agents rely on."""
 
+import pytest
+
 from brokers import until
 
 
@@ -16,6 +18,7 @@ def test_a_quorum_queue_without_a_delivery_limit_says_so(near):
     assert near.get("queues")[0]["delivery_limit"] == "unlimited"
 
 
+@pytest.mark.slow
 def test_idle_since_has_a_numeric_offset(near):
     near.queue("q")
     assert until(lambda: near.get("queues")[0].get("idle_since")).endswith("+00:00")
