@@ -7,7 +7,7 @@ use crate::{
     websocket::{frames, handshake},
 };
 
-/// What a client's frames have caused.
+/// The decoded payload of a client's frames, and the server's response.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Echo {
     /// The data in the frames.

@@ -59,7 +59,7 @@ pub enum SignInError {
     Unavailable(String),
 }
 
-/// What a provider takes from the `[[oauth2]]` back end that checks its tokens.
+/// The settings and HTTP client of the `[[oauth2]]` back end that checks a provider's tokens.
 pub(crate) struct TokenBackend {
     pub name: String,
     pub issuer: Option<String>,

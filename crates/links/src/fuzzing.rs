@@ -31,7 +31,7 @@ pub struct Scene {
     pub is_source: bool,
 }
 
-/// What the link has done.
+/// The link's output and message count in one run.
 #[derive(Debug, Default)]
 pub struct Transcript {
     /// The bytes that it has sent.

@@ -8,7 +8,7 @@ use identity::Provider;
 pub struct LoginMethods {
     /// The OpenID providers that the UI offers.
     pub providers: Vec<Provider>,
-    /// Whether the UI has no form for passwords. This alone does not restrict the API.
+    /// Hides the UI's password form. This alone does not restrict the API.
     pub hides_password_form: bool,
     /// The only users that may log in with a password; `None`: all users.
     pub password_users: Option<Vec<String>>,

@@ -1,4 +1,4 @@
-//! What the node accepts from the settings, the browser and the provider. `crates/page` tests the whole flow.
+//! Tests the validation of settings, browser requests and provider responses. `crates/page` tests the whole flow.
 
 use serde_json::json;
 

@@ -42,7 +42,7 @@ pub(crate) trait Wire: Requests {
     fn heartbeat(&mut self) -> Option<Duration>;
 }
 
-/// What a [`Wire`] needs to know of its link.
+/// The link settings that a [`Wire`] uses.
 pub(crate) struct WireSettings<'a> {
     pub(crate) name: &'a str,
     pub(crate) spec: &'a Arc<Spec>,
