@@ -1,5 +1,4 @@
-//! The routes for administration under `/api`, in the form of RabbitMQ's API: the part of it that the command line
-//! needs.
+//! The routes for administration under `/api`, in the form of RabbitMQ's API.
 //!
 //! Every request is authenticated first. Changes go through the broker, as those of AMQP clients do.
 
@@ -10,25 +9,22 @@ pub(crate) mod backup;
 mod bindings;
 mod body;
 mod caller;
-pub(crate) mod certificates;
+mod certificates;
 mod clients;
 mod cluster;
-mod columns;
 mod disks;
 mod documents;
-pub(crate) mod events;
+mod events;
 mod exchanges;
 mod features;
 mod foreign;
 mod health;
 mod limits;
 mod links;
-pub(crate) mod list;
 mod may;
 mod messages;
 mod moves;
 mod nodes;
-pub(crate) mod outcome;
 mod overview;
 mod parameters;
 mod path;
@@ -44,7 +40,7 @@ pub(crate) mod senders;
 mod session;
 mod shards;
 mod sign_in;
-pub(crate) mod stored;
+mod stored;
 mod streams;
 mod trace;
 mod upkeep;
@@ -57,14 +53,10 @@ use std::sync::Arc;
 use axum::{extract::DefaultBodyLimit, middleware, routing::MethodRouter};
 
 use crate::{
+    app::App,
+    list::columns,
     route_table::{Routes, Rule},
-    routes::App,
 };
-
-pub(crate) use self::messages::PUBLISH_BYTES_MAX;
-
-/// Largest document of definitions. Unit: bytes.
-pub(crate) const DEFINITIONS_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// Returns all routes for administration.
 pub(crate) fn routes() -> Routes {

@@ -15,7 +15,7 @@ use tokio::{
 use types::ShortStr;
 
 use self::share::{Claim, Share, Shares, USER_BODIES_BYTES};
-use crate::{api::outcome::Failure, json};
+use crate::{json, outcome::Failure};
 
 /// Memory for the bodies of requests in flight: the largest import and the largest publish fit together. Unit: bytes.
 const BODIES_BYTES: usize = 256 * 1024 * 1024;
@@ -182,7 +182,7 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
-    use crate::api::{DEFINITIONS_BYTES_MAX, PUBLISH_BYTES_MAX};
+    use crate::body_limits::{DEFINITIONS_BYTES_MAX, PUBLISH_BYTES_MAX};
 
     fn chunked(bytes: usize) -> Body {
         Body::from_stream(stream::iter((0..bytes / 100).map(|_| Ok::<_, Infallible>(vec![b' '; 100]))))

@@ -6,9 +6,8 @@ mod channel;
 mod connection;
 mod consumer;
 mod item;
-pub(crate) mod lag;
 pub(crate) mod older;
-pub(crate) mod question;
+pub(crate) mod places;
 mod sessions;
 pub(crate) mod share;
 mod stream;
@@ -19,9 +18,12 @@ use broker_core::{
 };
 use serde_json::{Value, json};
 
+use crate::{
+    fields,
+    view::{ClientsOf, question::Id},
+};
+
 pub(crate) use self::channel::written as time_text;
-use self::question::Id;
-use crate::{ClientsOf, fields};
 
 /// The `protocol` of a stream connection.
 pub(crate) const STREAM_PROTOCOL: &str = "stream";

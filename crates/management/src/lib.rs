@@ -11,7 +11,10 @@
 //! of each and the size of a request are limited, in `listener.rs` and `rules.rs`, and what requests use together in
 //! `budgets.rs`. No query or body is parsed before `api/access.rs` has enforced the route's [`Access`].
 
+mod answers;
 mod api;
+mod app;
+mod body_limits;
 mod budgets;
 mod clients;
 mod definitions;
@@ -19,20 +22,23 @@ mod fields;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
 mod json;
+mod last_backup;
 mod lazy;
 mod limit_usage;
+mod list;
 mod listener;
 mod login_methods;
-mod logins;
 pub mod metrics;
 mod name_filter;
 mod node;
+mod outcome;
 mod peers;
 mod prometheus;
 mod rebalance;
 mod route_table;
 mod routes;
 mod rules;
+mod sender;
 mod server;
 mod site;
 mod starting;
@@ -42,13 +48,11 @@ mod view;
 use serde_json::Value;
 use types::FieldTable;
 
-pub use api::backup::{RESTORE_BYTES_MAX, RESTORE_MESSAGES_MAX};
-pub use api::certificates::SecureListener;
-pub use api::stored::StoredQuestion;
-pub use clients::{
-    clients,
-    question::{ClientSelection, ClientsAnswer, ClientsQuestion},
-};
+pub use answers::{Answers, Informed};
+pub use api::backup::RESTORE_MESSAGES_MAX;
+pub use app::SecureListener;
+pub use body_limits::RESTORE_BYTES_MAX;
+pub use clients::clients;
 pub use definitions::{
     HASH as DEFINITIONS_HASH,
     file::{Definitions, DefinitionsError, DefinitionsFile},
@@ -58,8 +62,7 @@ pub use definitions::{
 };
 pub use login_methods::LoginMethods;
 pub use metrics_exporter_prometheus::PrometheusHandle;
-pub use node::{Node, Process};
-pub use peers::{Answers, Informed};
+pub use node::{Node, Process, combined::View};
 pub use prometheus::{InstallError, install_recorder, tables::all as scraped_metrics};
 pub use replication::{Amount, CriticalGroup, LogFigures, ResourceLimits};
 pub use route_table::{Access, Route};
@@ -68,7 +71,8 @@ pub use statistics::Statistics;
 pub use view::{
     AlarmView, BoxFuture, ClientsOf, ClusterOrder, ClusterView, Control, EventsQuestion, GroupView, Health,
     LocalProcess, LocalReplicas, LoginsOf, LostMajorityView, NodeAccess, NodeView, OrderError, Peers, ProcessView,
-    ProductView, QueueView, ReplicaView, StatisticsQuestion, Topology, View,
+    ProductView, QueueView, ReplicaView, StatisticsQuestion, StoredQuestion, Topology,
+    question::{ClientSelection, ClientsAnswer, ClientsQuestion},
 };
 
 /// The earlier name of [`ClientSelection`].

@@ -32,9 +32,9 @@ use tokio::{
 use tracing::debug;
 
 use crate::{
-    api::outcome::Failure,
     budgets::share::{Claim, Share},
     lazy::Lazy,
+    outcome::Failure,
 };
 
 /// How long a request may take, from the connection or the request before. Prometheus gives up after 10 s by default.

@@ -6,9 +6,18 @@ use telemetry::metrics::Metric;
 /// Number of answered requests, by `route` (the pattern, not the path) and `status`.
 pub const REQUESTS: &str = "quorate_http_requests_total";
 
+/// The time of the last complete backup. It is missing until there has been one.
+pub const LAST_BACKUP: &str = "quorate_backup_last_timestamp_seconds";
+
 /// All metrics of this crate.
-pub const METRICS: &[Metric] =
-    &[Metric::counter(REQUESTS, Unit::Count, "HTTP requests served").by(&["route", "status"])];
+pub const METRICS: &[Metric] = &[
+    Metric::counter(REQUESTS, Unit::Count, "HTTP requests served").by(&["route", "status"]),
+    Metric::gauge(
+        LAST_BACKUP,
+        Unit::Seconds,
+        "Time of the last complete backup that the cluster has sent, since the Unix epoch",
+    ),
+];
 
 /// Registers names, units and help texts of this crate's metrics with the recorder.
 pub fn describe() {

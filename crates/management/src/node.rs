@@ -1,5 +1,6 @@
 //! The running node, as the HTTP server sees it.
 
+pub(crate) mod combined;
 pub(crate) mod document;
 mod drained;
 
@@ -24,9 +25,13 @@ use serde_json::Value;
 use types::{GroupId, NodeId, QueueId};
 
 use crate::{
-    AlarmView, BoxFuture, ClientsAnswer, ClientsQuestion, ClusterOrder, ClusterView, Control, EventsQuestion,
-    GroupView, Health, LocalProcess, LocalReplicas, LoginsOf, LostMajorityView, NodeView, OrderError, Peers,
-    ProcessView, ProductView, QueueView, ReplicaView, StatisticsQuestion, Topology, peers,
+    peers,
+    view::{
+        AlarmView, BoxFuture, ClusterOrder, ClusterView, Control, EventsQuestion, GroupView, Health, LocalProcess,
+        LocalReplicas, LoginsOf, LostMajorityView, NodeView, OrderError, Peers, ProcessView, ProductView, QueueView,
+        ReplicaView, StatisticsQuestion, StoredQuestion, Topology,
+        question::{ClientsAnswer, ClientsQuestion},
+    },
 };
 
 /// The running node.
@@ -315,7 +320,7 @@ impl Peers for Node {
         Box::pin(async move { peers::logins(&peers, NodeId(node), what).await })
     }
 
-    fn stored(&self, question: crate::StoredQuestion) -> BoxFuture<Vec<(u64, Value)>> {
+    fn stored(&self, question: StoredQuestion) -> BoxFuture<Vec<(u64, Value)>> {
         let peers = self.replication.clone();
         Box::pin(async move { peers::stored(&peers, question).await })
     }

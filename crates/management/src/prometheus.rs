@@ -3,13 +3,10 @@
 //! What is counted by the macros is on the recorder's page. All else is declared in [`tables`] and gathered when somebody
 //! asks: [`summary`] for the node, [`objects`] for single queues and clients.
 
-pub(crate) mod depths;
 mod family;
 mod figures;
-pub(crate) mod memory;
 mod objects;
 pub(crate) mod pages;
-pub(crate) mod recorded;
 mod summary;
 pub(crate) mod tables;
 mod text;

@@ -8,7 +8,7 @@ use axum::{
     routing::{MethodRouter, delete, get, post, put},
 };
 
-use crate::{api, routes::App, rules::REQUEST_BODY_BYTES_MAX};
+use crate::{app::App, body_limits::REQUEST_BODY_BYTES_MAX};
 
 /// Who may use a route, besides administrators. It is enforced before the request's query or body is read. A handler
 /// checks only what depends on more than the path's virtual host: permissions on a resource, or names in the body.
@@ -59,6 +59,9 @@ pub(crate) struct Rule {
     pub(crate) has_binary_names: bool,
     pub(crate) body_bytes_max: usize,
 }
+
+/// Wraps the handler of a path in the layers that enforce its rule.
+type Layers = fn(MethodRouter<App>, &str, Rule, &Arc<App>) -> MethodRouter<App>;
 
 #[derive(Debug)]
 struct Entry {
@@ -168,10 +171,10 @@ impl Routes {
     }
 
     /// Builds the router, in which every handler is behind the layers that enforce its rule.
-    pub(crate) fn into_router(self, app: &App) -> Router<App> {
+    pub(crate) fn into_router(self, app: &App, with_layers: Layers) -> Router<App> {
         let app = Arc::new(app.clone());
         self.entries.into_iter().fold(Router::new(), |router, Entry { route, rule, handler }| {
-            router.route(&route.path, api::with_layers(handler, &route.path, rule, &app))
+            router.route(&route.path, with_layers(handler, &route.path, rule, &app))
         })
     }
 

@@ -1,84 +1,23 @@
 //! The HTTP routes outside of `/api`, and what all routes have in common. All but `/metrics` answer JSON; here, an
 //! error is `{"error": "..."}`, except that a 413 has the same form as under `/api`.
 
-use std::sync::Arc;
-
 use axum::{
     Router,
     extract::{Path, State, rejection::PathRejection},
-    http::{HeaderValue, StatusCode, header},
+    http::StatusCode,
     middleware,
-    response::{IntoResponse, Response},
+    response::Response,
 };
-use broker_core::Broker;
-use metrics_exporter_prometheus::PrometheusHandle;
-use serde::Serialize;
 use serde_json::json;
 
 use crate::{
-    ClusterView, GroupView, LoginMethods, LostMajorityView, NodeAccess, NodeView, SecureListener, Statistics, api,
-    budgets::Budgets,
+    api,
+    app::App,
+    outcome::{document, failure},
     prometheus::pages,
     route_table::{Access::Everybody, Routes},
     rules, site,
 };
-
-const JSON: HeaderValue = HeaderValue::from_static("application/json");
-
-/// What the handlers have access to.
-#[derive(Clone)]
-pub(crate) struct App {
-    pub(crate) view: Arc<dyn NodeAccess>,
-    pub(crate) broker: Arc<Broker>,
-    /// `None` for a server whose node runs no links.
-    pub(crate) links: Option<Arc<links::Links>>,
-    /// The source of backups, which also adds groups and moves queues; `None` for a server without one.
-    pub(crate) replication: Option<replication::Replication>,
-    /// Bearer token with administrator rights.
-    pub(crate) token: Arc<str>,
-    pub(crate) login_methods: Arc<LoginMethods>,
-    pub(crate) prometheus: PrometheusHandle,
-    /// What clients do, over the whole cluster.
-    pub(crate) statistics: Arc<Statistics>,
-    /// Where the node listens with TLS.
-    pub(crate) secure_listeners: Arc<[SecureListener]>,
-    /// The settings of the node, without secrets.
-    pub(crate) configuration: Arc<str>,
-    /// Identifies the cluster; empty: not known.
-    pub(crate) cluster_id: Arc<str>,
-    /// Most AMQP connections that the node's listeners accept, if that is known.
-    pub(crate) clients_max: Option<usize>,
-    /// The memory and threads that all requests share.
-    pub(crate) budgets: Arc<Budgets>,
-}
-
-/// All nodes and groups, and the groups that have lost their majority, if any.
-#[derive(Serialize)]
-pub(crate) struct ClusterDocument {
-    node: String,
-    nodes: Vec<NodeDocument>,
-    groups: Vec<GroupView>,
-    waiting: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    lost_majority: Option<LostMajorityView>,
-}
-
-/// A node, and its zone if it has one.
-#[derive(Serialize)]
-struct NodeDocument {
-    #[serde(flatten)]
-    node: NodeView,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    zone: Option<String>,
-}
-
-impl App {
-    pub(crate) fn cluster(&self) -> ClusterDocument {
-        let (ClusterView { node, nodes, groups, waiting }, mut zones) = (self.view.cluster(), self.view.zones());
-        let nodes = nodes.into_iter().map(|node| NodeDocument { zone: zones.remove(&node.id), node }).collect();
-        ClusterDocument { node, nodes, groups, waiting, lost_majority: self.view.lost_majority() }
-    }
-}
 
 /// Returns all routes that a node serves once it is up.
 pub(crate) fn all() -> Routes {
@@ -118,13 +57,13 @@ pub(crate) fn all() -> Routes {
             "Shows the public keys for verifying signed deliveries",
             api::senders::key_set,
         ))
-        .merge(site::routes())
+        .merge(site::routes(|| all().into_table()))
         .nest("/api", api::routes())
 }
 
 pub(crate) fn router(app: App) -> Router {
     all()
-        .into_router(&app)
+        .into_router(&app, api::with_layers)
         .fallback(rules::no_such_path)
         .method_not_allowed_fallback(rules::no_such_method)
         .layer(middleware::from_fn(rules::around))
@@ -134,7 +73,7 @@ pub(crate) fn router(app: App) -> Router {
 
 /// Answers 200: that this runs at all shows that the process is alive.
 pub(crate) async fn live() -> Response {
-    answer(StatusCode::OK, &json!({ "status": "ok" }))
+    document(StatusCode::OK, &json!({ "status": "ok" }))
 }
 
 async fn started(State(app): State<App>) -> Response {
@@ -147,9 +86,9 @@ async fn ready(State(app): State<App>) -> Response {
 
 fn ok_unless(reasons: Result<(), Vec<String>>) -> Response {
     match reasons {
-        Ok(()) => answer(StatusCode::OK, &json!({ "status": "ok" })),
+        Ok(()) => document(StatusCode::OK, &json!({ "status": "ok" })),
         Err(reasons) => {
-            answer(StatusCode::SERVICE_UNAVAILABLE, &json!({ "status": "unavailable", "reasons": reasons }))
+            document(StatusCode::SERVICE_UNAVAILABLE, &json!({ "status": "unavailable", "reasons": reasons }))
         }
     }
 }
@@ -159,20 +98,11 @@ async fn queue(State(app): State<App>, path: Result<Path<(String, String)>, Path
         return failure(StatusCode::BAD_REQUEST, "vhost and queue name must be percent-encoded UTF-8");
     };
     match app.view.queue(&vhost, &name) {
-        Some(queue) => answer(StatusCode::OK, &queue),
+        Some(queue) => document(StatusCode::OK, &queue),
         None => failure(StatusCode::NOT_FOUND, &format!("no queue '{name}' in vhost '{vhost}'")),
     }
 }
 
 async fn cluster(State(app): State<App>) -> Response {
-    answer(StatusCode::OK, &app.cluster())
-}
-
-pub(crate) fn failure(status: StatusCode, text: &str) -> Response {
-    answer(status, &json!({ "error": text }))
-}
-
-pub(crate) fn answer(status: StatusCode, body: &impl Serialize) -> Response {
-    let body = serde_json::to_vec(body).expect("plain structs of text and numbers have a JSON form");
-    (status, [(header::CONTENT_TYPE, JSON)], body).into_response()
+    document(StatusCode::OK, &app.cluster())
 }

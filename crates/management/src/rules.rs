@@ -11,14 +11,11 @@ use axum::{
 use tower_http::compression::{CompressionLayer, CompressionLevel, predicate::SizeAbove};
 
 use crate::{
-    api::{self, outcome::Failure},
+    body_limits::{DEFINITIONS_BYTES_MAX, PUBLISH_BYTES_MAX, REQUEST_BODY_BYTES_MAX, RESTORE_BYTES_MAX},
     listener::Peer,
     metrics,
-    routes::failure,
+    outcome::{Failure, failure},
 };
-
-/// Largest body of a request, except for definitions. Unit: bytes.
-pub(crate) const REQUEST_BODY_BYTES_MAX: usize = 256 * 1024;
 
 /// Longest text of an error that no handler has made. Unit: bytes.
 const ERROR_BYTES_MAX: usize = 64 * 1024;
@@ -120,9 +117,9 @@ fn exceeded_limit(request: &Request) -> Option<usize> {
     let path = request.uri().path();
     let is_definitions = path.starts_with("/api/definitions") || path.starts_with("/api/all-configuration");
     let most = match path {
-        _ if is_definitions => api::DEFINITIONS_BYTES_MAX,
-        path if path.starts_with("/api/quorate/restore/") => api::backup::RESTORE_BYTES_MAX,
-        path if path.ends_with("/publish") => api::PUBLISH_BYTES_MAX,
+        _ if is_definitions => DEFINITIONS_BYTES_MAX,
+        path if path.starts_with("/api/quorate/restore/") => RESTORE_BYTES_MAX,
+        path if path.ends_with("/publish") => PUBLISH_BYTES_MAX,
         _ => REQUEST_BODY_BYTES_MAX,
     };
     length.is_some_and(|text| text.parse::<usize>().is_ok_and(|bytes| bytes > most)).then_some(most)

@@ -11,12 +11,15 @@ use tokio::{net::TcpListener, sync::Semaphore};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    LoginMethods, NodeAccess, SecureListener, Statistics, View,
+    app::{App, SecureListener},
     budgets::Budgets,
     listener::{BoundedListener, Peer},
-    routes::{self, App},
+    login_methods::LoginMethods,
+    node::combined::{Adapter, View},
+    routes,
     starting::{self, Entrance},
-    view::Adapter,
+    statistics::{SampledNode, Statistics},
+    view::NodeAccess,
 };
 
 /// How often samples of histograms are folded into buckets. Between two scrapes they would otherwise pile up in memory,
@@ -150,7 +153,13 @@ impl Server {
     pub fn open_node(&self, view: Arc<dyn NodeAccess>, broker: Arc<Broker>, token: String) {
         telemetry::task::spawn(TaskKind::Background, "end of a drain", view.end_drain());
         let app = self.app(view, broker, token);
-        telemetry::task::spawn(TaskKind::Background, "statistics", Arc::clone(&self.statistics).run(app.clone()));
+        let sampled = SampledNode {
+            view: Arc::clone(&app.view),
+            broker: Arc::clone(&app.broker),
+            prometheus: app.prometheus.clone(),
+            connections_max: app.connections_max(),
+        };
+        telemetry::task::spawn(TaskKind::Background, "statistics", Arc::clone(&self.statistics).run(sampled));
         self.entrance.open(routes::router(app));
     }
 

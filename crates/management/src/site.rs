@@ -19,7 +19,7 @@ use axum::{
 use bytes::Bytes;
 use page::File;
 
-use crate::route_table::{Access::Everybody, Routes};
+use crate::route_table::{Access::Everybody, Route, Routes};
 
 /// What the page may do in a browser: nothing that does not come from this node.
 const POLICY: HeaderValue = HeaderValue::from_static(
@@ -27,8 +27,9 @@ const POLICY: HeaderValue = HeaderValue::from_static(
      base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
 );
 
-/// Returns the routes of this file.
-pub(crate) fn routes() -> Routes {
+/// Returns the routes of this file. `table` returns all routes of the server, for the page that lists them.
+pub(crate) fn routes(table: fn() -> Vec<Route>) -> Routes {
+    let routes_page = move || async move { reference::routes_page(table) };
     Routes::new("Management UI")
         .at("/")
         .get(Everybody, "Serves the management UI", index)
@@ -39,9 +40,9 @@ pub(crate) fn routes() -> Routes {
         .at("/assets/{*file}")
         .get(Everybody, "Serves a static file of the management UI", asset)
         .at("/api")
-        .get(Everybody, "Lists all routes as HTML", reference::routes_page)
+        .get(Everybody, "Lists all routes as HTML", routes_page)
         .at("/api/index.html")
-        .get(Everybody, "Lists all routes as HTML", reference::routes_page)
+        .get(Everybody, "Lists all routes as HTML", routes_page)
         .at("/cli")
         .get(Everybody, "Shows where to download command line tools", reference::tools_page)
         .at("/cli/index.html")

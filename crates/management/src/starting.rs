@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use serde_json::json;
 use tower::ServiceExt;
 
-use crate::{budgets::Threads, prometheus::pages, routes, rules, site};
+use crate::{budgets::Threads, outcome, prometheus::pages, routes, rules, site};
 
 /// The routes of a starting node, and those of a node that is up as soon as it is.
 #[derive(Debug)]
@@ -77,7 +77,7 @@ pub(crate) fn metrics_router(entrance: Arc<Entrance>) -> Router {
 async fn enter_metrics(State(entrance): State<Arc<Entrance>>, request: Request) -> Response {
     match request.uri().path().strip_prefix("/metrics") {
         Some(rest) if rest.is_empty() || rest.starts_with('/') => enter(State((entrance, "".into())), request).await,
-        Some(_) | None => routes::failure(StatusCode::NOT_FOUND, "this port serves only /metrics"),
+        Some(_) | None => outcome::failure(StatusCode::NOT_FOUND, "this port serves only /metrics"),
     }
 }
 
@@ -140,18 +140,18 @@ fn set_path(request: &mut Request, path: &str) {
 
 async fn not_ready(State(waits_for): State<Arc<Mutex<String>>>) -> Response {
     let reasons = [waits_for.lock().clone()];
-    routes::answer(StatusCode::SERVICE_UNAVAILABLE, &json!({ "status": "unavailable", "reasons": reasons }))
+    outcome::document(StatusCode::SERVICE_UNAVAILABLE, &json!({ "status": "unavailable", "reasons": reasons }))
 }
 
 /// Answers any of RabbitMQ's health checks, in its words.
 async fn fails(State(waits_for): State<Arc<Mutex<String>>>) -> Response {
     let reason = format!("this node is still starting: {}", waits_for.lock());
-    routes::answer(StatusCode::SERVICE_UNAVAILABLE, &json!({ "status": "failed", "reason": reason }))
+    outcome::document(StatusCode::SERVICE_UNAVAILABLE, &json!({ "status": "failed", "reason": reason }))
 }
 
 async fn not_yet(State(waits_for): State<Arc<Mutex<String>>>) -> Response {
     let reason = format!("this node is still starting: {}", waits_for.lock());
-    routes::answer(StatusCode::SERVICE_UNAVAILABLE, &json!({ "error": "service_unavailable", "reason": reason }))
+    outcome::document(StatusCode::SERVICE_UNAVAILABLE, &json!({ "error": "service_unavailable", "reason": reason }))
 }
 
 #[cfg(test)]

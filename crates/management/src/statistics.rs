@@ -3,10 +3,14 @@
 //! Every five seconds each node counts its own and asks the others for what has changed there. Requests are answered from
 //! what is here, however many queues there are.
 
+pub(crate) mod depths;
+pub(crate) mod lag;
+pub(crate) mod memory;
 mod news;
 mod partitions;
 mod ranges;
 mod rate;
+pub(crate) mod recorded;
 mod sampler;
 mod series;
 mod show;
@@ -27,21 +31,21 @@ use parking_lot::{Mutex, RwLock};
 use serde_json::{Map, Value, json};
 use types::{GroupId, QueueId};
 
-pub(crate) use self::{
-    news::Levels,
-    ranges::Ranges,
-    sampler::EMPTY_QUEUE_BYTES,
-    show::{counter, details, message_stats},
-    usage::MEMORY_FIELD,
-};
 use self::{
+    depths::Depth,
+    memory::QueueMemory,
     show::{CHURN, CLUSTER, EXCHANGE, NODE, QUEUE, VHOST},
     state::State,
     usage::Meter,
 };
-use crate::{
-    prometheus::{depths::Depth, memory::QueueMemory},
-    rebalance::Load,
+use crate::rebalance::Load;
+
+pub(crate) use self::{
+    news::Levels,
+    ranges::Ranges,
+    sampler::{EMPTY_QUEUE_BYTES, SampledNode},
+    show::{counter, details, message_stats},
+    usage::MEMORY_FIELD,
 };
 
 /// How long it is from one count to the next. Unit: seconds.

@@ -1,7 +1,7 @@
-//! The node's state as the HTTP server sees it, and the traits by which it is read. [`Node`](crate::Node) implements them.
+//! The node's state as the HTTP server sees it, and the traits by which it is read. `Node` implements them.
 
-mod combined;
 mod listeners;
+pub(crate) mod question;
 mod traits;
 
 use std::{
@@ -15,11 +15,7 @@ use metadata::Machine;
 use serde::{Deserialize, Serialize};
 use types::{GroupId, ShortStr};
 
-pub(crate) use self::combined::Adapter;
-pub use self::{
-    combined::View,
-    traits::{Control, Health, LocalProcess, LocalReplicas, NodeAccess, Peers, Topology},
-};
+pub use self::traits::{Control, Health, LocalProcess, LocalReplicas, NodeAccess, Peers, Topology};
 
 /// A boxed future, so that [`NodeAccess`] can be used as a trait object.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -44,6 +40,16 @@ pub struct EventsQuestion {
     pub since_of_others: u64,
     /// Most lines that a node is to tell.
     pub count_max: usize,
+}
+
+/// Asks a node for the hashes of a group's entries.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct StoredQuestion {
+    pub(crate) group: u32,
+    pub(crate) from: u64,
+    /// Asks for the messages of the entry `from` instead.
+    pub(crate) messages: bool,
 }
 
 /// What a node is asked about its logins.

@@ -10,13 +10,13 @@ use axum::{
 
 use super::{
     caller::{Caller, NOT_THEIRS},
-    outcome::{Failure, Outcome},
     path::{name, open_parts, route_of},
 };
 use crate::{
+    app::App,
     listener::Peer,
+    outcome::{Failure, Outcome},
     route_table::{Access, Rule},
-    routes::App,
 };
 
 /// Passes a request on if the rule admits its sender, who is added to it as a [`Caller`].

@@ -4,14 +4,15 @@ use auth::Algorithm;
 use axum::extract::{Path, State};
 use serde_json::json;
 
-use super::outcome::{Failure, Outcome, found, no_content};
 use crate::{
-    LoginsOf, logins,
+    answers::logins,
+    app::App,
+    outcome::{Failure, Outcome, found, no_content},
     route_table::{
         Access::{Administrator, Monitoring},
         Routes,
     },
-    routes::App,
+    view::LoginsOf,
 };
 
 /// Returns the routes of this file.

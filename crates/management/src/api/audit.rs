@@ -15,7 +15,7 @@ use axum::{
 };
 use telemetry::audit::{self, Who};
 
-use super::outcome::{Outcome, Reason};
+use crate::outcome::{Outcome, Reason};
 
 /// What is asked with a body, and changes nothing.
 const QUESTIONS: [&str; 4] = ["/api/login", "/api/quorate/trace", "/api/quorate/may", "/api/quorate/policies/preview"];

@@ -1,6 +1,6 @@
 //! `/api/quorate/backup` and `/api/quorate/restore`
 
-use std::{convert::Infallible, time::Duration};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use axum::{
     Extension,
@@ -9,27 +9,24 @@ use axum::{
     http::header,
     response::IntoResponse,
 };
-use broker_core::request::ForwardId;
+use broker_core::{Broker, request::ForwardId};
 use bytes::Buf;
 use futures_util::{StreamExt, stream};
 use replication::Backup;
 use serde::Deserialize;
 use tokio::time::{Instant, sleep_until};
 
-use super::{
-    body::receive,
-    columns::Chosen,
-    messages::failed,
-    outcome::{Failure, Outcome, no_content, short},
-};
+use super::{body::receive, messages::failed};
 use crate::{
+    app::App,
+    body_limits::RESTORE_BYTES_MAX,
+    last_backup,
+    list::columns::Chosen,
     listener::Peer,
+    outcome::{Failure, Outcome, no_content, short},
     route_table::{Access::Administrator, Routes},
-    routes::App,
 };
 
-/// The largest body of a request that restores messages. Unit: bytes.
-pub const RESTORE_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// The most messages in such a request.
 pub const RESTORE_MESSAGES_MAX: usize = 2000;
 /// Unit: bytes per second.
@@ -52,6 +49,7 @@ struct Place {
 
 struct Download {
     backup: Backup,
+    broker: Arc<Broker>,
     peer: Peer,
     /// Zero for no limit.
     rate: u64,
@@ -83,7 +81,7 @@ async fn create(
         if options.skip_unavailable { replication.backup_of_available().await } else { replication.backup().await };
     let backup = backup.map_err(|error| Failure::unavailable(format!("cannot take a backup now: {error}")))?;
     let manifest = stream::iter([backup.manifest().encode()]);
-    let download = Some(Download { backup, peer, rate, next_at: Instant::now() });
+    let download = Some(Download { backup, broker: Arc::clone(&app.broker), peer, rate, next_at: Instant::now() });
     let frames = stream::unfold(download, |download| async { download?.next().await });
     let body = Body::from_stream(manifest.chain(frames).map(Ok::<_, Infallible>).fuse());
     Ok(([(header::CONTENT_TYPE, "application/octet-stream")], Extension(Chosen), body).into_response())
@@ -105,6 +103,13 @@ impl Download {
             }
             Ok(None) => {
                 tracing::info!(client = %self.peer.address, "sent a backup");
+                let manifest = self.backup.manifest();
+                // The backup is valid without this record, and the alert errs on the safe side.
+                if manifest.left_out.is_empty()
+                    && let Err(error) = last_backup::record(&self.broker, manifest.time_ms).await
+                {
+                    tracing::warn!(%error, "cannot record the time of the backup, so it may be reported as overdue");
+                }
                 None
             }
             Err(error) => {

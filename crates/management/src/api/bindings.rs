@@ -16,18 +16,18 @@ use types::{FieldTable, ShortStr};
 use super::{
     body::Body,
     caller::Caller,
-    list::ListQuery,
-    outcome::{Failure, Outcome, found, no_content, short},
     path::{Names, exchange, form_decoded, form_encoded, name, open_parts, path_encoded, route_of},
     rights::refused,
 };
 use crate::{
+    app::App,
     fields,
+    list::ListQuery,
+    outcome::{Failure, Outcome, found, no_content, short},
     route_table::{
         Access::{Permitted, User, Vhost},
         Routes,
     },
-    routes::App,
 };
 
 /// Bytes of the hash that stands for a binding's arguments.

@@ -13,8 +13,7 @@ use serde::{
 };
 use serde_json::Value;
 
-use super::outcome::Failure;
-use crate::{json, route_table::Rule, routes::App};
+use crate::{app::App, json, outcome::Failure, route_table::Rule};
 
 /// The JSON object in a request's body.
 #[derive(Clone, Copy, Debug, Default)]

@@ -20,8 +20,8 @@ use subtle::ConstantTimeEq;
 use telemetry::audit::{self, Who};
 use types::ShortStr;
 
-use super::{audit::note_sender, foreign::is_foreign, outcome::Failure};
-use crate::{listener::Peer, routes::App};
+use super::{audit::note_sender, foreign::is_foreign};
+use crate::{app::App, listener::Peer, outcome::Failure};
 
 /// The reason that `/health/ready` gives, too.
 const NOT_SET_UP: &str = "the cluster is not set up yet";

@@ -1,30 +1,19 @@
 //! `/api/health/checks/certificate-expiration`: whether the node's certificates last long enough.
 
-use std::{net::SocketAddr, sync::Arc};
-
 use axum::{
     extract::{Path, State},
     http::StatusCode,
     response::Response,
 };
 use serde_json::{Value, json};
-use tls::{Certificate, Expiring, Identity};
+use tls::{Certificate, Expiring};
 
-use super::outcome::{Failure, document};
-use crate::routes::App;
+use crate::{
+    app::{App, SecureListener},
+    outcome::{Failure, document},
+};
 
 const DAY_S: i64 = 24 * 3600;
-
-/// A listener and the certificates that it shows.
-#[derive(Clone, Debug)]
-pub struct SecureListener {
-    /// What is spoken there, in RabbitMQ's words: `amqp/ssl`, `https`, `clustering`.
-    pub protocol: &'static str,
-    /// Where it listens.
-    pub address: SocketAddr,
-    /// The certificates.
-    pub identity: Arc<Identity>,
-}
 
 /// Answers 200 unless a certificate of the node expires within that time, else 503 and the listeners that show it.
 pub(crate) async fn expiration(

@@ -9,11 +9,8 @@ mod streams;
 use axum::http::HeaderMap;
 use serde_json::Value;
 
-use super::{
-    caller::{Caller, NOT_THEIRS},
-    outcome::Failure,
-};
-use crate::route_table::Routes;
+use super::caller::{Caller, NOT_THEIRS};
+use crate::{outcome::Failure, route_table::Routes};
 
 /// The reason that a client is given when an operator closes its connection without giving one.
 const DEFAULT_REASON: &str = "Closed via management plugin";

@@ -5,18 +5,15 @@ use serde::Deserialize;
 use serde_json::json;
 use types::GroupId;
 
-use super::{
-    body::Json,
-    outcome::{Failure, Outcome, found},
-    shards,
-};
+use super::{body::Json, shards};
 use crate::{
-    ClusterOrder, OrderError,
+    app::App,
+    outcome::{Failure, Outcome, found},
     route_table::{
         Access::{Administrator, Monitoring},
         Routes,
     },
-    routes::App,
+    view::{ClusterOrder, OrderError},
 };
 
 /// The optional body of an order to a node.

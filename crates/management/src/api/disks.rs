@@ -12,19 +12,14 @@ use replication::{ClusterError, DiskReport, Disks, LostMessages};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{
-    audit::with_detail,
-    body::Body,
-    moves::Position,
-    outcome::{Failure, Outcome, found},
-    path::Names,
-};
+use super::{audit::with_detail, body::Body, moves::Position, path::Names};
 use crate::{
+    app::App,
+    outcome::{Failure, Outcome, found},
     route_table::{
         Access::{Administrator, Monitoring},
         Routes,
     },
-    routes::App,
 };
 
 /// The most queues that are listed. Those with the most lost messages come first.

@@ -14,15 +14,16 @@ use super::{
     audit::with_detail,
     body::{is_json, media_type, not_received, receive},
     caller::Caller,
-    outcome::{Failure, Outcome, document as document_of, json_text, no_content, short},
     vhosts::{check_exists, grant},
     warnings::with_warnings,
 };
 use crate::{
+    app::App,
+    body_limits::DEFINITIONS_BYTES_MAX,
     definitions::{self, ImportError, link_mode::LinkMode},
     listener::Peer,
+    outcome::{Failure, Outcome, document as document_of, json_text, no_content, short},
     route_table::{Access::Administrator, Routes},
-    routes::App,
 };
 
 /// Most parts of a form that is looked through for the document.
@@ -60,7 +61,7 @@ pub(super) fn routes() -> Routes {
         .post(Administrator, "Imports definitions into a virtual host", import_vhost)
         .at("/definitions-check")
         .post(Administrator, "Lists what an import would refuse and warn about, and changes nothing", check);
-    all(routes, "/all-configuration").with_bodies_of(super::DEFINITIONS_BYTES_MAX)
+    all(routes, "/all-configuration").with_bodies_of(DEFINITIONS_BYTES_MAX)
 }
 
 pub(crate) async fn export_all(State(app): State<App>, Query(wanted): Query<ExportOptions>) -> Outcome {
@@ -177,7 +178,7 @@ async fn sent(request: Request, app: &App) -> Result<Bytes, Failure> {
 
 fn form_failure(error: &MultipartError) -> Failure {
     match error.status() {
-        StatusCode::PAYLOAD_TOO_LARGE => Failure::too_large(super::DEFINITIONS_BYTES_MAX),
+        StatusCode::PAYLOAD_TOO_LARGE => Failure::too_large(DEFINITIONS_BYTES_MAX),
         _ => not_received(),
     }
 }

@@ -4,19 +4,18 @@ use std::collections::BTreeMap;
 
 use axum::extract::{Query, State};
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
-use telemetry::recent::{self, Happened, Kind};
+use serde_json::{Value, json};
 
-use super::outcome::{Failure, Outcome, found};
 use crate::{
-    EventsQuestion,
+    answers::events::{COUNT_MAX, of_this_node},
+    app::App,
+    outcome::{Failure, Outcome, found},
     route_table::{Access::Monitoring, Routes},
-    routes::App,
+    view::EventsQuestion,
 };
 
-/// How many lines are answered unless the caller says otherwise, and at most.
+/// How many lines are answered unless the caller says otherwise.
 const COUNT: usize = 200;
-const COUNT_MAX: usize = 1_000;
 
 /// What is asked for.
 #[derive(Debug, Default, Deserialize)]
@@ -44,46 +43,6 @@ pub(crate) async fn events(State(app): State<App>, Query(asked): Query<Asked>) -
     let answers = others.into_iter().chain([(here, of_this_node(here, &question))]).collect();
     let names = cluster.nodes.into_iter().map(|node| (node.id, node.name)).collect();
     found(&merged(&question, &names, answers))
-}
-
-/// Returns what has happened on the node that answers, for itself and for others.
-pub(crate) fn of_this_node(node: u64, question: &EventsQuestion) -> Value {
-    let since = question.since.get(&node).copied().unwrap_or(question.since_of_others);
-    let news = recent::since(since, question.count_max.min(COUNT_MAX));
-    json!({"events": news.lines.iter().map(line).collect::<Vec<_>>(), "missed": news.is_missing})
-}
-
-fn line(line: &Happened) -> Value {
-    let facts = line.fields.iter().map(|(name, value)| ((*name).to_owned(), json!(value)));
-    let user = line.fields.iter().find(|(name, _)| *name == "user").map(|(_, value)| value);
-    json!({
-        "id": line.id,
-        "last": line.last,
-        "time": line.last / 1_000,
-        "times": line.times,
-        "level": match line.level {
-            tracing::Level::ERROR => "error",
-            tracing::Level::WARN => "warning",
-            _ => "info",
-        },
-        "kind": line.kind.as_str(),
-        "text": words(line),
-        "user": user,
-        "fields": facts.collect::<Map<_, _>>(),
-    })
-}
-
-/// Says what has happened, for people: the audit log has one word for all changes.
-fn words(line: &Happened) -> String {
-    let fact = |name: &str| line.fields.iter().find(|(there, _)| *there == name).map(|(_, value)| value.as_str());
-    match (line.kind, fact("outcome")) {
-        (Kind::Change, Some("ok")) => fact("action").unwrap_or(&line.text).to_owned(),
-        (Kind::Change, _) => {
-            format!("{}: {}", fact("action").unwrap_or(&line.text), fact("reason").unwrap_or("failed"))
-        }
-        (Kind::Login, Some("refused")) => format!("{} refused: {}", line.text, fact("reason").unwrap_or_default()),
-        _ => line.text.clone(),
-    }
 }
 
 /// Reads the moment after which somebody asks: microseconds for all nodes, or `NODE:MICROSECONDS` for each.
@@ -133,7 +92,10 @@ fn merged(question: &EventsQuestion, names: &BTreeMap<u64, String>, answers: BTr
 
 #[cfg(test)]
 mod tests {
-    use telemetry::audit::{self, Who};
+    use telemetry::{
+        audit::{self, Who},
+        recent::{self, Kind},
+    };
     use tracing_subscriber::layer::SubscriberExt;
 
     use super::*;

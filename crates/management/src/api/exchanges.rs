@@ -10,18 +10,18 @@ use types::ShortStr;
 use super::{
     body::{Body, LenientBool},
     caller::Caller,
-    list::{ListQuery, names_of},
-    outcome::{Failure, Outcome, found, gone, put as answer_put, short},
     path::{Names, exchange as named},
     rights::refused,
 };
 use crate::{
+    app::App,
     definitions, fields,
+    list::{ListQuery, names_of},
+    outcome::{Failure, Outcome, found, gone, put as answer_put, short},
     route_table::{
         Access::{Permitted, User, Vhost},
         Routes,
     },
-    routes::App,
 };
 
 #[derive(Debug, Default, Deserialize)]

@@ -7,16 +7,14 @@ use broker_core::Feature;
 use metadata::Queue;
 use serde_json::{Value, json};
 
-use super::{
+use crate::{
+    app::App,
     list::ListQuery,
     outcome::{Failure, Outcome, no_content},
-};
-use crate::{
     route_table::{
         Access::{Administrator, Monitoring},
         Routes,
     },
-    routes::App,
 };
 
 /// The flags of RabbitMQ for what is always there, and what they stand for.

@@ -11,10 +11,10 @@ mod service;
 use axum::{http::StatusCode, response::Response};
 use serde_json::{Value, json};
 
-use super::outcome::{Outcome, document, found};
 use crate::{
     api::certificates,
     json::merge,
+    outcome::{Outcome, document, found},
     route_table::{
         Access::{Everybody, User, Vhost, VhostOrMonitoring},
         Routes,

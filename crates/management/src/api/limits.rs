@@ -11,14 +11,14 @@ use super::{
     audit::with_detail,
     body::{Body, Whole},
     caller::Caller,
-    list::ListQuery,
-    outcome::{Failure, Outcome, found, no_content, short},
 };
 use crate::{
+    app::App,
     definitions::parameters::limits_of,
     limit_usage::LimitUsage,
+    list::ListQuery,
+    outcome::{Failure, Outcome, found, no_content, short},
     route_table::{Access, Routes},
-    routes::App,
 };
 
 /// The value of a limit. A negative one is no limit.

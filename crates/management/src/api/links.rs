@@ -7,18 +7,15 @@ use axum::extract::{Path, State};
 use links::{Component, Kind, State as LinkState, Status};
 use serde_json::Value;
 
-use super::{
-    caller::Caller,
+use super::{caller::Caller, parameters};
+use crate::{
+    app::App,
     list::ListQuery,
     outcome::{Failure, Outcome, no_content},
-    parameters,
-};
-use crate::{
     route_table::{
         Access::{Monitoring, Policymaker, User},
         Routes,
     },
-    routes::App,
 };
 
 /// The virtual host, if the route's path has one.

@@ -7,14 +7,11 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use types::ShortStr;
 
-use super::{
-    body::Body,
-    caller::Caller,
-    outcome::{Failure, Outcome, found, short},
-};
+use super::{body::Body, caller::Caller};
 use crate::{
+    app::App,
+    outcome::{Failure, Outcome, found, short},
     route_table::{Access::User, Routes},
-    routes::App,
 };
 
 /// What is asked for.

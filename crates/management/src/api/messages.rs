@@ -18,20 +18,18 @@ use types::ShortStr;
 use super::{
     body::{Body, Whole},
     caller::Caller,
-    outcome::{Failure, Outcome, found, json_text, short},
     path::{Names, exchange as named},
     rights::{missing, refused},
-    senders,
 };
 use crate::{
+    app::App,
+    body_limits::PUBLISH_BYTES_MAX,
     budgets::{Reservation, holding},
     listener::Peer,
+    outcome::{Failure, Outcome, found, json_text, short},
     route_table::{Access::Permitted, Routes},
-    routes::App,
+    sender,
 };
-
-/// Largest request that publishes a message: the largest message in base64, and its properties. Unit: bytes.
-pub(crate) const PUBLISH_BYTES_MAX: usize = 24 * 1024 * 1024;
 
 /// An answer has no further messages when their bodies have come to this. Unit: bytes.
 const ANSWER_BYTES: usize = 16 * 1024 * 1024;
@@ -296,7 +294,7 @@ fn fetched(message: &Fetched, stamp: &[u8], show: Show) -> Value {
         "payload_bytes": message.body.len(), "redelivered": message.redelivered,
         "exchange": message.exchange.to_string(), "routing_key": message.routing_key.to_string(),
         "message_count": message.message_count, "properties": properties::to_json(&message.properties),
-        "sender": senders::of_stamp(stamp),
+        "sender": sender::of_stamp(stamp),
     });
     show.add_body(&message.body, &mut view);
     view
@@ -306,7 +304,7 @@ fn record(Stamped { message, stamp }: &Stamped, show: Show) -> Value {
     let mut view = json!({
         "payload_bytes": message.body.len(), "exchange": message.exchange.to_string(),
         "routing_key": message.routing_key.to_string(), "properties": properties::of_record(&message.properties),
-        "sender": senders::of_stamp(stamp),
+        "sender": sender::of_stamp(stamp),
     });
     show.add_body(&message.body, &mut view);
     view

@@ -9,18 +9,14 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use types::{GroupId, QueueId, ShortStr};
 
-use super::{
-    audit::with_detail,
-    body::Body,
-    outcome::{Failure, Outcome, document, found, no_content},
-    path::Names,
-};
+use super::{audit::with_detail, body::Body, path::Names};
 use crate::{
+    app::App,
+    outcome::{Failure, Outcome, document, found, no_content},
     route_table::{
         Access::{Administrator, Monitoring},
         Routes,
     },
-    routes::App,
 };
 
 /// The most moves that are listed. Those in progress come first.

@@ -3,15 +3,13 @@
 use axum::extract::{Path, State};
 use serde_json::{Value, json};
 
-use super::{
+use crate::{
+    app::App,
     list::ListQuery,
     outcome::{Failure, Outcome, found},
-};
-use crate::{
-    ClusterView, NodeView,
     route_table::{Access::Monitoring, Routes},
-    routes::App,
     statistics::{MEMORY_FIELD, Ranges},
+    view::{ClusterView, NodeView},
 };
 
 /// The parts that RabbitMQ divides a node's memory into. Those that a node does not report are zero.

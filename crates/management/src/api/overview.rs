@@ -6,22 +6,18 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use types::ShortStr;
 
-use super::{
-    body::Body,
-    caller::Caller,
-    list::ListQuery,
-    outcome::{Outcome, found, no_content},
-    parameters::parsed,
-};
+use super::{body::Body, caller::Caller, parameters::parsed};
 use crate::{
-    ClusterView,
+    app::App,
     json::merge,
+    list::ListQuery,
     node::document::{exchange_types, own_listeners},
+    outcome::{Outcome, found, no_content},
     route_table::{
         Access::{Administrator, User},
         Routes,
     },
-    routes::App,
+    view::ClusterView,
 };
 
 #[derive(Debug, Deserialize)]

@@ -18,16 +18,16 @@ use super::{
     caller::Caller,
     limits::{invalid, unrecognised},
     links::changes,
-    list::ListQuery,
-    outcome::{Failure, Outcome, found_or_not, gone, no_content, put as answer_put, short},
 };
 use crate::{
+    app::App,
     definitions::{
         HASH,
         parameters::{self as listed, Parameter},
     },
+    list::ListQuery,
+    outcome::{Failure, Outcome, found_or_not, gone, no_content, put as answer_put, short},
     route_table::{Access::Policymaker, Routes},
-    routes::App,
 };
 
 /// The global parameter by which RabbitMQ tells clusters apart.

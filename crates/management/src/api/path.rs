@@ -8,8 +8,7 @@ use bytes::Bytes;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode};
 use types::ShortStr;
 
-use super::outcome::Failure;
-use crate::routes::App;
+use crate::{app::App, outcome::Failure};
 
 /// What the default exchange is called in paths, where nothing cannot stand.
 const DEFAULT_EXCHANGE: &str = "amq.default";

@@ -9,17 +9,13 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use types::ShortStr;
 
-use super::{
-    audit::with_detail,
-    body::Body,
+use super::{audit::with_detail, body::Body, vhosts::check_exists};
+use crate::{
+    app::App,
+    definitions,
     list::ListQuery,
     outcome::{Failure, Outcome, found_or_not, gone, no_content, put as answer_put, short},
-    vhosts::check_exists,
-};
-use crate::{
-    definitions,
     route_table::{Access::Administrator, Routes},
-    routes::App,
 };
 
 /// What a user may configure, write and read: regular expressions for names.

@@ -12,18 +12,18 @@ use super::{
     audit::with_detail,
     body::{Body, Whole},
     caller::Caller,
-    list::ListQuery,
-    outcome::{Failure, Outcome, found_or_not, gone, put as answer_put, short},
     warnings::with_warnings,
 };
 use crate::{
+    app::App,
     definitions, fields,
+    list::ListQuery,
     name_filter::NameFilter,
+    outcome::{Failure, Outcome, found_or_not, gone, put as answer_put, short},
     route_table::{
         Access::{Administrator, Policymaker, User, Vhost},
         Routes,
     },
-    routes::App,
 };
 
 /// The body of a request that creates or replaces a policy.

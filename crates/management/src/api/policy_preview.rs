@@ -11,13 +11,13 @@ use types::ShortStr;
 use super::{
     body::{Body, LenientBool, Whole},
     caller::Caller,
-    outcome::{Failure, Outcome, found, short},
     policies::check_matching_time,
 };
 use crate::{
+    app::App,
     definitions, fields,
+    outcome::{Failure, Outcome, found, short},
     route_table::{Access::Policymaker, Routes},
-    routes::App,
 };
 
 /// Most queues, and most exchanges, that are named.

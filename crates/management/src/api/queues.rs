@@ -22,19 +22,19 @@ use self::order::QueueSelection;
 use super::{
     body::{Body, LenientBool},
     caller::Caller,
-    list::ListQuery,
-    outcome::{Failure, Outcome, found, no_content},
     path::Names,
     rights::refused,
 };
 use crate::{
+    app::App,
     fields,
+    list::ListQuery,
     listener::Peer,
+    outcome::{Failure, Outcome, found, no_content},
     route_table::{
         Access::{Permitted, User, Vhost},
         Routes,
     },
-    routes::App,
 };
 
 #[derive(Debug, Default, Deserialize)]

@@ -9,15 +9,11 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use types::GroupId;
 
-use super::{
-    audit::with_detail,
-    body::Body,
-    disks::replication,
-    outcome::{Outcome, found},
-};
+use super::{audit::with_detail, body::Body, disks::replication};
 use crate::{
+    app::App,
+    outcome::{Outcome, found},
     route_table::{Access::Administrator, Routes},
-    routes::App,
 };
 
 /// The most queues that are listed, in all groups together.

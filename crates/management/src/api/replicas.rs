@@ -16,17 +16,17 @@ use super::{
     audit::with_detail,
     body::Body,
     moves::{self, Position},
-    outcome::{Failure, Outcome, found, no_content},
     path::Names,
     warnings::with_warnings,
 };
 use crate::{
-    ClusterView, GroupView,
+    app::App,
+    outcome::{Failure, Outcome, found, no_content},
     route_table::{
         Access::{Administrator, Vhost},
         Routes,
     },
-    routes::App,
+    view::{ClusterView, GroupView},
 };
 
 const GROW: &str = "the cluster places the replicas automatically, and gives each node its share; for more replicas of queues, set the policy key target-group-size; to spread queues, run 'quorate ctl cluster rebalance'";

@@ -2,20 +2,18 @@
 //! these limits only by its command line.
 
 use axum::extract::State;
+use replication::{Amount, ResourceLimits};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{
-    body::Json,
-    outcome::{Failure, Outcome, found, no_content},
-};
+use super::body::Json;
 use crate::{
-    Amount, ResourceLimits,
+    app::App,
+    outcome::{Failure, Outcome, found, no_content},
     route_table::{
         Access::{Administrator, Monitoring},
         Routes,
     },
-    routes::App,
 };
 
 /// The limits to set: of memory, of disk, or both.

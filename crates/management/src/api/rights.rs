@@ -6,8 +6,8 @@ use identity::Question;
 use metadata::{Target, senders};
 use types::{FieldTable, FieldValue, ShortStr};
 
-use super::{caller::Caller, outcome::Failure};
-use crate::routes::App;
+use super::caller::Caller;
+use crate::{app::App, outcome::Failure};
 
 /// AMQP's reply codes.
 const ACCESS_REFUSED: u16 = 403;

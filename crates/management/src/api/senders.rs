@@ -1,14 +1,13 @@
 //! The senders of messages as operators see them, and the keys that sign deliveries.
 
 use axum::extract::{Path, State};
-use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
-use origin::{Key, Sender};
-use serde_json::{Value, json};
+use origin::Key;
+use serde_json::json;
 
-use super::outcome::{Failure, Outcome, found, no_content};
 use crate::{
+    app::App,
+    outcome::{Failure, Outcome, found, no_content},
     route_table::{Access::Administrator, Routes},
-    routes::App,
 };
 
 /// Returns the routes of this file.
@@ -43,23 +42,4 @@ async fn rotate(State(app): State<App>) -> Outcome {
 
 async fn delete(State(app): State<App>, Path(id): Path<String>) -> Outcome {
     if app.broker.delete_signing_key(&id).await? { no_content() } else { Err(Failure::not_found()) }
-}
-
-/// Describes the sender that a stamp names.
-pub(super) fn of_stamp(stamp: &[u8]) -> Value {
-    let (sender, text) = (Sender::of(stamp), String::from_utf8_lossy);
-    let mut view = json!({"backend": sender.authority.as_str()});
-    if sender.is_client() {
-        view = json!({
-            "user": text(sender.user), "backend": view["backend"], "mechanism": sender.mechanism.as_str(),
-            "connection": sender.connection, "sequence": sender.sequence, "time": sender.time_s,
-        });
-    }
-    if let Some(certificate) = sender.certificate {
-        view["certificate"] = json!(URL_SAFE_NO_PAD.encode(certificate));
-    }
-    if let Some(hop) = sender.hop {
-        view["hop"] = json!(format!("{}/{}", hop.reason.as_str(), text(hop.queue)));
-    }
-    view
 }

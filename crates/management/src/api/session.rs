@@ -8,17 +8,14 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{
-    body::receive,
-    caller::Caller,
-    outcome::{Failure, Outcome, found, no_content},
-};
+use super::{body::receive, caller::Caller};
 use crate::{
+    app::App,
+    outcome::{Failure, Outcome, found, no_content},
     route_table::{
         Access::{Everybody, User},
         Routes,
     },
-    routes::App,
 };
 
 /// What a page sends for somebody who logs in.

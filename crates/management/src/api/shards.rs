@@ -14,12 +14,12 @@ use super::{
     audit::with_detail,
     body::Body,
     moves::{replication, size},
-    outcome::{Failure, Outcome, found},
 };
 use crate::{
+    app::App,
     json::merge,
+    outcome::{Failure, Outcome, found},
     rebalance::{self, Move, group_loads, node_load},
-    routes::App,
 };
 
 /// The wanted number of groups of one size.

@@ -9,14 +9,11 @@ use identity::{Provider, SignInError};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{
-    body::receive,
-    foreign::is_foreign,
-    outcome::{Failure, Outcome, found},
-};
+use super::{body::receive, foreign::is_foreign};
 use crate::{
+    app::App,
+    outcome::{Failure, Outcome, found},
     route_table::{Access::Everybody, Routes},
-    routes::App,
 };
 
 /// The query of these routes.

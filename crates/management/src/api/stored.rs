@@ -9,43 +9,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::{Query, State};
-use broker_core::Broker;
-use bytes::Bytes;
-use origin::Stamped;
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
-use types::{Blob, GroupId};
 
-use super::{
+use crate::{
+    answers::stored::{Hashes, Item, answer, item},
+    app::App,
     outcome::{Outcome, found},
-    senders,
+    view::StoredQuestion,
 };
-use crate::routes::App;
-
-/// Asks a node for the hashes of a group's entries.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct StoredQuestion {
-    group: u32,
-    from: u64,
-    /// Asks for the messages of the entry `from` instead.
-    messages: bool,
-}
-
-/// One node's answer: entries by their indexes, or messages by their slots.
-#[derive(Debug, Default, Serialize, Deserialize)]
-struct Hashes {
-    items: BTreeMap<u64, Item>,
-    next: Option<u64>,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-struct Item {
-    hash: String,
-    /// The description of a message; `null` for an entry, and for a record that cannot be decoded.
-    about: Value,
-}
 
 /// The result of comparing one page of entries.
 #[derive(Debug, Default)]
@@ -66,21 +37,6 @@ type Answers = BTreeMap<String, Hashes>;
 
 /// The copies of one entry or message, each with its node's name.
 type Copies<'a> = Vec<(&'a str, &'a Item)>;
-
-/// Returns this node's answer; `null` when it cannot read its store.
-pub(crate) async fn answer(broker: &Broker, question: StoredQuestion) -> Value {
-    let Ok(page) = broker.stored_entries(GroupId(question.group), question.from).await else { return Value::Null };
-    let hash = move || {
-        let mut blobs = page.blobs.into_iter();
-        let items = if question.messages {
-            blobs.find(|(index, _)| *index == question.from).map(|(_, blob)| messages(blob)).unwrap_or_default()
-        } else {
-            blobs.map(|(index, blob)| (index, item(&blob, Value::Null))).collect()
-        };
-        json!(Hashes { items, next: page.next })
-    };
-    tokio::task::spawn_blocking(hash).await.unwrap_or_default()
-}
 
 /// Compares one page of entries, up to the first whose readable copies differ.
 pub(super) async fn verify(State(app): State<App>, Query(asked): Query<StoredQuestion>) -> Outcome {
@@ -178,23 +134,6 @@ fn dissent<'a>(copies: &[(&'a str, &'a Item)]) -> Option<(Vec<&'a str>, &'a Item
         copies.iter().filter(|(_, item)| 2 * votes(item) <= copies.len()).map(|(node, _)| *node).collect();
     let (_, usual) = copies.iter().max_by_key(|(_, item)| votes(item))?;
     (!nodes.is_empty()).then_some((nodes, usual))
-}
-
-fn messages(blob: Bytes) -> BTreeMap<u64, Item> {
-    let blob = Blob::from_bytes(blob).unwrap_or_default();
-    let described = (0..blob.slot_count()).filter_map(|slot| {
-        let record = blob.kept_record(slot)?;
-        let about = Stamped::decode(record.clone()).ok().map(|Stamped { message, stamp }| {
-            let [exchange, routing_key] = [message.exchange, message.routing_key].map(|name| name.to_string());
-            json!({"exchange": exchange, "routing_key": routing_key, "sender": senders::of_stamp(&stamp)})
-        });
-        Some((slot.into(), item(&record, about.into())))
-    });
-    described.collect()
-}
-
-fn item(bytes: &[u8], about: Value) -> Item {
-    Item { hash: format!("{:x}", Sha256::digest(bytes)), about }
 }
 
 #[cfg(test)]

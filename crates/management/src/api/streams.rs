@@ -7,8 +7,7 @@ mod tracking;
 use broker_core::stream_admin::StreamAdminError;
 use types::{QueueId, ShortStr};
 
-use super::outcome::Failure;
-use crate::{route_table::Routes, routes::App};
+use crate::{app::App, outcome::Failure, route_table::Routes};
 
 /// The heading of the routes in the reference.
 pub(super) const HEADING: &str = "Streams";

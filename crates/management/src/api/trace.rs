@@ -12,12 +12,12 @@ use super::{
     bindings::properties_key,
     body::{Body, Whole},
     caller::Caller,
-    outcome::{Failure, Outcome, found_or_not, short},
 };
 use crate::{
+    app::App,
     fields,
+    outcome::{Failure, Outcome, found_or_not, short},
     route_table::{Access::Vhost, Routes},
-    routes::App,
 };
 
 /// Most queues whose names are listed.

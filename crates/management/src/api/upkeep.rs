@@ -7,11 +7,11 @@ use axum::{
 };
 use telemetry::task::TaskKind;
 
-use super::outcome::{Failure, Outcome, no_content};
 use crate::{
-    ClusterOrder,
+    app::App,
+    outcome::{Failure, Outcome, no_content},
     route_table::{Access::Administrator, Routes},
-    routes::App,
+    view::ClusterOrder,
 };
 
 /// Returns the routes of this file.

@@ -13,16 +13,16 @@ use super::{
     audit::with_detail,
     body::{Body, LenientBool, Whole},
     limits::unrecognised,
-    list::ListQuery,
-    outcome::{Failure, Outcome, found_or_not, gone, no_content, put as answer_put, short},
     permissions::Rights,
     vhosts::tags,
     warnings::with_warnings,
 };
 use crate::{
+    app::App,
     definitions,
+    list::ListQuery,
+    outcome::{Failure, Outcome, found_or_not, gone, no_content, put as answer_put, short},
     route_table::{Access::Administrator, Routes},
-    routes::App,
 };
 
 /// The body of a request that creates or changes a user.

@@ -12,13 +12,13 @@ use types::ShortStr;
 use super::{
     body::{Body, LenientBool},
     caller::Caller,
-    list::{ListQuery, names_of},
-    outcome::{Failure, Outcome, found, gone, no_content, put as answer_put, short},
 };
 use crate::{
+    app::App,
     definitions,
+    list::{ListQuery, names_of},
+    outcome::{Failure, Outcome, found, gone, no_content, put as answer_put, short},
     route_table::{Access, Routes},
-    routes::App,
 };
 
 /// AMQP's reply code for a request that the present state does not allow.

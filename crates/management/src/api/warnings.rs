@@ -3,7 +3,7 @@
 
 use axum::http::{HeaderValue, header};
 
-use super::outcome::Outcome;
+use crate::outcome::Outcome;
 
 /// Most warnings in one answer, since proxies accept only a few kilobytes of headers.
 const SHOWN_MAX: usize = 10;
@@ -36,7 +36,7 @@ fn printable(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::outcome::no_content;
+    use crate::outcome::no_content;
 
     fn headers(warnings: &[String]) -> Vec<String> {
         let response = with_warnings(no_content(), warnings).unwrap();

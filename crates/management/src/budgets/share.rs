@@ -14,7 +14,7 @@ use tokio::{
 use types::ShortStr;
 
 use super::LARGE_ANSWERS;
-use crate::api::outcome::Failure;
+use crate::outcome::Failure;
 
 /// Memory for the bodies of one user: the largest publish fits, and the largest import fits beside it. Unit: bytes.
 pub(super) const USER_BODIES_BYTES: usize = 116 * 1024 * 1024;

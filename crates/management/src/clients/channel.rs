@@ -10,7 +10,7 @@ use types::Timestamp;
 
 use super::item::{Field, Item, OfChannel, OfConsumer, Site, garbage_collection, samples};
 use crate::{
-    api::list::ListQuery,
+    list::ListQuery,
     statistics::{details, message_stats},
 };
 

@@ -4,11 +4,8 @@ use broker_core::listing::Activeness;
 use serde_json::json;
 use types::FieldValue;
 
-use super::{
-    item::{Field, OfConsumer},
-    lag,
-};
-use crate::fields;
+use super::item::{Field, OfConsumer};
+use crate::{fields, statistics::lag};
 
 type Of = OfConsumer;
 

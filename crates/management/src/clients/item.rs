@@ -10,11 +10,11 @@ use broker_core::{
 use serde_json::{Map, Value, json};
 use types::{QueueId, Timestamp};
 
-use super::{Id, channel, connection, consumer, lag, question::Place, stream};
+use super::{Id, channel, connection, consumer, places::Place, stream};
 use crate::{
-    api::list::{ListQuery, SortKey},
     json::merge,
-    statistics::{Ranges, Statistics},
+    list::{ListQuery, SortKey},
+    statistics::{Ranges, Statistics, lag},
 };
 
 /// A field's name, and what makes it; `None`: the thing has no such field now.

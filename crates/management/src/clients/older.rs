@@ -4,11 +4,11 @@ use serde_json::Value;
 
 use super::{
     STREAM_PROTOCOL,
-    question::{ClientsQuestion, Place, Places},
+    places::{Place, Places},
 };
 use crate::{
-    ClientsOf,
-    api::list::{ListQuery, Names, SortKey},
+    list::{ListQuery, Names, SortKey},
+    view::{ClientsOf, question::ClientsQuestion},
 };
 
 /// Returns the items that are meant, and their places in the same order.

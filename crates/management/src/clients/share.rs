@@ -10,11 +10,15 @@ use types::QueueId;
 use super::{
     STREAM_PROTOCOL,
     item::{Item, OfChannel, OfConsumer, OfPublisher, OfSubscription, Site},
-    question::{ClientSelection, ClientsQuestion, Id, Place, Places},
+    places::{Place, Places},
 };
 use crate::{
-    ClientsOf, Statistics,
-    api::list::{ListQuery, Names},
+    list::{ListQuery, Names},
+    statistics::Statistics,
+    view::{
+        ClientsOf,
+        question::{ClientSelection, ClientsQuestion, Id},
+    },
 };
 
 /// Most that one answer holds, but for the item that exceeds it: clients choose the size of arguments. Unit: bytes.

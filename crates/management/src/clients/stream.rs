@@ -5,10 +5,8 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 use types::ShortStr;
 
-use super::{
-    item::{Field, OfPublisher, OfSubscription, Site},
-    lag,
-};
+use super::item::{Field, OfPublisher, OfSubscription, Site};
+use crate::statistics::lag;
 
 pub(super) const PUBLISHER: &[Field<OfPublisher>] = &[
     ("publisher_id", |of, _| Some(of.publisher.id.into())),

@@ -10,53 +10,15 @@ use replication::Replication;
 use tokio::time::Instant;
 
 use super::file::{IMPORT_TIMEOUT, PAUSE};
-use crate::peers;
+use crate::peers::{self, stage::Stage};
 
 /// How long nodes that are not there are waited for: when a cluster starts, the links between its nodes come up one by
 /// one.
 const LINKS: Duration = Duration::from_secs(3);
 
-/// Where a node is with its file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stage {
-    /// It has yet to import.
-    Waiting,
-    /// It imports.
-    Importing,
-    /// It has imported, or has nothing to.
-    Done,
-}
-
 /// Where this node is with its definitions, as other nodes ask for it.
 #[derive(Debug)]
 pub struct ImportProgress(AtomicU8);
-
-impl Stage {
-    const ALL: [Stage; 3] = [Stage::Waiting, Stage::Importing, Stage::Done];
-
-    /// Returns the stage's name between nodes.
-    pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Stage::Waiting => "waiting",
-            Stage::Importing => "importing",
-            Stage::Done => "done",
-        }
-    }
-
-    /// Returns the stage of that name. What is not known is done: nobody waits for it.
-    pub(crate) fn parse(text: &str) -> Self {
-        Stage::ALL.into_iter().find(|stage| stage.as_str() == text).unwrap_or(Stage::Done)
-    }
-
-    /// Whether a node waits for another of that stage, which comes before it or not.
-    fn is_waited_for(self, comes_before: bool) -> bool {
-        match self {
-            Stage::Waiting => comes_before,
-            Stage::Importing => true,
-            Stage::Done => false,
-        }
-    }
-}
 
 impl ImportProgress {
     /// Returns the turn of a node that starts: one that has a file has yet to import it.

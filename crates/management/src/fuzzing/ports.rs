@@ -16,11 +16,11 @@ use metrics_exporter_prometheus::PrometheusBuilder;
 use tower::ServiceExt;
 
 use crate::{
-    Server, View,
     listener::Peer,
+    node::combined::{Adapter, View},
     routes,
+    server::Server,
     starting::{self, Entrance},
-    view::Adapter,
 };
 
 /// A port on which a node serves HTTP.

@@ -8,7 +8,10 @@ use serde_json::{Value, json};
 use telemetry::procfs::Process;
 
 use super::Node;
-use crate::{LocalProcess, ProcessView, Topology, json::merge};
+use crate::{
+    json::merge,
+    view::{LocalProcess, ProcessView, Topology},
+};
 
 /// How many tasks there may be. There is no limit but memory; RabbitMQ's default stands here, since tools divide by it.
 const TASKS_MAX: u64 = 1_048_576;

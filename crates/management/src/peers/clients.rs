@@ -7,7 +7,13 @@ use serde_json::Value;
 use types::NodeId;
 
 use super::{Question, encode_question};
-use crate::{ClientsAnswer, ClientsOf, ClientsQuestion, clients::STREAM_PROTOCOL};
+use crate::{
+    clients::STREAM_PROTOCOL,
+    view::{
+        ClientsOf,
+        question::{ClientsAnswer, ClientsQuestion},
+    },
+};
 
 /// How long another node may take to answer.
 pub(super) const LIMIT: Duration = Duration::from_secs(5);

@@ -12,13 +12,16 @@ use serde_json::Value;
 use telemetry::procfs::Process;
 use types::{GroupId, NodeId};
 
-use super::{
-    depths::{self, Depth},
-    memory::QueueMemory,
-    recorded::Recorded,
-    text::labels,
+use super::text::labels;
+use crate::{
+    app::App,
+    statistics::{
+        depths::{self, Depth},
+        memory::QueueMemory,
+        recorded::Recorded,
+    },
+    view::NodeAccess,
 };
-use crate::{NodeAccess, routes::App};
 
 /// The figures of the node.
 #[derive(Clone, Debug, Default)]

@@ -10,14 +10,17 @@ use metadata::{Machine, Queue};
 use types::{GroupId, QueueId, ShortStr};
 
 use super::{
-    depths::Depth,
     family::Row,
     figures::{self, wide},
     tables::{clients, objects, streams},
     text::{Text, labels},
     wanted::MetricSelection,
 };
-use crate::{LostMajorityView, clients::lag, routes::App};
+use crate::{
+    app::App,
+    statistics::{depths::Depth, lag},
+    view::LostMajorityView,
+};
 
 /// Names of so many queues are looked up at once. Meanwhile nobody can declare anything.
 const LOOKED_UP_AT_ONCE: usize = 500;

@@ -21,16 +21,12 @@ use tracing::error;
 use super::{
     figures::Node,
     objects::{self, OF_CLIENTS},
-    recorded, summary,
+    summary,
     tables::limits,
     text::Text,
     wanted::MetricSelection,
 };
-use crate::{
-    budgets::Threads,
-    limit_usage::LimitUsage,
-    routes::{App, failure},
-};
+use crate::{app::App, budgets::Threads, limit_usage::LimitUsage, outcome::failure, statistics::recorded};
 
 /// The content type of Prometheus' text format.
 const PROMETHEUS_TEXT: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
@@ -53,6 +49,7 @@ pub(crate) async fn recorded(prometheus: PrometheusHandle, threads: Threads) -> 
 pub(crate) async fn metrics(State(app): State<App>) -> Response {
     made(&Arc::clone(&app.budgets).scrapes, move || {
         app.view.refresh_metrics();
+        crate::last_backup::refresh_metric(&app.broker);
         let recorded = app.prometheus.render();
         let mut text = Text::default();
         text.push(&recorded);

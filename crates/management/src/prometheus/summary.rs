@@ -13,7 +13,7 @@ use super::{
     text::{Figure, Text, labels},
     wanted::MetricSelection,
 };
-use crate::routes::App;
+use crate::app::App;
 
 /// Writes which node and cluster the page is of, and what runs there.
 pub(crate) fn write_identity(app: &App, text: &mut Text, endpoint: &str) {
@@ -151,7 +151,7 @@ mod tests {
     use types::GroupId;
 
     use super::*;
-    use crate::prometheus::{depths::Depth, memory::QueueMemory, recorded::Recorded};
+    use crate::statistics::{depths::Depth, memory::QueueMemory, recorded::Recorded};
 
     /// What the page is to be. `WRITE_GOLDEN=1` takes the page of now as the right one.
     const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/prometheus/golden.txt");

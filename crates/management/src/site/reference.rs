@@ -1,6 +1,9 @@
 //! Pages of text: all routes, made from the table that the router is made from, and where to get tools.
 
-use std::{fmt::Write, sync::LazyLock};
+use std::{
+    fmt::Write,
+    sync::{LazyLock, OnceLock},
+};
 
 use axum::{
     http::{HeaderValue, StatusCode, header::CONTENT_TYPE},
@@ -25,8 +28,6 @@ static POLICY: LazyLock<HeaderValue> = LazyLock::new(|| {
     HeaderValue::from_str(&policy).expect("base64 is made of visible characters")
 });
 
-static ROUTES: LazyLock<String> = LazyLock::new(|| document("The HTTP API", &tables(&crate::routes())));
-
 const TOOLS: &str = "<p><b>rabbitmqadmin</b> works with Quorate unmodified. Download it from \
     <code>https://github.com/rabbitmq/rabbitmqadmin-ng/releases</code>.</p>\
     <p><b>quorate ctl</b> is part of the server's binary. When that is linked as <code>rabbitmqctl</code> or \
@@ -36,8 +37,9 @@ const NO_TOOL: &str =
     "rabbitmqadmin is not served here. Download it from https://github.com/rabbitmq/rabbitmqadmin-ng/releases\n";
 
 /// Answers with a page that lists all routes.
-pub(super) async fn routes_page() -> Response {
-    page(&ROUTES)
+pub(super) fn routes_page(table: fn() -> Vec<Route>) -> Response {
+    static PAGE: OnceLock<String> = OnceLock::new();
+    page(PAGE.get_or_init(|| document("The HTTP API", &tables(&table()))))
 }
 
 /// Answers with a page that says where to get command line tools.
@@ -103,17 +105,19 @@ mod tests {
 
     #[test]
     fn each_heading_appears_once() {
+        let html = tables(&crate::routes());
         for route in crate::routes() {
-            assert_eq!(ROUTES.matches(&format!("<h2>{}</h2>", route.heading)).count(), 1, "{}", route.heading);
+            assert_eq!(html.matches(&format!("<h2>{}</h2>", route.heading)).count(), 1, "{}", route.heading);
         }
     }
 
     #[test]
     fn every_route_is_on_the_page() {
+        let html = tables(&crate::routes());
         let routes = crate::routes();
         assert!(routes.len() > 100);
         for route in routes {
-            assert!(ROUTES.contains(&format!("<code>{}</code>", route.path)), "{}", route.path);
+            assert!(html.contains(&format!("<code>{}</code>", route.path)), "{}", route.path);
         }
     }
 }

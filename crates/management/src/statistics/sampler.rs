@@ -4,21 +4,19 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use broker_core::Broker;
 use metadata::Queue;
+use metrics_exporter_prometheus::PrometheusHandle;
 use replication::clock;
 use types::{GroupId, QueueId};
 
 use super::{
     Statistics, TICK_S,
+    depths::Depths,
+    lag,
+    memory::QueueMemory,
     news::{Levels, News},
     state::{Other, Own},
 };
-use crate::{
-    NodeAccess,
-    clients::lag,
-    prometheus::{depths::Depths, memory::QueueMemory},
-    routes::App,
-    view::StatisticsQuestion,
-};
+use crate::view::{NodeAccess, StatisticsQuestion};
 
 /// The memory of a queue that was never used. Unit: bytes.
 #[expect(clippy::as_conversions, reason = "a small constant")]
@@ -28,23 +26,33 @@ pub(crate) const EMPTY_QUEUE_BYTES: u64 = queue::Machine::EMPTY_QUEUE_BYTES as u
 /// others' previous samples. A mix of previous and new ones would make steady rates jump.
 const SAMPLE_DELAY: Duration = Duration::from_millis(500);
 
+/// The parts of this node that the sampler reads.
+#[derive(Clone)]
+pub(crate) struct SampledNode {
+    pub(crate) view: Arc<dyn NodeAccess>,
+    pub(crate) broker: Arc<Broker>,
+    pub(crate) prometheus: PrometheusHandle,
+    /// The most client connections that the node accepts, if that is known.
+    pub(crate) connections_max: Option<u64>,
+}
+
 impl Statistics {
     /// Counts until the process ends.
-    pub(crate) async fn run(self: Arc<Self>, app: App) {
-        let (this, first) = (Arc::clone(&self), app.clone());
+    pub(crate) async fn run(self: Arc<Self>, here: SampledNode) {
+        let (this, first) = (Arc::clone(&self), here.clone());
         // Its only failure is a panic, which the runtime has reported.
         tokio::task::spawn_blocking(move || this.measure(&first, QueueMemory::default())).await.ok();
         loop {
             let now = clock::now().0;
             let next = (now / 1000 / TICK_S + 1) * TICK_S * 1000;
             tokio::time::sleep(Duration::from_millis(next - now)).await;
-            self.count(&app).await;
+            self.count(&here).await;
         }
     }
 
     /// Counts now.
-    async fn count(self: &Arc<Self>, app: &App) {
-        let view = &app.view;
+    async fn count(self: &Arc<Self>, here: &SampledNode) {
+        let view = &here.view;
         let tick = clock::now().0 / 1000 / TICK_S;
         let question = StatisticsQuestion { known: self.known(view, tick), groups: missing_groups(view) };
         let (answers, ()) = tokio::join!(view.ask_statistics(question.clone()), tokio::time::sleep(SAMPLE_DELAY));
@@ -53,23 +61,23 @@ impl Statistics {
             Some(Other { node, is_all: !question.known.contains(&node), news })
         });
         let others: Vec<Other> = others.collect();
-        let (this, app) = (Arc::clone(self), app.clone());
+        let (this, here) = (Arc::clone(self), here.clone());
         // With many queues this takes some milliseconds. Its only failure is a panic, which the runtime has reported.
         let counted = tokio::task::spawn_blocking(move || {
-            let (node, own) = (app.view.node_id(), own(&*app.view, &app.broker));
-            this.measure(&app, own.depths.memory);
+            let (node, own) = (here.view.node_id(), own(&*here.view, &here.broker));
+            this.measure(&here, own.depths.memory);
             // In the order in which requests take them.
-            let machine = app.broker.read_metadata();
+            let machine = here.broker.read_metadata();
             this.state.write().update(&machine, tick, node, own, others);
             drop(machine);
-            this.measure_lag(&app.broker);
+            this.measure_lag(&here.broker);
         });
         counted.await.ok();
     }
 
     /// Samples the node's resource usage. Blocks.
-    fn measure(&self, app: &App, queues: QueueMemory) {
-        let usage = self.meter.lock().read(app, queues);
+    fn measure(&self, here: &SampledNode, queues: QueueMemory) {
+        let usage = self.meter.lock().read(here, queues);
         self.state.write().usage = usage;
     }
 

@@ -15,6 +15,7 @@ use types::{GroupId, QueueId};
 
 use super::{
     Ranges, TICK_S,
+    depths::Depths,
     news::{Levels, News},
     partitions::Partitions,
     rate::AverageRate,
@@ -24,7 +25,7 @@ use super::{
     tracked::{Tracked, Values, values},
     utilisation::Utilisation,
 };
-use crate::{json::merge, prometheus::depths::Depths};
+use crate::json::merge;
 
 /// Queues and exchanges whose past is kept. At most 26 KB each while they are busy. Those whose past somebody has asked
 /// for come on top, up to as many again.

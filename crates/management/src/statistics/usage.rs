@@ -4,13 +4,11 @@ use serde_json::{Value, json};
 use telemetry::procfs::{ContextSwitches, Process};
 use tokio::runtime::Handle;
 
-use super::show::float;
-use crate::{
-    prometheus::{
-        memory::{MemoryParts, QueueMemory},
-        recorded::Recorded,
-    },
-    routes::App,
+use super::{
+    SampledNode,
+    memory::{MemoryParts, QueueMemory},
+    recorded::Recorded,
+    show::float,
 };
 
 /// The field of a node's document that has its memory by category.
@@ -27,20 +25,20 @@ pub(super) struct Meter {
 impl Meter {
     /// Returns the sampled fields of the node's document. Blocks, and must be called on the blocking pool of the runtime
     /// that serves clients: its tasks are counted.
-    pub(super) fn read(&mut self, app: &App, queues: QueueMemory) -> Value {
-        app.view.refresh_metrics();
-        let recorded = Recorded::read(&app.prometheus.render());
+    pub(super) fn read(&mut self, here: &SampledNode, queues: QueueMemory) -> Value {
+        here.view.refresh_metrics();
+        let recorded = Recorded::read(&here.prometheus.render());
         let runtime = Handle::current().metrics();
         let sync_ms = self.average_sync_ms(recorded.syncs.unwrap_or(0), recorded.sync_seconds.unwrap_or(0.0));
         let mut fields = json!({
             "proc_used": runtime.num_alive_tasks(), "run_queue": runtime.global_queue_depth(),
-            "context_switches": self.switches.read(), "sockets_used": app.broker.connection_count(),
+            "context_switches": self.switches.read(), "sockets_used": here.broker.connection_count(),
             "io_sync_count": self.syncs, "io_sync_avg_time": sync_ms,
         });
-        if let Some(limit) = app.connections_max() {
+        if let Some(limit) = here.connections_max {
             fields["sockets_total"] = json!(limit);
         }
-        if let Some(used) = app.view.process().memory_used {
+        if let Some(used) = here.view.process().memory_used {
             let parts = MemoryParts::new(&Process::read(), &recorded, queues);
             fields[MEMORY_FIELD] = parts.by_name(used).into_iter().collect();
         }

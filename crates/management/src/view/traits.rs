@@ -12,9 +12,9 @@ use types::{GroupId, QueueId};
 
 use super::{
     AlarmView, BoxFuture, ClusterOrder, ClusterView, EventsQuestion, LoginsOf, LostMajorityView, OrderError,
-    ProcessView, ProductView, QueueView, ReplicaView, StatisticsQuestion,
+    ProcessView, ProductView, QueueView, ReplicaView, StatisticsQuestion, StoredQuestion,
+    question::{ClientsAnswer, ClientsQuestion},
 };
-use crate::{ClientsAnswer, ClientsQuestion, StoredQuestion};
 
 /// All that the HTTP server needs of the node. It is implemented for each type that has the parts.
 pub trait NodeAccess:

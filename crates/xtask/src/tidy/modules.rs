@@ -6,7 +6,32 @@
 use super::source::Source;
 
 /// Crates whose modules have an order, which is that of the data's way.
-const MODULES: [(&str, &[&str]); 2] = [
+const MODULES: [(&str, &[&str]); 3] = [
+    (
+        "crates/management/src/",
+        &[
+            "budgets",
+            "listener",
+            "rules",
+            "rebalance",
+            "view",
+            "statistics",
+            "list",
+            "clients",
+            "peers",
+            "definitions",
+            "answers",
+            "node",
+            "app",
+            "route_table",
+            "prometheus",
+            "site",
+            "api",
+            "routes",
+            "starting",
+            "server",
+        ],
+    ),
     ("crates/replication/src/", &["peers", "raft", "meta", "queues", "cluster", "node"]),
     (
         "crates/broker-core/src/",

@@ -4,18 +4,15 @@ use axum::extract::{Path, RawQuery, State};
 
 use super::{HEADING, has_stats, listing, seen_by, sees, user_of};
 use crate::{
-    ClientsOf,
-    api::{
-        caller::Caller,
-        list::ListQuery,
-        outcome::{Failure, Outcome, found},
-    },
-    clients::question::ClientsQuestion,
+    api::caller::Caller,
+    app::App,
+    list::ListQuery,
+    outcome::{Failure, Outcome, found},
     route_table::{
         Access::{User, Vhost},
         Routes,
     },
-    routes::App,
+    view::{ClientsOf, question::ClientsQuestion},
 };
 
 pub(super) fn routes() -> Routes {

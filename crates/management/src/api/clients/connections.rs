@@ -8,18 +8,15 @@ use serde_json::{Value, json};
 
 use super::{HEADING, closes, listing, reason, seen_by, sees, user_of};
 use crate::{
-    ClientsOf,
-    api::{
-        caller::Caller,
-        list::ListQuery,
-        outcome::{Failure, Outcome, found, no_content, short},
-    },
-    clients::question::ClientsQuestion,
+    api::caller::Caller,
+    app::App,
+    list::ListQuery,
+    outcome::{Failure, Outcome, found, no_content, short},
     route_table::{
         Access::{Administrator, Monitoring, User, Vhost},
         Routes,
     },
-    routes::App,
+    view::{ClientsOf, question::ClientsQuestion},
 };
 
 pub(super) fn routes() -> Routes {

@@ -6,15 +6,12 @@ use types::QueueId;
 
 use super::{HEADING, has_stats, listing, seen_by};
 use crate::{
-    ClientsOf,
-    api::{
-        caller::Caller,
-        list::ListQuery,
-        outcome::{Failure, Outcome},
-    },
-    clients::question::ClientsQuestion,
+    api::caller::Caller,
+    app::App,
+    list::ListQuery,
+    outcome::{Failure, Outcome},
     route_table::{Access::User, Routes},
-    routes::App,
+    view::{ClientsOf, question::ClientsQuestion},
 };
 
 pub(super) fn routes() -> Routes {

@@ -13,18 +13,16 @@ use axum::{
 use futures_util::{StreamExt, stream};
 use serde_json::Value;
 
-use super::super::{
-    columns::Chosen,
-    list::ListQuery,
-    outcome::{Outcome, document},
-};
 use crate::{
+    app::App,
     clients::{
         older,
-        question::{ClientSelection, ClientsAnswer, ClientsQuestion, Id, Place, Places},
+        places::{Place, Places},
         share::{self, Host},
     },
-    routes::App,
+    list::{ListQuery, columns::Chosen},
+    outcome::{Outcome, document},
+    view::question::{ClientSelection, ClientsAnswer, ClientsQuestion, Id},
 };
 
 /// Most items that are asked for at once.

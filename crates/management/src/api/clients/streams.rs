@@ -9,20 +9,22 @@ use types::ShortStr;
 
 use super::{closes, connections::close_named, listing, seen_by, sees, user_of};
 use crate::{
-    ClientsOf::{self, StreamConnections, StreamConsumers, StreamPublishers},
     api::{
         caller::Caller,
-        list::ListQuery,
-        outcome::{Failure, Outcome, found},
         path::Names,
         streams::{self, HEADING},
     },
-    clients::question::ClientsQuestion,
+    app::App,
+    list::ListQuery,
+    outcome::{Failure, Outcome, found},
     route_table::{
         Access::{User, VhostOrMonitoring},
         Routes,
     },
-    routes::App,
+    view::{
+        ClientsOf::{self, StreamConnections, StreamConsumers, StreamPublishers},
+        question::ClientsQuestion,
+    },
 };
 
 pub(super) fn routes() -> Routes {

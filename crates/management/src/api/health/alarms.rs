@@ -6,7 +6,7 @@ use replication::{IncompleteReplicas, Replication, StuckReplicas};
 use serde_json::{Value, json};
 
 use super::{failed, passed};
-use crate::{AlarmView, routes::App};
+use crate::{app::App, view::AlarmView};
 
 /// Answers 200 while no alarm stands in the cluster.
 pub(super) async fn all(State(app): State<App>) -> Response {

@@ -9,7 +9,7 @@ use axum::{
 use serde_json::json;
 
 use super::{failed, passed};
-use crate::{api::outcome::Failure, routes::App};
+use crate::{app::App, outcome::Failure};
 
 /// Why a check for a listener fails, in RabbitMQ's words.
 const NONE: &str = "No active listener";

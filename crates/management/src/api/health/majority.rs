@@ -7,7 +7,7 @@ use axum::{
 use serde_json::json;
 
 use super::{failed, passed};
-use crate::{LostMajorityView, api::outcome::Failure, routes::App};
+use crate::{app::App, outcome::Failure, view::LostMajorityView};
 
 /// Answers 200 while clients of the virtual host can declare queues and use all that it has.
 pub(super) async fn of_vhost(State(app): State<App>, Path(vhost): Path<String>) -> Response {

@@ -16,9 +16,10 @@ use types::GroupId;
 
 use super::{failed, passed};
 use crate::{
-    api::{caller::Caller, outcome::Failure},
+    api::caller::Caller,
+    app::App,
     name_filter::{EXPRESSION_BYTES_MAX, NameFilter},
-    routes::App,
+    outcome::Failure,
 };
 
 /// Most queues that an answer lists. Whoever needs more looks at the groups.

@@ -6,7 +6,7 @@ use axum::{extract::State, response::Response};
 use serde_json::{Value, json};
 
 use super::{failed, passed};
-use crate::{NodeView, routes::App};
+use crate::{app::App, view::NodeView};
 
 /// Answers 200 while clients can be sent to the node.
 pub(super) async fn is_in_service(State(app): State<App>) -> Response {

@@ -9,14 +9,9 @@ use links::{
 use serde_json::Value;
 
 use crate::{
-    api::{
-        caller::Caller,
-        limits::invalid,
-        outcome::{self, Failure, Outcome, no_content, short},
-        parameters::parsed,
-        warnings::with_warnings,
-    },
-    routes::App,
+    api::{caller::Caller, limits::invalid, parameters::parsed, warnings::with_warnings},
+    app::App,
+    outcome::{self, Failure, Outcome, no_content, short},
 };
 
 const NO_OWNER: &str = "a link outlives a login, so it needs an internal user or an administrator to start it";

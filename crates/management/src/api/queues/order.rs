@@ -7,10 +7,10 @@ use types::{QueueId, ShortStr};
 
 use super::places::Places;
 use crate::{
-    api::list::{ListQuery, Names, Page, SortKey},
+    app::App,
     fields,
+    list::{ListQuery, Names, Page, SortKey},
     name_filter::{NameFilter, TooSlow},
-    routes::App,
 };
 
 /// How many queues are looked at before others have a turn with the metadata.

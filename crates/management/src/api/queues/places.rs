@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use serde_json::{Value, json};
 use types::GroupId;
 
-use crate::routes::App;
+use crate::app::App;
 
 /// Where each group is, at one moment.
 #[derive(Debug)]

@@ -6,7 +6,7 @@ use broker_core::stream_admin::StreamState;
 use serde_json::{Value, json};
 use types::{GroupId, QueueId};
 
-use crate::routes::App;
+use crate::app::App;
 
 /// Adds the state of this node's replica, or else the offsets that other nodes have reported.
 pub(super) fn add_known(app: &App, group: GroupId, stream: QueueId, view: &mut Value) {

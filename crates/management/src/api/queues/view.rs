@@ -4,14 +4,14 @@ use metadata::{Machine, Queue, QueueType};
 use queue::QueueStats;
 use replication::clock;
 use serde_json::{Value, json};
-
 use types::{GroupId, QueueId, Timestamp};
 
 use super::{places::Places, stream};
 use crate::{
-    api::{clients::consumers, list::ListQuery, messages::properties, moves},
+    api::{clients::consumers, messages::properties, moves},
+    app::App,
     definitions, fields,
-    routes::App,
+    list::ListQuery,
     statistics::{EMPTY_QUEUE_BYTES, TICK_S, backlog},
 };
 

@@ -3,9 +3,9 @@
 use types::{GroupId, QueueId};
 
 use crate::{
-    GroupView,
+    app::App,
     rebalance::{Group, Queue},
-    routes::App,
+    view::GroupView,
 };
 
 /// How many queues are read under one lock of the metadata.

@@ -1,6 +1,10 @@
 //! Tests of the comparison, with the answers that nodes would give.
 
+use bytes::Bytes;
+use types::Blob;
+
 use super::*;
+use crate::answers::stored::messages;
 
 const NODES: [&str; 3] = ["a", "b", "c"];
 

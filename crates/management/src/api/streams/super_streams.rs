@@ -15,15 +15,15 @@ use crate::{
     api::{
         body::{Body, Whole},
         caller::Caller,
-        outcome::{Failure, Outcome, found, no_content, short},
         path::Names,
     },
+    app::App,
     fields,
+    outcome::{Failure, Outcome, found, no_content, short},
     route_table::{
         Access::{Permitted, Vhost},
         Routes,
     },
-    routes::App,
 };
 
 /// The largest `arguments`, as JSON. Unit: bytes.

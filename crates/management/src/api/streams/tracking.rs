@@ -17,15 +17,15 @@ use crate::{
         audit::with_detail,
         body::Json,
         caller::Caller,
-        outcome::{Failure, Outcome, found, no_content},
         path::{self, Names},
     },
-    clients::lag,
+    app::App,
+    outcome::{Failure, Outcome, found, no_content},
     route_table::{
         Access::{Permitted, Vhost},
         Routes,
     },
-    routes::App,
+    statistics::lag,
 };
 
 /// The most entries on a page, and the default.

@@ -5,9 +5,9 @@ use broker_core::LoginCounts;
 use super::super::{
     family::{Column, Family, counter, gauge},
     figures::Node,
-    memory::MemoryParts,
     text::Figure::{self, Part, Unknown, Whole},
 };
+use crate::statistics::{depths::Depth, memory::MemoryParts};
 
 /// What every page has.
 pub(crate) const ALWAYS: Family<Node> = Family {
@@ -213,6 +213,6 @@ fn part(value: Option<f64>) -> Figure {
     value.map_or(Unknown, Part)
 }
 
-fn of(node: &Node, figure: impl Fn(&super::super::depths::Depth) -> u64) -> Figure {
+fn of(node: &Node, figure: impl Fn(&Depth) -> u64) -> Figure {
     node.depth.as_ref().map_or(Unknown, |depth| Whole(figure(depth)))
 }

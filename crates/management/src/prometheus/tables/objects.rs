@@ -3,10 +3,10 @@
 use broker_core::statistics::{Activity, Count};
 
 use super::super::{
-    depths::Depth,
     family::{Family, counter, gauge},
     text::Figure::Whole,
 };
+use crate::statistics::depths::Depth;
 
 const QUEUE: &[&str] = &["vhost", "queue"];
 const EXCHANGE: &[&str] = &["vhost", "exchange"];

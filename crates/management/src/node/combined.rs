@@ -1,4 +1,4 @@
-//! [`View`]: the parts of [`NodeAccess`](super::NodeAccess) as one trait, for programs that implement or call it.
+//! [`View`]: the parts of [`NodeAccess`](crate::NodeAccess) as one trait, for programs that implement or call it.
 
 use std::{collections::BTreeMap, io, sync::Arc};
 
@@ -7,12 +7,16 @@ use replication::{CriticalGroup, LogFigures, ResourceLimits, StuckReplicas};
 use serde_json::Value;
 use types::{GroupId, QueueId};
 
-use super::{
-    AlarmView, BoxFuture, ClientsOf, ClusterOrder, ClusterView, Control, EventsQuestion, Health, LocalProcess,
-    LocalReplicas, LoginsOf, LostMajorityView, OrderError, Peers, ProcessView, ProductView, QueueView, ReplicaView,
-    StatisticsQuestion, Topology,
+use super::Node;
+use crate::{
+    peers,
+    view::{
+        AlarmView, BoxFuture, ClientsOf, ClusterOrder, ClusterView, Control, EventsQuestion, Health, LocalProcess,
+        LocalReplicas, LoginsOf, LostMajorityView, OrderError, Peers, ProcessView, ProductView, QueueView, ReplicaView,
+        StatisticsQuestion, StoredQuestion, Topology,
+        question::{ClientsAnswer, ClientsQuestion},
+    },
 };
-use crate::{ClientsAnswer, ClientsQuestion, Node, StoredQuestion, peers};
 
 /// The methods of [`NodeAccess`](super::NodeAccess), which documents them, in one trait.
 ///

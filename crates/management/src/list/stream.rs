@@ -10,8 +10,10 @@ use axum::{
 use futures_util::{StreamExt, stream};
 use serde_json::Value;
 
-use super::{ListQuery, PageCounts};
-use crate::api::columns::{Chosen, Columns};
+use super::{
+    ListQuery, PageCounts,
+    columns::{Chosen, Columns},
+};
 
 /// A part ends with the item that brings it to this size. Unit: bytes.
 const PART_BYTES: usize = 1024 * 1024;

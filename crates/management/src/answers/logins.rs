@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use broker_core::{Broker, LoginCounts, LoginProtocol};
 use serde_json::{Value, json};
 
-use crate::LoginsOf;
+use crate::view::LoginsOf;
 
 /// Returns what this node has counted, or makes it count from zero again.
 pub(crate) fn answer(broker: &Broker, what: LoginsOf) -> Value {

@@ -177,3 +177,8 @@ pub(crate) fn document(status: StatusCode, body: &impl Serialize) -> Response {
 pub(crate) fn json_text(status: StatusCode, body: Bytes) -> Response {
     (status, [(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))], body).into_response()
 }
+
+/// Answers with an error in the form of the routes outside `/api`.
+pub(crate) fn failure(status: StatusCode, text: &str) -> Response {
+    document(status, &json!({ "error": text }))
+}

@@ -1,5 +1,6 @@
 //! What the query of a request asks of a list: its order, one page of it, names that match, some fields only.
 
+pub(crate) mod columns;
 mod stream;
 
 use axum::{
@@ -11,11 +12,12 @@ use patterns::Expression;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{
-    columns::{Columns, field_path},
+use self::columns::{Columns, field_path};
+use crate::{
+    name_filter::NameFilter,
     outcome::{Failure, Outcome},
+    statistics::Ranges,
 };
-use crate::{name_filter::NameFilter, routes::App, statistics::Ranges};
 
 /// Items on a page, unless the request says how many.
 const PAGE_ITEMS: usize = 100;
@@ -240,10 +242,10 @@ impl SortKey {
     }
 }
 
-impl FromRequestParts<App> for ListQuery {
+impl<S: Sync> FromRequestParts<S> for ListQuery {
     type Rejection = Failure;
 
-    async fn from_request_parts(parts: &mut Parts, _app: &App) -> Result<Self, Failure> {
+    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Failure> {
         let query = Query::<Vec<(String, String)>>::try_from_uri(&parts.uri);
         let Query(pairs) = query.map_err(|error| Failure::bad_request(error.body_text()))?;
         ListQuery::read(&pairs)

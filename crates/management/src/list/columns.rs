@@ -12,7 +12,7 @@ use axum::{
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::outcome::{Failure, document};
+use crate::outcome::{Failure, document};
 
 /// Most names in `columns`, counting each part of each path.
 const NAMES_MAX: usize = 1024;
@@ -85,7 +85,7 @@ pub(super) fn field_path(parameter: &str, text: &str) -> Result<Vec<String>, Fai
 }
 
 /// Leaves those fields out of a document that were not asked for, unless its handler has done so.
-pub(super) async fn around(request: Request, next: Next) -> Response {
+pub(crate) async fn around(request: Request, next: Next) -> Response {
     let asked = Query::<Asked>::try_from_uri(request.uri()).ok();
     let columns = match Columns::parse(&asked.and_then(|Query(asked)| asked.columns).unwrap_or_default()) {
         Ok(columns) => columns,

@@ -6,7 +6,7 @@ use broker_core::{Broker, listing::Client};
 use serde_json::Value;
 use types::QueueId;
 
-use crate::Statistics;
+use super::Statistics;
 
 /// A consumer of a stream, of any protocol.
 #[derive(Debug)]
@@ -53,7 +53,7 @@ pub(crate) fn behind(retained: &Retained, next: u64) -> u64 {
 }
 
 /// Returns RabbitMQ's field `offset` for a consumer whose next offset is `next`; null at the stream's first message.
-pub(super) fn last_offset(next: u64) -> Value {
+pub(crate) fn last_offset(next: u64) -> Value {
     next.checked_sub(1).into()
 }
 
