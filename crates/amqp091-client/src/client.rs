@@ -3,21 +3,21 @@
 use amqp_codec::{
     EncodeMethod, Method,
     content::{Content, encode_message},
-    frame::{self, FrameKind},
+    frame::{self, FrameKind, RawFrame},
     methods::channel,
 };
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 
-use crate::{
-    CHANNEL, CloseReason, Config, Error, Event, Handshake, content::Assembly, handshake::FRAME_MAX_DEFAULT, send,
-};
+use crate::{CHANNEL, CloseReason, Config, Error, Event, Handshake, content::Assembly, handshake::FRAME_MAX_DEFAULT};
 
 /// The state of one connection.
 #[derive(Debug)]
 pub struct Client {
     /// `None` once the virtual host is open.
     handshake: Option<Handshake>,
-    assembly: Assembly,
+    /// The arriving message of each channel, by its number.
+    assemblies: Vec<Assembly>,
+    channel_max: u16,
     frame_max: u32,
     read_frame_max: Option<u32>,
     body_bytes_max: usize,
@@ -27,7 +27,8 @@ impl Client {
     /// Begins the handshake by appending the protocol header to the output.
     pub fn new(config: Config, output: &mut BytesMut) -> Self {
         Client {
-            assembly: Assembly::Idle,
+            assemblies: Vec::new(),
+            channel_max: config.channel_max,
             frame_max: FRAME_MAX_DEFAULT,
             read_frame_max: config.read_frame_max,
             body_bytes_max: config.body_bytes_max,
@@ -41,23 +42,27 @@ impl Client {
     /// # Errors
     /// When the server closes the connection or violates the protocol.
     pub fn poll_event(&mut self, input: &mut BytesMut, output: &mut BytesMut) -> Result<Option<Event>, Error> {
+        Ok(self.poll_channel_event(input, output)?.map(|(_, event)| event))
+    }
+
+    /// As [`Client::poll_event`], with the number of the event's channel. The connection itself has the number zero.
+    ///
+    /// # Errors
+    /// When the server closes the connection or violates the protocol.
+    pub fn poll_channel_event(
+        &mut self,
+        input: &mut BytesMut,
+        output: &mut BytesMut,
+    ) -> Result<Option<(u16, Event)>, Error> {
         let awaits_start = self.handshake.as_ref().is_some_and(Handshake::awaits_start);
         if awaits_start && input.first().is_some_and(|kind| *kind != FrameKind::Method.octet()) {
             return Err(Error::WrongProtocol);
         }
         let frame_max = self.read_frame_max.unwrap_or(self.frame_max);
         while let Some(frame) = frame::decode_frame(input, frame_max).map_err(Error::violation)? {
-            let event = match frame.kind {
-                FrameKind::Method => {
-                    let method = Method::decode(frame.payload).map_err(Error::violation)?;
-                    self.on_method(method, output)?
-                }
-                FrameKind::Header => self.assembly.on_header(frame.payload, self.body_bytes_max)?,
-                FrameKind::Body => self.assembly.on_body(frame.payload)?,
-                FrameKind::Heartbeat => None,
-            };
-            if event.is_some() {
-                return Ok(event);
+            let number = frame.channel;
+            if let Some(event) = self.on_frame(frame, output)? {
+                return Ok(Some((number, event)));
             }
         }
         Ok(None)
@@ -75,7 +80,33 @@ impl Client {
         }
     }
 
-    fn on_method(&mut self, method: Method, output: &mut BytesMut) -> Result<Option<Event>, Error> {
+    fn on_frame(&mut self, frame: RawFrame, output: &mut BytesMut) -> Result<Option<Event>, Error> {
+        // A message that one channel holds must not keep the input of all others in memory.
+        let payload = if self.channel_max > 1 { Bytes::copy_from_slice(&frame.payload) } else { frame.payload };
+        let body_bytes_max = self.body_bytes_max;
+        match frame.kind {
+            FrameKind::Method => {
+                let method = Method::decode(payload).map_err(Error::violation)?;
+                self.on_method(frame.channel, method, output)
+            }
+            FrameKind::Header => self.assembly(frame.channel)?.on_header(payload, body_bytes_max),
+            FrameKind::Body => self.assembly(frame.channel)?.on_body(payload),
+            FrameKind::Heartbeat => Ok(None),
+        }
+    }
+
+    fn assembly(&mut self, number: u16) -> Result<&mut Assembly, Error> {
+        if number == 0 || number > self.channel_max {
+            return Err(Error::Violation(format!("unexpected frame on channel {number}")));
+        }
+        let index = usize::from(number);
+        if index >= self.assemblies.len() {
+            self.assemblies.resize_with(index + 1, Assembly::default);
+        }
+        Ok(&mut self.assemblies[index])
+    }
+
+    fn on_method(&mut self, number: u16, method: Method, output: &mut BytesMut) -> Result<Option<Event>, Error> {
         if let Some(handshake) = &mut self.handshake {
             let Some(opened) = handshake.on_method(method, output)? else { return Ok(None) };
             self.handshake = None;
@@ -85,13 +116,13 @@ impl Client {
         match method {
             Method::ConnectionClose(close) => Err(Error::closed(&close)),
             Method::ChannelClose(close) => {
-                self.assembly = Assembly::Idle;
-                send(output, &channel::CloseOk);
+                *self.assembly(number)? = Assembly::Idle;
+                frame::encode_method(output, number, &channel::CloseOk);
                 let reason = CloseReason { code: close.reply_code, text: close.reply_text.to_string() };
                 Ok(Some(Event::ChannelClosed(reason)))
             }
             method if method.has_content() => {
-                self.assembly.on_method(method)?;
+                self.assembly(number)?.on_method(method)?;
                 Ok(None)
             }
             method => Ok(Some(Event::Method(method))),

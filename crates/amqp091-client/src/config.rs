@@ -15,6 +15,8 @@ pub struct Config {
     pub properties: FieldTable,
     /// The heartbeat interval, or zero for none. The caller keeps the time. Unit: seconds.
     pub heartbeat_s: u16,
+    /// The most channels to agree on.
+    pub channel_max: u16,
     /// The largest frame size to agree on; `None` accepts the server's proposal. Unit: bytes.
     pub frame_max: Option<u32>,
     /// The largest frame to read; `None` enforces the agreed size. Unit: bytes.
@@ -44,6 +46,7 @@ impl Default for Config {
             vhost: ShortStr::from_static("/"),
             properties: FieldTable::default(),
             heartbeat_s: 0,
+            channel_max: 1,
             frame_max: None,
             read_frame_max: None,
             body_bytes_max: 16 * 1024 * 1024,

@@ -29,6 +29,8 @@ pub struct Opened {
     pub server_properties: FieldTable,
     /// The agreed frame size. Unit: bytes.
     pub frame_max: u32,
+    /// The agreed number of channels.
+    pub channel_max: u16,
 }
 
 /// A method with content.
@@ -38,6 +40,6 @@ pub struct Message {
     pub method: Method,
     /// The encoded properties, which are not validated.
     pub properties: Bytes,
-    /// The body. If it came in one frame, it shares the input's memory.
+    /// The body. It may share the input's memory.
     pub body: Bytes,
 }

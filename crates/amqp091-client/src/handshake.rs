@@ -9,7 +9,7 @@ use amqp_codec::{
 use bytes::{Bytes, BytesMut};
 use types::{FieldTable, FieldValue, ShortStr};
 
-use crate::{CHANNEL, Config, Error, Login, Opened};
+use crate::{Config, Error, Login, Opened};
 
 /// The frame size until one is agreed, and if the server proposes no limit. Unit: bytes.
 pub(crate) const FRAME_MAX_DEFAULT: u32 = 128 * 1024;
@@ -58,6 +58,7 @@ impl Handshake {
             (Expected::Tune, Method::ConnectionTune(tune)) => {
                 let tune_ok = self.tune_ok(&tune);
                 self.opened.frame_max = tune_ok.frame_max;
+                self.opened.channel_max = tune_ok.channel_max;
                 encode_method(output, 0, &tune_ok);
                 encode_method(output, 0, &connection::Open { virtual_host: self.config.vhost.clone() });
                 self.expected = Expected::OpenOk;
@@ -100,8 +101,9 @@ impl Handshake {
     fn tune_ok(&self, tune: &connection::Tune) -> connection::TuneOk {
         let proposed = if tune.frame_max == 0 { FRAME_MAX_DEFAULT } else { tune.frame_max };
         let limited = proposed.min(self.config.frame_max.unwrap_or(u32::MAX));
+        let channels = if tune.channel_max == 0 { u16::MAX } else { tune.channel_max };
         connection::TuneOk {
-            channel_max: CHANNEL,
+            channel_max: channels.min(self.config.channel_max),
             frame_max: limited.max(FRAME_MIN_SIZE),
             heartbeat: self.config.heartbeat_s,
         }

@@ -1,8 +1,9 @@
-//! The client side of one AMQP 0-9-1 connection with one channel, without IO. Links, the load generator, the fault
+//! The client side of one AMQP 0-9-1 connection, without IO. Links, the load generator, the fault
 //! tests and the simulation use it.
 //!
 //! The caller owns both buffers. It appends what it reads to the input, calls [`Client::poll_event`] until there is no
 //! event, and writes the output. After [`Event::Opened`] it [`send`]s `channel.open`, and then any other method.
+//! A caller with several channels sets [`Config::channel_max`], and calls [`Client::poll_channel_event`].
 //!
 //! A caller that only counts messages can use a [`Handshake`] alone, and then read frames in place with [`scan`].
 //!

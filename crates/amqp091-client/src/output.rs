@@ -3,7 +3,7 @@
 use amqp_codec::{EncodeMethod, frame::encode_method, methods::connection};
 use bytes::BytesMut;
 
-/// The number of the client's only channel.
+/// The number of the channel of a client that has only one.
 pub const CHANNEL: u16 = 1;
 const REPLY_SUCCESS: u16 = 200;
 

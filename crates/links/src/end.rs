@@ -6,6 +6,7 @@ mod amqp10;
 mod dial;
 mod local;
 pub(crate) mod remote;
+mod shared;
 
 use std::{collections::VecDeque, ops::RangeInclusive, time::Duration};
 
@@ -16,10 +17,15 @@ use sha2::{Digest, Sha256};
 use tokio::time::timeout;
 use types::{FieldTable, ShortStr};
 
-use self::{local::Local, remote::Remote};
+pub(crate) use self::shared::Pool;
+use self::{
+    local::Local,
+    remote::{EndWire, Remote, WireSettings},
+    shared::Shared,
+};
 use crate::{
     run::Link,
-    spec::{Endpoint, Protocol},
+    spec::{Protocol, Role},
     tables,
     uri::Uri,
 };
@@ -28,8 +34,6 @@ use crate::{
 pub(crate) const NOT_FOUND: u16 = 404;
 pub(crate) const PRECONDITION_FAILED: u16 = 406;
 
-/// The time for connecting and logging in, unless the URI has another.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 const CALL_TIMEOUT: Duration = Duration::from_secs(60);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -78,7 +82,7 @@ pub(crate) struct Delivery {
     pub(crate) stored: Stored,
     pub(crate) is_redelivered: bool,
     pub(crate) id: Option<ForwardId>,
-    /// Set if its body was too large to be received. Nothing follows it.
+    /// Set if its body was too large to be received.
     pub(crate) is_too_large: bool,
 }
 
@@ -132,7 +136,8 @@ pub(crate) struct End {
 
 enum Transport {
     Local(Box<Local>),
-    Remote(Box<Remote>),
+    Remote(Box<Remote<dyn EndWire>>),
+    Shared(Box<Shared>),
 }
 
 impl Error {
@@ -167,26 +172,28 @@ impl Delivery {
 }
 
 impl End {
-    /// Logs in at one of an endpoint's URIs, which are tried in turn from a random one on.
-    pub(crate) async fn open(link: &Link, endpoint: &Endpoint) -> Result<Self, Error> {
-        let (count, mut why) = (endpoint.uris.len(), String::new());
-        for uri in endpoint.uris.iter().cycle().skip(rand::random_range(0..count)).take(count) {
-            let limit = uri.options.connect_timeout.unwrap_or(CONNECT_TIMEOUT);
-            why = match timeout(limit, Box::pin(End::open_at(link, uri, endpoint.protocol))).await {
-                Ok(Ok(end)) => return Ok(end),
-                Ok(Err(error)) => format!("cannot connect to {uri}: {error}"),
-                Err(_) => format!("cannot connect to {uri}: no answer within {limit:?}"),
-            };
+    /// Opens the source or the destination of a link.
+    pub(crate) async fn open(link: &Link, role: Role) -> Result<Self, Error> {
+        let endpoint = link.spec.endpoint(role);
+        if link.spec.shares_connection && endpoint.protocol == Protocol::Amqp091 && endpoint.local_vhost().is_none() {
+            let (shared, uri) = Shared::open(link, role).await?;
+            return End::over(Transport::Shared(Box::new(shared)), &uri).await;
         }
-        Err(Error::Lost(why))
+        dial::any(&endpoint.uris, |uri| End::open_at(link, uri, endpoint.protocol)).await
     }
 
     async fn open_at(link: &Link, uri: &Uri, protocol: Protocol) -> Result<Self, Error> {
         let transport = if uri.is_local() {
             Transport::Local(Box::new(Local::new(link, &uri.vhost)))
         } else {
-            Transport::Remote(Box::new(Remote::new(dial::connect(link, uri).await?, link, uri, protocol)))
+            let socket = dial::connect(link, uri).await?;
+            let wire = WireSettings::new(&link.id.to_string(), link, uri).open(protocol);
+            Transport::Remote(Box::new(Remote::new(socket, wire, uri)))
         };
+        End::over(transport, uri).await
+    }
+
+    async fn over(transport: Transport, uri: &Uri) -> Result<Self, Error> {
         let mut end = End { transport, events: Events::new(), site: Site::default(), uri: uri.to_string() };
         let Event::Opened(site) = end.answer().await? else { return Err(Error::lost("the handshake is out of order")) };
         Ok(End { site, ..end })
@@ -195,7 +202,8 @@ impl End {
     pub(crate) fn requests(&mut self) -> &mut dyn Requests {
         match &mut self.transport {
             Transport::Local(local) => &mut **local,
-            Transport::Remote(remote) => remote.requests(),
+            Transport::Remote(remote) => remote.wire.requests(),
+            Transport::Shared(shared) => shared.requests(),
         }
     }
 
@@ -205,6 +213,7 @@ impl End {
         match &mut self.transport {
             Transport::Local(local) => local.progress(&mut self.events, has_room).await,
             Transport::Remote(remote) => remote.progress(&mut self.events, has_room).await,
+            Transport::Shared(shared) => shared.progress(&mut self.events, has_room).await,
         }
     }
 
@@ -228,6 +237,11 @@ impl End {
     /// Returns whether no answer can arrive any more, because a message was too large.
     pub(crate) fn discards_input(&self) -> bool {
         matches!(&self.transport, Transport::Remote(remote) if remote.discards_input)
+    }
+
+    /// Returns whether other links cannot receive until this end takes its deliveries.
+    pub(crate) fn holds_up_others(&self) -> bool {
+        matches!(&self.transport, Transport::Shared(shared) if shared.holds_up_others())
     }
 
     /// Closes in good order, as far as the broker answers in time.

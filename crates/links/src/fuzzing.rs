@@ -11,7 +11,7 @@ use crate::{
     definition::shovel,
     end::{
         Delivery, Event, Events, Outcome,
-        remote::{Wire, WireSettings},
+        remote::{EndWire, WireSettings},
     },
     spec::Protocol,
     window::Window,
@@ -44,7 +44,7 @@ pub struct Transcript {
 
 struct Shovel {
     scene: Scene,
-    wire: Box<dyn Wire>,
+    wire: Box<dyn EndWire>,
     window: Window,
     is_open: bool,
     is_publishing: bool,
@@ -69,7 +69,7 @@ pub fn converse(scene: Scene, reads: &[Vec<u8>]) -> Transcript {
         shovel.wire.heartbeat();
     }
     if shovel.is_open {
-        shovel.wire.close();
+        shovel.wire.requests().close();
     }
     shovel.transcript.output.extend_from_slice(shovel.wire.output());
     shovel.transcript
@@ -102,9 +102,9 @@ impl Shovel {
                 assert!(!self.is_open, "the connection is opened twice");
                 self.is_open = true;
                 if self.scene.is_source {
-                    self.wire.subscribe(&QUEUE, FieldTable::default(), MESSAGES);
+                    self.wire.requests().subscribe(&QUEUE, FieldTable::default(), MESSAGES);
                 } else {
-                    self.wire.begin_publishing();
+                    self.wire.requests().begin_publishing();
                 }
             }
             Event::Delivery(delivery) if self.scene.is_source => {
@@ -133,19 +133,19 @@ impl Shovel {
         if self.window.awaits_retry() {
             self.window.retry();
         }
-        while self.scene.is_source || self.wire.can_publish() {
+        while self.scene.is_source || self.wire.requests().can_publish() {
             let Some(delivery) = self.window.next_to_send() else { break };
             self.transcript.handled += 1;
             if self.scene.is_source {
                 self.window.confirmed(&(1..=u64::MAX), &Outcome::Accepted);
             } else {
-                self.wire.publish(&delivery.stored, None);
+                self.wire.requests().publish(&delivery.stored, None);
             }
         }
         let done = self.window.take_done();
         self.transcript.forwarded += done.forwarded;
         if let Some(tag) = done.tag.filter(|_| self.scene.is_source) {
-            self.wire.ack(tag);
+            self.wire.requests().ack(tag);
         }
     }
 }

@@ -5,7 +5,8 @@
 //! connection to another one.
 //!
 //! Architecture invariant: a message is acknowledged at its source only after its destination has confirmed it. While a
-//! link runs it gives no message back, since that would use up the source's delivery limit.
+//! link runs it gives no message back, since that would use up the source's delivery limit. The exception is a
+//! blocked link whose messages fill a shared connection: it returns them once.
 
 mod config;
 mod definition;

@@ -14,6 +14,7 @@ use std::{
 };
 
 use broker_core::Broker;
+use metadata::Machine;
 use routing::Site;
 use tokio::time::sleep;
 use tracing::{info, warn};
@@ -25,7 +26,9 @@ pub(crate) use self::{
     memory::Memory,
 };
 use crate::{
-    Config, Environment, LinkId, State, setup,
+    Config, Environment, LinkId, State,
+    end::Pool,
+    setup::{self, Backlog},
     spec::{Limit, Spec},
     store::{Definition, Progress, Start, stable_hash},
     tables,
@@ -42,6 +45,7 @@ pub(crate) struct Node {
     pub(crate) environment: Environment,
     /// The memory of the messages in all their windows.
     pub(crate) memory: Memory,
+    pub(crate) pool: Pool,
 }
 
 /// A link that has a valid definition and an owner.
@@ -89,14 +93,16 @@ impl Link {
 
     /// Runs until it is ordered to end.
     pub(crate) async fn run(self, control: &Control) {
+        let mut backlog = Backlog::Keep;
         if !self.start.is_stopped && control.order() == Order::Run && Box::pin(Pump::new(&self, control).run()).await {
+            backlog = Backlog::Discard;
             info!(
                 vhost = self.id.vhost,
                 link = self.id.to_string(),
                 "the shovel has moved its messages and deletes itself"
             );
             while control.order() == Order::Run
-                && self.is_current()
+                && self.is_current(&self.node.broker.read_metadata())
                 && self.definition.delete(&self.node.broker).await.is_err()
             {
                 control.report(
@@ -108,18 +114,19 @@ impl Link {
         }
         control.ended().await;
         if control.order() == Order::Remove {
-            Box::pin(self.remove()).await;
+            Box::pin(self.remove(backlog)).await;
         }
     }
 
-    fn is_current(&self) -> bool {
-        self.definition.start_record(&self.node.broker.read_metadata()).as_ref() == Some(&self.start)
+    /// Returns whether nobody has stopped, changed or deleted it. The order to end follows such a change with a delay.
+    pub(crate) fn is_current(&self, machine: &Machine) -> bool {
+        self.definition.start_record(machine).as_ref() == Some(&self.start)
     }
 
-    async fn remove(&self) {
+    async fn remove(&self, backlog: Backlog) {
         let is_gone = |vhost: &ShortStr| self.node.broker.read_metadata().vhost(vhost.as_bytes()).is_none();
         for attempt in (1..=REMOVE_TRIES).take_while(|_| !self.spec.from.local_vhost().is_some_and(is_gone)) {
-            match setup::remove(self).await {
+            match setup::remove(self, backlog).await {
                 Ok(()) => return,
                 Err(_) if attempt < REMOVE_TRIES => sleep(RETRY_DELAY).await,
                 Err(error) => {

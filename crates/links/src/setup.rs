@@ -1,17 +1,21 @@
 //! Opens the ends of a link, declares what they need, and removes that again when the link is deleted.
 
 mod federation;
+mod removal;
 
-use broker_core::request::{Binding, Call, DeclareQueue, DeleteQueue, Destination};
+use broker_core::request::{Binding, Call, DeclareQueue, Destination};
 use types::{FieldTable, FieldValue, ShortStr};
 
-pub(crate) use self::federation::Bindings;
+pub(crate) use self::{
+    federation::Bindings,
+    removal::{Backlog, remove},
+};
 use crate::{
     Kind,
     end::{End, Error, Event, NOT_FOUND},
     rewrite::Rewriter,
     run::Link,
-    spec::{Queue, Source, Target},
+    spec::{Queue, Role, Source, Target},
     store::stable_hash,
     tables,
 };
@@ -29,7 +33,7 @@ pub(crate) struct Opened {
 }
 
 pub(crate) async fn open_destination(link: Link) -> Result<End, Error> {
-    let mut end = End::open(&link, &link.spec.to).await?;
+    let mut end = End::open(&link, Role::Destination).await?;
     let prepared = async {
         // A link may have no other right than to publish. If the queue is missing, its messages are returned.
         if let Target::Queue { queue, .. } = &link.spec.target
@@ -52,7 +56,7 @@ pub(crate) async fn open_source(link: Link) -> Result<Opened, Error> {
         let label = link.definition.first_cluster(&link.node.broker, link.node.label()).await.map_err(Error::lost)?;
         link.first_cluster.get_or_init(|| label);
     }
-    let end = End::open(&link, &link.spec.from).await?;
+    let end = End::open(&link, Role::Source).await?;
     let rewriter = Rewriter::new(&link, &end);
     let mut opened =
         Opened { end, queue: own_queue(&link), length: 0, is_stream: Some(false), bindings: None, rewriter };
@@ -60,19 +64,6 @@ pub(crate) async fn open_source(link: Link) -> Result<Opened, Error> {
         Ok(()) => Ok(opened),
         Err(error) => close_with(opened.end, error).await,
     }
-}
-
-/// Deletes the queue that a link has declared for itself, if it has one.
-pub(crate) async fn remove(link: &Link) -> Result<(), Error> {
-    match &link.spec.source {
-        Source::Exchange { .. } => {}
-        Source::Federated(federated) if !federated.keeps_queue => {}
-        _ => return Ok(()),
-    }
-    let mut end = End::open(link, &link.spec.from).await?;
-    let deleted = end.call(Call::DeleteQueue(DeleteQueue { queue: own_queue(link), ..DeleteQueue::default() })).await;
-    end.close().await;
-    deleted.map(drop)
 }
 
 /// Returns the name of the queue in which messages from an exchange wait for the link.

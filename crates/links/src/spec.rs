@@ -24,8 +24,17 @@ pub(crate) struct Spec {
     pub(crate) is_mandatory: bool,
     /// `None` if it stops at the first failure.
     pub(crate) reconnect_delay: Option<Duration>,
+    /// Set if its remote AMQP 0-9-1 ends are channels of connections that other links use too.
+    pub(crate) shares_connection: bool,
     pub(crate) limit: Limit,
     pub(crate) edits: Edits,
+}
+
+/// One of the two ends of a link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    Source,
+    Destination,
 }
 
 /// The nodes of one cluster, at least one, of which the link uses any.
@@ -134,6 +143,13 @@ impl Protocol {
 }
 
 impl Spec {
+    pub(crate) fn endpoint(&self, role: Role) -> &Endpoint {
+        match role {
+            Role::Source => &self.from,
+            Role::Destination => &self.to,
+        }
+    }
+
     /// Returns the setting, if any, with which only an administrator may run the link.
     pub(crate) fn privileged_setting(&self) -> Option<&'static str> {
         if self.from.uris.iter().chain(&*self.to.uris).any(Uri::names_files) {

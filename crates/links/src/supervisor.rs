@@ -20,7 +20,9 @@ use types::GroupId;
 
 use self::claims::Claims;
 use crate::{
-    Activity, Config, Environment, LinkId, State, metrics,
+    Activity, Config, Environment, LinkId, State,
+    end::Pool,
+    metrics,
     plan::{Plan, Planned},
     run::{Control, Link, Memory, Node, Order},
 };
@@ -67,7 +69,7 @@ impl Links {
         metrics::count_states(std::iter::empty());
         Arc::new(Links {
             claims: Arc::new(Claims::new(broker.config().node, Arc::clone(&peers))),
-            node: Arc::new(Node { broker, config, environment, memory: Memory::new() }),
+            node: Arc::new(Node { broker, config, environment, memory: Memory::new(), pool: Pool::default() }),
             peers,
             tasks: Mutex::default(),
             planned: Mutex::default(),

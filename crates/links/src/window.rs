@@ -196,6 +196,11 @@ impl Window {
         (self.next, self.first_publish, self.in_flight, self.is_paused) = (self.removed, 1, 0, false);
     }
 
+    /// Has [`Window::source_lost`] drop the obstacle too.
+    pub(crate) fn forget_obstacle(&mut self) {
+        self.obstacle = None;
+    }
+
     /// Drops the waiting messages that a queue will deliver again. The obstacle stays, since the link subscribes again
     /// only with an empty window: each new delivery would count towards the queue's delivery limit.
     pub(crate) fn source_lost(&mut self) {

@@ -142,3 +142,16 @@ fn closing_the_channel_is_answered_and_drops_its_incomplete_message() {
     script.deliver(b"next", 4096);
     assert_eq!(script.poll(), Ok(Some(Event::Message(delivery(b"next")))));
 }
+
+#[test]
+fn the_frames_of_several_channels_may_alternate() {
+    let mut script = Script::open(Config { channel_max: 2, ..Config::default() }, 4096);
+    frame::encode_method(&mut script.input, 2, &basic::Deliver::default());
+    script.deliver(b"one", 4096);
+    frame::encode_content_header(&mut script.input, 2, 60, 0, NO_PROPERTIES);
+    frame::encode_method(&mut script.input, 3, &basic::Deliver::default());
+    let mut poll = || script.client.poll_channel_event(&mut script.input, &mut script.output);
+    assert_eq!(poll(), Ok(Some((1, Event::Message(delivery(b"one"))))));
+    assert_eq!(poll(), Ok(Some((2, Event::Message(delivery(b""))))));
+    assert!(matches!(poll(), Err(Error::Violation(_))));
+}

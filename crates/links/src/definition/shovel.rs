@@ -51,6 +51,7 @@ pub(crate) fn read(name: &str, value: &Value) -> Read<(Spec, Checked)> {
         kept_alive: keys.name("dest-keep-alive")?,
         is_mandatory: keys.is_on_confirm()?,
         reconnect_delay: (delay_s > 0).then(|| Duration::from_secs(delay_s.into())),
+        shares_connection: keys.flag("share-connection")?,
         limit: limit(&mut keys)?,
         edits: edits(&mut keys)?,
     };

@@ -110,6 +110,7 @@ impl Upstream {
             prefetch: self.prefetch,
             is_on_demand: false,
             kept_alive: None,
+            shares_connection: false,
             to: Endpoint::local(vhost),
             target,
             is_mandatory: false,

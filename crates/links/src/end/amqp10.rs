@@ -17,7 +17,7 @@ use types::{FieldTable, FieldValue, MessageRecord, ShortStr};
 
 use super::{
     Delivery, Error, Event, Events, NOT_FOUND, Outcome, PRECONDITION_FAILED, Requests,
-    remote::{FRAME_BYTES_MAX, OUTPUT_HIGH, Wire, WireSettings},
+    remote::{EndWire, FRAME_BYTES_MAX, OUTPUT_HIGH, Wire, WireSettings},
 };
 use crate::{
     spec::{Source, Spec, Target},
@@ -157,6 +157,12 @@ impl Wire for Amqp10 {
             self.client.heartbeat();
         }
         self.client.heartbeat_interval()
+    }
+}
+
+impl EndWire for Amqp10 {
+    fn requests(&mut self) -> &mut dyn Requests {
+        self
     }
 }
 

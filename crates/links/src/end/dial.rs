@@ -1,9 +1,12 @@
 //! Opens the socket to another broker, if the link may connect to it.
 
-use std::{net::SocketAddr, sync::Arc};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use tls::{ServerTrust, Stream};
-use tokio::net::{TcpStream, lookup_host};
+use tokio::{
+    net::{TcpStream, lookup_host},
+    time::timeout,
+};
 
 use super::Error;
 use crate::{
@@ -11,6 +14,26 @@ use crate::{
     run::Link,
     uri::{Login, Uri},
 };
+
+/// The time for connecting and logging in, unless the URI has another.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Logs in at one of the URIs, which are tried in turn from a random one on.
+pub(super) async fn any<'a, T, F>(uris: &'a [Uri], log_in: impl Fn(&'a Uri) -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let mut why = String::new();
+    for uri in uris.iter().cycle().skip(rand::random_range(0..uris.len())).take(uris.len()) {
+        let limit = uri.options.connect_timeout.unwrap_or(CONNECT_TIMEOUT);
+        why = match timeout(limit, Box::pin(log_in(uri))).await {
+            Ok(Ok(opened)) => return Ok(opened),
+            Ok(Err(error)) => format!("cannot connect to {uri}: {error}"),
+            Err(_) => format!("cannot connect to {uri}: no answer within {limit:?}"),
+        };
+    }
+    Err(Error::Lost(why))
+}
 
 pub(super) async fn connect(link: &Link, uri: &Uri) -> Result<Box<dyn Socket>, Error> {
     match &link.node.environment.network {

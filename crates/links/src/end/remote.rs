@@ -31,7 +31,7 @@ const READ_BYTES: usize = 128 * 1024;
 const HEARTBEAT_S_DEFAULT: u16 = 10;
 
 /// The client of a protocol, without IO.
-pub(crate) trait Wire: Requests {
+pub(crate) trait Wire: Send {
     /// Takes the whole frames from the front of `input`.
     fn receive(&mut self, input: &mut BytesMut, events: &mut Events) -> Result<(), Error>;
 
@@ -40,6 +40,11 @@ pub(crate) trait Wire: Requests {
 
     /// Sends a heartbeat if the connection is open, and returns how soon the server demands the next one.
     fn heartbeat(&mut self) -> Option<Duration>;
+}
+
+/// A [`Wire`] that serves one end.
+pub(crate) trait EndWire: Wire {
+    fn requests(&mut self) -> &mut dyn Requests;
 }
 
 /// The link settings that a [`Wire`] uses.
@@ -51,9 +56,9 @@ pub(crate) struct WireSettings<'a> {
     pub(crate) message_bytes_max: usize,
 }
 
-pub(super) struct Remote {
+pub(super) struct Remote<W: ?Sized> {
     stream: Box<dyn Socket>,
-    wire: Box<dyn Wire>,
+    pub(super) wire: Box<W>,
     input: BytesMut,
     /// Set after a message that was too large: all further input is discarded.
     pub(super) discards_input: bool,
@@ -62,9 +67,14 @@ pub(super) struct Remote {
     heard_at: Instant,
 }
 
-impl WireSettings<'_> {
+impl<'a> WireSettings<'a> {
+    pub(super) fn new(name: &'a str, link: &'a Link, uri: &'a Uri) -> Self {
+        let message_bytes_max = link.node.config.message_bytes_max;
+        WireSettings { name, spec: &link.spec, uri, heartbeat_s: heartbeat_s(uri), message_bytes_max }
+    }
+
     /// Returns a client that has begun its handshake.
-    pub(crate) fn open(self, protocol: Protocol) -> Box<dyn Wire> {
+    pub(crate) fn open(self, protocol: Protocol) -> Box<dyn EndWire> {
         match protocol {
             Protocol::Amqp10 => Box::new(Amqp10::new(self)),
             Protocol::Amqp091 | Protocol::Local => Box::new(Amqp091::new(self)),
@@ -72,20 +82,11 @@ impl WireSettings<'_> {
     }
 }
 
-impl Remote {
-    pub(super) fn new(stream: Box<dyn Socket>, link: &Link, uri: &Uri, protocol: Protocol) -> Self {
-        // Without heartbeats a link would wait for ever after a network failure.
-        let heartbeat_s = uri.options.heartbeat_s.filter(|seconds| *seconds > 0).unwrap_or(HEARTBEAT_S_DEFAULT);
-        let message_bytes_max = link.node.config.message_bytes_max;
-        let wire = WireSettings { name: &link.id.to_string(), spec: &link.spec, uri, heartbeat_s, message_bytes_max }
-            .open(protocol);
-        let (heartbeat, now) = (Duration::from_secs(heartbeat_s.into()), Instant::now());
+impl<W: Wire + ?Sized> Remote<W> {
+    pub(super) fn new(stream: Box<dyn Socket>, wire: Box<W>, uri: &Uri) -> Self {
+        let (heartbeat, now) = (Duration::from_secs(heartbeat_s(uri).into()), Instant::now());
         let heartbeat_at = now + Duration::from_millis(500);
         Remote { stream, wire, input: BytesMut::new(), discards_input: false, heartbeat, heartbeat_at, heard_at: now }
-    }
-
-    pub(super) fn requests(&mut self) -> &mut dyn Requests {
-        &mut *self.wire
     }
 
     pub(super) async fn progress(&mut self, events: &mut Events, has_room: bool) -> Result<(), Error> {
@@ -152,4 +153,9 @@ impl Remote {
         }
         Pin::new(&mut self.stream).poll_flush(cx)
     }
+}
+
+/// Without heartbeats a link would wait for ever after a network failure.
+fn heartbeat_s(uri: &Uri) -> u16 {
+    uri.options.heartbeat_s.filter(|seconds| *seconds > 0).unwrap_or(HEARTBEAT_S_DEFAULT)
 }

@@ -12,8 +12,8 @@ const NODE_BYTES_MAX: usize = 256 * 1024 * 1024;
 #[derive(Debug)]
 pub(crate) struct Memory(Mutex<FairBudget<String>>);
 
-/// One link's part of the memory, which is released on drop.
-pub(super) struct Account<'a> {
+/// The memory of one link or shared connection, which is released on drop.
+pub(crate) struct Account<'a> {
     memory: &'a Memory,
     vhost: String,
     bytes: usize,
@@ -24,14 +24,14 @@ impl Memory {
         Memory(Mutex::new(FairBudget::new(NODE_BYTES_MAX)))
     }
 
-    pub(super) fn account(&self, vhost: &str) -> Account<'_> {
+    pub(crate) fn account(&self, vhost: &str) -> Account<'_> {
         Account { memory: self, vhost: vhost.to_owned(), bytes: 0 }
     }
 }
 
 impl Account<'_> {
     /// Records what the link holds, and returns whether it may receive more. A link that holds nothing always may.
-    pub(super) fn update(&mut self, bytes: usize) -> bool {
+    pub(crate) fn update(&mut self, bytes: usize) -> bool {
         let mut budget = self.memory.0.lock();
         budget.add(&self.vhost, bytes);
         budget.release(&self.vhost, self.bytes);

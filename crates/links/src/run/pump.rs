@@ -2,6 +2,7 @@
 
 mod handover;
 mod report;
+mod sharing;
 mod source;
 
 use std::{collections::VecDeque, time::Duration};
@@ -50,6 +51,8 @@ pub(super) struct Pump<'a> {
     next_id: Option<ForwardId>,
     /// The reason why the destination blocks publishers.
     alarm: Option<String>,
+    /// The value of `forwarded` up to which the prefetch is one, after the link has returned its messages.
+    singly_until: Option<u64>,
     retry_at: Option<Instant>,
     retry_delay: Duration,
     tick_at: Instant,
@@ -74,6 +77,7 @@ impl<'a> Pump<'a> {
             next_id: matches!(link.spec.target, Target::Exchange { .. })
                 .then(|| ForwardId { source: rand::random(), position: 0 }),
             alarm: None,
+            singly_until: None,
             retry_at: None,
             retry_delay: RETRY_DELAY_MIN,
             tick_at: Instant::now() + TICK,
@@ -212,6 +216,8 @@ impl<'a> Pump<'a> {
             }
             self.saver.save(self.link, 0);
             self.window.trim();
+            self.make_way();
+            self.restore_prefetch();
             if let Some(approach) = self.source.get().and_then(|reader| reader.check.as_ref()?.overdue(now)) {
                 self.resubscribe(approach);
             }
@@ -234,7 +240,8 @@ impl<'a> Pump<'a> {
             if self.is_offset_refused {
                 reader.source.is_stream = Some(false);
             }
-            reader.subscribe(self.link, &mut self.saver.progress, std::mem::take(&mut self.approach));
+            let prefetch = if self.singly_until.is_some() { 1 } else { spec.prefetch };
+            reader.subscribe(self.link, &mut self.saver.progress, std::mem::take(&mut self.approach), prefetch);
             self.saver.save(self.link, 0);
         }
     }

@@ -79,7 +79,7 @@ impl Side for Reader {
 }
 
 impl Reader {
-    pub(super) fn subscribe(&mut self, link: &Link, progress: &mut Progress, approach: Approach) {
+    pub(super) fn subscribe(&mut self, link: &Link, progress: &mut Progress, approach: Approach, prefetch: u16) {
         self.identify_stream(link, progress, approach);
         let (mut arguments, source) = (link.spec.consumer_arguments.clone(), &mut self.source);
         let asked = arguments.get(OFFSET).cloned();
@@ -110,7 +110,7 @@ impl Reader {
         self.limit_of_queue = (link.spec.limit == Limit::QueueLength).then_some(source.length);
         let wanted = progress.remaining.and_then(|remaining| u16::try_from(remaining).ok()).unwrap_or(u16::MAX);
         if wanted > 0 {
-            source.end.requests().subscribe(&source.queue, arguments, link.spec.prefetch.min(wanted));
+            source.end.requests().subscribe(&source.queue, arguments, prefetch.min(wanted));
             self.is_subscribed = true;
         }
     }
@@ -214,7 +214,14 @@ impl BindingWatch {
 
     pub(super) fn update(&mut self, link: &Link, Opened { end, bindings, .. }: &mut Opened) {
         let begin = Instant::now();
-        bindings.iter_mut().flat_map(|bindings| bindings.changes(link)).for_each(|call| end.requests().call(call));
+        if let Some(calls) = bindings.as_mut().and_then(|bindings| bindings.changes(link)) {
+            for call in calls {
+                end.requests().call(call);
+            }
+        } else if let Some(changes) = &mut self.changes {
+            // A link that is started again before the supervisor has seen it stopped keeps running.
+            changes.mark_changed();
+        }
         self.not_before =
             begin + (begin.elapsed() * BINDINGS_TIME_SHARE).clamp(Duration::from_millis(20), PROBE_INTERVAL);
     }

@@ -58,7 +58,7 @@ impl Bindings {
         }
         ensure(end, &Queue { name: queue.clone(), arguments: federated.queue_arguments.clone(), ..Queue::default() })
             .await?;
-        let [first, second] = ["A", "B"].map(|suffix| ShortStr::truncated(&format!("{queue} {suffix}")));
+        let [first, second] = internal_exchanges(queue);
         let (old, internal) = if exists(end.call(check(&first)).await)? { (first, second) } else { (second, first) };
         let site = link.node.site(&vhost);
         end.call(declare_internal(&internal, &site, federated.hops_max)).await?;
@@ -72,7 +72,7 @@ impl Bindings {
             entry,
             made: BTreeMap::new(),
         };
-        let mut calls = bindings.changes(link);
+        let mut calls = bindings.changes(link).ok_or_else(|| Error::lost("the link was stopped or changed"))?;
         while !calls.is_empty() {
             let count = calls.len().min(PIPELINED_MAX);
             calls.drain(..count).for_each(|call| end.requests().call(call));
@@ -89,10 +89,15 @@ impl Bindings {
         [&self.federated.name, &self.internal].map(check)
     }
 
-    /// Returns the calls that bring the upstream's bindings up to date.
-    pub(crate) fn changes(&mut self, link: &Link) -> VecDeque<Call> {
+    /// Returns the calls that bring the upstream's bindings up to date. Returns `None` if the link is about to
+    /// end: it could repeat an unbind and miss the bind that follows, and messages would not wait for it.
+    pub(crate) fn changes(&mut self, link: &Link) -> Option<VecDeque<Call>> {
+        let machine = link.node.broker.read_metadata();
+        if !link.is_current(&machine) {
+            return None;
+        }
         let (downstream, mut wanted) = (&self.federated.downstream, BTreeMap::new());
-        for binding in link.node.broker.read_metadata().bindings_from(downstream.vhost.as_bytes(), &downstream.name) {
+        for binding in machine.bindings_from(downstream.vhost.as_bytes(), &downstream.name) {
             if let Some(mut arguments) = self.passed_on(binding.arguments) {
                 // Brokers ignore the order of arguments.
                 arguments.0.sort_by(|one, other| one.0.cmp(&other.0));
@@ -101,6 +106,7 @@ impl Bindings {
                 wanted.insert((binding.routing_key.clone(), encoded), arguments);
             }
         }
+        drop(machine);
         let binding = |((key, _), arguments): (&(ShortStr, BytesMut), &FieldTable)| Binding {
             source: self.federated.name.clone(),
             destination: Destination::Exchange(self.internal.clone()),
@@ -112,7 +118,7 @@ impl Bindings {
         let removed = self.made.iter().filter(|(key, _)| !wanted.contains_key(key)).map(binding).map(Call::Unbind);
         let calls = added.chain(removed).collect();
         self.made = wanted;
-        calls
+        Some(calls)
     }
 
     /// Returns the arguments of a binding at the upstream; `None` if it has no hops left, or comes from there.
@@ -136,6 +142,11 @@ impl Bindings {
         tables::set(&mut arguments, BOUND_FROM, FieldValue::Array(entries));
         Some(arguments)
     }
+}
+
+/// Returns the two names that the internal exchange of a link's queue has in turn.
+pub(super) fn internal_exchanges(queue: &ShortStr) -> [ShortStr; 2] {
+    ["A", "B"].map(|suffix| ShortStr::truncated(&format!("{queue} {suffix}")))
 }
 
 fn check(exchange: &ShortStr) -> Call {

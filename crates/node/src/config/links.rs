@@ -16,7 +16,7 @@ pub(crate) struct LinksSection {
 
 impl Default for LinksSection {
     fn default() -> Self {
-        LinksSection { hosts: vec!["*".to_owned()], count_max: 10_000 }
+        LinksSection { hosts: vec!["*".to_owned()], count_max: 25_000 }
     }
 }
 

@@ -1,4 +1,5 @@
-//! Returns a link's messages to their queue before another node continues the link.
+//! Returns a link's messages to their queue before another node continues the link, or the queue of a deleted link is
+//! checked for messages.
 //!
 //! Closing the source returns them too, but does not wait until the queue has them, which takes long while it moves.
 
@@ -12,7 +13,8 @@ use crate::{end::Error, setup, spec::Source};
 const REQUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 
 impl Pump<'_> {
-    /// Requeues what is not acknowledged, if the link is being handed over. The consumer has to be cancelled already.
+    /// Requeues what is not acknowledged, if the link is being handed over or removed. The consumer has to be
+    /// cancelled already.
     pub(super) async fn hand_over(&mut self) {
         let Some(reader) = self.source.get() else { return };
         // A stream is read again from the stored offset, and AMQP 1.0 has no request that a queue answers in order.
@@ -20,12 +22,14 @@ impl Pump<'_> {
         {
             return;
         }
+        let has_own_queue = !matches!(self.link.spec.source, Source::Queue(_));
+        let is_needed = |order| order == Order::HandOver || (order == Order::Remove && has_own_queue);
         let overruled = async {
-            while self.control.order() == Order::HandOver {
+            while is_needed(self.control.order()) {
                 self.control.changed().await;
             }
         };
-        // The source is closed next in any case, so a failure here can cost only the order.
+        // The source is closed next in any case, which returns the messages too.
         tokio::select! {
             biased;
             () = overruled => {}

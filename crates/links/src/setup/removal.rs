@@ -1,0 +1,69 @@
+//! Removes what a deleted link has declared at its source, except a queue in which messages wait.
+//!
+//! Tools replace a link by deleting it and defining it again. The new link finds that queue by its name.
+
+use broker_core::request::{Call, DeleteExchange, DeleteQueue};
+use tracing::warn;
+use types::ShortStr;
+
+use super::{exists, federation::internal_exchanges, inspect, own_queue, queue_binding};
+use crate::{
+    end::{End, Error, Event, NOT_FOUND},
+    run::Link,
+    spec::{Role, Source},
+};
+
+/// What happens to the messages in the queue of a deleted link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Backlog {
+    Keep,
+    /// The shovel has moved all that it was asked to.
+    Discard,
+}
+
+/// Unbinds the link's own queue, if it has one, and deletes it unless it has messages to keep.
+pub(crate) async fn remove(link: &Link, backlog: Backlog) -> Result<(), Error> {
+    let queue = own_queue(link);
+    let unbinds = match &link.spec.source {
+        Source::Exchange { name, key } => vec![Call::Unbind(queue_binding(name.clone(), &queue, key.clone()))],
+        Source::Federated(federated) if !federated.keeps_queue => {
+            let delete = |exchange| Call::DeleteExchange(DeleteExchange { exchange, ..DeleteExchange::default() });
+            internal_exchanges(&queue).map(delete).into()
+        }
+        _ => return Ok(()),
+    };
+    let mut end = End::open(link, Role::Source).await?;
+    let removing = async {
+        // No message can arrive after the count, and a queue that stays does not grow.
+        for unbind in unbinds {
+            exists(end.call(unbind).await)?;
+        }
+        if backlog == Backlog::Keep
+            && let Some(messages) = waiting(&mut end, &queue).await?
+        {
+            warn!(
+                link = link.id.to_string(),
+                queue = queue.to_string(),
+                uri = end.uri,
+                messages,
+                "kept the queue of a deleted link: define the link again to forward its messages, or delete the queue"
+            );
+            return Ok(());
+        }
+        end.call(Call::DeleteQueue(DeleteQueue { queue, ..DeleteQueue::default() })).await.map(drop)
+    };
+    let result = removing.await;
+    end.close().await;
+    result
+}
+
+/// Returns the ready messages of a queue; `None` if it has none, and no consumer that may hold some. RabbitMQ's quorum
+/// queues refuse `if-empty` and `if-unused`.
+async fn waiting(end: &mut End, queue: &ShortStr) -> Result<Option<u64>, Error> {
+    match end.call(inspect(queue)).await {
+        Ok(Event::Depth { messages: 0, consumers: 0 }) | Err(Error::Refused { code: NOT_FOUND, .. }) => Ok(None),
+        Ok(Event::Depth { messages, .. }) => Ok(Some(messages)),
+        Ok(_) => Err(Error::lost("a declaration got the wrong answer")),
+        Err(error) => Err(error),
+    }
+}
