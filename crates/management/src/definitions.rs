@@ -20,7 +20,7 @@ pub(crate) mod turn;
 
 pub(crate) use bounds::{check_permission, check_tags, check_topic_permission};
 pub use export::queue_definitions;
-pub(crate) use export::{exchange, export, policy, queue, refused_by_rabbitmq, user, vhost};
+pub(crate) use export::{export, policy, refused_by_rabbitmq, user, vhost};
 pub(crate) use hash::{USELESS as USELESS_HASH, read as read_hash};
 pub(crate) use idle::policy as idle_policy;
 #[cfg(any(test, feature = "fuzzing"))]

@@ -3,6 +3,7 @@
 //! Every five seconds each node counts its own and asks the others for what has changed there. Requests are answered from
 //! what is here, however many queues there are.
 
+mod coverage;
 pub(crate) mod depths;
 pub(crate) mod lag;
 pub(crate) mod memory;
@@ -26,19 +27,22 @@ use std::{
     sync::Arc,
 };
 
+use api_documents::{Counters, MessageCounts, Overview, Queue};
 use broker_core::Fullness;
+use metadata::Machine;
 use parking_lot::{Mutex, RwLock};
 use serde_json::{Map, Value, json};
 use types::{GroupId, QueueId};
 
 use self::{
+    coverage::Coverage,
     depths::Depth,
     memory::QueueMemory,
-    show::{CHURN, CLUSTER, EXCHANGE, NODE, QUEUE, VHOST},
+    show::{CHURN, CLUSTER, EXCHANGE, NODE, QUEUE, TRAFFIC, VHOST},
     state::State,
     usage::Meter,
 };
-use crate::rebalance::Load;
+use crate::{json::merge, rebalance::Load};
 
 pub(crate) use self::{
     news::Levels,
@@ -81,18 +85,39 @@ impl Statistics {
         &self.rabbitmq_version
     }
 
-    /// Adds rates and `message_stats` to a queue's view, and how its depth was.
-    pub(crate) fn add_to_queue(&self, queue: QueueId, ranges: &Ranges, view: &mut Value) {
+    /// Leaves out all message counts until [`Statistics::caught_up`] is called.
+    pub fn starting(&self) {
+        self.state.write().coverage = Coverage::Starting;
+    }
+
+    /// Notes that the node has caught up with the cluster. Sums are left out until the queues in `machine` are counted.
+    pub fn caught_up(&self, machine: &Machine) {
+        self.state.write().coverage = Coverage::of(machine);
+    }
+
+    /// Returns whether this node's replicas may still have the counts from before it stopped.
+    pub(crate) fn is_starting(&self) -> bool {
+        self.state.read().coverage == Coverage::Starting
+    }
+
+    /// Returns how full a queue was at the last count; `None` until its group has been counted.
+    pub(crate) fn known_levels(&self, group: GroupId, queue: QueueId) -> Option<Levels> {
+        let is_counted = self.state.read().coverage.has(group);
+        is_counted.then(|| self.levels_of_queue(queue).unwrap_or_default())
+    }
+
+    /// Sets a queue's `message_stats` and its counts, as of the last sample.
+    pub(crate) fn add_to_queue(&self, queue: QueueId, ranges: &Ranges, view: &mut Queue) {
         let state = self.state.read();
         let Some(entry) = state.queues.get(&queue) else {
             // Nothing has happened to it since this node started.
-            show::add_depths(&state.at(&tracked::Tracked::default()), ranges.lengths, view);
+            view.counts = show::depths(&state.at(&tracked::Tracked::default()), ranges.lengths);
             return;
         };
         entry.look_at(ranges);
         let at = state.at(&entry.tracked);
-        put(view, "message_stats", counter(&at, ranges.msg_rates, QUEUE));
-        show::add_depths(&at, ranges.lengths, view);
+        view.message_stats = Some(Counters(counter(&at, ranges.msg_rates, QUEUE)));
+        view.counts = show::depths(&at, ranges.lengths);
     }
 
     /// Returns how full a queue was when it was last counted, also if this node has no replica of it.
@@ -167,11 +192,10 @@ impl Statistics {
         Some(queues.map(|(queue, entry)| (*queue, figure(&state.at(&entry.tracked), &entry.levels))).collect())
     }
 
-    /// Adds `message_stats` to an exchange's view.
-    pub(crate) fn add_to_exchange(&self, vhost: &str, name: &str, ranges: &Ranges, view: &mut Value) {
+    /// Returns the `message_stats` of an exchange; `None` if it has not been used.
+    pub(crate) fn of_exchange(&self, vhost: &str, name: &str, ranges: &Ranges) -> Option<Counters> {
         let state = self.state.read();
-        let Some(tracked) = state.exchange(vhost, name) else { return };
-        put(view, "message_stats", counter(&state.at(tracked), ranges.msg_rates, EXCHANGE));
+        Some(Counters(counter(&state.at(state.exchange(vhost, name)?), ranges.msg_rates, EXCHANGE)))
     }
 
     /// Adds the numbers of messages, traffic and `message_stats` to a vhost's view.
@@ -179,27 +203,33 @@ impl Statistics {
         let state = self.state.read();
         let nothing = tracked::Tracked::default();
         let at = state.at(state.vhosts.get(vhost).unwrap_or(&nothing));
-        put(view, "message_stats", counter(&at, ranges.msg_rates, VHOST));
-        show::add_depths(&at, ranges.lengths, view);
-        show::add_traffic(&at, ranges.data_rates, view);
+        view["message_stats"] = counter(&at, ranges.msg_rates, VHOST).into();
+        merge(view, counter(&at, ranges.data_rates, TRAFFIC).into());
+        if state.coverage != Coverage::Complete {
+            return;
+        }
+        merge(view, json!(show::depths(&at, ranges.lengths)));
         let ready = at.tracked.now[tracked::READY].saturating_sub(state.retained.get(vhost).copied().unwrap_or(0));
-        view["backlog"] = backlog(ready, at.tracked.now[tracked::UNACKED]);
+        view["backlog"] = json!(backlog(ready, at.tracked.now[tracked::UNACKED]));
     }
 
     /// Returns what the overview says of messages: `message_stats`, `queue_totals`, `backlog` and `churn_rates`.
-    pub(crate) fn overview(&self, ranges: &Ranges) -> Value {
+    pub(crate) fn overview(&self, ranges: &Ranges) -> Overview {
         let state = self.state.read();
-        let at = state.at(&state.cluster);
-        let mut totals = Value::Object(Map::new());
-        show::add_depths(&at, ranges.lengths, &mut totals);
-        let mut backlog = Value::Object(Map::new());
-        show::add_depths(&state.at(&state.backlog), ranges.lengths, &mut backlog);
-        json!({
-            "message_stats": counter(&at, ranges.msg_rates, CLUSTER),
-            "backlog": backlog,
-            "queue_totals": totals,
-            "churn_rates": counter(&state.at(&state.churn), ranges.msg_rates, CHURN),
-        })
+        let counts = |sum: &tracked::Tracked| {
+            if state.coverage == Coverage::Complete {
+                show::depths(&state.at(sum), ranges.lengths)
+            } else {
+                MessageCounts::default()
+            }
+        };
+        Overview {
+            message_stats: Counters(counter(&state.at(&state.cluster), ranges.msg_rates, CLUSTER)),
+            queue_totals: counts(&state.cluster),
+            backlog: Some(counts(&state.backlog)),
+            churn_rates: Counters(counter(&state.at(&state.churn), ranges.msg_rates, CHURN)),
+            ..Overview::default()
+        }
     }
 
     /// Forgets how everything was before.
@@ -232,7 +262,11 @@ impl Statistics {
 
     /// Returns how full the queues of some groups are together; `None` until they were counted.
     pub(crate) fn depths(&self, groups: &BTreeSet<GroupId>) -> Option<Depth> {
-        self.state.read().own_depths.as_ref().map(|depths| depths.of_groups(groups))
+        let state = self.state.read();
+        if !groups.iter().all(|group| state.coverage.has(*group)) {
+            return None;
+        }
+        state.own_depths.as_ref().map(|depths| depths.of_groups(groups))
     }
 
     /// Returns how many connections, channels and consumers there are on the other nodes that answer.
@@ -249,10 +283,6 @@ impl Statistics {
 }
 
 /// Returns the field `backlog` of a queue or vhost: its messages without those that streams retain.
-pub(crate) fn backlog(ready: u64, unacked: u64) -> Value {
-    json!({"messages": ready + unacked, "messages_ready": ready})
-}
-
-fn put(view: &mut Value, field: &str, value: Map<String, Value>) {
-    view[field] = Value::Object(value);
+pub(crate) fn backlog(ready: u64, unacked: u64) -> MessageCounts {
+    MessageCounts { messages: Some(ready + unacked), messages_ready: Some(ready), ..MessageCounts::default() }
 }

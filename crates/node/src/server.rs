@@ -81,7 +81,7 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     config.listen.connections_max = files.clients;
     let admin_token = make_data_dir(&config.node.data_dir)?;
     let certificates = Certificates::load(&config)?;
-    let statistics = Statistics::announcing(config.product.rabbitmq_version.clone(), config.auth.mechanisms.clone());
+    let statistics = starting_statistics(&config);
     let on_http_threads = http_threads.enter();
     let (front, http) = front::serve(&config, &security.backends, &certificates, files.http, &statistics, &root)?;
     metrics::describe();
@@ -113,7 +113,7 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     release::watch(&config.kubernetes, &cluster_id, &replication, &root);
     let answers = Answers { name: config.node.name.clone(), broker: Arc::clone(&broker), turn: Arc::clone(&turn) };
     let links = links(&config, &broker, &replication, &cluster_id)?;
-    replication.answer_with(links.answering(Arc::new(Informed { answers, statistics })));
+    replication.answer_with(links.answering(Arc::new(Informed { answers, statistics: Arc::clone(&statistics) })));
     let is_serving = Arc::new(AtomicBool::new(false));
     let (gauged, formatted) = (Arc::clone(&store), Arc::clone(&store));
     let node = Node {
@@ -127,7 +127,10 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     };
     let front = front.of_cluster(links.cluster_id()).with_links(&links).with_backups(&replication);
     front.open_node(Arc::new(node), Arc::clone(&broker), admin_token);
-    let ready = become_ready(&config, &broker, &replication, &store, definitions.map(|it| (it, &turn)), &root);
+    let ready = async {
+        catch_up(&replication, &broker, &statistics).await;
+        become_ready(&config, &broker, &replication, &store, definitions.map(|it| (it, &turn)), &root).await
+    };
     tokio::select! {
         ready = ready => ready?,
         () = rejoin::is_removed(&replication), if config.cluster.rejoin => return rejoin::stop(&config.node.data_dir),
@@ -140,7 +143,19 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     Ok(exit_code(&root))
 }
 
-/// Waits until the node has caught up, then does what must be done before it serves clients.
+fn starting_statistics(config: &Config) -> Arc<Statistics> {
+    let statistics = Statistics::announcing(config.product.rabbitmq_version.clone(), config.auth.mechanisms.clone());
+    statistics.starting();
+    statistics
+}
+
+/// Waits until the node has caught up with the cluster, and lets it report message counts from then on.
+async fn catch_up(replication: &Replication, broker: &Broker, statistics: &Statistics) {
+    replication.caught_up().await;
+    statistics.caught_up(&broker.read_metadata());
+}
+
+/// Does what a node that has caught up must do before it serves clients.
 async fn become_ready(
     config: &Config,
     broker: &Arc<Broker>,
@@ -149,7 +164,6 @@ async fn become_ready(
     import: Option<(Definitions, &Arc<ImportProgress>)>,
     root: &Shutdown,
 ) -> anyhow::Result<()> {
-    replication.caught_up().await;
     Keeper::new(config, broker, replication, store).start(root).await;
     let Some((definitions, turn)) = import else { return Ok(()) };
     Ok(definitions.import(broker, replication, turn).await?)

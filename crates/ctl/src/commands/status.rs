@@ -1,12 +1,12 @@
 //! `quorate ctl status`: a summary of the node for people, or the API's overview for programs.
 
 use anyhow::Result;
-use serde_json::Value;
+use api_documents::{Listener, Node, ObjectTotals, Overview};
 
 use crate::{
     bytes,
     client::{Client, Error, part},
-    output::{Format, look_up, text},
+    output::{Format, text},
     terminal::visible,
 };
 
@@ -15,62 +15,69 @@ pub(super) fn act(client: &Client, format: Format) -> Result<String> {
     if format != Format::Table {
         return Ok(serde_json::to_string_pretty(&overview)? + "\n");
     }
-    let node = match client.get(&format!("nodes/{}", part(&text(&overview["node"])))) {
-        Ok(node) => node,
+    let overview: Overview = serde_json::from_value(overview)?;
+    let node = match client.get(&format!("nodes/{}", part(&overview.node))) {
+        Ok(node) => serde_json::from_value(node)?,
         // A user without the tag `monitoring` sees only the overview.
-        Err(Error::Refused(_)) => Value::Null,
+        Err(Error::Refused(_)) => Node::default(),
         Err(other) => return Err(other.into()),
     };
     Ok(summary(&overview, &node))
 }
 
-fn summary(overview: &Value, node: &Value) -> String {
-    let field = |path: &str| text(look_up(overview, path));
-    let count = |path: &str| look_up(overview, path).as_u64().unwrap_or_default();
+fn summary(overview: &Overview, node: &Node) -> String {
     let mut rows = vec![
-        ("Node", field("node")),
-        ("Cluster", field("cluster_name")),
-        ("Version", format!("{} {}", field("product_name"), field("product_version"))),
+        ("Node", overview.node.clone()),
+        ("Cluster", text(&overview.cluster_name)),
+        ("Version", format!("{} {}", overview.product_name, overview.product_version)),
     ];
-    if let Some(version) = overview["quorate_version"].as_str() {
-        let commit = overview["quorate_commit"].as_str().map(|commit| format!(" ({commit})"));
+    if let Some(version) = &overview.quorate_version {
+        let commit = overview.quorate_commit.as_ref().map(|commit| format!(" ({commit})"));
         rows.push(("Build", format!("{version}{}", commit.unwrap_or_default())));
     }
-    if let Some(uptime_ms) = node["uptime"].as_u64() {
-        let amount = |key: &str| bytes::shown(&node[key]);
+    if let Some(report) = &node.report
+        && let Some(uptime_ms) = report.uptime
+    {
         rows.extend([
-            ("State", text(&node["state"])),
+            ("State", node.state.clone()),
             ("Uptime", duration(uptime_ms / 1000)),
-            ("Data directory", text(&node["data_dir"])),
-            ("Memory", format!("{} used, alarm above {}", amount("mem_used"), amount("mem_limit"))),
-            ("Disk", format!("{} free, alarm below {}", amount("disk_free"), amount("disk_free_limit"))),
+            ("Data directory", report.data_dir.clone()),
+            ("Memory", format!("{} used, alarm above {}", amount(report.mem_used), amount(report.mem_limit))),
+            ("Disk", format!("{} free, alarm below {}", amount(report.disk_free), amount(report.disk_free_limit))),
         ]);
     }
-    for listener in overview["listeners"].as_array().into_iter().flatten() {
-        if listener["node"] == overview["node"] {
-            let [protocol, address, port] = ["protocol", "ip_address", "port"].map(|key| text(&listener[key]));
-            rows.push(("Listener", format!("{protocol} on {address}, port {port}")));
+    for Listener { node, protocol, ip_address, port, .. } in &overview.listeners {
+        if *node == overview.node {
+            rows.push(("Listener", format!("{protocol} on {ip_address}, port {port}")));
         }
     }
-    let totals = ["connections", "channels", "queues", "consumers"];
-    let totals = totals.map(|kind| format!("{} {kind}", count(&format!("object_totals.{kind}"))));
-    let alarms = field("alarms");
     rows.extend([
-        ("Cluster totals", totals.join(", ")),
+        ("Cluster totals", totals(overview)),
         ("Messages", messages(overview)),
-        ("Alarms", if alarms.is_empty() { "none".to_owned() } else { alarms }),
+        ("Alarms", if overview.alarms.is_empty() { "none".to_owned() } else { overview.alarms.join(", ") }),
     ]);
     let lines: Vec<String> = rows.iter().map(|(title, value)| format!("{title:<16}{}\n", visible(value))).collect();
     lines.concat()
 }
 
+/// Formats a size; empty if it is not known.
+pub(super) fn amount(size: Option<u64>) -> String {
+    bytes::shown(&size.into())
+}
+
+/// Describes the numbers of objects in the cluster.
+pub(super) fn totals(overview: &Overview) -> String {
+    let ObjectTotals { connections, channels, queues, consumers, .. } = overview.object_totals;
+    format!("{connections} connections, {channels} channels, {queues} queues, {consumers} consumers")
+}
+
 /// Describes the messages of the cluster. Those that streams retain are not ready; older nodes do not report them apart.
-pub(super) fn messages(overview: &Value) -> String {
-    let all = &overview["queue_totals"];
-    let backlog = overview.get("backlog").unwrap_or(all);
-    let count = |totals: &Value, field: &str| totals[field].as_u64().unwrap_or_default();
-    let (ready, unacknowledged) = (count(backlog, "messages_ready"), count(backlog, "messages_unacknowledged"));
-    match count(all, "messages_ready").saturating_sub(ready) {
+pub(super) fn messages(overview: &Overview) -> String {
+    let backlog = overview.backlog.as_ref().unwrap_or(&overview.queue_totals);
+    let (Some(ready), Some(unacknowledged)) = (backlog.messages_ready, backlog.messages_unacknowledged) else {
+        return "not counted yet".to_owned();
+    };
+    match overview.queue_totals.messages_ready.unwrap_or(ready).saturating_sub(ready) {
         0 => format!("{ready} ready, {unacknowledged} unacknowledged"),
         retained => format!("{ready} ready, {unacknowledged} unacknowledged, {retained} retained in streams"),
     }
@@ -82,13 +89,20 @@ fn duration(seconds: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use api_documents::MessageCounts;
+    use serde_json::{from_value, json};
 
     use super::*;
 
     #[test]
+    fn unknown_counts_are_not_shown_as_zero() {
+        assert_eq!(messages(&Overview::default()), "not counted yet");
+    }
+
+    #[test]
     fn messages_of_streams_are_not_ready() {
-        let overview = json!({"queue_totals": {"messages_ready": 105}, "backlog": {"messages_ready": 5}});
+        let ready = |count| MessageCounts::default().with(count, 0);
+        let overview = Overview { queue_totals: ready(105), backlog: Some(ready(5)), ..Overview::default() };
         assert_eq!(messages(&overview), "5 ready, 0 unacknowledged, 100 retained in streams");
     }
 
@@ -97,7 +111,9 @@ mod tests {
         let listener =
             |node: &str, port: u16| json!({"node": node, "protocol": "amqp", "ip_address": "::", "port": port});
         let overview = json!({"node": "a", "alarms": [], "listeners": [listener("a", 1), listener("b", 2)]});
-        let shown = summary(&overview, &json!({"uptime": 90_061_000, "mem_used": 1024, "mem_limit": 2048}));
+        let overview: Overview = from_value(overview).unwrap();
+        let node: Node = from_value(json!({"uptime": 90_061_000, "mem_used": 1024, "mem_limit": 2048})).unwrap();
+        let shown = summary(&overview, &node);
         for line in [
             "Uptime          1 d 01:01:01\n",
             "Memory          1.0 KiB used, alarm above 2.0 KiB\n",
@@ -107,6 +123,6 @@ mod tests {
             assert!(shown.contains(line), "{line:?} is not in {shown}");
         }
         assert!(!shown.contains("port 2"), "{shown}");
-        assert!(!summary(&overview, &Value::Null).contains("Memory"));
+        assert!(!summary(&overview, &Node::default()).contains("Memory"));
     }
 }

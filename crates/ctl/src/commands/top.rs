@@ -6,7 +6,9 @@ mod screen;
 use std::io::{self, IsTerminal as _};
 
 use anyhow::Result;
+use api_documents::{Node, Overview, Queue};
 use clap::ValueEnum;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::{
@@ -88,11 +90,11 @@ struct Choice {
 }
 
 /// What a node has told.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 struct Figures {
-    overview: Value,
-    nodes: Vec<Value>,
-    queues: Vec<Value>,
+    overview: Overview,
+    nodes: Vec<Node>,
+    queues: Vec<Queue>,
 }
 
 /// Shows the figures until the user has seen enough, or returns them as text.
@@ -102,18 +104,19 @@ pub(super) fn act(client: &Client, options: &Top, format: Format) -> Result<Stri
     if is_live {
         return live::run(client, choice, options.every).map(|()| String::new());
     }
-    let figures = Figures::of(client, &choice)?;
     Ok(match format {
-        Format::Json => {
-            let all = json!({"overview": figures.overview, "nodes": figures.nodes, "queues": figures.queues});
-            serde_json::to_string_pretty(&all)? + "\n"
-        }
-        Format::Table | Format::Csv | Format::Tabs => screen::text(&figures, &choice, format),
+        Format::Json => serde_json::to_string_pretty(&Figures::fetch(client, &choice)?)? + "\n",
+        Format::Table | Format::Csv | Format::Tabs => screen::text(&Figures::of(client, &choice)?, &choice, format),
     })
 }
 
 impl Figures {
     fn of(client: &Client, choice: &Choice) -> Result<Self> {
+        Ok(serde_json::from_value(Self::fetch(client, choice)?)?)
+    }
+
+    /// Returns the documents with all the fields that the node has sent.
+    fn fetch(client: &Client, choice: &Choice) -> Result<Value> {
         let is_reversed = choice.order != Order::Name;
         let overview = client.get("overview")?;
         let has_backlog = choice.order == Order::Messages && overview["backlog"].is_object();
@@ -123,7 +126,7 @@ impl Figures {
             part(&choice.filter),
         ))?;
         let nodes = client.get("nodes")?;
-        Ok(Figures { overview, nodes: nodes.as_array().cloned().unwrap_or_default(), queues: chosen(&queues, choice) })
+        Ok(json!({"overview": overview, "nodes": nodes, "queues": chosen(&queues, choice)}))
     }
 }
 

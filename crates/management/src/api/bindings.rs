@@ -1,5 +1,6 @@
 //! `/api/bindings`, and the bindings of one exchange or queue.
 
+use api_documents::Binding;
 use axum::{
     extract::{FromRequestParts, State},
     http::{HeaderValue, StatusCode, header, request::Parts},
@@ -96,10 +97,13 @@ pub(super) fn routes() -> Routes {
         .delete(Permitted, "Removes a binding between exchanges", unbind)
         .at("/exchanges/{vhost}/{name}/bindings/source")
         .get(Vhost, "Lists the bindings whose source is an exchange", of_source)
+        .or_missing_vhost()
         .at("/exchanges/{vhost}/{name}/bindings/destination")
         .get(Vhost, "Lists the bindings whose destination is an exchange", of_destination)
+        .or_missing_vhost()
         .at("/queues/{vhost}/{name}/bindings")
         .get(Vhost, "Lists the bindings of a queue", of_queue)
+        .or_missing_vhost()
 }
 
 async fn list(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
@@ -144,7 +148,7 @@ async fn of_destination(State(app): State<App>, Names([vhost, name]): Names<2>, 
 async fn of_queue(State(app): State<App>, Names([vhost, name]): Names<2>, query: ListQuery) -> Outcome {
     let bindings: Vec<Shown> = {
         let machine = app.broker.read_metadata();
-        let queue = machine.queue(vhost.as_bytes(), name.as_bytes()).ok_or_else(Failure::not_found)?;
+        let Some(queue) = machine.queue(vhost.as_bytes(), name.as_bytes()) else { return answer(&query, Vec::new()) };
         let destination = Destination::Queue(queue.id);
         let bindings = machine.bindings_to(vhost.as_bytes(), &destination);
         std::iter::once(Shown::default_of(queue))
@@ -252,12 +256,16 @@ impl Shown {
 
     fn to_json(&self) -> Value {
         let kind = if matches!(self.destination, Target::Queue(_)) { "queue" } else { "exchange" };
-        json!({
-            "source": self.source.to_string(), "vhost": self.vhost.to_string(),
-            "destination": name_of(&self.destination).to_string(), "destination_type": kind,
-            "routing_key": self.routing_key.to_string(), "arguments": fields::to_json(&self.arguments),
-            "properties_key": self.key(),
-        })
+        let binding = Binding {
+            source: self.source.to_string(),
+            vhost: self.vhost.to_string(),
+            destination: name_of(&self.destination).to_string(),
+            destination_type: kind.to_owned(),
+            routing_key: self.routing_key.to_string(),
+            arguments: fields::to_json(&self.arguments),
+            properties_key: self.key(),
+        };
+        json!(binding)
     }
 }
 

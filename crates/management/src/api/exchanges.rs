@@ -1,8 +1,9 @@
 //! `/api/exchanges`
 
+use api_documents::Exchange;
 use auth::{Access, Kind};
 use axum::extract::{Query, State};
-use metadata::{Command, DeclareExchange, DeleteExchange, Exchange, Machine};
+use metadata::{Command, DeclareExchange, DeleteExchange, Machine};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use types::ShortStr;
@@ -15,13 +16,14 @@ use super::{
 };
 use crate::{
     app::App,
-    definitions, fields,
-    list::{ListQuery, names_of},
+    fields,
+    list::ListQuery,
     outcome::{Failure, Outcome, found, gone, put as answer_put, short},
     route_table::{
         Access::{Permitted, User, Vhost},
         Routes,
     },
+    statistics::Ranges,
 };
 
 #[derive(Debug, Default, Deserialize)]
@@ -78,8 +80,8 @@ async fn one(State(app): State<App>, Names([vhost, name]): Names<2>, query: List
             None => name.is_empty().then(|| default(&vhost)),
         }
     };
-    let mut view = view.ok_or_else(Failure::not_found)?;
-    app.statistics.add_to_exchange(&vhost.to_string(), &name.to_string(), &query.ranges, &mut view);
+    let view = view.ok_or_else(Failure::not_found)?;
+    let mut view = if query.has_no_stats { json!(view) } else { with_statistics(&app, view, &query.ranges) };
     // Who publishes to an exchange, and what it passes on to whom, is not counted for each pair.
     (view["incoming"], view["outgoing"]) = (json!([]), json!([]));
     found(&view)
@@ -113,33 +115,46 @@ async fn delete(
 }
 
 /// Returns all exchanges of a vhost, the default one first.
-fn in_order(machine: &Machine, vhost: &ShortStr) -> Vec<Value> {
+fn in_order(machine: &Machine, vhost: &ShortStr) -> Vec<Exchange> {
     let others = machine.exchanges(vhost.as_bytes()).map(|exchange| view(machine, exchange));
     std::iter::once(default(vhost)).chain(others).collect()
 }
 
-fn default(vhost: &ShortStr) -> Value {
-    json!({
-        "name": "", "vhost": vhost.to_string(), "type": "direct", "durable": true, "auto_delete": false,
-        "internal": false, "arguments": {},
-    })
-}
-
-fn view(machine: &Machine, exchange: &Exchange) -> Value {
-    let mut view = definitions::exchange(exchange);
-    if let Some(policy) = machine.applied_to_exchange(exchange).and_then(|applied| applied.policy_name()) {
-        view["policy"] = json!(policy.to_string());
+fn default(vhost: &ShortStr) -> Exchange {
+    Exchange {
+        vhost: vhost.to_string(),
+        kind: "direct".to_owned(),
+        durable: true,
+        arguments: json!({}),
+        ..Exchange::default()
     }
-    view
 }
 
-fn answer(app: App, views: Vec<Value>, query: &ListQuery) -> Outcome {
+fn view(machine: &Machine, exchange: &metadata::Exchange) -> Exchange {
+    let policy = machine.applied_to_exchange(exchange).and_then(|applied| applied.policy_name());
+    Exchange {
+        name: exchange.name.to_string(),
+        vhost: exchange.vhost.to_string(),
+        kind: exchange.kind.as_str().to_owned(),
+        durable: exchange.durable,
+        auto_delete: exchange.auto_delete,
+        internal: exchange.internal,
+        arguments: fields::to_json(&exchange.arguments),
+        policy: policy.map(ToString::to_string),
+        message_stats: None,
+    }
+}
+
+fn with_statistics(app: &App, mut view: Exchange, ranges: &Ranges) -> Value {
+    view.message_stats = app.statistics.of_exchange(&view.vhost, &view.name, ranges);
+    json!(view)
+}
+
+fn answer(app: App, views: Vec<Exchange>, query: &ListQuery) -> Outcome {
     let has_stats = !query.has_no_stats;
-    query.answer_rows(views, names_of, move |row, ranges| {
-        let (text, mut view) = (|field: &str| row[field].as_str().unwrap_or_default(), row.clone());
-        if has_stats {
-            app.statistics.add_to_exchange(text("vhost"), text("name"), ranges, &mut view);
-        }
-        view
-    })
+    query.answer_rows(
+        views,
+        |row| [row.vhost.as_bytes(), row.name.as_bytes()],
+        move |row, ranges| if has_stats { with_statistics(&app, row.clone(), ranges) } else { json!(row) },
+    )
 }

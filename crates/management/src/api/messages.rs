@@ -109,8 +109,15 @@ async fn publish(
 ) -> Outcome {
     let exchange = named(name);
     caller.may(&app, Access::Write, Kind::Exchange, (&vhost, &exchange)).await?;
-    if !exchange.is_empty() && app.broker.read_metadata().exchange(vhost.as_bytes(), exchange.as_bytes()).is_none() {
-        return Err(missing("exchange"));
+    match app.broker.read_metadata().exchange(vhost.as_bytes(), exchange.as_bytes()) {
+        None if !exchange.is_empty() => return Err(missing("exchange")),
+        // With 401, tools would take it for a failed login.
+        Some(declared) if declared.internal => {
+            return Err(Failure::bad_request(format!(
+                "403 ACCESS_REFUSED - cannot publish to internal exchange '{exchange}' in vhost '{vhost}'"
+            )));
+        }
+        _ => {}
     }
     let Publish { routing_key, properties, payload, payload_encoding } = publish;
     let routing_key = short("the routing key", routing_key.as_str().unwrap_or_default())?;

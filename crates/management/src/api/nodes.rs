@@ -1,5 +1,6 @@
 //! `/api/nodes`: each node with its memory, disk, files and alarms. Nodes tell each other every five seconds.
 
+use api_documents::Node;
 use axum::extract::{Path, State};
 use serde_json::{Value, json};
 
@@ -125,13 +126,19 @@ fn named(app: &App, name: &str, ranges: &Ranges) -> Result<Value, Failure> {
 
 /// A node that does not run, or does not tell, has a name and little else, as in RabbitMQ.
 fn view(app: &App, cluster: &ClusterView, node: &NodeView, ranges: &Ranges) -> Value {
-    let mut view = json!({
-        "name": node.name, "type": "disc", "running": node.live, "being_drained": node.state == "draining",
-        "address": node.address, "id": node.id, "state": node.state,
-    });
-    if let Some(zone) = app.view.zones().remove(&node.id) {
-        view["zone"] = json!(zone);
-    }
+    let member = Node {
+        name: node.name.clone(),
+        id: node.id,
+        kind: "disc".to_owned(),
+        address: node.address.clone(),
+        zone: app.view.zones().remove(&node.id),
+        state: node.state.to_owned(),
+        running: node.live,
+        being_drained: node.state == "draining",
+        report: None,
+    };
+    // The report is added as it was sent, since a newer node's may have more fields.
+    let mut view = json!(member);
     let is_own = node.name == cluster.node;
     let told = if is_own {
         Some(app.statistics.complete(app.view.document()))

@@ -1,5 +1,6 @@
 //! `/api/overview`, `/api/whoami`, `/api/cluster-name`, `/api/quorate/replicas`
 
+use api_documents::{Listener, NodeReport, ObjectTotals, Overview};
 use axum::extract::State;
 use metadata::{Command, Machine, PutGlobalParameter, QueueType};
 use serde::Deserialize;
@@ -42,39 +43,52 @@ pub(super) fn routes() -> Routes {
 }
 
 async fn overview(State(app): State<App>, caller: Caller, query: ListQuery) -> Outcome {
-    let (product, cluster, version) = (app.view.product(), app.view.cluster(), app.statistics.rabbitmq_version());
-    let mut view = app.statistics.overview(&query.ranges);
-    let own = json!({
-        "management_version": version, "rabbitmq_version": version,
-        "product_name": product.name, "product_version": product.version,
-        "quorate_version": product.build_version, "quorate_commit": product.build_commit,
-        "erlang_version": "", "erlang_full_version": "", "crypto_lib_version": "rustls",
-        "release_series_support_status": "supported",
-        "node": cluster.node, "node_tags": {}, "alarms": app.view.alarms(),
-        "rates_mode": "basic", "sample_retention_policies": {"global": [600, 3600, 28_800, 86_400], "basic": [600, 3600], "detailed": [600]},
-        "disable_stats": false, "enable_queue_totals": false, "is_op_policy_updating_enabled": true,
-        "require_definition_json_extension": false, "statistics_db_event_queue": 0,
-        "exchange_types": exchange_types(),
-        "default_queue_type": app.broker.config().default_queue_type.unwrap_or(QueueType::Classic).as_str(),
-    });
-    merge(&mut view, own);
+    let product = app.view.product();
+    let cluster = app.view.cluster();
     // Where the others listen is the business of those who run the cluster.
     let listeners = listeners(&app, &cluster, caller.monitors().is_ok());
-    view["contexts"] = listeners.iter().filter_map(context).collect();
-    view["listeners"] = Value::Array(listeners);
+    let cluster_name = name_of(&app.broker.read_metadata(), &product.cluster);
+    let cluster_tags = app.broker.read_metadata().global_parameter(b"cluster_tags").map_or_else(|| json!({}), parsed);
+    let overview = Overview {
+        node: cluster.node,
+        cluster_name,
+        cluster_tags,
+        product_name: product.name,
+        product_version: product.version,
+        quorate_version: Some(product.build_version.to_owned()),
+        quorate_commit: product.build_commit.map(str::to_owned),
+        rabbitmq_version: app.statistics.rabbitmq_version().to_owned(),
+        management_version: app.statistics.rabbitmq_version().to_owned(),
+        default_queue_type: app.broker.config().default_queue_type.unwrap_or(QueueType::Classic).as_str().to_owned(),
+        alarms: app.view.alarms(),
+        contexts: listeners.iter().filter_map(context).collect(),
+        listeners,
+        object_totals: object_totals(&app),
+        ..app.statistics.overview(&query.ranges)
+    };
+    let mut view = constants();
+    merge(&mut view, json!(overview));
+    found(&view)
+}
+
+/// The fields of RabbitMQ's overview that never change here.
+fn constants() -> Value {
+    json!({
+        "erlang_version": "", "erlang_full_version": "", "crypto_lib_version": "rustls",
+        "release_series_support_status": "supported", "node_tags": {}, "rates_mode": "basic",
+        "sample_retention_policies": {"global": [600, 3600, 28_800, 86_400], "basic": [600, 3600], "detailed": [600]},
+        "disable_stats": false, "enable_queue_totals": false, "is_op_policy_updating_enabled": true,
+        "require_definition_json_extension": false, "statistics_db_event_queue": 0, "exchange_types": exchange_types(),
+    })
+}
+
+fn object_totals(app: &App) -> ObjectTotals {
     // Those of this node are counted now, those of the others as they were a few seconds ago.
     let mut clients = app.broker.client_counts();
     clients.iter_mut().zip(app.statistics.clients_elsewhere(app.view.node_id())).for_each(|(all, more)| *all += more);
     let [connections, channels, consumers] = clients;
-    let machine = app.broker.read_metadata();
-    let counts = machine.counts();
-    view["object_totals"] = json!({
-        "connections": connections, "channels": channels, "consumers": consumers,
-        "queues": counts.queues, "exchanges": counts.exchanges,
-    });
-    view["cluster_name"] = name_of(&machine, &product.cluster);
-    view["cluster_tags"] = machine.global_parameter(b"cluster_tags").map_or_else(|| json!({}), parsed);
-    found(&view)
+    let counts = app.broker.read_metadata().counts();
+    ObjectTotals { connections, channels, consumers, queues: counts.queues, exchanges: counts.exchanges }
 }
 
 pub(crate) async fn whoami(caller: Caller) -> Outcome {
@@ -104,24 +118,25 @@ pub(crate) async fn set_cluster_name(State(app): State<App>, Body(body): Body<Na
 }
 
 /// Where the nodes listen: all of them, or the one that answers.
-fn listeners(app: &App, cluster: &ClusterView, are_all: bool) -> Vec<Value> {
+fn listeners(app: &App, cluster: &ClusterView, are_all: bool) -> Vec<Listener> {
     let own = own_listeners(&cluster.node, &app.view.process());
     let others = cluster.nodes.iter().filter(|node| are_all && node.live && node.name != cluster.node);
-    let told = others.filter_map(|node| match app.statistics.document_of(node.id)?["listeners"].take() {
-        Value::Array(listeners) => Some(listeners),
-        _ => None,
-    });
-    own.into_iter().chain(told.flatten()).collect()
+    let reports =
+        others.filter_map(|node| serde_json::from_value::<NodeReport>(app.statistics.document_of(node.id)?).ok());
+    own.into_iter().chain(reports.flat_map(|report| report.listeners)).collect()
 }
 
 /// A listener for HTTP, as RabbitMQ shows it among its contexts.
-fn context(listener: &Value) -> Option<Value> {
-    let protocol = listener["protocol"].as_str().filter(|protocol| protocol.starts_with("http"))?;
+fn context(listener: &Listener) -> Option<Value> {
+    let protocol = &listener.protocol;
+    if !protocol.starts_with("http") {
+        return None;
+    }
     let description =
         if protocol.ends_with("/prometheus") { "Prometheus metrics" } else { "HTTP API and management UI" };
     Some(json!({
-        "node": listener["node"], "description": description, "path": "/",
-        "ip": listener["ip_address"], "port": listener["port"].to_string(), "protocol": protocol, "ssl_opts": [],
+        "node": listener.node, "description": description, "path": "/",
+        "ip": listener.ip_address, "port": listener.port.to_string(), "protocol": protocol, "ssl_opts": [],
     }))
 }
 

@@ -186,13 +186,6 @@ pub(crate) fn policy(policy: &Policy) -> Value {
     })
 }
 
-/// Returns a queue as it was declared.
-pub(crate) fn queue(queue: &Queue) -> Value {
-    let mut value = queue_definition(queue);
-    value["exclusive"] = json!(queue.owner.is_some());
-    value
-}
-
 /// Returns the definition of a queue, and those of its bindings.
 pub fn queue_definitions(machine: &Machine, queue: &Queue) -> (Value, Vec<Value>) {
     let destination = Destination::Queue(queue.id);
@@ -205,11 +198,6 @@ fn queue_definition(queue: &Queue) -> Value {
         "name": queue.name.to_string(), "vhost": queue.vhost.to_string(), "type": queue.type_name(),
         "durable": queue.durable, "auto_delete": queue.auto_delete, "arguments": fields::to_json(&queue.arguments),
     })
-}
-
-/// Returns an exchange as it was declared.
-pub(crate) fn exchange(exchange: &Exchange) -> Value {
-    exchange_definition(exchange)
 }
 
 fn exchange_definition(exchange: &Exchange) -> Value {

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use api_documents::{Listener, NodeReport};
 use metadata::{ExchangeKind, MemberState};
 use replication::{AlarmKind, OwnState};
 use serde_json::{Value, json};
@@ -33,21 +34,31 @@ impl Node {
         let own = self.replication.node();
         let stands = |kind| self.replication.alarms().contains(&(own, kind));
         let (state, data_format) = (self.replication.own_state(), (self.data_format)());
-        let unreachable: Vec<&str> = cluster.nodes.iter().filter(|node| !node.live).map(|node| &*node.name).collect();
+        let report = NodeReport {
+            os_pid: process.pid.to_string(),
+            uptime: Some(process.uptime_ms),
+            data_format,
+            data_dir: process.data_dir.clone(),
+            mem_used: process.memory_used,
+            mem_limit: process.memory_limit,
+            mem_alarm: stands(AlarmKind::Memory),
+            disk_free: process.disk_free,
+            disk_free_limit: Some(process.disk_free_limit),
+            disk_free_alarm: stands(AlarmKind::Disk),
+            unreachable_nodes: cluster.nodes.iter().filter(|node| !node.live).map(|node| node.name.clone()).collect(),
+            product_version: self.product.version.clone(),
+            quorate_version: self.product.build_version.to_owned(),
+            quorate_commit: self.product.build_commit.map(str::to_owned),
+            listeners: own_listeners(&cluster.node, &process),
+        };
         let mut document = json!({
             "name": cluster.node, "type": "disc", "running": true,
             "being_drained": state == OwnState::Member(MemberState::Draining),
-            "os_pid": process.pid.to_string(), "uptime": process.uptime_ms, "data_format": data_format,
-            "data_dir": process.data_dir, "db_dir": process.data_dir, "config_files": [], "log_files": ["stderr"],
-            "mem_used": process.memory_used, "mem_limit": process.memory_limit, "mem_alarm": stands(AlarmKind::Memory),
-            "mem_calculation_strategy": "rss",
-            "disk_free": process.disk_free, "disk_free_limit": process.disk_free_limit,
-            "disk_free_alarm": stands(AlarmKind::Disk),
-            "unreachable_nodes": unreachable, "rates_mode": "basic", "product_version": self.product.version,
-            "quorate_version": self.product.build_version, "quorate_commit": self.product.build_commit,
+            "db_dir": process.data_dir, "config_files": [], "log_files": ["stderr"],
+            "mem_calculation_strategy": "rss", "rates_mode": "basic",
             "enabled_plugins": plugins(&process), "exchange_types": exchange_types(),
-            "listeners": own_listeners(&cluster.node, &process),
         });
+        merge(&mut document, json!(report));
         merge(&mut document, without_equivalent());
         merge(&mut document, counted_by_system());
         document
@@ -55,14 +66,15 @@ impl Node {
 }
 
 /// Where a node listens.
-pub(crate) fn own_listeners(node: &str, process: &ProcessView) -> Vec<Value> {
-    let view = |(protocol, address): &(&str, SocketAddr)| {
-        let is_secure = protocol.ends_with("/ssl") || *protocol == "https";
-        let others = process.other_protocols(protocol);
-        json!({
-            "node": node, "protocol": protocol, "ip_address": address.ip().to_string(), "port": address.port(),
-            "socket_opts": {}, "tls": is_secure, "other_protocols": others,
-        })
+pub(crate) fn own_listeners(node: &str, process: &ProcessView) -> Vec<Listener> {
+    let view = |&(protocol, address): &(&str, SocketAddr)| Listener {
+        node: node.to_owned(),
+        protocol: protocol.to_owned(),
+        other_protocols: process.other_protocols(protocol).into_iter().map(str::to_owned).collect(),
+        ip_address: address.ip().to_string(),
+        port: address.port(),
+        tls: protocol.ends_with("/ssl") || protocol == "https",
+        socket_opts: json!({}),
     };
     process.listeners.iter().map(view).collect()
 }

@@ -36,6 +36,8 @@ pub(crate) struct Node {
     pub(crate) queue_memory: Option<QueueMemory>,
     /// The largest lag of its consumers of streams; `None` until it was measured for the first time.
     pub(crate) largest_lag: Option<u64>,
+    /// Members of the cluster that the node cannot reach.
+    pub(crate) unreachable: u64,
     pub(crate) totals: Totals,
     pub(crate) logins: ByProtocol<LoginCounts>,
     pub(crate) process: Process,
@@ -67,6 +69,7 @@ impl Node {
             depth: statistics.depths(&led),
             queue_memory: statistics.queue_memory(),
             largest_lag: statistics.largest_lag(),
+            unreachable: wide(view.cluster().nodes.iter().filter(|node| !node.live).count()),
             totals: broker.totals(),
             logins: broker.login_counts_by_protocol(),
             process: Process::read(),

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     app::App,
-    statistics::{depths::Depth, lag},
+    statistics::{EMPTY_QUEUE_BYTES, depths::Depth, lag},
     view::LostMajorityView,
 };
 
@@ -62,7 +62,8 @@ fn write_queues(app: &App, text: &mut Text, prefix: &str, wanted: &MetricSelecti
     let led = figures::led(&*app.view);
     let mut found: Vec<(GroupId, QueueId, Depth)> = Vec::new();
     app.view.visit_queues(&mut |group, queue, stats| found.push((group, queue, Depth::of(group, stats))));
-    let (mut depths, mut infos) = (Vec::new(), Vec::new());
+    let (mut depths, mut samples, mut infos) = (Vec::new(), Vec::new(), Vec::new());
+    let is_starting = app.statistics.is_starting();
     for some in found.chunks(LOOKED_UP_AT_ONCE) {
         let machine = app.broker.read_metadata();
         for (group, queue, depth) in some {
@@ -73,8 +74,12 @@ fn write_queues(app: &App, text: &mut Text, prefix: &str, wanted: &MetricSelecti
             }
             let is_led = led.contains(group);
             infos.push(Row { labels: info_labels(queue, is_led), of: () });
-            if is_led {
-                depths.push(Row { labels: queue_labels(queue), of: *depth });
+            if !is_led || is_starting {
+                continue;
+            }
+            depths.push(Row { labels: queue_labels(queue), of: *depth });
+            if wanted.has(objects::QUEUE_SAMPLES.name) {
+                samples.push(Row { labels: queue_labels(queue), of: sample(app, queue, depth) });
             }
         }
     }
@@ -87,8 +92,20 @@ fn write_queues(app: &App, text: &mut Text, prefix: &str, wanted: &MetricSelecti
     }
     if wanted.has("queue_metrics") {
         objects::QUEUES.write(text, prefix, &depths);
+        objects::QUEUE_SAMPLES.write(text, prefix, &samples);
     }
     objects::QUEUE_INFO.write(text, prefix, &infos);
+}
+
+fn sample(app: &App, queue: &Queue, depth: &Depth) -> objects::QueueSample {
+    let levels = app.statistics.known_levels(queue.group, queue.id);
+    let waiting = if queue.is_stream() { 0 } else { depth.ready };
+    let consumers = u32::try_from(depth.consumers).unwrap_or(u32::MAX);
+    objects::QueueSample {
+        head_timestamp: levels.and_then(|levels| levels.head_timestamp).filter(|_| depth.ready + depth.unacked > 0),
+        utilisation: app.statistics.utilisation_of_queue(queue.id, consumers, waiting),
+        memory: levels.map(|levels| levels.memory.max(EMPTY_QUEUE_BYTES)),
+    }
 }
 
 fn write_activity(app: &App, text: &mut Text, prefix: &str, wanted: &MetricSelection) {

@@ -1,6 +1,8 @@
 //! What nodes tell each other every five seconds: what their clients have done, and how full the queues are of which
 //! others have no replica.
 
+use std::collections::BTreeSet;
+
 use broker_core::statistics::{Activity, Churn};
 use queue::QueueStats;
 use serde::{Deserialize, Serialize};
@@ -24,6 +26,8 @@ pub(crate) struct News {
     pub(crate) queues: Vec<(u64, Counts)>,
     /// How full queues are, by queue and group; those that have changed.
     pub(crate) levels: Vec<(u64, u32, Levels)>,
+    /// The groups that the node has counted; `None` from a version that does not report them.
+    pub(crate) counted: Option<BTreeSet<u32>>,
     /// The node's own view of itself, as `/api/nodes` shows it.
     pub(crate) document: Value,
 }
@@ -57,6 +61,9 @@ pub(crate) struct Levels {
     /// The memory of a replica; zero if it was not measured. Unit: bytes.
     #[serde(rename = "m", default)]
     pub(crate) memory: u64,
+    /// The `timestamp` property of the oldest message, if it has one and was read.
+    #[serde(rename = "t", default, skip_serializing_if = "Option::is_none")]
+    pub(crate) head_timestamp: Option<u64>,
 }
 
 impl From<&Activity> for Counts {
@@ -85,6 +92,7 @@ impl From<&QueueStats> for Levels {
             dead_letters: stats.dead_letters.waiting,
             dead_letter_bytes: stats.dead_letters.waiting_bytes,
             memory: 0,
+            head_timestamp: None,
         }
     }
 }

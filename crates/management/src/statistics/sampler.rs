@@ -6,7 +6,7 @@ use broker_core::Broker;
 use metadata::Queue;
 use metrics_exporter_prometheus::PrometheusHandle;
 use replication::clock;
-use types::{GroupId, QueueId};
+use types::{GroupId, NodeId, QueueId};
 
 use super::{
     Statistics, TICK_S,
@@ -16,7 +16,7 @@ use super::{
     news::{Levels, News},
     state::{Other, Own},
 };
-use crate::view::{NodeAccess, StatisticsQuestion};
+use crate::view::{ClusterView, NodeAccess, StatisticsQuestion};
 
 /// The memory of a queue that was never used. Unit: bytes.
 #[expect(clippy::as_conversions, reason = "a small constant")]
@@ -56,15 +56,19 @@ impl Statistics {
         let tick = clock::now().0 / 1000 / TICK_S;
         let question = StatisticsQuestion { known: self.known(view, tick), groups: missing_groups(view) };
         let (answers, ()) = tokio::join!(view.ask_statistics(question.clone()), tokio::time::sleep(SAMPLE_DELAY));
+        let cluster = view.cluster();
         let others = answers.into_iter().filter_map(|(node, answer)| {
-            let news: News = serde_json::from_value(answer).ok()?;
+            let mut news: News = serde_json::from_value(answer).ok()?;
+            news.counted.get_or_insert_with(|| groups_of(&cluster, node));
             Some(Other { node, is_all: !question.known.contains(&node), news })
         });
         let others: Vec<Other> = others.collect();
         let (this, here) = (Arc::clone(self), here.clone());
         // With many queues this takes some milliseconds. Its only failure is a panic, which the runtime has reported.
         let counted = tokio::task::spawn_blocking(move || {
-            let (node, own) = (here.view.node_id(), own(&*here.view, &here.broker));
+            let node = here.view.node_id();
+            let groups = if this.is_starting() { BTreeSet::new() } else { groups_of(&cluster, node) };
+            let own = own(&*here.view, &here.broker, groups);
             this.measure(&here, own.depths.memory);
             // In the order in which requests take them.
             let machine = here.broker.read_metadata();
@@ -97,7 +101,8 @@ impl Statistics {
         let is_all = !question.known.contains(&node);
         let is_wanted = |group: GroupId| question.groups.contains(&group.0) || group.local_node().is_some();
         let levels = state.levels_of(is_wanted, is_all);
-        News { levels, document: state.document.clone(), ..state.sources.tell(node, state.tick, is_all) }
+        let counted = Some(state.own_groups.iter().copied().filter(|group| is_wanted(GroupId(*group))).collect());
+        News { levels, counted, document: state.document.clone(), ..state.sources.tell(node, state.tick, is_all) }
     }
 
     /// The nodes of which this one needs only what is new.
@@ -114,7 +119,16 @@ fn missing_groups(view: &Arc<dyn NodeAccess>) -> BTreeSet<u32> {
     elsewhere.map(|group| group.id).collect()
 }
 
-fn own(view: &dyn NodeAccess, broker: &Broker) -> Own {
+/// The groups of which a node has a replica, and that of its in-memory queues.
+fn groups_of(cluster: &ClusterView, node: u64) -> BTreeSet<u32> {
+    let mut groups = BTreeSet::from([GroupId::local(NodeId(node)).0]);
+    if let Some(member) = cluster.nodes.iter().find(|member| member.id == node) {
+        groups.extend(cluster.groups.iter().filter(|group| group.members.contains(&member.name)).map(|group| group.id));
+    }
+    groups
+}
+
+fn own(view: &dyn NodeAccess, broker: &Broker, groups: BTreeSet<u32>) -> Own {
     broker.measure_clients();
     let mut levels = Vec::new();
     let mut depths = Depths::new(&broker.read_metadata());
@@ -127,7 +141,7 @@ fn own(view: &dyn NodeAccess, broker: &Broker) -> Own {
     }
     let members = view.cluster().nodes.iter().map(|node| node.id).collect();
     let (report, clients) = (broker.activity(), broker.client_counts());
-    Own { depths, report, clients, levels, document: view.document(), members }
+    Own { groups, depths, report, clients, levels, document: view.document(), members }
 }
 
 /// Measures a queue's memory, and adds it to that of its kind. Queues that were never used need no lock.

@@ -1,5 +1,6 @@
 //! Figures as RabbitMQ's API shows them: a number, and beside it its rate and, where asked, how it was.
 
+use api_documents::MessageCounts;
 use broker_core::statistics::{
     Activity,
     Count::{
@@ -104,7 +105,8 @@ pub(crate) const NODE: &[Field] = &[
 const DEPTHS: &[Field] =
     &[("messages", &[READY, UNACKED]), ("messages_ready", &[READY]), ("messages_unacknowledged", &[UNACKED])];
 
-const TRAFFIC: &[Field] = &[("recv_oct", &[ReceivedBytes.index()]), ("send_oct", &[SentBytes.index()])];
+/// The bytes that came from clients and went to them.
+pub(crate) const TRAFFIC: &[Field] = &[("recv_oct", &[ReceivedBytes.index()]), ("send_oct", &[SentBytes.index()])];
 
 /// The figures of something at a tick.
 #[derive(Clone, Copy, Debug)]
@@ -130,6 +132,11 @@ impl At<'_> {
         }
     }
 
+    fn details(&self, places: &[usize], range: Option<Range>) -> Value {
+        let samples = range.map(|range| self.samples(places, range));
+        details(self.rate(places), samples.as_deref())
+    }
+
     fn samples(&self, places: &[usize], range: Range) -> Vec<(u64, u64)> {
         let Tracked { now, changed_at, history, .. } = self.tracked;
         let times = range.times(self.tick * TICK_S).enumerate().filter(|_| self.tick > 0);
@@ -149,8 +156,7 @@ pub(crate) fn counter(at: &At<'_>, range: Option<Range>, fields: &[Field]) -> Ma
     let mut shown = Map::new();
     for (name, places) in fields {
         shown.insert((*name).to_owned(), at.value(places).into());
-        let samples = range.map(|range| at.samples(places, range));
-        shown.insert(format!("{name}_details"), details(at.rate(places), samples.as_deref()));
+        shown.insert(format!("{name}_details"), at.details(places, range));
     }
     shown
 }
@@ -178,22 +184,15 @@ pub(crate) fn details(rate: f64, samples: Option<&[(u64, u64)]>) -> Value {
     details
 }
 
-/// Adds the numbers of messages with their details.
-pub(crate) fn add_depths(at: &At<'_>, range: Option<Range>, view: &mut Value) {
-    add(counter(at, range, DEPTHS), view);
-}
-
-/// Adds the bytes that came from clients and went to them, with their details.
-pub(crate) fn add_traffic(at: &At<'_>, range: Option<Range>, view: &mut Value) {
-    add(counter(at, range, TRAFFIC), view);
-}
-
-/// Adds fields that the view does not have: what it has is newer.
-fn add(fields: Map<String, Value>, view: &mut Value) {
-    let Value::Object(view) = view else { return };
-    for (name, value) in fields {
-        view.entry(name).or_insert(value);
-    }
+/// Returns the numbers of messages with their details.
+pub(crate) fn depths(at: &At<'_>, range: Option<Range>) -> MessageCounts {
+    let details = MessageCounts {
+        messages_details: Some(at.details(&[READY, UNACKED], range)),
+        messages_ready_details: Some(at.details(&[READY], range)),
+        messages_unacknowledged_details: Some(at.details(&[UNACKED], range)),
+        ..MessageCounts::default()
+    };
+    details.with(at.value(&[READY]), at.value(&[UNACKED]))
 }
 
 /// Returns what reads the figure of a field from a queue; `None` when no such field is kept here.
@@ -260,9 +259,7 @@ mod tests {
         let shown = |tick| counter(&At { tracked: &tracked, tick, seconds: 5 }, None, QUEUE);
         assert_eq!((&shown(7)["ack"], &shown(7)["ack_details"]), (&json!(25), &json!({"rate": 3.0})));
         assert_eq!(shown(8)["ack_details"], json!({"rate": 0.0}));
-        let mut view = json!({"messages": 9});
-        add_depths(&At { tracked: &tracked, tick: 7, seconds: 5 }, None, &mut view);
-        assert_eq!((&view["messages"], &view["messages_ready"]), (&json!(9), &json!(3)), "what is there is newer");
+        assert_eq!(depths(&At { tracked: &tracked, tick: 7, seconds: 5 }, None).messages_ready, Some(3));
     }
 
     #[test]

@@ -15,6 +15,7 @@ use types::{GroupId, QueueId};
 
 use super::{
     Ranges, TICK_S,
+    coverage::Coverage,
     depths::Depths,
     news::{Levels, News},
     partitions::Partitions,
@@ -43,6 +44,9 @@ pub(crate) struct State {
     pub(crate) tick: u64,
     /// Ticks between the last two counts; more than one after a stall.
     ticks_between: u64,
+    pub(crate) coverage: Coverage,
+    /// The groups that this node's last sample covers.
+    pub(crate) own_groups: BTreeSet<u32>,
     pub(crate) cluster: Tracked,
     /// The cluster's messages without those that streams retain.
     pub(crate) backlog: Tracked,
@@ -90,6 +94,8 @@ pub(crate) struct QueueEntry {
 /// What this node has counted at a tick.
 #[derive(Debug, Default)]
 pub(crate) struct Own {
+    /// The groups that `levels` covers.
+    pub(crate) groups: BTreeSet<u32>,
     pub(crate) report: Report,
     pub(crate) clients: [u64; 3],
     pub(crate) levels: Vec<(GroupId, QueueId, Levels)>,
@@ -115,6 +121,8 @@ impl State {
         self.ticks_between = tick.saturating_sub(self.tick).max(1);
         self.tick = tick;
         self.own_depths = Some(own.depths);
+        self.own_groups = own.groups;
+        self.extend_coverage(machine, &others);
         let mut changed = Changed::default();
         self.sources.report(node, tick, own.report, own.clients, &mut changed);
         for (group, queue, levels) in own.levels {
@@ -147,6 +155,22 @@ impl State {
             self.nodes.entry(node).or_default().update(tick, figures);
         }
         self.end_tick(tick);
+    }
+
+    fn extend_coverage(&mut self, machine: &Machine, others: &[Other]) {
+        if self.coverage == Coverage::Complete {
+            return;
+        }
+        self.coverage.add(machine, &self.own_groups);
+        for counted in others.iter().filter_map(|other| other.news.counted.as_ref()) {
+            self.coverage.add(machine, counted);
+        }
+        if self.coverage == Coverage::Complete {
+            // Earlier sums lack some queues. They would appear as a dip in the samples, and as a burst in the rates.
+            self.cluster = Tracked::default();
+            self.backlog = Tracked::default();
+            self.vhosts.clear();
+        }
     }
 
     /// Adds the sampled fields to this node's document.
@@ -380,7 +404,7 @@ mod tests {
         state.add_up(1);
         drop(state);
 
-        let overview = statistics.overview(&Ranges::default());
+        let overview = json!(statistics.overview(&Ranges::default()));
         assert_eq!([&overview["queue_totals"]["messages"], &overview["backlog"]["messages"]], [105, 5]);
         let mut vhost = json!({});
         statistics.add_to_vhost("/", &Ranges::default(), &mut vhost);
@@ -400,6 +424,42 @@ mod tests {
             machine.apply(&command, types::Timestamp(0));
         }
         machine
+    }
+
+    #[test]
+    fn counts_are_left_out_until_every_group_with_queues_is_counted() {
+        let machine = with_queue_in(2);
+        let queue = machine.queues().next().unwrap().id;
+        let statistics = Statistics::new();
+        let totals = || statistics.overview(&Ranges::default()).queue_totals;
+        let sample = |tick, news| {
+            let own = Own { groups: [1].into(), ..Own::default() };
+            statistics.state.write().update(&machine, tick, 1, own, vec![Other { node: 2, is_all: true, news }]);
+        };
+        statistics.starting();
+        assert_eq!(totals().messages, None);
+
+        statistics.caught_up(&machine);
+        sample(1, News { counted: Some(BTreeSet::new()), ..News::default() });
+        assert_eq!(totals().messages, None);
+        assert_eq!(statistics.known_levels(GroupId(2), queue), None);
+        assert_eq!(statistics.depths(&[GroupId(2)].into()), None);
+        let mut vhost = json!({});
+        statistics.add_to_vhost("/", &Ranges::default(), &mut vhost);
+        assert_eq!(vhost.get("messages"), None);
+
+        let levels = Levels { ready: 7, ..Levels::default() };
+        sample(2, News { counted: Some([2].into()), levels: vec![(queue.0, 2, levels)], ..News::default() });
+        assert_eq!(totals().messages, Some(7));
+        assert_eq!(totals().messages_details, Some(json!({"rate": 0.0})));
+        assert_eq!(statistics.known_levels(GroupId(2), queue), Some(levels));
+    }
+
+    #[test]
+    fn a_group_whose_queues_are_deleted_is_not_waited_for() {
+        let mut state = State { coverage: Coverage::of(&with_queue_in(2)), ..State::default() };
+        state.update(&Machine::new(), 1, 1, Own::default(), Vec::new());
+        assert_eq!(state.coverage, Coverage::Complete);
     }
 
     #[test]

@@ -105,3 +105,11 @@ async fn an_exchange_and_a_queue_have_lists_of_their_bindings() {
     let nobody = ask(&server, None, "GET /api/bindings", "").await;
     assert_eq!(nobody.0, 401);
 }
+
+#[tokio::test]
+async fn a_missing_queue_or_virtual_host_has_no_bindings() {
+    let (_broker, server) = start().await;
+    for path in ["queues/%2F/gone/bindings", "queues/gone/q/bindings", "exchanges/gone/x/bindings/source"] {
+        assert_eq!(call(&server, &format!("GET /api/{path}"), &Value::Null).await, (200, json!([])), "{path}");
+    }
+}

@@ -65,6 +65,7 @@ async fn what_cannot_be_is_refused_with_rabbitmqs_codes() {
     let publish = json!({"routing_key": "q", "properties": {}, "payload": "m", "payload_encoding": "string"});
     call(&server, "POST /api/exchanges/%2F/amq.default/publish", &publish).await;
     for (route, body, status, reason) in [
+        ("POST /api/exchanges/%2F/amq.rabbitmq.trace/publish", publish, 400, "internal exchange"),
         ("PUT /api/queues/%2F/q", json!({}), 400, "inequivalent arg 'durable' for queue 'q' in vhost '/'"),
         ("PUT /api/queues/%2F/q", json!({"durable": "yes"}), 400, "neither true nor false"),
         ("PUT /api/queues/%2F/r", json!({"node": "nobody"}), 400, "Node nobody could not be contacted"),

@@ -7,11 +7,12 @@ use anyhow::{Context, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
 
 /// The layer of each crate. All normal dependencies of a crate are in lower layers.
-const LAYERS: [(&str, u8); 53] = [
+const LAYERS: [(&str, u8); 54] = [
     ("types", 0),
     ("patterns", 0),
     ("page", 0),
     ("archive", 0),
+    ("api-documents", 0),
     ("telemetry", 0),
     ("tls", 1),
     ("certs", 1),

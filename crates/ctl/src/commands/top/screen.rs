@@ -1,12 +1,12 @@
 //! Puts the figures into words and columns. Nothing here knows a terminal.
 
+use api_documents::{Counters, Node, Overview, Queue};
 use serde_json::{Value, json};
 
 use super::{Choice, Figures};
 use crate::{
-    bytes,
-    commands::status,
-    output::{self, Format, columns, look_up, titled},
+    commands::status::{self, amount},
+    output::{self, Format, columns, titled},
     terminal::visible,
 };
 
@@ -44,51 +44,47 @@ pub(super) fn text(figures: &Figures, choice: &Choice, format: Format) -> String
 }
 
 /// The cluster in a few lines.
-fn head(overview: &Value) -> String {
-    let text = |path: &str| visible(&output::text(look_up(overview, path)));
-    let count = |path: &str| look_up(overview, path).as_u64().unwrap_or_default();
-    let alarms = overview["alarms"].as_array().into_iter().flatten();
-    let alarms: String = alarms.map(|alarm| format!("ALARM: {}\n", visible(&output::text(alarm)))).collect();
+fn head(overview: &Overview) -> String {
+    let alarms: Vec<String> = overview.alarms.iter().map(|alarm| format!("ALARM: {}\n", visible(alarm))).collect();
+    let counters = Some(&overview.message_stats);
     format!(
-        "{} {}, cluster {}: {} connections, {} channels, {} queues, {} consumers\n\
-         messages: {}; per second: {} published, {} delivered, {} acknowledged\n{alarms}",
-        text("product_name"),
-        text("product_version"),
-        text("cluster_name"),
-        count("object_totals.connections"),
-        count("object_totals.channels"),
-        count("object_totals.queues"),
-        count("object_totals.consumers"),
+        "{} {}, cluster {}: {}\nmessages: {}; per second: {} published, {} delivered, {} acknowledged\n{}",
+        visible(&overview.product_name),
+        visible(&overview.product_version),
+        visible(&output::text(&overview.cluster_name)),
+        status::totals(overview),
         status::messages(overview),
-        rate(overview, "publish"),
-        rate(overview, "deliver_get"),
-        rate(overview, "ack"),
+        rate(counters, "publish"),
+        rate(counters, "deliver_get"),
+        rate(counters, "ack"),
+        alarms.concat()
     )
 }
 
-fn node(node: &Value) -> Value {
-    let alarm = |key: &str, name: &'static str| (node[key] == true).then_some(name);
-    let alarms: Vec<&str> =
-        [alarm("mem_alarm", "memory"), alarm("disk_free_alarm", "disk")].into_iter().flatten().collect();
+fn node(node: &Node) -> Value {
+    let report = node.report.clone().unwrap_or_default();
+    let alarms = [report.mem_alarm.then_some("memory"), report.disk_free_alarm.then_some("disk")];
+    let alarms: Vec<&str> = alarms.into_iter().flatten().collect();
     json!({
-        "node": node["name"], "state": if node["running"] == true { "up" } else { "DOWN" },
-        "memory": bytes::shown(&node["mem_used"]), "of": bytes::shown(&node["mem_limit"]),
-        "disk free": bytes::shown(&node["disk_free"]), "at least": bytes::shown(&node["disk_free_limit"]), "alarms": alarms,
+        "node": node.name, "state": if node.running { "up" } else { "DOWN" },
+        "memory": amount(report.mem_used), "of": amount(report.mem_limit),
+        "disk free": amount(report.disk_free), "at least": amount(report.disk_free_limit), "alarms": alarms,
     })
 }
 
-fn queue(queue: &Value) -> Value {
-    let ready = if queue["type"] == "stream" { &Value::Null } else { &queue["messages_ready"] };
+fn queue(queue: &Queue) -> Value {
+    let ready = if queue.kind == "stream" { None } else { queue.counts.messages_ready };
+    let counters = queue.message_stats.as_ref();
     json!({
-        "messages": queue["messages"], "ready": ready, "unacked": queue["messages_unacknowledged"],
-        "consumers": queue["consumers"], "publish/s": rate(queue, "publish"), "deliver/s": rate(queue, "deliver_get"),
-        "vhost": queue["vhost"], "queue": queue["name"],
+        "messages": queue.counts.messages, "ready": ready, "unacked": queue.counts.messages_unacknowledged,
+        "consumers": queue.consumers, "publish/s": rate(counters, "publish"), "deliver/s": rate(counters, "deliver_get"),
+        "vhost": queue.vhost, "queue": queue.name,
     })
 }
 
 /// A rate of messages per second.
-fn rate(item: &Value, what: &str) -> String {
-    let rate = item["message_stats"][format!("{what}_details")]["rate"].as_f64().unwrap_or_default();
+fn rate(counters: Option<&Counters>, name: &str) -> String {
+    let rate = counters.and_then(|counters| counters.rate(name)).unwrap_or_default();
     if rate > 0.0 && rate < 10.0 { format!("{rate:.1}") } else { format!("{rate:.0}") }
 }
 
@@ -97,23 +93,24 @@ mod tests {
     use super::*;
 
     fn figures() -> Figures {
-        Figures {
-            overview: json!({
+        let answers = json!({
+            "overview": {
                 "product_name": "Quorate", "product_version": "1", "cluster_name": "prod",
                 "object_totals": {"connections": 3, "channels": 4, "queues": 2, "consumers": 1},
                 "queue_totals": {"messages_ready": 5, "messages_unacknowledged": 6},
                 "message_stats": {"publish_details": {"rate": 2.5}, "ack_details": {"rate": 1234.5}},
                 "alarms": ["memory on n2"],
-            }),
-            nodes: vec![
-                json!({"name": "n1", "running": true, "mem_used": 1_610_612_736_u64, "mem_limit": 2_147_483_648_u64}),
-                json!({"name": "n2", "running": false, "mem_alarm": true, "disk_free_alarm": true}),
+            },
+            "nodes": [
+                {"name": "n1", "running": true, "mem_used": 1_610_612_736_u64, "mem_limit": 2_147_483_648_u64},
+                {"name": "n2", "running": false, "mem_alarm": true, "disk_free_alarm": true},
             ],
-            queues: vec![json!({
+            "queues": [{
                 "name": "orders\u{1b}[2J", "vhost": "/", "messages": 11, "messages_ready": 5, "consumers": 1,
                 "message_stats": {"publish_details": {"rate": 99.6}},
-            })],
-        }
+            }],
+        });
+        serde_json::from_value(answers).unwrap()
     }
 
     #[test]
@@ -135,7 +132,8 @@ mod tests {
 
     #[test]
     fn a_stream_has_no_ready_messages() {
-        let shown = queue(&json!({"type": "stream", "messages": 9, "messages_ready": 9}));
+        let counts = api_documents::MessageCounts::default().with(9, 0);
+        let shown = queue(&Queue { kind: "stream".to_owned(), counts, ..Queue::default() });
         assert_eq!((&shown["messages"], &shown["ready"]), (&json!(9), &Value::Null));
     }
 

@@ -32,8 +32,10 @@ pub(crate) fn delete_queue(context: &Context<'_>) -> Result<Output> {
         Error::Failed { status: 400, reason } if reason.contains("in use") => Failure::new(USAGE, "Queue is in use"),
         other => other.into(),
     })?;
-    let messages = there["messages"].as_u64().unwrap_or(0);
-    Ok(Output::Text(format!("Queue was successfully deleted with {messages} messages")))
+    Ok(Output::Text(match there["messages"].as_u64() {
+        Some(messages) => format!("Queue was successfully deleted with {messages} messages"),
+        None => "Queue was successfully deleted".to_owned(),
+    }))
 }
 
 pub(crate) fn purge_queue(context: &Context<'_>) -> Result<Output> {

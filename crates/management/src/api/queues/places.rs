@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use serde_json::{Value, json};
+use api_documents::Queue;
 use types::GroupId;
 
 use crate::app::App;
@@ -59,15 +59,17 @@ impl Places {
     }
 
     /// Adds to a queue's view where it is.
-    pub(super) fn add(&self, group: GroupId, view: &mut Value) {
-        let leader = self.leader(group);
-        let (members, online) = match self.groups.get(&group.0) {
-            Some(place) => (json!(place.members), json!(place.online)),
+    pub(super) fn add(&self, group: GroupId, view: &mut Queue) {
+        view.leader = self.leader(group).map(str::to_owned);
+        view.node.clone_from(&view.leader);
+        view.state = self.state(group).into();
+        if let Some(place) = self.groups.get(&group.0) {
+            view.members.clone_from(&place.members);
+            view.online.clone_from(&place.online);
+        } else {
             // It is in the memory of one node.
-            None => (json!(Vec::from_iter(leader)), json!(Vec::from_iter(leader))),
-        };
-        (view["node"], view["leader"]) = (json!(leader), json!(leader));
-        (view["members"], view["online"]) = (members, online);
-        view["state"] = json!(self.state(group));
+            view.members = Vec::from_iter(view.leader.clone());
+            view.online.clone_from(&view.members);
+        }
     }
 }

@@ -2,33 +2,38 @@
 
 use std::ops::Range;
 
+use api_documents::{Queue, StreamOffsets, StreamStorage};
 use broker_core::stream_admin::StreamState;
-use serde_json::{Value, json};
 use types::{GroupId, QueueId};
 
 use crate::app::App;
 
 /// Adds the state of this node's replica, or else the offsets that other nodes have reported.
-pub(super) fn add_known(app: &App, group: GroupId, stream: QueueId, view: &mut Value) {
+pub(super) fn add_known(app: &App, group: GroupId, stream: QueueId, view: &mut Queue) {
     if let Some(state) = app.broker.local_stream_state(group, stream) {
         add(&state, view);
     } else if let Some(offsets) = app.statistics.offsets_of_stream(stream) {
-        add_offsets(&offsets, view);
+        view.offsets = Some(offsets_of(&offsets));
     }
 }
 
-pub(super) fn add(state: &StreamState, view: &mut Value) {
-    add_offsets(&(state.first_offset..state.next_offset), view);
+pub(super) fn add(state: &StreamState, view: &mut Queue) {
+    let mut offsets = offsets_of(&(state.first_offset..state.next_offset));
     if state.next_offset == stream::generation_start(state.next_offset) {
-        view["committed_offset"] = json!(state.skipped_from.map(|from| from - 1));
+        offsets.committed_offset = state.skipped_from.map(|from| from - 1);
     }
-    view["segments"] = json!(state.segments);
-    view["first_timestamp"] = json!(state.oldest.map(|time| time.0));
-    view["last_timestamp"] = json!(state.newest.map(|time| time.0));
+    view.offsets = Some(offsets);
+    view.storage = Some(StreamStorage {
+        segments: state.segments,
+        first_timestamp: state.oldest.map(|time| time.0),
+        last_timestamp: state.newest.map(|time| time.0),
+    });
 }
 
-fn add_offsets(offsets: &Range<u64>, view: &mut Value) {
-    view["first_offset"] = json!(offsets.start);
-    view["next_offset"] = json!(offsets.end);
-    view["committed_offset"] = json!(offsets.end.checked_sub(1));
+fn offsets_of(retained: &Range<u64>) -> StreamOffsets {
+    StreamOffsets {
+        first_offset: retained.start,
+        committed_offset: retained.end.checked_sub(1),
+        next_offset: retained.end,
+    }
 }

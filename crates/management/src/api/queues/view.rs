@@ -1,7 +1,7 @@
 //! A queue as RabbitMQ's API shows it.
 
-use metadata::{Machine, Queue, QueueType};
-use queue::QueueStats;
+use api_documents::{DeliveryLimit, Queue, QueueDetails, QueueStatistics};
+use metadata::{Machine, QueueType};
 use replication::clock;
 use serde_json::{Value, json};
 use types::{GroupId, QueueId, Timestamp};
@@ -10,9 +10,9 @@ use super::{places::Places, stream};
 use crate::{
     api::{clients::consumers, messages::properties, moves},
     app::App,
-    definitions, fields,
+    fields,
     list::ListQuery,
-    statistics::{EMPTY_QUEUE_BYTES, TICK_S, backlog},
+    statistics::{EMPTY_QUEUE_BYTES, Levels, TICK_S, backlog},
 };
 
 /// How many queues of a list are read from the metadata at once.
@@ -21,24 +21,12 @@ const DRAFTS_AT_ONCE: usize = 200;
 /// A queue without change for so long is idle. Unit: seconds.
 const IDLE_AFTER: u64 = 2 * TICK_S;
 
-/// What is known of a queue's messages and consumers.
-#[derive(Clone, Copy, Debug, Default)]
-struct Figures {
-    ready: u64,
-    unacked: u64,
-    ready_bytes: u64,
-    unacked_bytes: u64,
-    consumers: u32,
-    dead_letters: u64,
-    dead_letter_bytes: u64,
-}
-
 /// A view in the making.
 struct Draft {
     queue: QueueId,
     group: GroupId,
     is_stream: bool,
-    view: Value,
+    view: Queue,
 }
 
 /// Shows some queues of a list; those that are gone are left out. Figures come from this node's replicas or, where it has
@@ -51,198 +39,182 @@ pub(super) fn several(app: App, queues: Vec<QueueId>, query: &ListQuery) -> impl
             let some = queues.by_ref().take(DRAFTS_AT_ONCE).filter_map(|queue| machine.queue_by_id(queue));
             drafts = some.map(|queue| draft(&app, &machine, &places, queue)).collect::<Vec<_>>().into_iter();
         }
-        Some(finish(&app, drafts.next()?, None, &query))
+        let draft = drafts.next()?;
+        let levels = if query.has_no_stats && !query.has_totals { None } else { levels(&app, &draft) };
+        Some(json!(finish(&app, draft, levels, &query)))
     })
 }
 
 /// Shows a queue with its consumers; `None` when it is gone.
-pub(super) async fn alone(app: &App, queue: QueueId, query: &ListQuery) -> Option<Value> {
+pub(super) async fn alone(app: &App, queue: QueueId, query: &ListQuery) -> Option<Queue> {
     let places = Places::of(app);
-    let draft = {
+    let mut draft = {
         let machine = app.broker.read_metadata();
         draft(app, &machine, &places, machine.queue_by_id(queue)?)
     };
+    draft.view.details = Some(QueueDetails::default());
+    if query.has_no_stats && !query.has_totals {
+        return Some(draft.view);
+    }
     // A request to a group without a leader would wait until the HTTP request times out. A move may delay one, too.
     let is_running = !places.is_unavailable(draft.group);
-    let mut asked = None;
+    let mut levels = levels(app, &draft);
+    let mut is_stream_elsewhere = false;
     if is_running
-        && draft.view["move"].is_null()
+        && draft.view.moving.is_none()
         && app.view.queue_stats(draft.group, queue).is_none()
         && let Ok(depths) = app.broker.depths(draft.group, &[queue]).await
-        && let Some(Some((ready, consumers))) = depths.first()
+        && let Some(&Some((ready, consumers))) = depths.first()
     {
-        // Only the leader knows it to the moment.
-        asked = Some((*ready, *consumers));
+        // Only the leader knows these two to the moment.
+        is_stream_elsewhere = draft.is_stream;
+        if let Some(levels) = &mut levels {
+            levels.ready = ready;
+            levels.consumers = consumers;
+        } else {
+            draft.view.counts.messages_ready = Some(ready);
+            draft.view.consumers = Some(consumers);
+        }
     }
-    let is_stream_elsewhere = draft.is_stream && asked.is_some();
-    let mut view = finish(app, draft, asked, query);
-    (view["incoming"], view["deliveries"]) = (json!([]), json!([]));
+    if is_running
+        && !query.has_no_stats
+        && let Some(levels) = &mut levels
+    {
+        refresh_head(app, queue, levels).await;
+    }
+    let mut view = finish(app, draft, levels, query);
     if !query.has_no_stats {
         if is_stream_elsewhere && let Ok(state) = app.broker.stream_state(queue).await {
             stream::add(&state, &mut view);
-        }
-        if is_running {
-            add_head(app, queue, &mut view).await;
         }
         add_consumers(app, queue, &mut view).await;
     }
     Some(view)
 }
 
-fn draft(app: &App, machine: &Machine, places: &Places, queue: &Queue) -> Draft {
-    let mut view = definitions::queue(queue);
-    // Clients cannot name the queues that the broker keeps for itself.
-    view["internal"] = json!(false);
-    let applied = machine.applied_to_queue(queue);
-    let name = |name: Option<&types::ShortStr>| json!(name.map(ToString::to_string));
-    view["policy"] = name(applied.and_then(|applied| applied.policy_name()));
-    view["operator_policy"] = name(applied.and_then(|applied| applied.operator_name()));
-    let effective = applied.map(|applied| fields::to_json(&applied.effective_definition()));
-    view["effective_policy_definition"] = effective.unwrap_or_else(|| json!({}));
+fn draft(app: &App, machine: &Machine, places: &Places, queue: &metadata::Queue) -> Draft {
+    let mut view = Queue {
+        name: queue.name.to_string(),
+        vhost: queue.vhost.to_string(),
+        kind: queue.type_name().to_owned(),
+        durable: queue.durable,
+        auto_delete: queue.auto_delete,
+        exclusive: queue.owner.is_some(),
+        arguments: fields::to_json(&queue.arguments),
+        effective_policy_definition: json!({}),
+        moving: moves::view(machine, queue),
+        ..Queue::default()
+    };
+    if let Some(applied) = machine.applied_to_queue(queue) {
+        view.policy = applied.policy_name().map(ToString::to_string);
+        view.operator_policy = applied.operator_name().map(ToString::to_string);
+        view.effective_policy_definition = fields::to_json(&applied.effective_definition());
+    }
     if let Some(limit) = machine.effective_queue(queue).delivery_limit {
-        view["delivery_limit"] = json!(limit);
+        view.delivery_limit = Some(DeliveryLimit::Count(limit));
     } else if queue.declared_type == QueueType::Quorum {
-        view["delivery_limit"] = json!("unlimited");
+        view.delivery_limit = Some(DeliveryLimit::Unlimited);
     }
     if let Some((name, peer)) = queue.owner.and_then(|owner| app.broker.connection_of(owner)) {
-        view["owner_pid_details"] = json!({"name": name, "peer_host": peer.ip().to_string(), "peer_port": peer.port()});
+        view.owner_pid_details =
+            Some(json!({"name": name, "peer_host": peer.ip().to_string(), "peer_port": peer.port()}));
     }
     places.add(queue.group, &mut view);
     if !queue.is_local() {
-        view["group"] = json!(queue.group.0);
-        view["group_size"] = json!(machine.cluster().size_of(queue.group).count());
-    }
-    if let Some(moving) = moves::view(machine, queue) {
-        view["move"] = moving;
+        view.group = Some(queue.group.0);
+        view.group_size = Some(machine.cluster().size_of(queue.group).count());
     }
     Draft { queue: queue.id, group: queue.group, is_stream: queue.is_stream(), view }
 }
 
-/// Adds figures as far as they are wanted. `asked`: what the queue's leader says of ready messages and consumers.
-fn finish(app: &App, draft: Draft, asked: Option<(u64, u32)>, query: &ListQuery) -> Value {
-    let Draft { queue, group, is_stream, mut view } = draft;
-    if query.has_no_stats && !query.has_totals {
-        return view;
+/// Returns how full this node's replica is, or else what other nodes have reported; `None` if neither is known yet.
+fn levels(app: &App, draft: &Draft) -> Option<Levels> {
+    if app.statistics.is_starting() {
+        return None;
     }
-    let mut figures = match app.view.queue_stats(group, queue) {
-        Some(stats) => Figures::from(stats),
-        None => elsewhere(app, queue),
-    };
-    if let Some((ready, consumers)) = asked {
-        (figures.ready, figures.consumers) = (ready, consumers);
-    }
-    view["messages"] = json!(figures.ready + figures.unacked);
-    view["messages_ready"] = json!(figures.ready);
-    view["messages_unacknowledged"] = json!(figures.unacked);
+    let sampled = app.statistics.known_levels(draft.group, draft.queue);
+    let Some(stats) = app.view.queue_stats(draft.group, draft.queue) else { return sampled };
+    Some(Levels { head_timestamp: sampled.and_then(|sampled| sampled.head_timestamp), ..Levels::from(&stats) })
+}
+
+/// Adds counts and statistics, as far as they are known and requested.
+fn finish(app: &App, mut draft: Draft, levels: Option<Levels>, query: &ListQuery) -> Queue {
+    let Some(levels) = levels else { return draft.view };
     if !query.has_no_stats {
-        figures.add(group, &mut view);
-        let waiting = if is_stream { 0 } else { figures.ready };
-        view["backlog"] = backlog(waiting, figures.unacked);
-        if is_stream {
-            stream::add_known(app, group, queue, &mut view);
+        draft.view.consumers = Some(levels.consumers);
+        draft.view.statistics = Some(statistics(app, &draft, &levels));
+        if draft.is_stream {
+            stream::add_known(app, draft.group, draft.queue, &mut draft.view);
         }
-        let utilisation = app.statistics.utilisation_of_queue(queue, figures.consumers, waiting);
-        (view["consumer_utilisation"], view["consumer_capacity"]) = (json!(utilisation), json!(utilisation));
-        view["memory"] = json!(memory(app, group, queue));
-        app.statistics.add_to_queue(queue, &query.ranges, &mut view);
-        add_idle(app, queue, &mut view);
+        app.statistics.add_to_queue(draft.queue, &query.ranges, &mut draft.view);
     }
-    view
+    draft.view.counts = draft.view.counts.with(levels.ready, levels.unacked);
+    draft.view
 }
 
-/// What the nodes that have the queue have told last.
-fn elsewhere(app: &App, queue: QueueId) -> Figures {
-    let levels = app.statistics.levels_of_queue(queue).unwrap_or_default();
-    Figures {
-        ready: levels.ready,
-        unacked: levels.unacked,
-        ready_bytes: levels.ready_bytes,
-        unacked_bytes: levels.unacked_bytes,
-        consumers: levels.consumers,
-        dead_letters: levels.dead_letters,
-        dead_letter_bytes: levels.dead_letter_bytes,
+fn statistics(app: &App, draft: &Draft, levels: &Levels) -> QueueStatistics {
+    let messages = levels.ready + levels.unacked;
+    let bytes = levels.ready_bytes + levels.unacked_bytes;
+    let waiting = if draft.is_stream { 0 } else { levels.ready };
+    let utilisation = app.statistics.utilisation_of_queue(draft.queue, levels.consumers, waiting);
+    let mut statistics = QueueStatistics {
+        backlog: backlog(waiting, levels.unacked),
+        message_bytes: bytes,
+        message_bytes_ready: levels.ready_bytes,
+        message_bytes_unacknowledged: levels.unacked_bytes,
+        messages_dlx: levels.dead_letters,
+        message_bytes_dlx: levels.dead_letter_bytes,
+        memory: app.view.queue_memory(draft.group, draft.queue).unwrap_or(levels.memory).max(EMPTY_QUEUE_BYTES),
+        consumer_utilisation: utilisation,
+        consumer_capacity: utilisation,
+        head_message_timestamp: levels.head_timestamp.filter(|_| messages > 0),
+        idle_since: idle_since(app, draft.queue),
+        ..QueueStatistics::default()
+    };
+    // What is replicated is on disk, whatever the message says; the rest is in one node's memory alone.
+    if draft.group.local_node().is_some() {
+        statistics.messages_ram = messages;
+        statistics.message_bytes_ram = bytes;
+        statistics.messages_ready_ram = levels.ready;
+        statistics.messages_unacknowledged_ram = levels.unacked;
+    } else {
+        statistics.messages_persistent = messages;
+        statistics.message_bytes_persistent = bytes;
     }
+    statistics
 }
 
-/// Returns the memory of this node's replica, or else that which another node has reported. Unit: bytes.
-fn memory(app: &App, group: GroupId, queue: QueueId) -> u64 {
-    let reported = || app.statistics.levels_of_queue(queue).map(|levels| levels.memory);
-    app.view.queue_memory(group, queue).or_else(reported).unwrap_or(0).max(EMPTY_QUEUE_BYTES)
-}
-
-impl From<QueueStats> for Figures {
-    fn from(stats: QueueStats) -> Self {
-        Figures {
-            ready: stats.ready,
-            unacked: stats.unacked,
-            ready_bytes: stats.ready_bytes,
-            unacked_bytes: stats.unacked_bytes,
-            consumers: stats.consumers,
-            dead_letters: stats.dead_letters.waiting,
-            dead_letter_bytes: stats.dead_letters.waiting_bytes,
-        }
-    }
-}
-
-impl Figures {
-    /// Adds all but the numbers of messages.
-    fn add(&self, group: GroupId, view: &mut Value) {
-        let (messages, bytes) = (self.ready + self.unacked, self.ready_bytes + self.unacked_bytes);
-        // What is replicated is on disk, whatever the message says; the rest is in one node's memory alone.
-        let is_in_memory = group.local_node().is_some();
-        let kept = |figure: u64| if is_in_memory { 0 } else { figure };
-        let in_memory = |figure: u64| if is_in_memory { figure } else { 0 };
-        for (field, value) in [
-            ("message_bytes", json!(bytes)),
-            ("message_bytes_ready", json!(self.ready_bytes)),
-            ("message_bytes_unacknowledged", json!(self.unacked_bytes)),
-            ("message_bytes_persistent", json!(kept(bytes))),
-            ("message_bytes_ram", json!(in_memory(bytes))),
-            ("messages_persistent", json!(kept(messages))),
-            ("messages_ram", json!(in_memory(messages))),
-            ("messages_ready_ram", json!(in_memory(self.ready))),
-            ("messages_unacknowledged_ram", json!(in_memory(self.unacked))),
-            ("messages_dlx", json!(self.dead_letters)),
-            ("message_bytes_dlx", json!(self.dead_letter_bytes)),
-            ("consumers", json!(self.consumers)),
-            ("head_message_timestamp", Value::Null),
-            ("single_active_consumer_tag", Value::Null),
-            ("exclusive_consumer_tag", Value::Null),
-        ] {
-            view[field] = value;
-        }
-    }
-}
-
-/// Adds since when nothing has happened to the queue.
-fn add_idle(app: &App, queue: QueueId, view: &mut Value) {
+fn idle_since(app: &App, queue: QueueId) -> Option<String> {
     let now = clock::now();
     let last = app.statistics.last_change_of_queue(queue).map(|seconds| seconds * 1000);
     let since = Timestamp(last.unwrap_or_else(|| now.0.saturating_sub(app.view.process().uptime_ms)));
-    if since.plus_ms(IDLE_AFTER * 1000) <= now
-        && let Some(text) = crate::clients::time_text(since)
-    {
-        view["idle_since"] = json!(text);
-    }
+    if since.plus_ms(IDLE_AFTER * 1000) <= now { crate::clients::time_text(since) } else { None }
 }
 
-/// Adds the time that the first ready message's publisher gave it. Lists do without: each queue would have to be asked.
-async fn add_head(app: &App, queue: QueueId, view: &mut Value) {
-    if view["messages_ready"] != 0
-        && let Ok(seen) = app.broker.look_at(queue, 0, 1, 0).await
+/// Reads the timestamp of the first ready message, unless the sampled one may be that of an unacknowledged message.
+async fn refresh_head(app: &App, queue: QueueId, levels: &mut Levels) {
+    if levels.ready == 0 || (levels.unacked > 0 && levels.head_timestamp.is_some()) {
+        return;
+    }
+    if let Ok(seen) = app.broker.look_at(queue, 0, 1, 0).await
         && let Some(first) = seen.messages.first()
     {
-        view["head_message_timestamp"] = properties::of_record(&first.properties)["timestamp"].take();
+        levels.head_timestamp = properties::of_record(&first.properties)["timestamp"].as_u64();
     }
 }
 
 /// Adds the consumers, and the one that alone gets messages.
-async fn add_consumers(app: &App, queue: QueueId, view: &mut Value) {
-    let consumers = if view["consumers"] == 0 { Vec::new() } else { consumers::of_queue(app, queue).await };
-    let tag =
-        |is_meant: &dyn Fn(&&Value) -> bool| consumers.iter().find(is_meant).map(|one| one["consumer_tag"].clone());
-    view["exclusive_consumer_tag"] = json!(tag(&|one| one["exclusive"] == true));
-    let is_single = view["arguments"]["x-single-active-consumer"] == true;
-    view["single_active_consumer_tag"] = json!(tag(&|one| is_single && one["active"] == true));
-    view["consumer_details"] = json!(consumers);
+async fn add_consumers(app: &App, queue: QueueId, view: &mut Queue) {
+    let consumers = if view.consumers == Some(0) { Vec::new() } else { consumers::of_queue(app, queue).await };
+    let tag_of = |flag: &str| {
+        let consumer = consumers.iter().find(|consumer| consumer[flag] == true)?;
+        consumer["consumer_tag"].as_str().map(str::to_owned)
+    };
+    if let Some(statistics) = &mut view.statistics {
+        statistics.exclusive_consumer_tag = tag_of("exclusive");
+        if view.arguments["x-single-active-consumer"] == true {
+            statistics.single_active_consumer_tag = tag_of("active");
+        }
+    }
+    view.details = Some(QueueDetails { consumer_details: Some(consumers), ..QueueDetails::default() });
 }

@@ -18,6 +18,11 @@ pub(crate) const ALWAYS: Family<Node> = Family {
         gauge("rabbitmq_channels", "Open channels on the node's connections", |node| Whole(node.clients[1])),
         gauge("rabbitmq_consumers", "Consumers on the node's channels", |node| Whole(node.clients[2])),
         gauge("rabbitmq_queues", "Queues that the node leads", |node| Whole(node.queues)),
+        gauge(
+            "rabbitmq_unreachable_cluster_peers_count",
+            "Members of the cluster that the node cannot reach",
+            |node| Whole(node.unreachable),
+        ),
         gauge("rabbitmq_alarms_memory_used_watermark", "1 while the node is low on memory, else 0", |node| {
             Whole(node.is_low_on_memory.into())
         }),

@@ -4,7 +4,7 @@ use broker_core::statistics::{Activity, Count};
 
 use super::super::{
     family::{Family, counter, gauge},
-    text::Figure::Whole,
+    text::Figure::{Part, Unknown, Whole},
 };
 use crate::statistics::depths::Depth;
 
@@ -49,6 +49,37 @@ pub(crate) const QUEUES: Family<Depth> = Family {
         gauge("rabbitmq_queue_messages_persistent", "Messages that survive a restart", |queue| Whole(queue.persistent)),
         gauge("rabbitmq_queue_messages_persistent_bytes", "Size of the messages that survive a restart", |queue| {
             Whole(queue.persistent_bytes)
+        }),
+    ],
+};
+
+/// The sampled statistics of one queue.
+pub(crate) struct QueueSample {
+    pub(crate) head_timestamp: Option<u64>,
+    pub(crate) utilisation: f64,
+    pub(crate) memory: Option<u64>,
+}
+
+/// The metrics of queues that are not summed over the node.
+pub(crate) const QUEUE_SAMPLES: Family<QueueSample> = Family {
+    name: "queue_metrics",
+    labels: QUEUE,
+    columns: &[
+        gauge(
+            "rabbitmq_queue_head_message_timestamp",
+            "The timestamp property of the oldest message, if it has one; only per queue",
+            |queue| queue.head_timestamp.map_or(Unknown, Whole),
+        ),
+        gauge(
+            "rabbitmq_queue_consumer_capacity",
+            "Share of the last minute in which no message waited for a consumer; only per queue",
+            |queue| Part(queue.utilisation),
+        ),
+        gauge("rabbitmq_queue_consumer_utilisation", "The older name of the consumer capacity", |queue| {
+            Part(queue.utilisation)
+        }),
+        gauge("rabbitmq_queue_process_memory_bytes", "Memory of the leader's replica; only per queue", |queue| {
+            queue.memory.map_or(Unknown, Whole)
         }),
     ],
 };

@@ -1,0 +1,16 @@
+//! The main documents of the HTTP API. `management` writes them, and `ctl` reads them.
+//!
+//! Field names are RabbitMQ's. A reader accepts missing and unknown fields, because a request can choose its columns,
+//! and a node may run another version. A count that the node does not know is `None`, and is left out of the JSON.
+
+mod counts;
+mod node;
+mod overview;
+mod queue;
+mod routing;
+
+pub use counts::{Counters, MessageCounts};
+pub use node::{Listener, Node, NodeReport};
+pub use overview::{ObjectTotals, Overview};
+pub use queue::{DeliveryLimit, Queue, QueueDetails, QueueStatistics, StreamOffsets, StreamStorage};
+pub use routing::{Binding, Exchange};
