@@ -4,6 +4,7 @@
 //! at once or after mail has come.
 
 mod announce;
+mod binding_checks;
 mod event;
 mod external;
 mod gate;
@@ -128,6 +129,7 @@ pub struct Client {
     /// The permissions of an internal user, and the version at which they were looked up.
     grants: Option<(u64, Option<Arc<Grants>>)>,
     topic_cache: Option<Box<topic_cache::TopicCache>>,
+    pub(crate) binding_checks: binding_checks::BindingChecks,
     throttle: throttle::Throttle,
     reported: memory::Reported,
     unconfirmed: unconfirmed::Unconfirmed,
@@ -181,6 +183,7 @@ impl Client {
             rights_version: 0,
             grants: None,
             topic_cache: None,
+            binding_checks: binding_checks::BindingChecks::default(),
             throttle: throttle::Throttle::default(),
             reported: memory::Reported::default(),
             unconfirmed: unconfirmed::Unconfirmed::default(),

@@ -64,6 +64,27 @@ pub(crate) struct BindingKey {
     pub(crate) arguments: Bytes,
 }
 
+/// A position among the bindings that lead to one destination. It stays valid when bindings change.
+#[derive(Clone, Debug)]
+pub struct BindingCursor(pub(crate) ReverseKey);
+
+impl BindingCursor {
+    /// Returns the position before all bindings to a destination.
+    pub fn first(destination: Destination) -> Self {
+        BindingCursor(ReverseKey {
+            destination,
+            source: ShortStr::EMPTY,
+            routing_key: ShortStr::EMPTY,
+            arguments: Bytes::new(),
+        })
+    }
+
+    /// Returns the position of a binding.
+    pub fn at(binding: &Binding) -> Self {
+        BindingCursor(binding.key().reversed())
+    }
+}
+
 /// A [`BindingKey`] ordered by destination, so that the bindings that lead to a queue or exchange are neighbours.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ReverseKey {

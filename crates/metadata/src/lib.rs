@@ -44,7 +44,7 @@ mod user;
 mod vhost;
 
 pub use arguments::{QueueArgument, check_queue_arguments, declared_queue_type, queue_arguments};
-pub use binding::{Binding, BindingRef, Destination};
+pub use binding::{Binding, BindingCursor, BindingRef, Destination};
 pub use cluster::{
     Admission, Cluster, ClusterCommand, ClusterRefusal, GROUPS_MAX, GroupRestart, Member, MemberState, Observed,
     Placement, Plan, Recovery, Replicas, Restart, Step, Zones, term_of_round,

@@ -8,13 +8,24 @@ use types::ShortStr;
 use super::Broker;
 use crate::{
     names,
-    services::subscriptions::{Bindings, Reader},
+    services::subscriptions::{Bindings, PAGE_BINDINGS, Reader},
 };
 
 impl Broker {
     /// Returns the rights that a user needs to read a queue, beside that to the queue itself.
-    pub fn subscribed_rights(&self, user: &ShortStr, vhost: &ShortStr, queue: &ShortStr) -> Vec<Question> {
-        self.services.subscribed_rights(Reader { user, vhost, is_external: true }, queue, Bindings::ToRead)
+    pub async fn subscribed_rights(&self, user: &ShortStr, vhost: &ShortStr, queue: &ShortStr) -> Vec<Question> {
+        let reader = Reader { user, vhost, is_external: true };
+        let mut questions = Vec::new();
+        let mut from = None;
+        loop {
+            let page = self.services.subscribed_rights(reader, queue, Bindings::ToRead, from, PAGE_BINDINGS);
+            questions.extend(page.questions);
+            from = page.next;
+            if from.is_none() {
+                return questions;
+            }
+            tokio::task::yield_now().await;
+        }
     }
 
     /// Returns whether a routing key is that of a temporary topic, to which only its own connection may subscribe.

@@ -149,7 +149,7 @@ impl Client {
         self.certified.as_ref().map(|certified| certified.digest)
     }
 
-    pub(super) fn mail_later(&self, mail: impl Future<Output = Mail> + Send + 'static) {
+    pub(crate) fn mail_later(&self, mail: impl Future<Output = Mail> + Send + 'static) {
         let mailbox = Arc::clone(&self.mailbox);
         telemetry::spawn(TaskKind::Connection, "login-question", async move { mailbox.push(mail.await) });
     }

@@ -3,15 +3,12 @@
 use auth::{Access, Kind, Pattern};
 use identity::Question;
 use message::mqtt;
-use metadata::{Binding, Destination, subscriptions};
+use metadata::{Binding, Destination};
 use telemetry::audit;
 use types::{FieldTable, QueueId, ShortStr};
 
 use super::Client;
-use crate::{
-    Failure, names,
-    services::subscriptions::{Bindings, Reader},
-};
+use crate::{Failure, names, services::subscriptions::Bindings};
 
 /// A client's right to a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -172,20 +169,6 @@ impl Client {
             Question::Topic(access, exchange, key) => self.check_topic(*access, exchange, key),
             Question::Vhost(_) => self.check_vhost_access(&self.vhost.clone()),
         }
-    }
-
-    fn check_queue(&mut self, queue: &ShortStr, bindings: Bindings) -> Result<(), Failure> {
-        self.check(Access::Read, Kind::Queue, queue)?;
-        // An MQTT client checks each message of its session.
-        if self.has_all_rights || (self.client_id.is_some() && subscriptions::is_session(queue.as_bytes())) {
-            return Ok(());
-        }
-        let is_external = self.external.as_ref().is_some_and(|external| !external.identity.has_internal_rights());
-        let reader = Reader { user: &self.user_name(), vhost: &self.vhost, is_external };
-        let questions = self.services.subscribed_rights(reader, queue, bindings);
-        self.check_all(&questions).map_err(|failure| {
-            Failure::access_refused(format!("{}, and queue '{queue}' subscribes to it", failure.text))
-        })
     }
 
     fn topic_right(&mut self, access: Access, exchange: &ShortStr, key: &ShortStr) -> TopicRight {

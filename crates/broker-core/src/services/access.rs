@@ -11,6 +11,7 @@ use std::{
 use auth::{Access, Grants, Pattern, PatternCache, Spelling, Variables};
 use metadata::Machine;
 use parking_lot::Mutex;
+use types::QueueId;
 use types::ShortStr;
 
 use super::Services;
@@ -18,6 +19,8 @@ use super::Services;
 /// The compiled permissions that connections of this node use.
 #[derive(Debug, Default)]
 pub(crate) struct AccessTable {
+    /// Counts the new bindings of subscriptions. Many queues share each counter.
+    bound: [AtomicU64; 32],
     version: AtomicU64,
     patterns: PatternCache,
     compiled: Mutex<HashMap<UserInVhost, Option<Arc<Grants>>>>,
@@ -27,6 +30,20 @@ pub(crate) struct AccessTable {
 type UserInVhost = (ShortStr, ShortStr);
 
 impl AccessTable {
+    /// Returns a number that grows when a subscription gets a binding.
+    pub(crate) fn bindings_version(&self, queue: QueueId) -> u64 {
+        self.bound_counter(queue).load(Ordering::Acquire)
+    }
+
+    /// Notes that a subscription has got a binding.
+    pub(crate) fn subscription_bound(&self, queue: QueueId) {
+        self.bound_counter(queue).fetch_add(1, Ordering::AcqRel);
+    }
+
+    fn bound_counter(&self, queue: QueueId) -> &AtomicU64 {
+        &self.bound[usize::try_from(queue.0).unwrap_or_default() % self.bound.len()]
+    }
+
     /// Returns a number that grows with every change of users, permissions and policies.
     pub(crate) fn version(&self) -> u64 {
         self.version.load(Ordering::Acquire)

@@ -130,6 +130,8 @@ pub(crate) enum Mail {
     RightsChanged,
     /// The queue of a consumer has a new binding.
     Bound {
+        /// The new binding.
+        binding: Arc<metadata::BindingCursor>,
         /// The channel.
         to: Address,
         /// The consumer.

@@ -9,6 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use metadata::BindingCursor;
 use parking_lot::{Mutex, RwLock};
 use queue::CancelReason;
 use replication::ChunkReplies;
@@ -180,10 +181,10 @@ impl Registry {
     }
 
     /// Notifies the consumers of a queue that has a new binding.
-    pub(crate) fn queue_bound(&self, queue: QueueId) {
+    pub(crate) fn queue_bound(&self, queue: QueueId, binding: &Arc<BindingCursor>) {
         let watchers = self.watchers.lock().get(&queue).cloned().unwrap_or_default();
         for ConsumerKey { session, number } in watchers {
-            self.post(session, |to| Mail::Bound { to, number });
+            self.post(session, |to| Mail::Bound { to, number, binding: Arc::clone(binding) });
         }
     }
 

@@ -1,14 +1,19 @@
 //! The rights that a reader of a queue needs beside that to the queue, because of the topics in it (ADR 0067).
 
+use std::sync::Arc;
+
 use auth::{Access, Kind};
 use identity::Question;
-use metadata::{Destination, Event, Machine, Queue, subscriptions};
+use metadata::{BindingCursor, Destination, Event, Machine, Queue, subscriptions};
 use types::{FieldValue, ShortStr};
 
 use super::{Services, mailbox::Mail};
 
+/// The bindings that are checked in one step, which takes less than a millisecond.
+pub(crate) const PAGE_BINDINGS: usize = 128;
+
 /// The bindings of a queue that count.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Bindings {
     /// All of a subscription's. Of any other queue, those that the user has made to topic exchanges.
     ToRead,
@@ -25,25 +30,44 @@ pub(crate) struct Reader<'a> {
     pub(crate) is_external: bool,
 }
 
+/// The rights that some bindings of a queue require.
+#[derive(Debug, Default)]
+pub(crate) struct RightsPage {
+    pub(crate) questions: Vec<Question>,
+    /// The first binding of the next page; `None` after the last page.
+    pub(crate) next: Option<BindingCursor>,
+}
+
 impl Services {
-    /// Returns the rights that a reader needs for the bindings of a queue.
-    pub(crate) fn subscribed_rights(&self, reader: Reader<'_>, name: &ShortStr, wanted: Bindings) -> Vec<Question> {
+    /// Returns the rights that a reader needs for at most `count` bindings of a queue, by default its first ones.
+    pub(crate) fn subscribed_rights(
+        &self,
+        reader: Reader<'_>,
+        name: &ShortStr,
+        wanted: Bindings,
+        from: Option<BindingCursor>,
+        count: usize,
+    ) -> RightsPage {
         if subscriptions::is_session(name.as_bytes()) {
             // It keeps the messages of subscriptions that have ended, so its bindings do not tell what it has.
             let exchange = &self.security().mqtt_exchange;
             let all = Question::Topic(Access::Read, exchange.clone(), ShortStr::from_static("#"));
-            return vec![Question::resource(Access::Read, Kind::Exchange, exchange), all];
+            let questions = vec![Question::resource(Access::Read, Kind::Exchange, exchange), all];
+            return RightsPage { questions, next: None };
         }
         let (machine, vhost) = (self.metadata().read(), reader.vhost.as_bytes());
-        let Some(queue) = machine.queue(vhost, name.as_bytes()) else { return Vec::new() };
+        let Some(queue) = machine.queue(vhost, name.as_bytes()) else { return RightsPage::default() };
         let is_subscription = queue.owner.is_some() || queue.is_named_subscription();
         let has_topic_rules = reader.is_external || machine.has_topic_permissions(reader.user.as_bytes(), vhost);
         if !is_subscription && (!has_topic_rules || wanted == Bindings::OfOthers) {
-            return Vec::new();
+            return RightsPage::default();
         }
-        let (destination, mut questions, mut last_source) = (Destination::Queue(queue.id), Vec::new(), None);
+        let from = from.unwrap_or_else(|| BindingCursor::first(Destination::Queue(queue.id)));
+        let mut bindings = machine.bindings_at(vhost, &from);
+        let mut questions = Vec::new();
+        let mut last_source = None;
         let defined = self.defined_binding(queue);
-        for binding in machine.bindings_to(vhost, &destination) {
+        for binding in bindings.by_ref().take(count) {
             let creator = || machine.creator_of(&binding.to_binding(reader.vhost));
             // A further binding of a subscription that defines its own is a grant, as on any other queue.
             let is_subscription = is_subscription
@@ -65,7 +89,8 @@ impl Services {
                 questions.push(Question::Topic(Access::Read, binding.source.clone(), binding.routing_key.clone()));
             }
         }
-        questions
+        let next = bindings.next().map(|binding| BindingCursor::at(&binding.to_binding(reader.vhost)));
+        RightsPage { questions, next }
     }
 
     /// Returns the exchange and the key that a subscription has by its name or its arguments.
@@ -73,6 +98,10 @@ impl Services {
         if let Some(share) = queue.name.as_bytes().strip_prefix(subscriptions::SHARE_PREFIX.as_bytes()) {
             let filter = share.splitn(2, |byte| *byte == b'/').nth(1)?;
             return Some((self.security().mqtt_exchange.clone(), message::mqtt::routing_key(filter)?));
+        }
+        // STOMP joins an existing queue whatever this argument says, so whoever declared it first could have forged it.
+        if queue.name.as_bytes().starts_with(subscriptions::STOMP_PREFIX.as_bytes()) {
+            return None;
         }
         let FieldValue::Table(fields) = queue.arguments.get(subscriptions::ARGUMENT)? else { return None };
         let field = |name| ShortStr::copy_from(fields.get(name)?.as_str()?).ok();
@@ -87,7 +116,8 @@ impl Services {
             && let Destination::Queue(queue) = binding.destination
             && machine.queue_by_id(queue).is_some_and(Queue::is_named_subscription)
         {
-            self.registry().queue_bound(queue);
+            self.access().subscription_bound(queue);
+            self.registry().queue_bound(queue, &Arc::new(BindingCursor::at(binding)));
         }
     }
 }

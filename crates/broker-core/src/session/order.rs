@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use metadata::BindingCursor;
 use telemetry::audit;
 use tracing::debug;
 use types::SessionId;
@@ -181,13 +182,18 @@ impl Session {
     /// Cancels the consumers of queues that the user may not read.
     pub(crate) fn recheck_consumers(&mut self, cx: &mut Context<'_, impl Protocol>) {
         let numbers: Vec<u32> = self.consuming.consumers.iter().map(|(number, _)| number).collect();
-        numbers.into_iter().for_each(|number| self.recheck_consumer(cx, number));
+        numbers.into_iter().for_each(|number| self.recheck_consumer(cx, number, None));
     }
 
-    /// Does the same for one consumer.
-    pub(crate) fn recheck_consumer(&mut self, cx: &mut Context<'_, impl Protocol>, number: u32) {
+    /// Does the same for one consumer. If a binding is given, only that one is checked.
+    pub(crate) fn recheck_consumer(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        number: u32,
+        binding: Option<&BindingCursor>,
+    ) {
         let is_deleting = self.declaring.is_deleting();
-        self.consuming.recheck(cx, &mut self.endpoint, number, is_deleting);
+        self.consuming.recheck(cx, &mut self.endpoint, number, binding, is_deleting);
     }
 
     /// Reports an error to the client and ends the session. A tolerant session survives a failed call, unless the error
@@ -303,9 +309,24 @@ impl Session {
 
     fn call(&mut self, cx: &mut Context<'_, impl Protocol>, call: Call) {
         let caller = self.declaring.caller(&call);
-        let again = (retry::may_miss(&call) || cx.shared.client.external.is_some()).then(|| call.clone());
-        let Err(failure) = self.dispatch(cx, caller, call) else { return };
+        let may_dead_letter =
+            matches!(&call, Call::DeclareQueue(declare) if declare.arguments.get("x-dead-letter-exchange").is_some());
+        let may_pause = retry::may_miss(&call) || may_dead_letter;
+        let again = (may_pause || cx.shared.client.external.is_some()).then(|| call.clone());
+        if may_pause {
+            cx.shared.client.binding_checks.allow_pause();
+        }
+        let dispatched = self.dispatch(cx, caller, call);
+        let has_paused = cx.shared.client.binding_checks.take_pause();
+        let Err(failure) = dispatched else { return };
         match again {
+            Some(call) if has_paused => {
+                let request = Request::Call(call);
+                self.questions = 0;
+                self.wait_with(cx.shared, request_bytes(&request));
+                self.backlog.push_front(request);
+                self.yield_slice(cx.shared);
+            }
             Some(call) if retry::may_miss(&call) && retry::is_worth_it(&failure) => {
                 self.try_later(cx, caller, call.into())
             }

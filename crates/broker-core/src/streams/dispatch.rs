@@ -105,7 +105,17 @@ impl Streams {
     }
 
     fn attempt(&mut self, client: &mut Client, request: StreamRequest, is_current: IsCurrent) {
-        let error = match (self.serve(client, &request, is_current), is_current) {
+        client.binding_checks.allow_pause();
+        let served = self.serve(client, &request, is_current);
+        if client.binding_checks.take_pause() && served.is_err() {
+            let to = self.address;
+            client.mail_later(async move {
+                tokio::task::yield_now().await;
+                Mail::Resume { to }
+            });
+            return self.pending = Some(Pending::Asking(request, is_current));
+        }
+        let error = match (served, is_current) {
             (Ok(response), _) => return self.events.extend(response.map(|it| StreamEvent::Response(Ok(it)))),
             (Err(Obstacle::Unsettled), _) => return self.pending = Some(Pending::Ready(request, is_current)),
             (Err(Obstacle::Missing), None) => {

@@ -29,7 +29,8 @@ impl Caller {
         let Some(user) = self.limited().filter(|_| access == Access::Read && kind == Kind::Queue) else {
             return Ok(());
         };
-        for question in app.broker.subscribed_rights(user, vhost, name) {
+        for question in app.broker.subscribed_rights(user, vhost, name).await {
+            tokio::task::coop::consume_budget().await;
             match question {
                 Question::Resource(access, kind, name) => self.may_use(app, access, kind, (vhost, &name)).await?,
                 Question::Topic(_, source, key) => self.may_read_topic(app, vhost, &source, &key).await?,

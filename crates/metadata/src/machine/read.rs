@@ -6,6 +6,7 @@ use bytes::Bytes;
 use types::{FieldTable, GroupId, QueueId, ShortStr};
 
 use super::{Machine, VhostState};
+use crate::BindingCursor;
 use crate::{
     BindingRef, Cluster, ConnectionId, Destination, Exchange, Home, Permissions, Queue, Refusal, Resource, User, Vhost,
     Zones,
@@ -210,6 +211,13 @@ impl Machine {
             state.to(destination).filter_map(move |key| state.bindings.get_key_value(&key.forward())).map(view)
         })
     }
+
+    /// Returns the bindings to the cursor's destination, from the cursor on.
+    pub fn bindings_at(&self, vhost: &[u8], cursor: &BindingCursor) -> impl Iterator<Item = BindingRef<'_>> {
+        self.vhosts.get(vhost).into_iter().flat_map(move |state| {
+            state.to_from(cursor.clone()).filter_map(move |key| state.bindings.get_key_value(&key.forward())).map(view)
+        })
+    }
 }
 
 impl VhostState {
@@ -241,13 +249,11 @@ impl VhostState {
     }
 
     pub(super) fn to(&self, destination: &Destination) -> impl Iterator<Item = &ReverseKey> + use<'_> {
-        let first = ReverseKey {
-            destination: destination.clone(),
-            source: ShortStr::EMPTY,
-            routing_key: ShortStr::EMPTY,
-            arguments: Bytes::new(),
-        };
-        let destination = destination.clone();
+        self.to_from(BindingCursor::first(destination.clone()))
+    }
+
+    fn to_from(&self, BindingCursor(first): BindingCursor) -> impl Iterator<Item = &ReverseKey> + use<'_> {
+        let destination = first.destination.clone();
         self.reverse
             .range((Bound::Included(first), Bound::Unbounded))
             .take_while(move |key| key.destination == destination)

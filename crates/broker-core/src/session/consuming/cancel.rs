@@ -1,5 +1,6 @@
 //! Ends consumers, with or without a request of their client.
 
+use metadata::BindingCursor;
 use queue::{CancelReason, Command};
 use telemetry::audit;
 
@@ -83,13 +84,18 @@ impl Consuming {
         cx: &mut Context<'_, impl Protocol>,
         endpoint: &mut Endpoint,
         number: u32,
+        binding: Option<&BindingCursor>,
         is_deleting: bool,
     ) {
         let Some(consumer) = self.consumers.get(number) else { return };
         let client = &mut cx.shared.client;
         let name = client.services.metadata().read().queue_by_id(consumer.queue).map(|queue| queue.name.clone());
         let Some(name) = name else { return };
-        if let Err(failure) = client.recheck_readable(&name) {
+        let checked = match binding {
+            Some(binding) => client.recheck_binding(&name, binding),
+            None => client.recheck_readable(&name),
+        };
+        if let Err(failure) = checked {
             audit::access_refused(&client.who(), &failure.text);
             self.revoke(cx, endpoint, number, is_deleting);
         }

@@ -10,6 +10,7 @@ use amqp10_codec::{Durability, ExpiryPolicy, Source};
 use broker::Broker;
 use metadata::{Command, SetTopicPermissions, TopicPermissions};
 use mqtt_codec::{Connect, Packet, Qos, Version};
+use types::{FieldTable, FieldValue};
 
 use super::{LOOPBACK, permit, site};
 use crate::{
@@ -234,5 +235,52 @@ async fn another_users_binding_is_a_grant_on_a_plain_queue_but_not_on_a_subscrip
         assert_eq!(deliveries(&mut early).await, count, "{queue}");
         late.send(1, basic::Get { queue: short(queue), no_ack: true });
         assert_eq!(deliveries(&mut late).await, count, "{queue}");
+    }
+}
+
+#[tokio::test]
+async fn a_forged_definition_does_not_open_a_stomp_subscription() {
+    let (fake, broker) = start().await;
+    permit_topics(&fake, "app", "^$");
+    let name = "stomp-subscription-1";
+    let forged = ["exchange", "key"].map(|field| (short(field), FieldValue::LongStr("x".into())));
+    let arguments = FieldTable(vec![(short("x-subscription"), FieldValue::Table(FieldTable(forged.into())))]);
+    let mut squatter = app(&broker).await;
+    squatter.send(1, queue::Declare { queue: short(name), durable: true, arguments, ..Default::default() });
+    squatter.expect::<queue::DeclareOk>().await;
+    let mut other = Client::connect(&broker).await;
+    other.send(1, binding(name));
+    other.expect::<queue::BindOk>().await;
+    squatter.send(1, basic::Get { queue: short(name), no_ack: true });
+    assert!(matches!(squatter.hear().await.method, Method::ChannelClose(close) if close.reply_code == 403));
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_bindings_are_checked_in_slices_and_again_only_after_a_change() {
+    for (name, withdraws) in [("plain", true), ("stomp-subscription-1", true), ("stomp-subscription-1", false)] {
+        let (fake, broker) = start().await;
+        let mut client = app(&broker).await;
+        client.declare(name).await;
+        for key in (0..300).map(|number| format!("a.{number}")).chain(["a.last".to_owned()]) {
+            client.send(1, queue::Bind { routing_key: short(&key), ..binding(name) });
+            client.expect::<queue::BindOk>().await;
+        }
+        let get = basic::Get { queue: short(name), no_ack: true };
+        for yields in [true, false] {
+            fake.clear_log();
+            client.send(1, get.clone());
+            assert_eq!(fake.log().is_empty(), yields, "{name}");
+            assert!(matches!(client.hear().await.method, Method::BasicGetEmpty(_)));
+        }
+
+        if withdraws {
+            permit_topics(&fake, "app", r"^a\.[0-9]");
+        } else {
+            let mut other = Client::connect(&broker).await;
+            other.send(1, queue::Bind { routing_key: short("secret"), ..binding(name) });
+            other.expect::<queue::BindOk>().await;
+        }
+        client.send(1, get);
+        assert!(matches!(client.hear().await.method, Method::ChannelClose(close) if close.reply_code == 403), "{name}");
     }
 }
