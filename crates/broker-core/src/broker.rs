@@ -36,6 +36,7 @@ pub use self::{
     messages::{Moved, Seen},
     super_streams::NewSuperStream,
 };
+use crate::listing::NO_ADDRESS;
 use crate::{
     Security,
     changes::EndedQueues,
@@ -183,6 +184,13 @@ impl Client {
         let client = Self::register(&broker.services, protocol, peer, local);
         // Replication answers the client's sessions through the broker, which nobody else may hold.
         client.mailbox.keep_alive(Arc::<Broker>::clone(broker));
+        client
+    }
+
+    /// Makes a client without a socket, such as the local end of a link.
+    pub fn direct(broker: &Arc<Broker>, protocol: ProtocolLabel) -> Self {
+        let client = Self::new(broker, protocol, NO_ADDRESS, NO_ADDRESS);
+        client.listing.note_direct(&broker.config().node_name);
         client
     }
 }

@@ -7,6 +7,7 @@ mod past;
 mod streams;
 
 use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use bytes::Bytes;
 use message::field_table;
@@ -149,6 +150,9 @@ impl Channel {
         format!("{} ({})", connection.name, self.number)
     }
 }
+
+/// Stands for both addresses of a connection without a socket.
+pub(crate) const NO_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
 /// Returns the name of a connection between these.
 pub(crate) fn connection_name(peer: SocketAddr, local: SocketAddr) -> String {

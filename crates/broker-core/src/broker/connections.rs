@@ -57,8 +57,8 @@ impl Broker {
 
     /// Returns the connection with that [name](Client::name).
     pub fn client_named(&self, name: &str) -> Option<Arc<Client>> {
-        let ends = connection_ends(name)?;
-        self.services.registry().find(|client| client.is_open() && (client.peer(), client.local()) == ends)
+        let has_name = named(name);
+        self.services.registry().find(|client| client.is_open() && has_name(client))
     }
 
     /// Returns the name of a queue, if it is there.
@@ -134,8 +134,8 @@ impl Broker {
 
     /// Ends the connection with that [name](Connection::name). Returns whether it was there.
     pub fn close_connection_named(&self, name: &str, reason: &str) -> bool {
-        let Some(ends) = connection_ends(name) else { return false };
-        self.force_close(reason, |entry| (entry.client.peer(), entry.client.local()) == ends) > 0
+        let has_name = named(name);
+        self.force_close(reason, |entry| has_name(&entry.client)) > 0
     }
 
     /// Ends a user's connections to this node; returns how many.
@@ -150,5 +150,14 @@ impl Broker {
 
     fn force_close(&self, reason: &str, is_meant: impl Fn(&ConnectionEntry) -> bool) -> usize {
         self.services.registry().post_to(is_meant, || Mail::ForceClose(reason.to_owned()))
+    }
+}
+
+/// Returns a test for a connection's name that formats no address.
+fn named(name: &str) -> impl Fn(&Client) -> bool {
+    let ends = connection_ends(name);
+    move |client| match client.direct_name() {
+        Some(direct) => direct == name,
+        None => Some((client.peer(), client.local())) == ends,
     }
 }

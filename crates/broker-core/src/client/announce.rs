@@ -109,21 +109,21 @@ impl Client {
     }
 
     fn connection(&self, fields: &mut Fields) {
-        fields.string("name", &listing::connection_name(self.peer, self.local));
+        fields.string("name", &self.listing.name());
         fields.text("node", &self.services.config().node_name);
     }
 
     fn connection_name(&self, fields: &mut Fields) {
-        fields.string("connection", &listing::connection_name(self.peer, self.local));
+        fields.string("connection", &self.listing.name());
     }
 
     fn channel(&self, fields: &mut Fields, channel: u16) {
-        fields.string("name", &format!("{} ({channel})", listing::connection_name(self.peer, self.local)));
+        fields.string("name", &format!("{} ({channel})", self.listing.name()));
         fields.number("number", channel);
     }
 
     fn channel_name(&self, fields: &mut Fields, channel: u16) {
-        fields.string("channel", &format!("{} ({channel})", listing::connection_name(self.peer, self.local)));
+        fields.string("channel", &format!("{} ({channel})", self.listing.name()));
     }
 
     fn queue(&self, fields: &mut Fields, queue: QueueId) {

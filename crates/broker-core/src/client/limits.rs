@@ -2,6 +2,8 @@
 //!
 //! Those of virtual hosts and users hold for all nodes together. A node hears of the others' clients a moment later, so
 //! clients that come to several nodes at once can exceed them, as they can with RabbitMQ.
+//!
+//! The links of an operator are exempt, so that a migration locks no application out.
 
 use metadata::{Machine, UserLimit, Vhost, VhostLimit};
 
@@ -13,7 +15,7 @@ impl Client {
     pub(crate) fn check_node_limit(&self) -> Result<(), Failure> {
         let Some(limit) = self.services.config().connections_max else { return Ok(()) };
         // This one is counted.
-        if self.services.registry().count() <= limit {
+        if self.services.registry().count().saturating_sub(self.services.registry().count_exempt()) <= limit {
             return Ok(());
         }
         Err(Failure::overload(format!("connection refused: node connection limit ({limit}) is reached")))
@@ -45,9 +47,13 @@ impl Client {
 
     /// Refuses with 530 one more channel than the user or the node may have.
     pub(crate) fn check_channel_limits(&self) -> Result<(), Failure> {
+        if self.has_all_rights {
+            return Ok(());
+        }
         let config = self.services.config();
         if let Some(limit) = config.channels_max
-            && self.services.registry().count_channels() >= limit
+            && self.services.registry().count_channels().saturating_sub(self.services.registry().count_exempt())
+                >= limit
         {
             let node = &config.node_name;
             return Err(Failure::not_allowed(format!(

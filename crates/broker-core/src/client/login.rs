@@ -125,6 +125,7 @@ impl Client {
         let Some(name) = user else {
             self.describe(client_properties);
             (self.has_all_rights, self.is_of_api) = (true, true);
+            self.services.registry().exempt(self.id.serial);
             self.user = Some(User { name: LINK_USER, is_impersonator: true });
             return self.emit(ClientEvent::LoggedIn);
         };

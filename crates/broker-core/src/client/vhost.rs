@@ -16,7 +16,12 @@ impl Client {
     /// Opens a virtual host for a client that has logged in. `tuning` is shown to operators.
     pub fn open(&mut self, vhost: &ShortStr, tuning: Tuning) {
         self.tuning = tuning;
-        match self.check_vhost(vhost).and_then(|()| self.admit_connection(vhost)) {
+        let admitted = match self.check_vhost(vhost) {
+            Ok(()) if self.has_all_rights => Ok(true),
+            Ok(()) => self.admit_connection(vhost),
+            Err(failure) => Err(failure),
+        };
+        match admitted {
             Ok(false) => {}
             Ok(true) => {
                 self.reported.login = None;
@@ -75,12 +80,17 @@ impl Client {
     }
 
     fn check_vhost(&mut self, vhost: &ShortStr) -> Result<(), Failure> {
-        self.check_node_limit()?;
+        if !self.has_all_rights {
+            self.check_node_limit()?;
+        }
         {
             let machine = self.services.metadata().read();
             let Some(found) = machine.vhost(vhost.as_bytes()) else {
                 return Err(Failure::not_allowed(format!("vhost {vhost} not found")));
             };
+            if self.has_all_rights {
+                return Ok(());
+            }
             self.check_vhost_limit(found)?;
             self.check_user_limit(&machine)?;
         }

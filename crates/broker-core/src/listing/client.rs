@@ -36,6 +36,8 @@ pub struct Client {
     local: SocketAddr,
     connected_at: Timestamp,
     login: OnceLock<Login>,
+    /// Set for a connection without a socket.
+    direct_name: OnceLock<Box<str>>,
     protocol: Mutex<&'static str>,
     pub(super) streams: Mutex<LiveStreams>,
     link_sessions: Mutex<Arc<[LinkSession]>>,
@@ -124,7 +126,24 @@ impl Client {
 
     /// Returns its name, as RabbitMQ writes it: `127.0.0.1:5000 -> 127.0.0.1:5672`.
     pub fn name(&self) -> String {
-        connection_name(self.peer, self.local)
+        match self.direct_name() {
+            Some(name) => name.to_owned(),
+            None => connection_name(self.peer, self.local),
+        }
+    }
+
+    /// Returns true for a connection from within the node. It has no socket, and its addresses mean nothing.
+    pub fn is_direct(&self) -> bool {
+        self.direct_name().is_some()
+    }
+
+    pub(crate) fn direct_name(&self) -> Option<&str> {
+        self.direct_name.get().map(|name| &**name)
+    }
+
+    /// Marks the connection as one from within this node.
+    pub(crate) fn note_direct(&self, node_name: &ShortStr) {
+        self.direct_name.get_or_init(|| format!("<{node_name}.{}>", self.id.serial).into());
     }
 
     /// Returns where the client is.
@@ -277,6 +296,7 @@ impl Client {
             local,
             connected_at,
             login: OnceLock::new(),
+            direct_name: OnceLock::new(),
             protocol: Mutex::new(protocol),
             streams: Mutex::default(),
             link_sessions: Mutex::default(),

@@ -51,6 +51,8 @@ pub(crate) struct ConnectionEntry {
     pub(crate) client: Arc<Client>,
     /// How many channels are open.
     pub(crate) channels: AtomicU64,
+    /// Set if it counts towards no limit of connections or channels.
+    pub(crate) is_exempt: bool,
     mailbox: Arc<Mailbox>,
 }
 
@@ -63,6 +65,8 @@ pub(crate) struct Registry {
     connections: RwLock<HashMap<u64, ConnectionEntry>>,
     /// The sum of the open channels of `connections`.
     channels: AtomicU64,
+    /// The number of exempt connections. Each has one channel.
+    exempt: AtomicU64,
     /// When the rates of connections were last taken.
     measured_at: Mutex<Instant>,
     /// Consumers of queues in the memory of other nodes.
@@ -78,6 +82,7 @@ impl Registry {
             shards: Default::default(),
             connections: RwLock::default(),
             channels: AtomicU64::new(0),
+            exempt: AtomicU64::new(0),
             measured_at: Mutex::new(Instant::now()),
             watchers: Mutex::default(),
         }
@@ -191,7 +196,8 @@ impl Registry {
     /// Adds a connection; `serial` is unique among this node's connections.
     pub(crate) fn connect(&self, client: &Arc<Client>, mailbox: Arc<Mailbox>) {
         let (serial, client) = (client.serial(), Arc::clone(client));
-        let entry = ConnectionEntry { user: None, vhost: None, client, channels: AtomicU64::new(0), mailbox };
+        let entry =
+            ConnectionEntry { user: None, vhost: None, client, channels: AtomicU64::new(0), is_exempt: false, mailbox };
         self.connections.write().insert(serial, entry);
     }
 
@@ -223,16 +229,34 @@ impl Registry {
         self.connections.read().values().map(|entry| Arc::clone(&entry.client)).collect()
     }
 
-    /// Notes that a connection has opened a virtual host.
-    pub(crate) fn opened(&self, serial: u64, user: &ShortStr, vhost: &ShortStr) {
-        if let Some(entry) = self.connections.write().get_mut(&serial) {
-            (entry.user, entry.vhost) = (Some(user.clone()), Some(vhost.clone()));
+    /// Notes that a connection has opened a virtual host. Returns true if it counts towards limits.
+    pub(crate) fn opened(&self, serial: u64, user: &ShortStr, vhost: &ShortStr) -> bool {
+        let mut connections = self.connections.write();
+        let Some(entry) = connections.get_mut(&serial) else { return false };
+        entry.user = Some(user.clone());
+        entry.vhost = Some(vhost.clone());
+        !entry.is_exempt
+    }
+
+    /// Exempts a connection from all limits of connections and channels. It must not have opened a virtual host.
+    pub(crate) fn exempt(&self, serial: u64) {
+        if let Some(entry) = self.connections.write().get_mut(&serial)
+            && !entry.is_exempt
+        {
+            entry.is_exempt = true;
+            self.exempt.fetch_add(1, Ordering::Relaxed);
         }
+    }
+
+    /// Returns how many connections are exempt from limits.
+    pub(crate) fn count_exempt(&self) -> u64 {
+        self.exempt.load(Ordering::Relaxed)
     }
 
     /// Removes a connection, and returns what was known of it.
     pub(crate) fn disconnect(&self, serial: u64) -> Option<ConnectionEntry> {
         let entry = self.connections.write().remove(&serial)?;
+        self.exempt.fetch_sub(entry.is_exempt.into(), Ordering::Relaxed);
         self.channels.fetch_sub(entry.channels.load(Ordering::Relaxed), Ordering::Relaxed);
         Some(entry)
     }

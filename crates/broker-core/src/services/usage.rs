@@ -33,9 +33,10 @@ impl Usage<'_> {
 impl Services {
     /// Counts a connection that has opened a virtual host.
     pub(crate) fn opened(&self, connection: ConnectionId, user: &ShortStr, vhost: &ShortStr) {
-        self.registry().opened(connection.serial, user, vhost);
-        self.add(Usage::VhostConnections(vhost), 1);
-        self.add(Usage::UserConnections(user), 1);
+        if self.registry().opened(connection.serial, user, vhost) {
+            self.add(Usage::VhostConnections(vhost), 1);
+            self.add(Usage::UserConnections(user), 1);
+        }
     }
 
     /// Counts a channel that a connection, which knows its user, has opened.
@@ -53,8 +54,10 @@ impl Services {
     /// Counts a connection no more, nor the channels that it had.
     pub(crate) fn uncount(&self, entry: &ConnectionEntry) {
         let (Some(user), Some(vhost)) = (&entry.user, &entry.vhost) else { return };
-        self.add(Usage::VhostConnections(vhost), -1);
-        self.add(Usage::UserConnections(user), -1);
+        if !entry.is_exempt {
+            self.add(Usage::VhostConnections(vhost), -1);
+            self.add(Usage::UserConnections(user), -1);
+        }
         let channels = entry.channels.load(Ordering::Relaxed);
         self.add(Usage::UserChannels(user), i64::try_from(channels).unwrap_or(i64::MAX).saturating_neg());
     }

@@ -9,7 +9,6 @@ use types::{FieldValue, MessageRecord, QueueId, ShortStr, limits::NAME_BYTES_MAX
 use super::{request::Publish, shared::Shared};
 use crate::{
     events::Fields,
-    listing,
     message::route::{Route, RoutePart},
     services::announcer::Target,
 };
@@ -85,7 +84,7 @@ impl Shared {
     }
 
     fn origin(&self, fields: &mut Fields, channel: u16) {
-        fields.string("connection", &listing::connection_name(self.client.peer, self.client.local));
+        fields.string("connection", &self.client.listing.name());
         fields.push("channel", FieldValue::I32(i32::from(channel)));
         fields.text("user", &self.client.user_name());
     }
