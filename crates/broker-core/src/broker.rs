@@ -279,6 +279,7 @@ impl MetadataObserver for Broker {
         self.services.quotas().follow(machine, events);
         self.start_meter();
         events.iter().for_each(|event| self.services.recheck_readers(machine, event));
+        events.iter().for_each(|event| self.services.activities().follow_type(machine, event));
         self.close_orphans(events);
         for vhost in events.iter().filter_map(changed_vhost) {
             self.services.traced_vhosts().follow_one(machine, vhost);

@@ -39,6 +39,9 @@ pub enum Command {
     SetPassword(SetPassword),
     /// Replaces a user's tags. Reply: `Done`, or a refusal `NoSuchUser`.
     SetTags(SetTags),
+    /// Changes the declared type of a queue between classic and quorum. It needs data format 4. Reply: `Done`, or a refusal
+    /// `NotFound`, `InvalidProperty`.
+    SetQueueType(SetQueueType),
     /// Replaces a user's permissions in a vhost. Reply: `Done`, or a refusal `NoSuchUser`, `NoSuchVhost`.
     SetPermissions(SetPermissions),
     /// Deletes a user's permissions in a vhost, so that the user cannot enter it any more. Reply: `Done`, or a refusal
@@ -166,6 +169,17 @@ pub struct SetPassword {
     pub user: ShortStr,
     /// Hash of the new password. `None`: no password is accepted.
     pub password: Option<PasswordHash>,
+}
+
+/// A queue's new type, for [`Command::SetQueueType`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SetQueueType {
+    /// Name of the vhost.
+    pub vhost: ShortStr,
+    /// Name of the queue.
+    pub name: ShortStr,
+    /// Classic or quorum.
+    pub queue_type: QueueType,
 }
 
 /// A user's new tags, for [`Command::SetTags`].

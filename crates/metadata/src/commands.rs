@@ -23,6 +23,7 @@ pub(crate) mod put_user;
 pub(crate) mod put_vhost;
 pub(crate) mod set_password;
 pub(crate) mod set_permissions;
+pub(crate) mod set_queue_type;
 pub(crate) mod set_tags;
 pub(crate) mod set_topic_permissions;
 pub(crate) mod set_user_limit;

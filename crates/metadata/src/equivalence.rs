@@ -67,6 +67,7 @@ fn is_of_type(current: &Queue, arguments: &FieldTable, default: QueueType) -> bo
     };
     match (arguments.get(QUEUE_TYPE), current.arguments.get(QUEUE_TYPE)) {
         _ if current.is_stream() => stream::is_asked(arguments),
+        (received, _) if current.is_retyped => received.is_none_or(|received| named(received).is_some()),
         (None, None) => true,
         (None, Some(_)) => current.declared_type == default,
         (Some(received), _) => named(received) == Some(current.declared_type),

@@ -15,6 +15,17 @@ impl Command {
         }
     }
 
+    /// Returns the name of a feature of data format 4 that the command uses, apart from quotas.
+    pub fn format_4_feature(&self) -> Option<&'static str> {
+        match self {
+            Command::SetQueueType(_) => Some("changing the type of a queue"),
+            Command::PutPolicy(policy) if policy.definition.get("max-priority").is_some() => {
+                Some("the policy key max-priority")
+            }
+            _ => None,
+        }
+    }
+
     /// Returns the command that switches the cluster to data format 4, which includes format 3. All members must understand it.
     pub fn adopt_format_4() -> Self {
         Command::Cluster(ClusterCommand::UseFeatureLevel { level: FORMAT_4_LEVEL })

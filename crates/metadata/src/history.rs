@@ -30,5 +30,6 @@ pub(crate) fn queue(id: QueueId, group: GroupId, exchange: &Exchange) -> Queue {
         created_at: Timestamp::default(),
         is_history: true,
         first_group: None,
+        is_retyped: false,
     }
 }

@@ -52,8 +52,8 @@ pub use cluster::{
 pub use command::{
     Bind, Bootstrap, ClearPermissions, ClearTopicPermissions, Command, DeclareExchange, DeclareQueue, DeleteExchange,
     DeleteParameter, DeletePolicy, NodeGone, PutGlobalParameter, PutParameter, PutPolicy, PutUser, PutVhost,
-    SetPassword, SetPermissions, SetTags, SetTopicPermissions, SetUserLimit, SetVhostLimit, Target, Unbind,
-    VhostDefaults,
+    SetPassword, SetPermissions, SetQueueType, SetTags, SetTopicPermissions, SetUserLimit, SetVhostLimit, Target,
+    Unbind, VhostDefaults,
 };
 pub use effective::{
     DeadLetterFallback, DeadLetterStrategy, DelayedRetry, DelayedRetryKind, ExchangeSettings, LeaderLocator, Overflow,

@@ -104,6 +104,7 @@ impl Machine {
             Command::PutUser(c) => Ok(commands::put_user::apply(self, c, &mut events)),
             Command::DeleteUser { user } => Ok(commands::delete_user::apply(self, user, &mut events)),
             Command::SetPassword(c) => commands::set_password::apply(self, c, &mut events),
+            Command::SetQueueType(c) => commands::set_queue_type::apply(self, c, &mut events),
             Command::SetTags(c) => commands::set_tags::apply(self, c, &mut events),
             Command::SetPermissions(c) => commands::set_permissions::apply(self, c, &mut events),
             Command::ClearPermissions(c) => commands::clear_permissions::apply(self, c, &mut events),
@@ -155,6 +156,7 @@ impl Machine {
             | Command::PutUser(_)
             | Command::DeleteUser { .. }
             | Command::SetPassword(_)
+            | Command::SetQueueType(_)
             | Command::SetTags(_)
             | Command::SetPermissions(_)
             | Command::ClearPermissions(_)
@@ -197,6 +199,7 @@ impl Machine {
             | Command::PutUser(_)
             | Command::DeleteUser { .. }
             | Command::SetPassword(_)
+            | Command::SetQueueType(_)
             | Command::SetTags(_)
             | Command::SetPermissions(_)
             | Command::ClearPermissions(_)

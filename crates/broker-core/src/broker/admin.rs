@@ -86,6 +86,12 @@ impl Broker {
                 format!("{} needs the feature flag data_format_4: upgrade all nodes, and enable it", quota.as_str());
             return Err(AdminError::Refused { code: PRECONDITION_FAILED, text });
         }
+        if let Some(feature) = command.format_4_feature()
+            && !self.read_metadata().has_format_4()
+        {
+            let text = format!("{feature} needs the feature flag data_format_4: upgrade all nodes, and enable it");
+            return Err(AdminError::Refused { code: PRECONDITION_FAILED, text });
+        }
         if command.has_look_around()
             && let Some(old) = self.services.metadata().without_look_around()
         {

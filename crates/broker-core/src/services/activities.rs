@@ -7,7 +7,7 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
-use metadata::{Machine, QueueType};
+use metadata::{Event, Machine, QueueType};
 use parking_lot::Mutex;
 use types::{QueueId, ShortStr};
 
@@ -114,6 +114,19 @@ pub(crate) enum Turnover {
 }
 
 impl Activities {
+    /// Counts a queue under its new type from now on, if an operator has changed that.
+    pub(crate) fn follow_type(&self, machine: &Machine, event: &Event) {
+        let Event::QueueSettingsChanged { queue, .. } = *event else { return };
+        if !machine.queue_by_id(queue).is_some_and(|queue| queue.is_retyped) {
+            return;
+        }
+        for shard in &self.shards {
+            if let Some(counted) = shard.lock().queues.get_mut(&queue) {
+                counted.kind = QueueKind::of(machine, queue);
+            }
+        }
+    }
+
     /// Adds what a connection has done in its vhost, and how large the messages were that it published. Asks
     /// `kind` of each queue once.
     pub(crate) fn add(

@@ -97,7 +97,7 @@ pub(super) const CHECKED: [(QueueArgument, Check); 20] = [
             name: "x-max-priority",
             value: "the highest message priority, up to 255; `0` is plain FIFO. \
                     Default: priorities 0 to 31 apply, and a message without one has 4",
-            with_policy: "no policy key",
+            with_policy: "the argument wins",
         },
         |value, _| max_priority(value),
     ),

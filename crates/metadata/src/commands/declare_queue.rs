@@ -69,6 +69,7 @@ fn new_queue(c: &DeclareQueue, id: QueueId, arguments: FieldTable, declared_type
         created_at: now,
         is_history: false,
         first_group: None,
+        is_retyped: false,
     }
 }
 

@@ -12,6 +12,7 @@ const MESSAGE_TTL: Names = Names("x-message-ttl", "message-ttl");
 const EXPIRES: Names = Names("x-expires", "expires");
 const MAX_LENGTH: Names = Names("x-max-length", "max-length");
 const MAX_LENGTH_BYTES: Names = Names("x-max-length-bytes", "max-length-bytes");
+const MAX_PRIORITY: Names = Names("x-max-priority", "max-priority");
 const OVERFLOW: Names = Names("x-overflow", "overflow");
 const DEAD_LETTER_EXCHANGE: Names = Names("x-dead-letter-exchange", "dead-letter-exchange");
 const DEAD_LETTER_ROUTING_KEY: Names = Names("x-dead-letter-routing-key", "dead-letter-routing-key");
@@ -118,7 +119,7 @@ fn strategy(
 }
 
 fn max_priority(sources: &Sources<'_>) -> Option<u8> {
-    let highest = sources.argument("x-max-priority")?.as_i64()?;
+    let highest = sources.number(MAX_PRIORITY, the_arguments)?;
     u8::try_from(highest).ok()
 }
 

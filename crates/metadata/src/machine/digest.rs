@@ -161,6 +161,9 @@ fn put_queue(out: &mut BytesMut, queue: &Queue) {
     }
     put_table(out, &queue.arguments);
     put_bytes(out, queue.declared_type.as_str().as_bytes());
+    if queue.is_retyped {
+        out.put_u8(1);
+    }
     out.put_u32_le(queue.group.0);
     queue.first_group.iter().for_each(|group| out.put_u32_le(group.0));
     out.put_u64_le(queue.home.node.0);

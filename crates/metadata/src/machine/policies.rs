@@ -6,11 +6,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use types::{QueueId, ShortStr};
+use types::{FieldValue, QueueId, ShortStr};
 
 use super::{Machine, VhostState, with_prefix};
 use crate::{
-    AppliedPolicies, DeclareQueue, Event, Exchange, ExchangeSettings, Policy, Queue, QueueSettings,
+    AppliedPolicies, DeclareQueue, Event, Exchange, ExchangeSettings, Policy, Queue, QueueSettings, QueueType,
     commands::declare_queue,
     effective,
     policy::{Policies, Subject, common_prefix},
@@ -72,6 +72,20 @@ impl Machine {
     pub fn policies(&self, vhost: &[u8], operator: bool) -> impl Iterator<Item = &Policy> {
         let state = self.vhosts.get(vhost).into_iter();
         state.flat_map(move |state| state.policies.of(operator).values()).map(|policy| &**policy)
+    }
+
+    /// Gives a queue that exists another declared type, and the policies of that type.
+    pub(crate) fn retype_queue(&mut self, id: QueueId, queue_type: QueueType, events: &mut Vec<Event>) {
+        let queue = self.queues.get_mut(&id).expect("the queue was looked up");
+        queue.declared_type = queue_type;
+        queue.is_retyped = true;
+        let argument = ShortStr::from_static("x-queue-type");
+        queue.arguments.0.retain(|(name, _)| *name != argument);
+        queue.arguments.push(argument, FieldValue::LongStr(queue_type.as_str().into()));
+        let state = self.vhosts.get_mut(&queue.vhost).expect("a queue has a vhost");
+        state.queue_policies.remove(&id);
+        state.apply_policies_to_queue(queue);
+        events.push(Event::QueueSettingsChanged { queue: id, group: queue.group });
     }
 
     /// Adds or replaces a policy of a vhost that exists.

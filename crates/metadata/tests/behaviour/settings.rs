@@ -2,7 +2,7 @@
 
 use metadata::{
     Command, DeadLetterFallback, DeadLetterStrategy, DeclareQueue, DelayedRetry, DelayedRetryKind, LeaderLocator,
-    Overflow, PutPolicy, QueueSettings, QueueType,
+    Overflow, PutPolicy, QueueSettings, QueueType, SetQueueType,
 };
 use types::FieldValue;
 
@@ -270,4 +270,58 @@ fn dead_arguments_have_no_effect_whatever_the_type() {
     ];
     assert_eq!(arguments(&dead).settings(), Given::default().settings());
     assert_eq!(arguments(&dead).quorum(), Given::default().quorum());
+}
+
+#[test]
+fn a_policy_sets_the_highest_priority_of_a_queue_that_declares_none() {
+    let highest = |values| three(("x-max-priority", "max-priority"), values).max_priority;
+    assert_eq!(highest([None, Some(0), None]), Some(0));
+    assert_eq!(highest([None, Some(5), Some(0)]), Some(0));
+    assert_eq!(highest([Some(9), Some(0), Some(0)]), Some(9));
+}
+
+fn retype(name: &'static str, queue_type: QueueType) -> Command {
+    Command::SetQueueType(SetQueueType { vhost: VHOST, name: s(name), queue_type })
+}
+
+#[test]
+fn a_retyped_queue_has_the_settings_of_its_new_type_and_is_declared_with_either() {
+    let mut world = World::new();
+    let typed = |name| DeclareQueue { arguments: table(&[("x-queue-type", text(name))]), ..queue("q") };
+    let id = world.declare(queue("q"));
+    world.apply(Command::PutPolicy(PutPolicy {
+        vhost: VHOST,
+        name: s("p"),
+        pattern: "^q$".to_owned(),
+        apply_to: s("classic_queues"),
+        priority: 0,
+        definition: table(&[("max-length", number(7))]),
+        operator: false,
+    }));
+    world.refused(Command::DeclareQueue(typed("quorum")));
+    for (queue_type, delivery_limit, max_length) in
+        [(QueueType::Quorum, Some(20), None), (QueueType::Classic, None, Some(7))]
+    {
+        world.apply(retype("q", queue_type));
+        assert_eq!(world.settings("q").delivery_limit, delivery_limit);
+        assert_eq!(world.settings("q").max_length, max_length);
+        for declare in [queue("q"), typed("classic"), typed("quorum")] {
+            assert_eq!(world.declare(declare), id);
+        }
+        world.refused(Command::DeclareQueue(typed("stream")));
+    }
+}
+
+#[test]
+fn a_queue_cannot_get_a_type_that_it_could_not_be_declared_with() {
+    for (declare, queue_type, property) in [
+        (queue("q"), QueueType::Stream, "stream"),
+        (DeclareQueue { durable: false, ..queue("q") }, QueueType::Quorum, "non-durable"),
+        (DeclareQueue { auto_delete: true, ..queue("q") }, QueueType::Quorum, "auto-delete"),
+        (DeclareQueue { exclusive: true, ..queue("q") }, QueueType::Quorum, "exclusive-owner"),
+    ] {
+        let mut world = World::new();
+        world.declare(declare);
+        assert!(world.refused(retype("q", queue_type)).reply_text().contains(property));
+    }
 }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use metadata::{
     Bind, Bootstrap, ClearPermissions, Command, DeclareExchange, DeclareQueue, DeleteExchange, NodeGone, Permissions,
-    PutUser, PutVhost, SetPassword, SetPermissions, SetTags, Target, Unbind,
+    PutUser, PutVhost, SetPassword, SetPermissions, SetQueueType, SetTags, Target, Unbind,
 };
 use types::{GroupId, QueueId, ShortStr};
 
@@ -41,6 +41,11 @@ pub(super) fn to_wire(command: &Command) -> W {
         Command::SetPassword(c) => W::SetPassword(wire::SetPassword {
             user: c.user.bytes(),
             password: c.password.as_ref().map(password_to_wire),
+        }),
+        Command::SetQueueType(c) => W::SetQueueType(wire::SetQueueType {
+            vhost: c.vhost.bytes(),
+            name: c.name.bytes(),
+            queue_type: queue_type_to_wire(Some(c.queue_type)),
         }),
         Command::SetTags(c) => W::SetTags(wire::SetTags { user: c.user.bytes(), tags: names_to_wire(&c.tags) }),
         Command::SetPermissions(c) => W::SetPermissions(permissions_to_wire(c)),
@@ -179,6 +184,11 @@ fn read(command: W) -> Option<Command> {
         W::SetPassword(c) => {
             Command::SetPassword(SetPassword { user: name(c.user)?, password: some_password(c.password)? })
         }
+        W::SetQueueType(c) => Command::SetQueueType(SetQueueType {
+            vhost: name(c.vhost)?,
+            name: name(c.name)?,
+            queue_type: queue_type_from_wire(c.queue_type)??,
+        }),
         W::SetTags(c) => Command::SetTags(SetTags { user: name(c.user)?, tags: names_from_wire(c.tags)? }),
         W::SetPermissions(c) => Command::SetPermissions(SetPermissions {
             user: name(c.user)?,
