@@ -67,6 +67,8 @@ pub(crate) struct Queue {
     pub(crate) end: Option<EndReason>,
     /// When the queue was last in use. Its time to expire counts from then, as long as it has no consumers.
     pub(crate) used_at: Timestamp,
+    /// The time of the last `basic.get`. It is a hint for links, and no part of the replicated state.
+    pub(crate) polled_at: Timestamp,
     /// No work of the queue is due before this time. Lowered as things are added that wait for time; raised only by
     /// [`Queue::due`].
     pub(crate) due_at: Timestamp,
@@ -77,7 +79,7 @@ pub(crate) struct Queue {
 }
 
 // A hundred thousand idle queues are some fifty megabytes.
-const _: () = assert!(size_of::<Queue>() <= 416);
+const _: () = assert!(size_of::<Queue>() <= 424);
 
 /// How often each thing has happened to a queue's messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -163,6 +165,7 @@ impl Queue {
             marked: false,
             end: None,
             used_at: now,
+            polled_at: Timestamp::default(),
             due_at: NEVER,
             registered: NEVER,
             unacked: 0,

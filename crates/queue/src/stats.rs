@@ -4,7 +4,7 @@ pub(crate) mod memory;
 
 use std::ops::Bound;
 
-use types::{ConsumerKey, NodeId, QueueId};
+use types::{ConsumerKey, MessageRef, NodeId, QueueId, Timestamp};
 
 use crate::{ConsumerOptions, Machine, QueueConfig};
 
@@ -119,6 +119,20 @@ impl Machine {
         let keyed = self.queues.get(&queue).and_then(|state| state.keyed.as_ref());
         let sessions = keyed.map_or(0, |keyed| keyed.clients.weight());
         bodies + messages * STORED_OVERHEAD + crate::number::count(sessions)
+    }
+
+    /// The oldest message of a queue that is ready or unacknowledged. Only each consumer's earliest delivery is looked at.
+    pub fn head_message(&self, queue: QueueId) -> Option<MessageRef> {
+        let state = self.queues.get(&queue)?;
+        let held =
+            state.consumers.iter().filter_map(|consumer| consumer.held.iter().next()).map(|(_, message)| *message);
+        let oldest = held.chain(state.lanes.oldest()).min_by_key(|message| message.position)?;
+        Some(oldest.message())
+    }
+
+    /// The time of the last `basic.get` that this replica has applied to a queue; zero without one.
+    pub fn polled_at(&self, queue: QueueId) -> Option<Timestamp> {
+        self.queues.get(&queue).map(|state| state.polled_at)
     }
 
     /// The ids of the queues after this one, ascending; `None` for all queues.

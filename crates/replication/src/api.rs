@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, future::Future, pin::Pin, time::Duration};
 
 use bytes::Bytes;
 use queue::{Cancelled, Command, DeadLetter, DeathReason, QueueEnded};
+use types::MessageRef;
 use types::{Blob, ConsumerKey, GroupId, NodeId, QueueId, SeqRange, SessionId};
 
 /// A boxed future, so that the traits here can be objects.
@@ -96,6 +97,22 @@ pub trait Groups: Send + Sync + 'static {
     /// Returns the ready messages of a queue in this node's replica, if it has a consumer whose priority is not negative.
     fn backlog_of_consumers(&self, _group: GroupId, _queue: QueueId) -> Option<u64> {
         None
+    }
+
+    /// Returns the ready messages of a queue in this node's replica, if `basic.get` has asked it within this time.
+    fn backlog_of_pollers(&self, _group: GroupId, _queue: QueueId, _within: Duration) -> Option<u64> {
+        None
+    }
+
+    /// Returns the [oldest message](queue::Machine::head_message) of a queue in this node's replica of a group.
+    fn head_message(&self, _group: GroupId, _queue: QueueId) -> Option<MessageRef> {
+        None
+    }
+
+    /// Reads a message's record from this node's replica, with the rest of its log entry; `None` when it is consumed or
+    /// unreadable.
+    fn read_message(&self, _group: GroupId, _message: MessageRef) -> BoxFuture<Option<Bytes>> {
+        Box::pin(async { None })
     }
 
     /// Returns the [stored bytes](queue::Machine::stored_bytes) of the next queues in this node's replica, ascending by id.

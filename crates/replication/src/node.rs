@@ -45,6 +45,7 @@ use std::{
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use queue::Command;
+use types::MessageRef;
 use types::{Blob, ConsumerKey, GroupId, NodeId, QueueId, SessionId, ShortStr};
 
 pub use self::{
@@ -398,6 +399,22 @@ impl Groups for Replication {
             Some(machine.queues_after(after).take(PAGE).map(|queue| (queue, machine.stored_bytes(queue))).collect())
         });
         page.unwrap_or_default()
+    }
+
+    fn head_message(&self, group: GroupId, queue: QueueId) -> Option<MessageRef> {
+        self.read_replica(group, |machine| machine.head_message(queue))
+    }
+
+    fn read_message(&self, group: GroupId, message: MessageRef) -> BoxFuture<Option<Bytes>> {
+        self.read_record(group, message)
+    }
+
+    fn backlog_of_pollers(&self, group: GroupId, queue: QueueId, within: Duration) -> Option<u64> {
+        let now = crate::clock::now();
+        self.read_replica(self.group_of(group, queue), |machine| {
+            let age = Duration::from_millis(now.0.saturating_sub(machine.polled_at(queue)?.0));
+            (age <= within).then_some(machine.stats(queue)?.ready)
+        })
     }
 
     fn backlog_of_consumers(&self, group: GroupId, queue: QueueId) -> Option<u64> {

@@ -8,6 +8,15 @@ use crate::{held::Taken, outcome::Peeked};
 pub const PEEKED_MAX: usize = 64;
 
 impl Lanes {
+    /// Returns the ready message that came first.
+    pub(crate) fn oldest(&self) -> Option<Taken> {
+        let heads = self.descending().flat_map(|lane| {
+            let fresh = lane.backlog.runs_from(0).next().map(|piece| Taken::of_piece(&piece, 0));
+            fresh.into_iter().chain(lane.loose.iter_from(0).next())
+        });
+        heads.min_by_key(|message| message.position)
+    }
+
     /// Finds the messages from a position on, as many as [`PEEKED_MAX`] and `bytes_max` allow, but at least one.
     pub(crate) fn peek(&self, from: u64, bytes_max: u64) -> Peeked {
         let mut found: Vec<Taken> = self.descending().flat_map(|lane| lane.first(from)).collect();

@@ -57,6 +57,7 @@ impl Queue {
     /// Gives the first ready message to a session's `basic.get`; `None` when there is none.
     pub(crate) fn get(&mut self, session: SessionId, no_ack: bool, work: &mut Work<'_>) -> Option<Got> {
         self.touch(work.now);
+        self.polled_at = work.now;
         let message = self.take_one()?;
         let remaining = self.ready();
         let key = ConsumerKey { session, number: ConsumerKey::GET };

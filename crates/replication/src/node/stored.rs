@@ -1,18 +1,18 @@
 //! Reads the messages of a replica from the store, past the entry cache, so that replicas can be compared. What it cannot
 //! read is repaired.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use types::{Blob, GroupId};
+use types::{Blob, GroupId, MessageRef};
 
 use crate::{
     api::{BoxFuture, StoredEntries},
     blocking,
-    bodies::Stored,
+    bodies::{Body, Stored},
     machine::Machine,
     node::Replication,
-    queues::{shard::ShardMachine, trim::LiveSlots},
+    queues::{effects::Blobs, shard::ShardMachine, trim::LiveSlots},
     raft::group::Group,
 };
 
@@ -21,6 +21,26 @@ const ENTRIES_MAX: usize = 2048;
 const BYTES_MAX: usize = 16 * 1024 * 1024;
 
 impl Replication {
+    pub(super) fn read_record(&self, id: GroupId, message: MessageRef) -> BoxFuture<Option<Bytes>> {
+        let group = self.0.shards.read().get(&id).cloned();
+        let local = (id == GroupId::local(self.0.identity.node)).then(|| Arc::clone(&self.0.local_bodies));
+        let is_in_memory = self.0.store.is_in_memory();
+        Box::pin(async move {
+            let blob = if let Some(local) = local {
+                let read = blocking::read(is_in_memory, move || local.read(message.index)).await.ok()?;
+                let Stored::Blob(blob) = Stored::of(read) else { return None };
+                blob
+            } else {
+                let group = group?;
+                group.bodies.written().await?;
+                let read = blocking::read(is_in_memory, move || group.bodies.read(message.index)).await.ok()?;
+                let Body::Found(blob) = read else { return None };
+                blob
+            };
+            blob.kept_record(message.slot)
+        })
+    }
+
     pub(super) fn read_stored(&self, id: GroupId, from: u64) -> BoxFuture<Result<StoredEntries, String>> {
         let group = self.0.shards.read().get(&id).cloned();
         let is_in_memory = self.0.store.is_in_memory();
