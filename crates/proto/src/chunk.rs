@@ -128,6 +128,10 @@ fn command_to_wire(command: &Command) -> wire::Command {
         Command::Forget { queues } => W::Forget(wire::Queues { queues: queues.iter().map(|queue| queue.0).collect() }),
         Command::AdoptStreamFormat => W::AdoptStreamFormat(wire::Nothing {}),
         Command::Stream(command) => W::Stream(stream_command::to_wire(command)),
+        &Command::Reserve { queue: QueueId(queue), number, up_to } => W::Reserve(wire::Credit { queue, number, up_to }),
+        &Command::Recall { queue: QueueId(queue), number, keep_up_to } => {
+            W::Recall(wire::StopDeliveries { queue, number, keep_up_to })
+        }
         &Command::StopDeliveries { queue: QueueId(queue), number, keep_up_to } => {
             W::StopDeliveries(wire::StopDeliveries { queue, number, keep_up_to })
         }
@@ -230,6 +234,8 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
         W::FanOut(c) => Command::Enqueue(fan_out::from_wire(c)?),
         W::Attach(c) => attach_from_wire(&c),
         W::Detach(c) => Command::Detach { queue: QueueId(c.queue), number: c.number },
+        W::Reserve(c) => Command::Reserve { queue: QueueId(c.queue), number: c.number, up_to: c.up_to },
+        W::Recall(c) => Command::Recall { queue: QueueId(c.queue), number: c.number, keep_up_to: c.keep_up_to },
         W::Credit(c) => Command::Credit { queue: QueueId(c.queue), number: c.number, up_to: c.up_to },
         W::Settle(c) => {
             let (queue, number, ranges) = held_from_wire(&c)?;

@@ -483,3 +483,19 @@ fn the_user_of_a_client_id_is_written_and_read_as_ever() {
     assert_eq!(chunk::decode(kept[0].clone()).as_ref(), Ok(&written[0]));
     assert_eq!(Machine::restore((0..).zip(kept[1..].to_vec())).unwrap().snapshot(), machine.snapshot());
 }
+
+#[test]
+fn the_commands_for_reserves_and_queue_types_stay_readable() {
+    let queue = QueueId(1);
+    let commands =
+        vec![Command::Reserve { queue, number: 2, up_to: 300 }, Command::Recall { queue, number: 2, keep_up_to: 200 }];
+    let written = Chunk { commands, ..Chunk::default() };
+    let retype = metadata::Command::SetQueueType(metadata::SetQueueType {
+        vhost: types::ShortStr::from_static("/"),
+        name: types::ShortStr::from_static("q"),
+        queue_type: metadata::QueueType::Quorum,
+    });
+    let kept = golden("format-4-reserves-and-types.bin", &[chunk::encode(&written), meta::encode_command(&retype)]);
+    assert_eq!(chunk::decode(kept[0].clone()), Ok(written));
+    assert_eq!(meta::decode_command(kept[1].clone()), Ok(retype));
+}

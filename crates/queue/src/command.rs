@@ -311,6 +311,26 @@ pub enum Command {
     AdoptFormat4,
     /// Continues from a state that may lack committed entries, after a forced recovery. From data format 4 on. Reply: `Done`.
     Restart(Box<crate::Restart>),
+    /// Does as `Credit`, unless the consumer competes with another. From data format 4 on. Reply: `Done`.
+    Reserve {
+        /// The queue.
+        queue: QueueId,
+        /// The consumer's number in the session.
+        number: u32,
+        /// The highest delivery number that may be sent, inclusive.
+        up_to: u64,
+    },
+    /// Takes back a consumer's credit and messages above a delivery number, which its client was not sent. They return at
+    /// once, and are marked redelivered only if a competing consumer may have had later ones. From data format 4 on. Reply:
+    /// `Stopped`.
+    Recall {
+        /// The queue.
+        queue: QueueId,
+        /// The consumer's number in the session.
+        number: u32,
+        /// The highest delivery number that the consumer keeps.
+        keep_up_to: u64,
+    },
 }
 
 /// Identifies the messages of a [`Command::EnqueueOnce`].
@@ -420,6 +440,8 @@ impl Command {
             | Command::Attach { queue, .. }
             | Command::Detach { queue, .. }
             | Command::Credit { queue, .. }
+            | Command::Reserve { queue, .. }
+            | Command::Recall { queue, .. }
             | Command::Settle { queue, .. }
             | Command::Return { queue, .. }
             | Command::Discard { queue, .. }

@@ -23,6 +23,7 @@ mod peek;
 mod peek_held;
 mod purge;
 mod replace;
+mod reserve;
 pub(crate) mod restart;
 mod retry_dead;
 mod return_;
@@ -73,6 +74,10 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         Command::Enqueue(enqueue) => enqueue::apply(machine, scope, enqueue, out),
         Command::Attach { queue, number, options } => attach::apply(machine, scope, *queue, *number, *options, out),
         Command::Detach { queue, number } => detach::apply(machine, scope, *queue, *number, out),
+        Command::Reserve { queue, number, up_to } => reserve::grant(machine, scope, *queue, *number, *up_to, out),
+        &Command::Recall { queue, number, keep_up_to } => {
+            reserve::recall(machine, scope, queue, number, keep_up_to, out)
+        }
         Command::Credit { queue, number, up_to } => credit::apply(machine, scope, *queue, *number, *up_to, out),
         Command::Settle { queue, number, ranges } => settle::apply(machine, scope, *queue, *number, ranges, out),
         Command::Return { queue, number, ranges, failed } => {
@@ -120,10 +125,7 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         Command::ReleaseWithheld { queue, entries } => lost::release(machine, *queue, entries, out),
         Command::DropLost { queue, entries } => lost::drop(machine, scope, *queue, entries, out),
         Command::Restart(restart) => restart::apply(machine, restart, out),
-        Command::NodeLoss => {
-            machine.is_node_loss = true;
-            Reply::Done
-        }
+        Command::NodeLoss => node_down::note_loss(machine),
     }
 }
 

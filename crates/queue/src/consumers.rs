@@ -146,6 +146,15 @@ impl Consumers {
         self.by_key.range(first..=last).next().is_some()
     }
 
+    /// The others that may get the queue's next message: the single active consumer, or else all that are attached or have
+    /// used `basic.get`.
+    pub(crate) fn competitors(&self, key: ConsumerKey) -> impl Iterator<Item = &Consumer> {
+        let active = self.active.map(|slot| self.get(slot));
+        let all = active.is_none().then(|| self.iter()).into_iter().flatten();
+        let takers = all.filter(|other| other.attached || other.key.number == ConsumerKey::GET);
+        takers.chain(active).filter(move |other| other.key != key)
+    }
+
     /// All consumers by key.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Consumer> {
         self.by_key.values().map(|slot| self.get(*slot))

@@ -146,6 +146,8 @@ pub(crate) enum Verdict {
     Withdraw,
     /// The messages wait without a due time, since their bodies are lost. They are marked redelivered for the same reason.
     Withhold,
+    /// The messages return to their positions as they were, since no client has seen them or later ones.
+    Recall,
 }
 
 impl Queue {
@@ -433,10 +435,11 @@ impl Queue {
                     return;
                 }
                 Verdict::Return { failed } => failed,
-                Verdict::Withdraw | Verdict::Withhold => false,
+                Verdict::Withdraw | Verdict::Withhold | Verdict::Recall => false,
             };
             let delivery_count = message.delivery_count.saturating_add(u32::from(failed));
-            let message = Taken { redelivered: true, delivery_count, ..*message };
+            let redelivered = message.redelivered || verdict != Verdict::Recall;
+            let message = Taken { redelivered, delivery_count, ..*message };
             let is_over_limit = config.delivery_limit.is_some_and(|limit| delivery_count > limit);
             if verdict == Verdict::Withhold {
                 delayed.get_or_insert_default().park(NEVER, message, false);
@@ -446,7 +449,7 @@ impl Queue {
             } else if message.expires_at <= work.now {
                 counters.expired += 1;
                 bury(letters, config, &Portion::One(&message), DeathReason::Expired, work);
-            } else if verdict != Verdict::Withdraw
+            } else if matches!(verdict, Verdict::Return { .. })
                 && let Some(due) = retry_at(config.delayed_retry, &message, failed, work.now)
             {
                 next_due = next_due.min(due);
@@ -461,7 +464,9 @@ impl Queue {
         match verdict {
             Verdict::Settle => self.counters.settled += messages,
             Verdict::Discard => self.counters.discarded += messages,
-            Verdict::Return { .. } | Verdict::Withdraw | Verdict::Withhold => self.counters.returned += messages,
+            Verdict::Return { .. } | Verdict::Withdraw | Verdict::Withhold | Verdict::Recall => {
+                self.counters.returned += messages
+            }
         }
         self.lower_due(next_due);
     }

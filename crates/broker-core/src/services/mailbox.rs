@@ -124,6 +124,13 @@ pub(crate) enum Mail {
         /// The channel.
         to: Address,
     },
+    /// The channel checks whether a consumer still needs its reserve.
+    CheckReserve {
+        /// The channel.
+        to: Address,
+        /// The consumer.
+        number: u32,
+    },
     /// The connection has work that is kept elsewhere, such as the results of stream operations.
     Wake,
     /// The permissions of the client's user have changed.

@@ -17,9 +17,11 @@ mod explicit_credit;
 mod get;
 pub(crate) mod prefetch;
 mod reader;
+mod reserve;
 mod select;
 mod send;
 mod settle;
+mod stop;
 mod supply;
 mod view;
 

@@ -107,6 +107,11 @@ impl Connection {
             Mail::AskAgain { to, operation } => {
                 self.with_channel(protocol, to, |channel, cx| channel.ask_again(cx, operation));
             }
+            Mail::CheckReserve { to, number } => {
+                self.with_channel(protocol, to, |channel, cx| {
+                    channel.consuming.check_reserve(cx.shared, &mut channel.endpoint, number);
+                });
+            }
             Mail::SettleSent { to } => {
                 self.with_channel(protocol, to, |channel, cx| {
                     channel.consuming.settle_all_sent(cx.shared, &mut channel.endpoint);

@@ -221,6 +221,11 @@ impl ChunkDraft {
         self.commands.push(Command::Credit { queue, number, up_to });
     }
 
+    /// Adds credit that a consumer is granted ahead of its client.
+    pub(crate) fn reserve(&mut self, queue: QueueId, number: u32, up_to: u64) {
+        self.commands.push(Command::Reserve { queue, number, up_to });
+    }
+
     /// Returns what the chunk will weigh in flight, besides its blob. Unit: bytes.
     pub(crate) fn command_bytes(&self) -> usize {
         self.commands.iter().map(Command::cost).sum()

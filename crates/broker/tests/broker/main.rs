@@ -43,6 +43,7 @@ mod publish;
 mod qos;
 mod quotas;
 mod reply_to;
+mod reserve;
 mod rights;
 mod scaling;
 mod secrets;

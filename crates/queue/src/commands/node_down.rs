@@ -14,3 +14,9 @@ pub(super) fn apply(machine: &mut Machine, node: NodeId, boot: u64, sessions_up_
     }
     Reply::Done
 }
+
+/// Applies `NodeLoss`, which holds for the rest of its chunk.
+pub(super) fn note_loss(machine: &mut Machine) -> Reply {
+    machine.is_node_loss = true;
+    Reply::Done
+}

@@ -262,8 +262,31 @@ impl Queue {
             consumer.credit = consumer.next_seq - 1;
             consumer.credit
         });
+        self.withdraw(key, keep_up_to, true, now);
+        Reply::Stopped { last_seq, ready: self.ready.len() as u64 }
+    }
+
+    fn competitors(&self, key: ConsumerKey) -> Vec<&Consumer> {
+        let competes = |other: &&Consumer| match self.active {
+            Some(active) => other.key == active,
+            None => other.attached || other.key.number == ConsumerKey::GET,
+        };
+        self.consumers.iter().filter(|other| other.key != key).filter(competes).collect()
+    }
+
+    fn recall(&mut self, key: ConsumerKey, keep_up_to: u64, now: u64) -> Reply {
+        let last_seq = self.find(key).map_or(0, |consumer| {
+            consumer.credit = consumer.credit.min(keep_up_to);
+            consumer.next_seq - 1
+        });
+        let marks = self.competitors(key).iter().any(|other| other.next_seq > 1);
+        self.withdraw(key, keep_up_to, marks, now);
+        Reply::Stopped { last_seq, ready: self.ready.len() as u64 }
+    }
+
+    fn withdraw(&mut self, key: ConsumerKey, keep_up_to: u64, marks: bool, now: u64) {
         for message in self.take(key, &[SeqRange { first: keep_up_to.saturating_add(1), last: u64::MAX }]) {
-            let message = Message { redelivered: true, ..message };
+            let message = Message { redelivered: message.redelivered || marks, ..message };
             if message.expires_at <= now {
                 self.expired += 1;
                 self.bury(message, DeathReason::Expired, now);
@@ -271,7 +294,6 @@ impl Queue {
                 self.ready.push(message);
             }
         }
-        Reply::Stopped { last_seq, ready: self.ready.len() as u64 }
     }
 
     fn put_back(&mut self, messages: Vec<Message>, failed: bool, now: u64) {
@@ -735,6 +757,22 @@ impl Model {
             }),
             Command::Peek { queue, from, bytes_max } => {
                 self.looking_at(*queue, effects, |queue, _| Reply::Peeked(queue.peek(*from, *bytes_max)))
+            }
+            Command::Reserve { queue, number, up_to } => {
+                let key = chunk.consumer(*number);
+                if self.queues.get(queue).is_some_and(|queue| queue.competitors(key).is_empty())
+                    && let Some(consumer) = self.at(*queue, effects).and_then(|queue| queue.find(key))
+                {
+                    consumer.credit = consumer.credit.max(*up_to);
+                }
+                Reply::Done
+            }
+            Command::Recall { queue, number, keep_up_to } => {
+                let now = self.now;
+                match self.at(*queue, effects) {
+                    Some(queue) => queue.recall(chunk.consumer(*number), *keep_up_to, now),
+                    None => Reply::Stopped { last_seq: 0, ready: 0 },
+                }
             }
             Command::StopDeliveries { queue, number, keep_up_to } => {
                 let (key, now) = (chunk.consumer(*number), self.now);

@@ -221,6 +221,9 @@ fn command() -> impl Strategy<Value = Command> {
         2 => (consumer(), 0..30_u64).prop_map(|((queue, number), up_to)| Command::Credit { queue, number, up_to }),
         2 => (consumer(), prop_oneof![5 => 0..10_u64, 1 => Just(u64::MAX)])
             .prop_map(|((queue, number), keep_up_to)| Command::StopDeliveries { queue, number, keep_up_to }),
+        2 => (consumer(), 0..30_u64).prop_map(|((queue, number), up_to)| Command::Reserve { queue, number, up_to }),
+        2 => (consumer(), 0..10_u64)
+            .prop_map(|((queue, number), keep_up_to)| Command::Recall { queue, number, keep_up_to }),
         1 => (consumer(), 0..10_u64).prop_map(|((queue, number), seq)| Command::PeekHeld { queue, number, seq }),
         2 => (consumer(), 0..6_u64, 0..3_u32)
             .prop_map(|((queue, number), seq, slot)| Command::Replace { queue, number, seq, slot }),

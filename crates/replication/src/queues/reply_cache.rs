@@ -102,6 +102,8 @@ fn is_cacheable(chunk: &Chunk) -> bool {
                 | Command::Return { .. }
                 | Command::Discard { .. }
                 | Command::Credit { .. }
+                | Command::Reserve { .. }
+                | Command::Recall { .. }
         )
     })
 }

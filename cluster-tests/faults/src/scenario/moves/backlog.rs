@@ -25,9 +25,8 @@ use crate::{
 const QUEUE: &str = "large";
 /// The size of the backlog, unless the variable `FAULTS_BACKLOG_MESSAGES` is set.
 const MESSAGES: usize = 1_000_000;
-/// The messages that each holder keeps unacknowledged during the move. From a prefetch of 64 on, the queue would
-/// reserve more, which return as redelivered when the consumer ends (ADR 0014).
-const HELD: u16 = 60;
+/// The messages that each holder keeps unacknowledged during the move.
+const HELD: u16 = 100;
 /// The messages that a publisher sends at once. Consumers take one at a time, so the backlog does not shrink.
 const BATCH: usize = 5;
 /// The pause of a client between two batches or deliveries.

@@ -34,8 +34,12 @@ impl Consuming {
             return None;
         };
         let place = Place { queue: consumer.queue, group: consumer.group };
-        if let Some(stop) = consumer.last_stop(number) {
-            endpoint.chunk(cx.shared, place.group).push(stop);
+        consumer.is_cancelled = true;
+        // The reserve goes back before the next single active consumer takes over.
+        if consumer.explicit.is_some() {
+            consumer.last_stop(cx.shared, endpoint, number);
+        } else if consumer.reserve.granted > 0 {
+            self.grant_to(cx.shared, endpoint, number);
         }
         Some(Step::Detach(Detaching { number, place, answer: (!no_wait).then_some(answer) }))
     }
@@ -121,7 +125,7 @@ impl Consuming {
     pub(crate) fn end_consumer(&mut self, cx: &mut Context<'_, impl Protocol>, endpoint: &mut Endpoint, number: u32) {
         let Some(mut consumer) = self.forget_consumer(cx.shared, endpoint, number) else { return };
         self.send_settled(cx, endpoint, number, &mut consumer);
-        self.give_back_waiting(cx.shared, endpoint, number, consumer);
+        self.give_back_waiting(cx.shared, endpoint, number, &consumer);
     }
 
     /// Ends all consumers of a channel whose client is gone.
@@ -129,7 +133,7 @@ impl Consuming {
         let numbers: Vec<u32> = self.consumers.iter().map(|(number, _)| number).collect();
         for number in numbers {
             if let Some(consumer) = self.forget_consumer(shared, endpoint, number) {
-                self.give_back_waiting(shared, endpoint, number, consumer);
+                self.give_back_waiting(shared, endpoint, number, &consumer);
             }
         }
     }

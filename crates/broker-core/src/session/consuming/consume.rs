@@ -16,8 +16,9 @@ use super::{
     Consuming,
     auto_ack::{Sent, is_settled_here},
     consumer::Consumer,
-    credit::{CreditWindow, ahead},
+    credit::CreditWindow,
     reader::Reader,
+    reserve::Reserve,
     supply::Supply,
     view::SenderView,
 };
@@ -77,12 +78,7 @@ impl Consuming {
         let timeout_ms = timeout_ms.filter(|ms| *ms > 0 && !consume.no_ack);
         let credit = self.credit_of_new(cx.shared, consume.no_ack, timeout_ms.is_some());
         let credit = credit.filter(|_| !consume.explicit_credit);
-        let in_queue = match timeout_ms {
-            _ if credit.is_some() || consume.explicit_credit => 0,
-            // What waits here counts as held, though the client has not seen it.
-            Some(_) => self.prefetch.into(),
-            None => ahead(self.prefetch.into()),
-        };
+        let in_queue = if credit.is_some() || consume.explicit_credit { 0 } else { self.prefetch.into() };
         let options = ConsumerOptions {
             no_ack: false,
             exclusive: consume.exclusive,
@@ -139,6 +135,7 @@ impl Consuming {
             view,
             reader: None,
             is_active: false,
+            is_cancelled: false,
             last_seq: 0,
             waiting: VecDeque::new(),
             sent: Sent::default(),
@@ -148,6 +145,8 @@ impl Consuming {
             prefetch: self.prefetch.into(),
             unacked: Held::default(),
             credit,
+            reserve: Reserve::default(),
+            stop: None,
             explicit: consume.explicit_credit.then(Box::default),
             selector: consume.selector.clone(),
         });

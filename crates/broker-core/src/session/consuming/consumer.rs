@@ -15,6 +15,8 @@ use super::{
     auto_ack::Sent,
     credit::{CreditWindow, tightest},
     explicit_credit::ExplicitCredit,
+    reserve::Reserve,
+    stop::Stop,
     supply::Supply,
 };
 use crate::{client::ConsumerDetails, listing::Held, reply_to};
@@ -47,6 +49,8 @@ pub(crate) struct Consumer {
     pub(crate) view: super::view::SenderView,
     /// Whether the client knows that it has begun.
     pub(crate) is_active: bool,
+    /// Set once its client has asked to end it.
+    pub(super) is_cancelled: bool,
     /// The last delivery that came from the group.
     pub(crate) last_seq: u64,
     /// What came and was not sent to the client yet: while it does not know the consumer, while it holds as much as the
@@ -68,6 +72,10 @@ pub(crate) struct Consumer {
     pub(crate) credit: Option<CreditWindow>,
     /// The credit that its client grants, for a consumer without a prefetch.
     pub(crate) explicit: Option<Box<ExplicitCredit>>,
+    /// The messages that it may get ahead of its client.
+    pub(super) reserve: Reserve,
+    /// Set while its queue takes back credit and messages.
+    pub(super) stop: Option<Stop>,
     /// The messages that it wants, if not all.
     pub(crate) selector: Option<Arc<Selector>>,
 }
@@ -122,13 +130,17 @@ impl Consumer {
 
     /// Grants what may come now. Returns the sequence number that may be sent up to, if that is more than before.
     pub(crate) fn grant(&mut self, shared: u16) -> Option<u64> {
-        let held = self.unacked.get().saturating_add(u64::try_from(self.waiting.len()).unwrap_or(u64::MAX));
+        let limit = tightest(self.prefetch, shared);
+        let up_to = self.last_wanted(u64::from(limit).saturating_sub(self.unacked.get()));
         let credit = self.credit.as_mut()?;
-        match tightest(self.prefetch, shared) {
-            limit if limit > 0 && !self.no_ack => {
-                credit.raise_to(self.last_seq + credit.most(limit).saturating_sub(held))
-            }
-            _ => credit.grant(),
+        if limit > 0 && !self.no_ack { credit.raise_to(up_to) } else { credit.grant() }
+    }
+
+    /// Returns the delivery number of the last of the next `count` messages.
+    pub(super) fn last_wanted(&self, count: u64) -> u64 {
+        match usize::try_from(count).ok().and_then(|count| self.waiting.get(count)) {
+            Some(first_unwanted) => first_unwanted.seq - 1,
+            None => (self.last_seq + count).saturating_sub(self.waiting.len().try_into().unwrap_or(u64::MAX)),
         }
     }
 }

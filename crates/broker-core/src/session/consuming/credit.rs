@@ -8,8 +8,6 @@ const CREDIT_BYTES: u64 = 2 * 1024 * 1024;
 /// Bounds of the credit in messages, however small or large they are.
 const CREDIT_MIN: u64 = 4;
 const CREDIT_MAX: u64 = 4096;
-/// From this prefetch on, a consumer's next messages come ahead of its acks.
-const AHEAD_FROM: u32 = 64;
 
 /// Credit of a consumer whose limit is not its queue's business: it has none, or one that may change while it is there.
 #[derive(Debug)]
@@ -20,17 +18,6 @@ pub(crate) struct CreditWindow {
     sent: u64,
     /// Usual size of a message. Unit: bytes.
     message_bytes: u64,
-    /// Whether a message may be held only for a time: then none comes ahead of the client's acks.
-    is_timed: bool,
-}
-
-/// Returns how many messages a queue gives a consumer whose client may hold `prefetch`.
-///
-/// An ack frees its place in the queue only when it is committed, some milliseconds later; with `prefetch` messages per
-/// commit a fast consumer would wait most of the time. So the session has as many again at hand, and sends them as acks
-/// come in. A small prefetch is chosen to spread long work evenly: there, nothing waits behind a busy consumer.
-pub(crate) fn ahead(prefetch: u32) -> u32 {
-    if prefetch < AHEAD_FROM { prefetch } else { prefetch.saturating_mul(2) }
 }
 
 /// Returns the smaller of a consumer's prefetch and its channel's, of which zero means no limit.
@@ -43,9 +30,9 @@ pub(crate) fn tightest(own: u32, shared: u16) -> u32 {
 
 impl CreditWindow {
     /// Makes the credit that a consumer is attached with whose client may hold `limit` messages; zero means no limit.
-    pub(crate) fn new(limit: u32, is_timed: bool) -> Self {
-        let credit = CreditWindow { granted: CREDIT_FIRST, sent: 0, message_bytes: 0, is_timed };
-        if limit == 0 { credit } else { CreditWindow { granted: credit.most(limit), ..credit } }
+    pub(crate) fn new(limit: u32) -> Self {
+        let credit = CreditWindow { granted: CREDIT_FIRST, sent: 0, message_bytes: 0 };
+        if limit == 0 { credit } else { CreditWindow { granted: limit.into(), ..credit } }
     }
 
     /// Returns the greatest sequence number that may come now.
@@ -82,11 +69,6 @@ impl CreditWindow {
         })
     }
 
-    /// Returns how many messages the queue may give at a time.
-    pub(crate) fn most(&self, limit: u32) -> u64 {
-        u64::from(if self.is_timed { limit } else { ahead(limit) })
-    }
-
     fn window(&self) -> u64 {
         (CREDIT_BYTES / self.message_bytes.max(1)).clamp(CREDIT_MIN, CREDIT_MAX)
     }
@@ -98,7 +80,7 @@ mod tests {
 
     #[test]
     fn credit_is_granted_when_half_of_it_was_sent() {
-        let mut window = CreditWindow::new(0, false);
+        let mut window = CreditWindow::new(0);
         let due: Vec<u64> = (1..=CREDIT_FIRST).filter(|seq| window.sent(*seq, 16 * 1024)).collect();
         assert_eq!(due.first(), Some(&(CREDIT_FIRST / 2)));
         assert_eq!(window.grant(), Some(CREDIT_FIRST * 2));
@@ -107,10 +89,10 @@ mod tests {
 
     #[test]
     fn credit_follows_the_size_of_messages() {
-        let mut window = CreditWindow::new(0, false);
+        let mut window = CreditWindow::new(0);
         window.sent(1, 100);
         assert_eq!(window.grant(), Some(1 + CREDIT_MAX));
-        let mut window = CreditWindow::new(0, false);
+        let mut window = CreditWindow::new(0);
         for seq in 1..=CREDIT_FIRST {
             window.sent(seq, 10 << 20);
         }

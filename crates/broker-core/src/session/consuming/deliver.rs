@@ -7,12 +7,14 @@ use types::SeqRange;
 use super::{
     super::{
         Protocol,
+        declaring::Place,
         endpoint::Endpoint,
         request::Disposition,
         shared::{Context, OUTPUT_HIGH, Shared},
     },
     Consuming,
     consumer::{Consumer, Waiting},
+    credit::CreditWindow,
     send::Sending,
     supply::{give_back_unsent, late},
 };
@@ -71,12 +73,18 @@ impl Consuming {
                 if consumer.selector.as_ref().is_some_and(|selector| !cx.shared.selects(selector, &message.record)) {
                     let chunk = endpoint.chunk(cx.shared, consumer.group);
                     chunk.settle(Disposition::Ack, consumer.queue, number, SeqRange::one(seq));
+                    if consumer.credit.is_some() && self.credit_due.last() != Some(&number) {
+                        self.credit_due.push(number);
+                    }
                     continue;
                 }
                 consumer.supply.add(message.record.len());
                 consumer.waiting.push_back(Waiting { seq, message });
                 self.waiting += 1;
             }
+        }
+        if consumer.stop.is_some() {
+            self.credit_due.push(number);
         }
         if consumer.is_held() && consumer.supply.came(has_more) {
             let (group, queue) = (consumer.group, consumer.queue);
@@ -139,9 +147,13 @@ impl Consuming {
         }
         let mut sending = Sending::new(cx, endpoint.number, number, consumer);
         let mut room = if consumer.explicit.is_some() { cx.protocol.delivery_room(endpoint.number) } else { 0 };
+        let keep_up_to = consumer.stop.map_or(u64::MAX, |stop| stop.keep_up_to);
         while cx.protocol.unsent_bytes() + sending.bytes < OUTPUT_HIGH {
+            if consumer.waiting.front().is_none_or(|next| next.seq > keep_up_to) {
+                break;
+            }
             if let Some(credit) = &mut consumer.explicit {
-                if room == 0 || !consumer.waiting.front().is_some_and(|next| credit.take(next.seq)) {
+                if room == 0 || !credit.take() {
                     break;
                 }
                 room -= 1;
@@ -150,6 +162,7 @@ impl Consuming {
             }
             let Some(waiting) = consumer.waiting.pop_front() else { break };
             self.waiting -= 1;
+            consumer.reserve.sent += 1;
             self.unacked += u64::from(!consumer.no_ack);
             consumer.unacked.add(u64::from(!consumer.no_ack));
             let bytes = waiting.message.record.len();
@@ -166,18 +179,38 @@ impl Consuming {
                 self.credit_due.push(number);
             }
         }
+        consumer.measure_rate(cx.shared, endpoint, number, self.shared_prefetch);
         sending.finish(cx, consumer)
     }
 
     /// Grants credit to the consumers that have used half of theirs.
     pub(crate) fn grant_credit(&mut self, shared: &mut Shared, endpoint: &mut Endpoint) {
         for number in std::mem::take(&mut self.credit_due) {
-            let Some(consumer) = self.consumers.get_mut(number) else { continue };
-            let (queue, group) = (consumer.queue, consumer.group);
-            if let Some(up_to) = consumer.grant(self.shared_prefetch) {
-                endpoint.chunk(shared, group).credit(queue, number, up_to);
+            self.grant_to(shared, endpoint, number);
+        }
+    }
+
+    /// Brings the credit and the reserve of one consumer up to date.
+    pub(super) fn grant_to(&mut self, shared: &mut Shared, endpoint: &mut Endpoint, number: u32) {
+        let Some(consumer) = self.consumers.get_mut(number).filter(|consumer| consumer.credit.is_some()) else {
+            return;
+        };
+        let was_stopped = consumer.stop.is_some();
+        self.waiting -= consumer.catch_up();
+        if consumer.stop.is_none() {
+            let raised = consumer.grant(self.shared_prefetch);
+            if let Some(up_to) = raised {
+                endpoint.chunk(shared, consumer.group).credit(consumer.queue, number, up_to);
+            }
+            let granted = consumer.credit.as_ref().map_or(0, CreditWindow::granted);
+            consumer.follow_reserve(shared, endpoint, number, granted, consumer.reserve_size(self.shared_prefetch));
+            if raised.is_some() {
                 self.settle_sent(shared, endpoint, number);
             }
+        }
+        if was_stopped {
+            self.consumers.update_ready(number);
+            self.ask_for_more(shared, endpoint, number);
         }
     }
 
@@ -208,7 +241,7 @@ impl Consuming {
         shared: &mut Shared,
         endpoint: &mut Endpoint,
         number: u32,
-        consumer: Consumer,
+        consumer: &Consumer,
     ) {
         self.waiting -= consumer.waiting.len();
         if !consumer.is_held() {
@@ -217,11 +250,7 @@ impl Consuming {
         if let Some(sent) = consumer.sent.range() {
             endpoint.chunk(shared, consumer.group).settle(Disposition::Ack, consumer.queue, number, sent);
         }
-        give_back_unsent(shared, endpoint, consumer.place(), number, consumer.last_seq);
-        for waiting in consumer.waiting {
-            let (disposition, range) = (Disposition::Requeue { failed: false }, SeqRange::one(waiting.seq));
-            endpoint.chunk(shared, consumer.group).settle(disposition, consumer.queue, number, range);
-        }
+        give_back_unsent(shared, endpoint, consumer.place(), number, consumer.last_wanted(0));
     }
 
     /// Gives back messages that come for a consumer that has ended, unless the client has seen them.
@@ -241,8 +270,7 @@ impl Consuming {
         }
         *last_seen = (*last_seen).max((delivery.first_seq + count).saturating_sub(1));
         if let Some(group) = self.group_of(cx.shared, number, delivery.queue) {
-            let disposition = Disposition::Requeue { failed: false };
-            endpoint.chunk(cx.shared, group).settle(disposition, delivery.queue, number, SeqRange { first, last });
+            give_back_unsent(cx.shared, endpoint, Place { queue: delivery.queue, group }, number, first - 1);
         }
     }
 }

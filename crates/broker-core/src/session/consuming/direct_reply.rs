@@ -38,7 +38,7 @@ impl Consuming {
         let config = QueueConfig { auto_delete: true, ..QueueConfig::default() };
         endpoint.chunk(cx.shared, place.group).push(Command::CreateQueue { queue: place.queue, config });
         endpoint.reply_name = Some(reply_to::name(node, place.queue));
-        let credit = (!consume.explicit_credit).then(|| CreditWindow::new(0, false));
+        let credit = (!consume.explicit_credit).then(|| CreditWindow::new(0));
         let initial_credit = credit.as_ref().map_or(0, CreditWindow::granted);
         let options = ConsumerOptions { no_ack: true, initial_credit, ..ConsumerOptions::default() };
         let number = self.add_consumer(cx.shared, endpoint, (&consume, view), place, credit);

@@ -20,6 +20,7 @@ use super::{
     },
     Consuming,
     credit::{CreditWindow, tightest},
+    reserve,
 };
 
 impl Consuming {
@@ -52,9 +53,10 @@ impl Consuming {
     /// Returns the credit of a new consumer; `None`: its queue is to know the prefetch.
     pub(crate) fn credit_of_new(&self, shared: &Shared, no_ack: bool, is_timed: bool) -> Option<CreditWindow> {
         if no_ack {
-            return Some(CreditWindow::new(0, is_timed));
+            return Some(CreditWindow::new(0));
         }
         let may_change = self.prefetch == 0 || self.shared_prefetch > 0 || shared.prefetch_changes_consumers;
-        may_change.then(|| CreditWindow::new(tightest(self.prefetch.into(), self.shared_prefetch), is_timed))
+        let may_reserve = u64::from(self.prefetch) >= reserve::WINDOW_MIN && !is_timed;
+        (may_change || may_reserve).then(|| CreditWindow::new(tightest(self.prefetch.into(), self.shared_prefetch)))
     }
 }

@@ -74,22 +74,30 @@ async fn an_echo_reports_the_messages_that_wait() {
     assert_eq!(peer.bodies(link, 1).await, ["0"]);
 }
 
-#[tokio::test]
-async fn messages_taken_ahead_of_a_large_credit_return_uncounted_at_the_detach() {
-    let (_fake, _broker, mut client, mut peer) = start().await;
-    fill(&mut client, 200);
-    let link = peer.receiver(source("/queues/q")).await;
-    for _ in 0..2 {
-        let messages = peer.receive(link, 64).await;
-        assert_eq!(messages.len(), 64);
-        messages.iter().for_each(|message| peer.settle(message, Outcome::ACCEPTED, true));
+#[tokio::test(start_paused = true)]
+async fn the_reserve_of_a_link_returns_unmarked_at_a_pause_or_a_detach() {
+    for detaches in [false, true] {
+        let (fake, _broker, mut client, mut peer) = start().await;
+        fake.change(metadata::Command::adopt_format_4());
+        fill(&mut client, 300);
+        let link = peer.receiver(source("/queues/q")).await;
+        for _ in 0..3 {
+            let messages = peer.receive(link, 64).await;
+            assert_eq!(messages.len(), 64);
+            messages.iter().for_each(|message| peer.settle(message, Outcome::ACCEPTED, true));
+        }
+        assert_eq!(super::ready(&mut client).await, 44);
+        if detaches {
+            peer.detach(link, true).await;
+        } else {
+            tokio::time::advance(std::time::Duration::from_secs(1)).await;
+            assert!(peer.receive(link, 0).await.is_empty());
+        }
+        let other = peer.receiver(source("/queues/q")).await;
+        let rest = peer.receive(other, 200).await;
+        assert_eq!((rest.len(), rest[0].body().as_str()), (108, "192"));
+        assert!(rest.iter().all(|message| message.acquisition() == (true, 0)));
     }
-    assert_eq!(super::ready(&mut client).await, 8);
-    peer.detach(link, true).await;
-    let other = peer.receiver(source("/queues/q")).await;
-    let rest = peer.receive(other, 100).await;
-    assert_eq!((rest.len(), rest[0].body().as_str()), (72, "128"));
-    assert!(rest.iter().all(|message| message.acquisition().1 == 0));
 }
 
 #[tokio::test]
