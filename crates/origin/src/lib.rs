@@ -3,6 +3,7 @@
 //!
 //! Architecture invariant: no IO, no clock and no randomness; times and the seeds of keys are arguments.
 
+mod copied;
 mod digest;
 mod headers;
 mod key;
@@ -12,6 +13,7 @@ mod tests;
 mod tree;
 mod view;
 
+pub use copied::Copied;
 pub use headers::is_reserved as is_sender_header;
 pub use key::{Key, Signer};
 pub use sender::{Authority, Hop, HopReason, Mechanism, Sender};

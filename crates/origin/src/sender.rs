@@ -126,7 +126,12 @@ impl HopReason {
 impl<'a> Sender<'a> {
     /// Reads a stamp. One that is empty or cut short names an unknown sender.
     pub fn of(stamp: &'a [u8]) -> Self {
-        Self::decode(stamp).unwrap_or_default()
+        Self::decode(stamp).unwrap_or_default().0
+    }
+
+    /// Returns the bytes of a stamp that follow its sender.
+    pub(crate) fn extensions(stamp: &'a [u8]) -> Option<&'a [u8]> {
+        Self::decode(stamp).map(|(_, rest)| rest)
     }
 
     /// Returns whether a client has published the message, whose user is known.
@@ -159,7 +164,7 @@ impl<'a> Sender<'a> {
         }
     }
 
-    fn decode(mut rest: &'a [u8]) -> Option<Self> {
+    fn decode(mut rest: &'a [u8]) -> Option<(Self, &'a [u8])> {
         let kind = rest.try_get_u8().ok()?;
         let mut sender = Sender {
             authority: AUTHORITIES.get(usize::from((kind >> 3) & 7))?.0,
@@ -176,7 +181,7 @@ impl<'a> Sender<'a> {
         if kind & HAS_HOP != 0 {
             sender.hop = Some(Hop { reason: HopReason(rest.try_get_u8().ok()?), queue: take_short(&mut rest)? });
         }
-        Some(sender)
+        Some((sender, rest))
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use message::{Format, Stored};
+use origin::Copied;
 
 /// The filter of one consumer.
 #[derive(Debug)]
@@ -21,9 +22,10 @@ impl Filter {
             return false;
         }
         let Some(values) = &self.values else { return true };
-        match Stored::decode(record.clone()).and_then(|stored| stored.filter_value()) {
+        let Ok(stored) = Stored::decode(record.clone()) else { return true };
+        match stored.filter_value() {
             Ok(Some(value)) => values.contains(&value),
-            Ok(None) => self.matches_unfiltered,
+            Ok(None) => self.matches_unfiltered || Copied::of(&stored.stamp).is_some_and(|it| it.has_unknown_filter),
             Err(_) => true,
         }
     }
