@@ -7,6 +7,7 @@ use types::{Blob, FieldTable, GroupId, QueueId, ShortStr};
 
 use super::Broker;
 use crate::changes::{Follow, place_queue, spread_queue};
+use crate::services::Turnover;
 
 /// How often a group is asked whose answers are lost: each time its leader has changed.
 pub(super) const ASKED_MAX: u32 = 8;
@@ -153,7 +154,12 @@ impl Broker {
     /// # Errors
     /// When it is refused (also when it is there and differs), or no majority answers.
     pub async fn declare_queue(&self, new: NewQueue) -> Result<bool, AdminError> {
-        self.create_queue(self.queue_declaration(new)).await
+        let is_created = self.create_queue(self.queue_declaration(new)).await?;
+        self.services.activities().turn_over(Turnover::QueueDeclared);
+        if is_created {
+            self.services.activities().turn_over(Turnover::QueueCreated);
+        }
+        Ok(is_created)
     }
 
     /// Does as [`Broker::declare_queue`], but prefers no node as the leader: the importer is not the queue's client.
@@ -192,6 +198,7 @@ impl Broker {
             _ => 0,
         };
         self.change(metadata::Command::DeleteQueue { queue }).await?;
+        self.services.activities().turn_over(Turnover::QueueDeleted);
         Ok(messages)
     }
 
