@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use queue::SlotRange;
+use smallvec::SmallVec;
+use types::ShortStr;
 use types::{Blob, GroupId, QueueId, SeqRange};
 
 use crate::message::route::Route;
@@ -18,6 +20,8 @@ pub(crate) struct PendingChunk {
     pub(crate) confirms: Vec<Numbered>,
     /// Publishes that several groups were given.
     pub(crate) shared: Vec<SharedPart>,
+    /// The exchanges of the messages that are to be confirmed, by ascending sequence numbers.
+    exchanges: SmallVec<[(SeqRange, ShortStr); 1]>,
     /// A queue that publishes go to,
     queue: Option<QueueId>,
     /// and the others; some may be there several times.
@@ -74,6 +78,7 @@ impl PendingChunk {
             bytes: 0,
             confirms: Vec::new(),
             shared: Vec::new(),
+            exchanges: SmallVec::new(),
             queue: None,
             more_queues: Vec::new(),
             mandatory: None,
@@ -84,6 +89,25 @@ impl PendingChunk {
             expected: Vec::new(),
             stops: Vec::new(),
         }
+    }
+
+    /// Notes the exchange of a message that is to be confirmed.
+    #[inline]
+    pub(crate) fn note_exchange(&mut self, number: u64, exchange: &ShortStr) {
+        match self.exchanges.last_mut() {
+            Some((numbers, last)) if last == exchange => numbers.last = number,
+            _ => self.exchanges.push((SeqRange::one(number), exchange.compact())),
+        }
+    }
+
+    /// Returns how many of these messages were published to each exchange.
+    pub(crate) fn exchanges_of(&self, numbers: SeqRange) -> impl Iterator<Item = (&ShortStr, u64)> {
+        let start = self.exchanges.partition_point(|(run, _)| run.last < numbers.first);
+        let runs = self.exchanges[start..].iter().take_while(move |(run, _)| run.first <= numbers.last);
+        runs.map(move |(run, exchange)| {
+            let end = run.last.min(numbers.last) + 1;
+            (exchange, end.saturating_sub(run.first.max(numbers.first)))
+        })
     }
 
     /// Notes where publishes go.

@@ -132,7 +132,9 @@ impl Publishing {
         let count = |ranges: &[SeqRange]| ranges.iter().map(|range| range.count()).sum::<u64>();
         cx.shared.client.tally.confirmed += count(&verdicts.done);
         cx.shared.client.tally.refused += count(&verdicts.failed);
-        cx.shared.client.tally.with_nothing(endpoint.number).add(Count::Confirm, count(&verdicts.done));
+        for (exchange, count) in verdicts.done.iter().flat_map(|numbers| chunk.exchanges_of(*numbers)) {
+            cx.shared.client.tally.with_exchange(endpoint.number, exchange).add(Count::Confirm, count);
+        }
         if !endpoint.is_open {
             return;
         }

@@ -184,6 +184,9 @@ impl Publishing {
                 chunk.enlarge_last(property_bytes);
             }
             cx.shared.flow.gathered_cost += chunk.publish_cost - cost_before;
+            if let Some(number) = publish.confirm_seq {
+                chunk.pending.note_exchange(number, &publish.exchange);
+            }
             match (publish.confirm_seq, shared) {
                 (Some(number), Some(id)) => chunk.pending.number_shared(id, slot, number),
                 (Some(number), None) => chunk.pending.number(slot, number),
