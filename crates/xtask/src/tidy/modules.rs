@@ -56,7 +56,7 @@ const WHOLE_CRATE: [&str; 3] = ["lib.rs", "fuzzing.rs", "golden.rs"];
 pub(super) fn check(source: &Source) -> Vec<String> {
     let found = MODULES.iter().find_map(|(top, modules)| Some((source.path.strip_prefix(top)?, *modules)));
     let Some((file, modules)) = found else { return Vec::new() };
-    if WHOLE_CRATE.contains(&file) || file.ends_with("tests.rs") {
+    if WHOLE_CRATE.contains(&file) || file.starts_with("fuzzing/") || file.ends_with("tests.rs") {
         return Vec::new();
     }
     let place = |name: &str| modules.iter().position(|module| *module == name);
