@@ -242,11 +242,19 @@ test("a quota is set, shown with its usage, and removed", async () => {
 
 test("a shovel is added, shows why it fails, and is stopped and deleted", async () => {
   await visit(page, ["links"]);
-  await act("Add a shovel…", { Name: "mover", "Source URI": "amqp://u:hidden@/nowhere", "Source queue": "<b>in</b>" });
+  await act("Add a shovel…", {
+    Name: "orders.completed.".repeat(4),
+    "Source URI": "amqp://u:hidden@/nowhere",
+    "Source queue": `<b>in</b>${".billing".repeat(8)}`,
+  });
   const row = page.getByRole("row").filter({ hasText: "<b>in</b>" });
   await row.getByText("vhost nowhere not found").waitFor();
   expect(await page.content()).not.toContain("u:hidden");
   await expectAccessible(page, "links");
+  const table = page.getByRole("region", { name: "links", exact: true });
+  expect(await table.evaluate((element) => element.scrollWidth - element.clientWidth)).toBe(0);
+  await visit(page, []);
+  await page.getByRole("link", { name: "1 link has failed." }).click();
   await act("Stop…", {});
   await row.getByText("an operator has stopped it").waitFor();
   await act("Delete…", {});
@@ -264,6 +272,9 @@ test("a user is made, and tried before the application uses it", async () => {
   await page.getByLabel("Resource name").fill("orders.x");
   await page.getByRole("button", { name: "Test" }).click();
   await page.getByText("may bind the queue").waitFor();
+  await visit(page, ["users"]);
+  const row = page.getByRole("row").filter({ has: page.getByRole("link", { name: "ann", exact: true }) });
+  await row.getByRole("link", { name: "/", exact: true }).waitFor();
 });
 
 test("no form for something new overwrites what exists", async () => {

@@ -216,10 +216,8 @@ export interface Connection {
   ssl_cipher?: string | null;
   auth_mechanism?: string;
   connected_at: number;
-  peer_host: string;
-  peer_port: number;
-  host?: string;
-  port?: number;
+  /** The end of a link in this cluster is `direct`: it has no socket. */
+  type: "network" | "direct";
   channels: number;
   channel_max?: number;
   frame_max?: number;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Cluster } from "./documents";
-import { findings, shown, spareVotes } from "./health";
+import { findings, linkFindings, shown, spareVotes } from "./health";
 
 function cluster(live: Record<string, boolean>): Cluster {
   const names = Object.keys(live);
@@ -61,4 +61,12 @@ test("a group that is meant to have one replica is reported only while its node 
   const groups = [{ id: 4, leader: "n3", members: ["n3"], wanted: ["n3"] }];
   expect(findings({ ...cluster({ n1: true, n2: true, n3: true }), groups }, [], [])).toEqual([]);
   expect(findings({ ...cluster({ n1: true, n2: true, n3: false }), groups }, [], [])[1]?.text).toContain("no majority");
+});
+
+test("failed and blocked links are reported, and stopped ones are not", () => {
+  expect(linkFindings([{ state: "running" }, { state: "starting" }, { state: "stopped" }])).toEqual([]);
+  expect(linkFindings([{ state: "failed" }, { state: "blocked" }, { state: "failed" }])).toMatchObject([
+    { kind: "error", text: "2 links have failed." },
+    { kind: "warning", text: "1 link is blocked by the destination." },
+  ]);
 });

@@ -1,12 +1,14 @@
 /** What is wrong with a cluster, worst first, and which groups cannot lose another node. */
 
-import type { Cluster, Group, Member, Node } from "./documents";
+import type { Cluster, Group, LinkStatus, Member, Node } from "./documents";
 import { plural } from "./format";
 import { daysLeft } from "./samples";
 
 export interface Finding {
   kind: "error" | "warning";
   text: string;
+  /** The page that has the details. */
+  page?: string;
 }
 
 /** The answer of the check `node-is-quorum-critical`. It also knows which replicas lag behind. */
@@ -79,6 +81,26 @@ export function findings(
   if (versions.size > 1) add("warning", `The nodes run different versions: ${[...versions].join(", ")}.`);
   // Without a majority no change makes progress.
   if (cluster.waiting && lost === 0) add("warning", `Cluster change in progress: ${cluster.waiting}`);
+  return found;
+}
+
+/** Reports the links that should forward messages and cannot. A stopped link is an operator's choice. */
+export function linkFindings(links: readonly Pick<LinkStatus, "state">[]): Finding[] {
+  const found: Finding[] = [];
+  const failed = links.filter(({ state }) => state === "failed").length;
+  const blocked = links.filter(({ state }) => state === "blocked").length;
+  if (failed > 0)
+    found.push({
+      kind: "error",
+      text: `${plural(failed, "link")} ${failed === 1 ? "has" : "have"} failed.`,
+      page: "links",
+    });
+  if (blocked > 0)
+    found.push({
+      kind: "warning",
+      text: `${plural(blocked, "link")} ${blocked === 1 ? "is" : "are"} blocked by the destination.`,
+      page: "links",
+    });
   return found;
 }
 

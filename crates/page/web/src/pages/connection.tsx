@@ -15,7 +15,7 @@ import { Loaded } from "../ui/notice";
 import { Pairs } from "../ui/pairs";
 import { Table } from "../ui/table";
 import { CHANNEL_COLUMNS } from "./channels";
-import { givenName } from "./connections";
+import { givenName, ofSocket } from "./connections";
 import { SessionsOfConnection } from "./sessions";
 import { StreamsOfConnection } from "./stream";
 
@@ -37,7 +37,7 @@ export function Connection({ name }: { name: string }) {
             <div class="tools">
               <Close name={name} />
             </div>
-            <Traffic connection={data} />
+            {data.type !== "direct" && <Traffic connection={data} />}
             <Facts
               of={[
                 ["Connection name", <Name name={givenName(data)} empty="–" />],
@@ -51,12 +51,12 @@ export function Connection({ name }: { name: string }) {
                 ["Connected at", time(data.connected_at)],
                 ["Protocol", data.protocol],
                 data.container_id !== undefined && ["Container ID", <Name name={data.container_id} empty="–" />],
-                ["TLS", data.ssl ? `${data.ssl_protocol ?? ""} ${data.ssl_cipher ?? ""}` : "no"],
+                ["TLS", ofSocket(data, data.ssl ? `${data.ssl_protocol ?? ""} ${data.ssl_cipher ?? ""}` : "no")],
                 ["Login mechanism", data.auth_mechanism ?? "–"],
                 ["Heartbeat", data.timeout ? `${count(data.timeout)} s` : "none"],
-                ["Maximum frame size", bytes(data.frame_max)],
-                ["Received", bytes(data.recv_oct)],
-                ["Sent", bytes(data.send_oct)],
+                ["Maximum frame size", ofSocket(data, bytes(data.frame_max))],
+                ["Received", ofSocket(data, bytes(data.recv_oct))],
+                ["Sent", ofSocket(data, bytes(data.send_oct))],
               ]}
               wide={[["Client", <Pairs of={data.client_properties} />]]}
             />

@@ -5,12 +5,17 @@ import { Link, Name } from "../ui/name";
 import { type Column, List } from "../ui/table";
 
 const FIELDS =
-  "name,user_provided_name,client_properties.connection_name,vhost,user,node,state,protocol,ssl,channels,connected_at,recv_oct_details.rate,send_oct_details.rate";
+  "name,user_provided_name,client_properties.connection_name,vhost,user,node,state,type,protocol,ssl,channels,connected_at,recv_oct_details.rate,send_oct_details.rate";
 
 /** The name that the client gave, which tells more than its address. */
 export function givenName(connection: Connection): string {
   const given = connection.user_provided_name ?? connection.client_properties?.connection_name;
   return typeof given === "string" ? given : "";
+}
+
+/** Shows a fact about a socket, or a dash for a connection that has none. */
+export function ofSocket(connection: Connection, text: string): string {
+  return connection.type === "direct" ? "–" : text;
 }
 
 const COLUMNS: readonly Column<Connection>[] = [
@@ -35,19 +40,19 @@ const COLUMNS: readonly Column<Connection>[] = [
   { title: "Virtual host", sort: "vhost", cell: (connection) => <Name name={connection.vhost} /> },
   { title: "Node", sort: "node", cell: (connection) => <Name name={connection.node} /> },
   { title: "Protocol", sort: "protocol", cell: (connection) => <Name name={connection.protocol} /> },
-  { title: "TLS", sort: "ssl", cell: (connection) => (connection.ssl ? "yes" : "no") },
+  { title: "TLS", sort: "ssl", cell: (connection) => ofSocket(connection, connection.ssl ? "yes" : "no") },
   { title: "Channels", sort: "channels", isNumber: true, cell: (connection) => count(connection.channels) },
   {
     title: "From client",
     sort: "recv_oct_details.rate",
     isNumber: true,
-    cell: (connection) => byteRate(connection.recv_oct_details?.rate),
+    cell: (connection) => ofSocket(connection, byteRate(connection.recv_oct_details?.rate)),
   },
   {
     title: "To client",
     sort: "send_oct_details.rate",
     isNumber: true,
-    cell: (connection) => byteRate(connection.send_oct_details?.rate),
+    cell: (connection) => ofSocket(connection, byteRate(connection.send_oct_details?.rate)),
   },
   {
     title: "Age",

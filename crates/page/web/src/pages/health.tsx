@@ -1,10 +1,19 @@
 /** The cluster's health, as Overview and Nodes show it. */
 
-import type { Cluster, Member, Node, Overview } from "../core/documents";
+import type { Cluster, LinkStatus, Member, Node, Overview } from "../core/documents";
 import { bytes, duration } from "../core/format";
-import { type CriticalCheck, findings, isLive, isUnreplicated, nodeDaysLeft, shown } from "../core/health";
+import {
+  type CriticalCheck,
+  findings,
+  isLive,
+  isUnreplicated,
+  linkFindings,
+  nodeDaysLeft,
+  shown,
+} from "../core/health";
 import { type Live, PAUSE_MS, useLive } from "../core/live";
 import { Meter } from "../ui/meter";
+import { Link } from "../ui/name";
 
 const HEADINGS = {
   error: "The cluster has errors",
@@ -18,13 +27,15 @@ const HEADINGS = {
 export function Health({ cluster, nodes }: { cluster: Live<Cluster>; nodes: Live<Node[]> }) {
   const overview = useLive<Pick<Overview, "alarms">>("overview", { columns: "alarms" });
   const critical = useLive<CriticalCheck>("health/checks/node-is-quorum-critical", undefined, PAUSE_MS, 503);
+  const links = useLive<Pick<LinkStatus, "state">[]>("quorate/links", { columns: "state" });
   if (cluster.data === undefined) return null;
-  const sources = [cluster, nodes, overview, critical];
+  const sources = [cluster, nodes, overview, critical, links];
   const failure = sources.find(({ error }) => error !== undefined)?.error;
   const found =
     cluster.error === undefined
       ? findings(cluster.data, nodes.data ?? [], overview.data?.alarms ?? [], critical.data)
       : [];
+  if (links.error === undefined) found.push(...linkFindings(links.data ?? []));
 
   let level: keyof typeof HEADINGS = "good";
   if (found.some(({ kind }) => kind === "error")) level = "error";
@@ -38,9 +49,9 @@ export function Health({ cluster, nodes }: { cluster: Live<Cluster>; nodes: Live
       <h2>{HEADINGS[level]}</h2>
       {found.length > 0 && (
         <ul>
-          {found.map(({ kind, text }) => (
+          {found.map(({ kind, text, page }) => (
             <li key={text} class={kind}>
-              {text}
+              {page === undefined ? text : <Link to={[page]}>{text}</Link>}
             </li>
           ))}
         </ul>

@@ -179,8 +179,8 @@ export function Delete({ of }: { of: Definition }) {
       }}
     >
       <p>
-        If <Name name={of.name} /> reads from an exchange, its own queue is deleted too, with the messages that wait
-        there.
+        If <Name name={of.name} /> reads from an exchange, its own queue gets no more messages. That queue is kept if
+        messages wait in it, and a new {word} of the same name forwards them.
       </p>
     </Action>
   );

@@ -13,37 +13,55 @@ import { Add, Change, Delete, Restart, Switch } from "./link-actions";
 const BADGES = { starting: "", running: "good", blocked: "warning", failed: "error", stopped: "warning" };
 
 const COLUMNS: Column<LinkStatus>[] = [
-  { title: "Name", sort: "name", cell: (link) => <Name name={link.name} /> },
-  { title: "Virtual host", sort: "vhost", cell: (link) => <Name name={link.vhost} /> },
   {
-    title: "Kind",
-    sort: "kind",
-    cell: (link) =>
-      link.upstream === null ? (
-        "shovel"
-      ) : (
-        <>
-          {link.kind} from <Name name={link.upstream} />
-        </>
-      ),
+    title: "Name",
+    sort: "name",
+    cell: (link) => (
+      <div class="wrapped">
+        <Name name={link.name} />
+        <small>
+          {link.kind}
+          {link.upstream !== null && (
+            <>
+              {" "}
+              from <Name name={link.upstream} />
+            </>
+          )}
+        </small>
+      </div>
+    ),
   },
-  { title: "Source", cell: (link) => <End of={link.source} /> },
-  { title: "Destination", cell: (link) => <End of={link.destination} /> },
+  {
+    title: "Virtual host",
+    sort: "vhost",
+    cell: (link) => (
+      <div class="wrapped">
+        <Name name={link.vhost} />
+      </div>
+    ),
+  },
   {
     title: "State",
     sort: "state",
     cell: (link) => (
-      <>
+      <div class="wrapped">
         <span class={`badge ${BADGES[link.state]}`}>{link.state}</span>
+        {link.node !== "" && (
+          <span class="quiet">
+            {" "}
+            on <Name name={link.node} />
+          </span>
+        )}
         {link.reason !== null && (
           <div>
             <Name name={link.reason} />
           </div>
         )}
-      </>
+      </div>
     ),
   },
-  { title: "Node", sort: "node", cell: (link) => <Name name={link.node} empty="" /> },
+  { title: "Source", cell: (link) => <End of={link.source} /> },
+  { title: "Destination", cell: (link) => <End of={link.destination} /> },
   { title: "Forwarded", sort: "forwarded", isNumber: true, cell: (link) => count(link.forwarded) },
   { title: "Pending", sort: "pending", isNumber: true, cell: (link) => count(link.pending) },
   { title: "Actions", isUntitled: true, cell: (link) => setsPolicies() && <Actions link={link} /> },
@@ -64,12 +82,12 @@ export function Links() {
 function End({ of }: { of: LinkEnd | null }) {
   if (of === null) return null;
   return (
-    <>
+    <div class="wrapped">
       <Name name={of.queue ?? of.exchange ?? of.address ?? "(each message's exchange)"} empty="(default exchange)" />
-      <div class="quiet">
+      <small>
         <Name name={of.uri} />
-      </div>
-    </>
+      </small>
+    </div>
   );
 }
 
@@ -81,15 +99,12 @@ function Actions({ link }: { link: LinkStatus }) {
     name: link.upstream ?? link.name,
   } as const;
   return (
-    <>
-      <Switch of={of} verb={link.state === "stopped" ? "Start" : "Stop"} />{" "}
-      {link.state !== "stopped" && <Restart link={link} />}{" "}
-      {isShovel && (
-        <>
-          <Change of={of} /> <Delete of={of} />
-        </>
-      )}
-    </>
+    <div class="row-actions">
+      <Switch of={of} verb={link.state === "stopped" ? "Start" : "Stop"} />
+      {link.state !== "stopped" && <Restart link={link} />}
+      {isShovel && <Change of={of} />}
+      {isShovel && <Delete of={of} />}
+    </div>
   );
 }
 

@@ -1,5 +1,8 @@
+import { useMemo } from "preact/hooks";
 import { create } from "../core/client";
-import type { User } from "../core/documents";
+import type { Permission, User } from "../core/documents";
+import { count } from "../core/format";
+import { useLive } from "../core/live";
 import { go } from "../core/router";
 import { path } from "../core/url";
 import { Action, type Form } from "../ui/action";
@@ -36,11 +39,49 @@ const COLUMNS: readonly Column<User>[] = [
   { title: "Password", cell: ({ password_hash: hash }) => (hash === "" ? "not set" : "set") },
 ];
 
+/** The most virtual hosts in a row. The user's own page has all. */
+const VHOSTS_SHOWN = 5;
+
+type Access = Pick<Permission, "user" | "vhost">;
+
+function vhostsByUser(permissions: readonly Access[]): Map<string, string[]> {
+  const byUser = new Map<string, string[]>();
+  for (const { user, vhost } of permissions) {
+    const vhosts = byUser.get(user) ?? [];
+    vhosts.push(vhost);
+    byUser.set(user, vhosts);
+  }
+  return byUser;
+}
+
+function Vhosts({ names }: { names: readonly string[] }) {
+  if (names.length === 0) return <span class="quiet">no access</span>;
+  return (
+    <div class="wrapped">
+      {names.slice(0, VHOSTS_SHOWN).map((name, at) => (
+        <span key={name}>
+          {at > 0 && ", "}
+          <Link to={["vhosts", name]}>
+            <Name name={name} />
+          </Link>
+        </span>
+      ))}
+      {names.length > VHOSTS_SHOWN && ` and ${count(names.length - VHOSTS_SHOWN)} more`}
+    </div>
+  );
+}
+
 export function Users() {
+  const { data } = useLive<Access[]>("permissions", { columns: "user,vhost" });
+  const byUser = useMemo(() => data && vhostsByUser(data), [data]);
+  const vhosts: Column<User> = {
+    title: "Virtual hosts",
+    cell: ({ name }) => (byUser === undefined ? "–" : <Vhosts names={byUser.get(name) ?? []} />),
+  };
   return (
     <>
       <h1>Users</h1>
-      <List<User> what="users" path="users" columns={COLUMNS} id={(user) => user.name}>
+      <List<User> what="users" path="users" columns={[...COLUMNS, vhosts]} id={(user) => user.name}>
         <Link to={["may"]}>Test permissions</Link>
         <span class="grow" />
         <Action
