@@ -272,3 +272,27 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: quorate, instance: a }
             exp_annotations: { summary: "a was low on memory and has disconnected the clients that held the most. Its log names them." }
+  - interval: 1m
+    input_series:
+      - { series: 'quorate_links_failed{job="quorate",instance="a",kind="shovel"}', values: '0 1 1 1 0x6' }
+      - { series: 'quorate_links_failed{job="quorate",instance="b",kind="shovel"}', values: '0 0 0 0 1x6' }
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: QuorateLinkFailed
+      - eval_time: 7m
+        alertname: QuorateLinkFailed
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, kind: shovel }
+            exp_annotations: { summary: "A shovel or federation link has failed and forwards no messages. quorate ctl links list shows the reason." }
+  - interval: 1m
+    input_series:
+      - { series: 'quorate_backup_last_timestamp_seconds{job="quorate",instance="a"}', values: '-129000x30' }
+      - { series: 'quorate_backup_last_timestamp_seconds{job="quorate",instance="b"}', values: '-200000x30' }
+    alert_rule_test:
+      - eval_time: 9m
+        alertname: QuorateBackupOverdue
+      - eval_time: 20m
+        alertname: QuorateBackupOverdue
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate }
+            exp_annotations: { summary: "The last complete backup is 1d 12h 10m 0s old. Check the job that runs quorate ctl backup create." }

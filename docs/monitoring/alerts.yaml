@@ -109,3 +109,13 @@ groups:
         expr: increase(quorate_connections_evicted_total{job="quorate"}[10m]) > 0
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} was low on memory and has disconnected the clients that held the most. Its log names them." }
+      - alert: QuorateLinkFailed
+        expr: sum without (instance, pod) (quorate_links_failed{job="quorate"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "A shovel or federation link has failed and forwards no messages. quorate ctl links list shows the reason." }
+      - alert: QuorateBackupOverdue
+        expr: time() - max without (instance, pod) (quorate_backup_last_timestamp_seconds{job="quorate"}) > 36 * 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "The last complete backup is {{ humanizeDuration $value }} old. Check the job that runs quorate ctl backup create." }

@@ -189,7 +189,8 @@ metrics:
   # Scrapes the pods directly. Enable only one of the two monitors.
   podMonitor: { enabled: false, interval: 30s, labels: {} }
   # Alerting rules.
-  rules: { enabled: false, labels: {} }
+  # backupHours is the age at which the last backup is overdue.
+  rules: { enabled: false, labels: {}, backupHours: 36 }
   # A dashboard, in a ConfigMap for Grafana's sidecar.
   dashboard: { enabled: false, labels: { grafana_dashboard: "1" }, annotations: {} }
 

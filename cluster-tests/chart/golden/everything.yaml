@@ -1209,6 +1209,28 @@ spec:
         increase(quorate_connections_evicted_total{namespace="messaging",pod=~"mq-quorate-[0-9]+"}[10m]) > 0
       labels:
         severity: warning
+    - alert: QuorateLinkFailed
+      annotations:
+        summary: >-
+          A shovel or federation link has failed and forwards no messages. quorate ctl
+          links list shows the reason.
+      expr: >-
+        sum without (instance, pod)
+        (quorate_links_failed{namespace="messaging",pod=~"mq-quorate-[0-9]+"}) > 0
+      for: 5m
+      labels:
+        severity: warning
+    - alert: QuorateBackupOverdue
+      annotations:
+        summary: >-
+          The last complete backup is {{ humanizeDuration $value }} old. Check the job
+          that runs quorate ctl backup create.
+      expr: >-
+        time() - max without (instance, pod)
+        (quorate_backup_last_timestamp_seconds{namespace="messaging",pod=~"mq-quorate-[0-9]+"}) > 180 * 3600
+      for: 5m
+      labels:
+        severity: warning
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

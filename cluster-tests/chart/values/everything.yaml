@@ -15,7 +15,7 @@ networkPolicy:
 metrics:
   serviceMonitor: { enabled: true }
   podMonitor: { enabled: true }
-  rules: { enabled: true }
+  rules: { enabled: true, backupHours: 180 }
   dashboard: { enabled: true }
 topologyOperator: { enabled: true }
 extraEnv: [{ name: RUST_BACKTRACE, value: "1" }]

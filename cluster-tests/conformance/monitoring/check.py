@@ -24,8 +24,12 @@ HERE = Path(__file__).resolve().parent
 MONITORING = HERE.parents[2] / "docs/monitoring"
 # Limit for all checks together. Prometheus finds its targets after 5 s, and nodes sample their queues as often.
 TIMEOUT_S = 60
-# Panels and alerts without data in a healthy cluster without TLS.
-WITHOUT_DATA = ("quorate_certificate_expires_timestamp_seconds", "== 0")
+# Panels and alerts without data in a healthy cluster without TLS and backups.
+WITHOUT_DATA = (
+    "quorate_certificate_expires_timestamp_seconds",
+    "quorate_backup_last_timestamp_seconds",
+    "== 0",
+)
 IDENTITY = "* on(instance, job) group_left(rabbitmq_cluster, rabbitmq_node) rabbitmq_identity_info"
 # The alerts that depend on the load of the machine, or on what earlier tests did.
 MAY_BE_PENDING = {"QuorateDiskSlow", "QuorateDiskFills", "QuorateMemoryFills", "QuoratePublishesRefused"}
@@ -158,7 +162,8 @@ def alerts(prometheus: Prometheus) -> Iterator[tuple[str, Check]]:
         require(rule["state"] == "inactive" or name in MAY_BE_PENDING, f"raised: {rule['alerts']}")
         # The left side of the first comparison is the value that the rule watches.
         watched = re.split(r" (?:[<>]|==) ", rule["query"])[0]
-        require(prometheus.query(watched) or watched.startswith(WITHOUT_DATA), f"no data for {watched}")
+        may_be_empty = any(part in watched for part in WITHOUT_DATA)
+        require(prometheus.query(watched) or may_be_empty, f"no data for {watched}")
 
     for name in re.findall(r"- alert: (\w+)", (MONITORING / "alerts.yaml").read_text()):
         yield f"{name} has data and is quiet", partial(check, name)

@@ -6,6 +6,7 @@ metadata: {{- include "quorate.metadata" (list . (include "quorate.fullname" .) 
 spec:
   {{- /* Comments of the file are for its readers. */}}
   {{- $rules := regexReplaceAll "(?m)^#.*\n" (.Files.Get "files/alerts.yaml") "" }}
+  {{- $rules = replace "> 36 * 3600" (printf "> %d * 3600" (int (.Values.metrics.rules.backupHours | default 36))) $rules }}
   {{- $rules | replace "NODES" $pods | replace "INSTANCE" "{{ $labels.pod }}" | trim | nindent 2 }}
 {{- end }}
 {{- if .Values.metrics.rules.enabled }}
