@@ -491,8 +491,8 @@ fn the_commands_for_reserves_and_queue_types_stay_readable() {
         vec![Command::Reserve { queue, number: 2, up_to: 300 }, Command::Recall { queue, number: 2, keep_up_to: 200 }];
     let written = Chunk { commands, ..Chunk::default() };
     let retype = metadata::Command::SetQueueType(metadata::SetQueueType {
-        vhost: types::ShortStr::from_static("/"),
-        name: types::ShortStr::from_static("q"),
+        vhost: ShortStr::from_static("/"),
+        name: ShortStr::from_static("q"),
         queue_type: metadata::QueueType::Quorum,
     });
     let kept = golden("format-4-reserves-and-types.bin", &[chunk::encode(&written), meta::encode_command(&retype)]);

@@ -139,7 +139,8 @@ async fn a_consumer_with_a_timeout_is_given_no_more_than_its_client_may_hold() {
     client.declare("q").await;
     client.qos(100, false).await;
     client.consume("q", "without").await;
-    assert_eq!(attached(&fake).0.prefetch, 200);
+    assert_eq!(attached(&fake).0.prefetch, 0, "its session grants credit, and may ask for a reserve");
+    assert_eq!(attached(&fake).0.initial_credit, 100);
     let arguments = arguments(&[("x-consumer-timeout", FieldValue::I32(60_000))]);
     client.send(1, basic::Consume { arguments, ..consume("q", "with") });
     client.expect::<basic::ConsumeOk>().await;
