@@ -5,6 +5,7 @@
 
 mod coverage;
 pub(crate) mod depths;
+mod heads;
 pub(crate) mod lag;
 pub(crate) mod memory;
 mod news;
@@ -136,9 +137,10 @@ impl Statistics {
         self.state.read().queues.get(&queue).map(|entry| entry.levels)
     }
 
-    /// Returns whether the first sample has been taken.
+    /// Returns whether a sample has covered all queues.
     pub(crate) fn has_sampled(&self) -> bool {
-        self.state.read().own_depths.is_some()
+        let state = self.state.read();
+        state.own_depths.is_some() && state.coverage == Coverage::Complete
     }
 
     /// Returns a queue's recent message rate and its stored bytes, also if this node has no replica of it.

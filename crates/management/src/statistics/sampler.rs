@@ -11,6 +11,7 @@ use types::{GroupId, NodeId, QueueId};
 use super::{
     Statistics, TICK_S,
     depths::Depths,
+    heads::{self, Heads, Position},
     lag,
     memory::QueueMemory,
     news::{Levels, News},
@@ -42,16 +43,17 @@ impl Statistics {
         let (this, first) = (Arc::clone(&self), here.clone());
         // Its only failure is a panic, which the runtime has reported.
         tokio::task::spawn_blocking(move || this.measure(&first, QueueMemory::default())).await.ok();
+        let mut heads = Heads::default();
         loop {
             let now = clock::now().0;
             let next = (now / 1000 / TICK_S + 1) * TICK_S * 1000;
             tokio::time::sleep(Duration::from_millis(next - now)).await;
-            self.count(&here).await;
+            self.count(&here, &mut heads).await;
         }
     }
 
     /// Counts now.
-    async fn count(self: &Arc<Self>, here: &SampledNode) {
+    async fn count(self: &Arc<Self>, here: &SampledNode, heads: &mut Heads) {
         let view = &here.view;
         let tick = clock::now().0 / 1000 / TICK_S;
         let question = StatisticsQuestion { known: self.known(view, tick), groups: missing_groups(view) };
@@ -63,12 +65,18 @@ impl Statistics {
             Some(Other { node, is_all: !question.known.contains(&node), news })
         });
         let others: Vec<Other> = others.collect();
+        let node = view.node_id();
+        let groups = if self.is_starting() { BTreeSet::new() } else { groups_of(&cluster, node) };
+        // With many queues, each blocking step takes some milliseconds. It fails only by a panic, which the runtime has reported.
+        let visited = here.clone();
+        let visiting = tokio::task::spawn_blocking(move || own(&*visited.view, &visited.broker, groups));
+        let Ok(mut own) = visiting.await else { return };
+        heads.refresh(&own.heads, tick, |position| heads::read(&here.broker, position)).await;
+        for (_, queue, levels) in &mut own.levels {
+            levels.head_timestamp = heads.timestamp(*queue);
+        }
         let (this, here) = (Arc::clone(self), here.clone());
-        // With many queues this takes some milliseconds. Its only failure is a panic, which the runtime has reported.
         let counted = tokio::task::spawn_blocking(move || {
-            let node = here.view.node_id();
-            let groups = if this.is_starting() { BTreeSet::new() } else { groups_of(&cluster, node) };
-            let own = own(&*here.view, &here.broker, groups);
             this.measure(&here, own.depths.memory);
             // In the order in which requests take them.
             let machine = here.broker.read_metadata();
@@ -136,12 +144,18 @@ fn own(view: &dyn NodeAccess, broker: &Broker, groups: BTreeSet<u32>) -> Own {
         levels.push((group, queue, Levels::from(stats)));
         depths.add(group, queue, stats);
     });
+    let mut heads = Vec::new();
     for (group, queue, levels) in &mut levels {
+        if levels.ready + levels.unacked > 0
+            && let Some(message) = broker.groups().head_message(*group, *queue)
+        {
+            heads.push(Position { queue: *queue, group: *group, message });
+        }
         add_memory(view, broker, (*group, *queue), levels, &mut depths);
     }
     let members = view.cluster().nodes.iter().map(|node| node.id).collect();
     let (report, clients) = (broker.activity(), broker.client_counts());
-    Own { groups, depths, report, clients, levels, document: view.document(), members }
+    Own { groups, heads, depths, report, clients, levels, document: view.document(), members }
 }
 
 /// Measures a queue's memory, and adds it to that of its kind. Queues that were never used need no lock.

@@ -17,6 +17,7 @@ use super::{
     Ranges, TICK_S,
     coverage::Coverage,
     depths::Depths,
+    heads::Position,
     news::{Levels, News},
     partitions::Partitions,
     rate::AverageRate,
@@ -96,6 +97,8 @@ pub(crate) struct QueueEntry {
 pub(crate) struct Own {
     /// The groups that `levels` covers.
     pub(crate) groups: BTreeSet<u32>,
+    /// The oldest message of each queue that has one.
+    pub(crate) heads: Vec<Position>,
     pub(crate) report: Report,
     pub(crate) clients: [u64; 3],
     pub(crate) levels: Vec<(GroupId, QueueId, Levels)>,
