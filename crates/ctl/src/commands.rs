@@ -9,6 +9,7 @@ mod disks;
 mod links;
 mod migrate;
 mod moves;
+mod queue_type;
 mod recovery;
 mod senders;
 mod status;

@@ -11,7 +11,7 @@ use super::{
         Bindings, Channels, Connections, Consumers, Definitions, Exchanges, Limits, Parameters, Permissions, Policies,
         Queues, TopicPermissions, Users, Vhosts,
     },
-    audit, backup, cluster, disks, links, migrate, moves, senders, status, streams, top,
+    audit, backup, cluster, disks, links, migrate, moves, queue_type, senders, status, streams, top,
 };
 use crate::{
     client::{Client, part},
@@ -315,6 +315,7 @@ fn queues(client: &Client, command: &Queues, format: Format) -> Result<String> {
             client.put(&path(vhost, name), &body)?;
         }
         Queues::Move { name, to, wait, vhost } => return moves::order(client, &path(vhost, name), to, *wait),
+        Queues::SetType(change) => return queue_type::act(client, change),
         Queues::Peek { name, count, vhost } => return senders::peek(client, &path(vhost, name), *count, format),
         Queues::Purge { name, vhost } => client.delete(&format!("{}/contents", path(vhost, name)), None)?,
         Queues::Delete { name, if_unused, if_empty, vhost } => {

@@ -300,6 +300,8 @@ pub(crate) enum Queues {
         #[arg(long, default_value = VHOST)]
         vhost: String,
     },
+    /// Changes the type of durable queues between classic and quorum, while they are in use
+    SetType(super::queue_type::SetType),
     /// Deletes all ready messages in a queue
     Purge {
         name: String,

@@ -14,12 +14,14 @@ use axum::{
     response::IntoResponse,
 };
 use broker_core::NewQueue;
+use metadata::{Command, QueueType, SetQueueType};
 use serde::Deserialize;
 use serde_json::Value;
 use types::{QueueId, ShortStr};
 
 use self::order::QueueSelection;
 use super::{
+    audit::with_detail,
     body::{Body, LenientBool},
     caller::Caller,
     path::Names,
@@ -32,7 +34,7 @@ use crate::{
     listener::Peer,
     outcome::{Failure, Outcome, found, no_content},
     route_table::{
-        Access::{Permitted, User, Vhost},
+        Access::{Administrator, Permitted, User, Vhost},
         Routes,
     },
 };
@@ -55,6 +57,12 @@ pub(crate) struct Unless {
     if_empty: Option<String>,
 }
 
+#[derive(Debug, Deserialize)]
+struct NewType {
+    #[serde(rename = "type")]
+    kind: String,
+}
+
 /// Returns the routes of this file.
 pub(super) fn routes() -> Routes {
     Routes::new("Exchanges, queues and clients")
@@ -71,6 +79,12 @@ pub(super) fn routes() -> Routes {
         .delete(Permitted, "Deletes a queue; `?if-unused=true` and `?if-empty=true` set conditions", delete)
         .at("/queues/{vhost}/{name}/contents")
         .delete(Permitted, "Purges a queue's ready messages", purge)
+        .at("/queues/{vhost}/{name}/type")
+        .put(
+            Administrator,
+            "Changes a durable queue's `type` to `classic` or `quorum`, and keeps its messages",
+            set_type,
+        )
         .at("/queues/{vhost}/{name}/actions")
         .post(Permitted, "Returns 400: queue actions are not supported", act)
 }
@@ -157,6 +171,14 @@ async fn purge(State(app): State<App>, caller: Caller, Names(names): Names<2>) -
     let queue = find(&app, &caller, Access::Read, &names).await?;
     app.broker.purge_queue(queue).await?;
     no_content()
+}
+
+async fn set_type(State(app): State<App>, Names([vhost, name]): Names<2>, Body(new): Body<NewType>) -> Outcome {
+    let Some(queue_type @ (QueueType::Classic | QueueType::Quorum)) = QueueType::parse(new.kind.as_bytes()) else {
+        return Err(Failure::bad_request("type must be classic or quorum"));
+    };
+    app.broker.change(Command::SetQueueType(SetQueueType { vhost, name, queue_type })).await?;
+    with_detail(no_content(), format!("type={}", queue_type.as_str()))
 }
 
 async fn act(State(app): State<App>, caller: Caller, Names(names): Names<2>, Body(order): Body<Value>) -> Outcome {

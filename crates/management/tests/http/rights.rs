@@ -279,6 +279,7 @@ const TABLE: &[(Access, &[&str])] = &[
             "POST /api/cluster/nodes/{node}/{order}",
             "POST /api/cluster/rebalance",
             "PUT /api/cluster/shards",
+            "PUT /api/queues/{vhost}/{name}/type",
             "POST /api/queues/{vhost}/{name}/move",
             "DELETE /api/queues/{vhost}/{name}/move",
             "POST /api/cluster/disks/scrub",

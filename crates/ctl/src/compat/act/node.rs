@@ -1,7 +1,7 @@
 //! Commands that wait for nodes, remove one or switch tracing, and those that need no node, such as `help`.
 
 use std::{
-    thread,
+    env, thread,
     time::{Duration, Instant},
 };
 
@@ -100,8 +100,10 @@ fn trace(context: &Context<'_>, is_on: bool) -> Result<()> {
     Ok(context.client.put(&path, &json!({"tracing": is_on}))?)
 }
 
+/// Prints the version that a node with this environment announces. Deployment tools ask an image that runs no node.
 pub(crate) fn version(_: &Context<'_>) -> Result<Output> {
-    Ok(Output::Text(env!("CARGO_PKG_VERSION").to_owned()))
+    let version = env::var("QUORATE_PRODUCT_VERSION").unwrap_or_else(|_| env!("CARGO_PKG_VERSION").to_owned());
+    Ok(Output::Text(version))
 }
 
 pub(crate) fn help(context: &Context<'_>) -> Result<Output> {
