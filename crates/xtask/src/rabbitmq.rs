@@ -20,8 +20,7 @@ use crate::{cluster::NODES, install, paths, shell};
 const PACKAGE: &str = "rabbitmq-server";
 /// The version that is installed from conda-forge.
 const VERSION: &str = "4.2.5";
-const PLUGINS: &str =
-    "[rabbitmq_management,rabbitmq_stream,rabbitmq_shovel_management,rabbitmq_federation_management].";
+const PLUGINS: &str = "[rabbitmq_management,rabbitmq_prometheus,rabbitmq_stream,rabbitmq_shovel_management,rabbitmq_federation_management].";
 /// The parts of Erlang that the package depends on.
 const ERLANG: &str =
     "base crypto eldap inets mnesia os-mon parsetools public-key runtime-tools ssl syntax-tools tools xmerl";
@@ -29,6 +28,8 @@ const ERLANG: &str =
 const AMQP_PORT: usize = 8771;
 /// Node N serves the management API, if it is enabled, at this port plus N.
 const HTTP_PORT: usize = 18771;
+/// Node N serves Prometheus metrics, if they are enabled, at this port plus N.
+const METRICS_PORT: usize = 18781;
 /// Node N serves the stream protocol, if it is enabled, at this port plus N.
 const STREAM_PORT: usize = 8751;
 /// Node N serves MQTT, if it is enabled, at this port plus N.
@@ -64,7 +65,7 @@ pub struct RabbitMq {
 
 impl RabbitMq {
     /// Starts the nodes with their data in `folder`, one after the other, so that they form one cluster. `has_plugins` enables
-    /// the management API, streams, shovels and federation. The first costs CPU time for each message, so benchmarks leave it out.
+    /// the management API, metrics, streams, shovels and federation. The first costs CPU time for each message, so benchmarks leave it out.
     ///
     /// # Errors
     /// When RabbitMQ cannot be installed, or the cluster does not form.
@@ -146,6 +147,7 @@ impl RabbitMq {
         );
         if self.plugins == Plugins::Usual {
             config += &format!("management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = {}\n", HTTP_PORT + number);
+            config += &format!("prometheus.tcp.ip = 127.0.0.1\nprometheus.tcp.port = {}\n", METRICS_PORT + number);
             config += &format!("stream.listeners.tcp.1 = 127.0.0.1:{}\n", STREAM_PORT + number);
         }
         if let Plugins::Mqtt { prefetch } = self.plugins {
@@ -207,7 +209,10 @@ impl Drop for RabbitMq {
 }
 
 /// Returns the folder of the installation, which is fetched if necessary.
-fn installation() -> Result<PathBuf> {
+///
+/// # Errors
+/// When it cannot be installed.
+pub fn installation() -> Result<PathBuf> {
     if let Some(home) = env::var_os("RABBITMQ_HOME").map(PathBuf::from) {
         ensure!(
             home.join("sbin/rabbitmq-server").is_file(),
@@ -237,7 +242,10 @@ fn search_path(release: &Path) -> String {
 }
 
 /// Unpacks Debian's package and installs only Erlang: installing the package would start a service at the usual ports.
-fn unpack() -> Result<PathBuf> {
+///
+/// # Errors
+/// When a package cannot be downloaded or installed.
+pub fn unpack() -> Result<PathBuf> {
     let cache = paths::cache()?.join("rabbitmq");
     let releases = cache.join("usr/lib/rabbitmq/lib");
     if !releases.exists() || shell::which("epmd").is_none() {
