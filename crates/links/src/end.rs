@@ -3,7 +3,7 @@
 
 mod amqp091;
 mod amqp10;
-mod dial;
+pub(crate) mod dial;
 mod local;
 pub(crate) mod remote;
 mod shared;
@@ -17,12 +17,12 @@ use sha2::{Digest, Sha256};
 use tokio::time::timeout;
 use types::{FieldTable, ShortStr};
 
-pub(crate) use self::shared::Pool;
 use self::{
     local::Local,
     remote::{EndWire, Remote, WireSettings},
     shared::Shared,
 };
+pub(crate) use self::{local::local_client, shared::Pool};
 use crate::{
     run::Link,
     spec::{Protocol, Role},

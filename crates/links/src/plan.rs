@@ -39,6 +39,17 @@ pub(crate) struct Planned {
     pub(crate) demand: Option<(GroupId, QueueId)>,
     /// Chooses the group on whose leader any other link runs.
     pub(crate) hash: u64,
+    /// Set for a shovel.
+    parsed: Option<Arc<ParsedShovel>>,
+}
+
+/// A shovel's stored texts with their meaning. Planning holds the metadata's lock, so it parses only what has changed.
+#[derive(Debug, PartialEq)]
+struct ParsedShovel {
+    value: String,
+    start_text: Option<String>,
+    start: Option<Start>,
+    spec: Result<Arc<Spec>, String>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -110,14 +121,7 @@ impl Planner<'_> {
         let mut upstreams = Vec::new();
         for parameter in parameters {
             match Component::parse(parameter.component.as_bytes()) {
-                Some(component @ Component::Shovel) => {
-                    let definition = Definition { vhost: vhost.clone(), component, name: parameter.name.clone() };
-                    let (vhost, name) = (definition.vhost.to_string(), definition.name.to_string());
-                    let spec = shovel::read(&name, &parsed(parameter.value)).map(|(spec, _)| spec);
-                    let id =
-                        LinkId { vhost, kind: Kind::Shovel, name, upstream: String::new(), variant: String::new() };
-                    self.add(id, definition.start_record(self.machine), definition, || spec)?;
-                }
+                Some(Component::Shovel) => self.add_shovel(parameter)?,
                 Some(Component::Upstream) => upstreams.push(parameter.name),
                 Some(Component::UpstreamSet) | None => {}
             }
@@ -126,6 +130,29 @@ impl Planner<'_> {
             return Some(());
         }
         self.add_federation(vhost, &upstreams)
+    }
+
+    fn add_shovel(&mut self, parameter: &ParameterRef<'_>) -> Option<()> {
+        let ParameterRef { vhost, name, value, .. } = *parameter;
+        let definition = Definition { vhost: vhost.clone(), component: Component::Shovel, name: name.clone() };
+        let id = LinkId {
+            vhost: vhost.to_string(),
+            kind: Kind::Shovel,
+            name: name.to_string(),
+            upstream: String::new(),
+            variant: String::new(),
+        };
+        let start_text = definition.start_text(self.machine);
+        let shovel = match self.earlier.links.get(&id).and_then(|earlier| earlier.parsed.as_ref()) {
+            Some(known) if known.value == value && known.start_text.as_deref() == start_text => Arc::clone(known),
+            _ => Arc::new(ParsedShovel {
+                value: value.to_owned(),
+                start_text: start_text.map(str::to_owned),
+                start: definition.start_record(self.machine),
+                spec: shovel::read(&id.name, &parsed(value)).map(|(spec, _)| Arc::new(spec)),
+            }),
+        };
+        self.add(id, shovel.start.clone(), definition, Some(&shovel), || shovel.spec.clone())
     }
 
     fn add_federation(&mut self, vhost: &ShortStr, upstreams: &[&ShortStr]) -> Option<()> {
@@ -142,8 +169,8 @@ impl Planner<'_> {
                         one.member.overrides.get(kind.name()).and_then(Value::as_str).unwrap_or_default().to_owned();
                     let upstream = one.member.upstream.to_string();
                     let id = LinkId { vhost: vhost.to_string(), kind, name: name.to_string(), upstream, variant };
-                    self.add(id, one.start.clone(), one.definition.clone(), || {
-                        one.upstream.as_ref().map(link).map_err(String::clone)
+                    self.add(id, one.start.clone(), one.definition.clone(), None, || {
+                        one.upstream.as_ref().map(link).map(Arc::new).map_err(String::clone)
                     })?;
                 }
                 Some(())
@@ -166,10 +193,12 @@ impl Planner<'_> {
         id: LinkId,
         start: Option<Start>,
         definition: Definition,
-        spec: impl FnOnce() -> Result<Spec, String>,
+        parsed: Option<&Arc<ParsedShovel>>,
+        spec: impl FnOnce() -> Result<Arc<Spec>, String>,
     ) -> Option<()> {
         self.steps = self.steps.checked_sub(1)?;
-        let is_new = !self.earlier.links.contains_key(&id);
+        let earlier = self.earlier.links.get(&id);
+        let is_new = earlier.is_none();
         if is_new && self.new.len() >= self.room {
             self.is_truncated = true;
             return Some(());
@@ -178,16 +207,16 @@ impl Planner<'_> {
             (Some(setting), Some(start)) if !start.owner.is_administrator(self.machine) => {
                 Err(format!("an administrator has to start a link that has {setting}"))
             }
-            _ => Ok(Arc::new(spec)),
+            _ => Ok(spec),
         });
         let demand = spec.as_ref().ok().filter(|spec| spec.is_on_demand).and_then(|spec| {
             let Target::Queue { queue, .. } = &spec.target else { return None };
             let queue = self.machine.queue(spec.to.local_vhost()?.as_bytes(), queue.name.as_bytes())?;
             Some((queue.address(), queue.id))
         });
-        let hash = stable_hash(&id);
+        let hash = earlier.map_or_else(|| stable_hash(&id), |earlier| earlier.hash);
         let links = if is_new { &mut self.new } else { &mut self.kept };
-        links.insert(id, Planned { definition, start, spec, demand, hash });
+        links.insert(id, Planned { definition, start, spec, demand, hash, parsed: parsed.cloned() });
         Some(())
     }
 }

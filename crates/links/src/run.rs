@@ -7,6 +7,7 @@ mod reader;
 mod resume;
 mod saver;
 mod slot;
+pub(crate) mod stream_copy;
 
 use std::{
     sync::{Arc, OnceLock},
@@ -91,10 +92,19 @@ impl Link {
         self.definition.progress(&self.node.broker.read_metadata(), self.course())
     }
 
+    /// Moves messages until it is ordered to end. Returns whether it has reached its limit before.
+    async fn forward(&self, control: &Control) -> bool {
+        if let Ok(Some(pair)) = stream_copy::Pair::of(&self.spec) {
+            pair.run(self, control).await;
+            return false;
+        }
+        Box::pin(Pump::new(self, control).run()).await
+    }
+
     /// Runs until it is ordered to end.
     pub(crate) async fn run(self, control: &Control) {
         let mut backlog = Backlog::Keep;
-        if !self.start.is_stopped && control.order() == Order::Run && Box::pin(Pump::new(&self, control).run()).await {
+        if !self.start.is_stopped && control.order() == Order::Run && self.forward(control).await {
             backlog = Backlog::Discard;
             info!(
                 vhost = self.id.vhost,

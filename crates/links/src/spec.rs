@@ -18,6 +18,8 @@ pub(crate) struct Spec {
     pub(crate) is_on_demand: bool,
     /// A queue at the destination that it declares passively each second, so that it does not expire.
     pub(crate) kept_alive: Option<ShortStr>,
+    /// The limit of that queue, which it must not exceed.
+    pub(crate) length_limit: Option<LengthLimit>,
     pub(crate) to: Endpoint,
     pub(crate) target: Target,
     /// Unset if messages that no queue takes are dropped.
@@ -37,6 +39,12 @@ pub(crate) enum Role {
     Destination,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct LengthLimit {
+    pub(crate) messages: Option<u64>,
+    pub(crate) bytes: Option<u64>,
+}
+
 /// The nodes of one cluster, at least one, of which the link uses any.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Endpoint {
@@ -49,6 +57,8 @@ pub(crate) enum Protocol {
     Amqp091,
     Amqp10,
     Local,
+    /// RabbitMQ's stream protocol.
+    Stream,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -134,8 +144,12 @@ impl Endpoint {
 }
 
 impl Protocol {
-    pub(crate) const ALL: [(&str, Protocol); 3] =
-        [("amqp091", Protocol::Amqp091), ("amqp10", Protocol::Amqp10), ("local", Protocol::Local)];
+    pub(crate) const ALL: [(&str, Protocol); 4] = [
+        ("amqp091", Protocol::Amqp091),
+        ("amqp10", Protocol::Amqp10),
+        ("local", Protocol::Local),
+        ("stream", Protocol::Stream),
+    ];
 
     pub(crate) fn name(self) -> &'static str {
         Self::ALL.iter().find(|(_, protocol)| *protocol == self).expect("each protocol has a name").0
@@ -154,6 +168,10 @@ impl Spec {
     pub(crate) fn privileged_setting(&self) -> Option<&'static str> {
         if self.from.uris.iter().chain(&*self.to.uris).any(Uri::names_files) {
             return Some("cacertfile, certfile or keyfile");
+        }
+        // It reads the local stream and changes its offsets without a client.
+        if [self.from.protocol, self.to.protocol].contains(&Protocol::Stream) {
+            return Some("the protocol stream");
         }
         matches!(self.target, Target::Queue { keeps_routing: true, .. }).then_some("dest-keep-routing")
     }

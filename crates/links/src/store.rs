@@ -11,7 +11,7 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 use types::ShortStr;
 
-use crate::{Component, secrets};
+use crate::{Component, run::stream_copy::Checkpoint, secrets};
 
 const START: &str = "start";
 const PROGRESS: &str = "progress";
@@ -68,6 +68,9 @@ pub(crate) struct Progress {
     /// Identifies the stream in which the offset counts. Records of data format 3 lack it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) stream: Option<StreamIdentity>,
+    /// The state of a shovel that uses the stream protocol.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) stream_copy: Option<Checkpoint>,
 }
 
 /// Tells a stream from another one of the same name (ADR 0065).
@@ -173,6 +176,11 @@ impl Definition {
         self.read(machine, START).filter(|start: &Start| start.value_sha256 == sha256(value))
     }
 
+    /// Returns the record of its last start as it is stored.
+    pub(crate) fn start_text<'a>(&self, machine: &'a Machine) -> Option<&'a str> {
+        self.text(machine, START)
+    }
+
     /// Returns its progress on this course.
     pub(crate) fn progress(&self, machine: &Machine, course: u64) -> Progress {
         let stored: Progress = self.read(machine, PROGRESS).unwrap_or_default();
@@ -209,9 +217,11 @@ impl Definition {
     }
 
     fn read<T: DeserializeOwned>(&self, machine: &Machine, record: &str) -> Option<T> {
-        let text =
-            machine.parameter(self.vhost.as_bytes(), self.component_of(record).as_bytes(), self.name.as_bytes())?;
-        serde_json::from_str(text).ok()
+        serde_json::from_str(self.text(machine, record)?).ok()
+    }
+
+    fn text<'a>(&self, machine: &'a Machine, record: &str) -> Option<&'a str> {
+        machine.parameter(self.vhost.as_bytes(), self.component_of(record).as_bytes(), self.name.as_bytes())
     }
 
     async fn write(&self, broker: &Broker, record: &str, value: &impl Serialize) -> Result<(), AdminError> {

@@ -29,6 +29,8 @@ use crate::{
 
 /// The interval at which leaders and the demand of consumers are looked at.
 const INTERVAL: Duration = Duration::from_millis(100);
+/// With thousands of links the interval grows up to this, so that looking takes no more time than planning may.
+const INTERVAL_MAX: Duration = Duration::from_millis(500);
 /// Planning takes at most one part in this many of the time.
 const PLAN_TIME_SHARE: u32 = 20;
 /// The time that a link's last owner gets for returning its messages, even if it cannot be asked for its claim.
@@ -89,9 +91,11 @@ impl Links {
                 earlier = Some(std::mem::replace(&mut plan, self.replan().await));
                 plan_at = begin + (begin.elapsed() * PLAN_TIME_SHARE).min(2 * TAKEOVER_DELAY);
             }
+            let begin = Instant::now();
             let is_idle = self.reconcile(&plan, earlier.as_deref());
+            let interval = (begin.elapsed() * PLAN_TIME_SHARE).clamp(INTERVAL, INTERVAL_MAX);
             let next = async {
-                sleep(INTERVAL).await;
+                sleep(interval).await;
                 if is_idle && changes.changed().await.is_ok() {
                     changes.mark_changed();
                 }

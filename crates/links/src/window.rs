@@ -122,6 +122,13 @@ impl Window {
         self.entries.push_back(Entry { delivery, offset, is_held: true, state });
     }
 
+    /// Returns the size of the next message's body. Unit: bytes.
+    pub(crate) fn next_body_bytes(&self) -> Option<u64> {
+        let mut rest = self.entries.iter().skip(self.next.saturating_sub(self.removed));
+        let next = rest.find(|entry| entry.state == State::Waiting)?;
+        next.delivery.stored.message.body.len().try_into().ok()
+    }
+
     /// Returns the next message, which the caller has to publish.
     pub(crate) fn next_to_send(&mut self) -> Option<&Delivery> {
         self.next = self.next.max(self.removed);

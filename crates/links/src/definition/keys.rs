@@ -126,7 +126,7 @@ impl<'a> Keys<'a> {
         self.checked.warnings.extend(ignored.map(|name| format!("'{name:.40}' in {key} has no effect")));
         let endpoint = match protocol {
             Protocol::Local => Endpoint::local(&uris[0].vhost),
-            Protocol::Amqp091 | Protocol::Amqp10 => Endpoint { uris: uris.into(), protocol },
+            Protocol::Amqp091 | Protocol::Amqp10 | Protocol::Stream => Endpoint { uris: uris.into(), protocol },
         };
         self.checked.local_vhosts.extend(endpoint.local_vhost().cloned());
         Ok(endpoint)

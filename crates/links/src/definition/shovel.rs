@@ -7,7 +7,10 @@ use serde_json::Value;
 use types::ShortStr;
 
 use super::{Checked, Keys, keys::Read};
-use crate::spec::{Edits, Limit, Protocol, Queue, Source, Spec, Target};
+use crate::{
+    run::stream_copy::Pair,
+    spec::{Edits, LengthLimit, Limit, Protocol, Queue, Source, Spec, Target},
+};
 
 /// RabbitMQ's keys that have no effect, or none with some protocols or kinds of ends.
 const KNOWN: [&str; 21] = [
@@ -39,7 +42,7 @@ pub(crate) fn read(name: &str, value: &Value) -> Read<(Spec, Checked)> {
     let protocols = (keys.choice("src-protocol", &Protocol::ALL)?, keys.choice("dest-protocol", &Protocol::ALL)?);
     let prefetch = keys.or_older("src-prefetch-count");
     let delay_s = keys.number("reconnect-delay", u32::MAX)?.unwrap_or(5);
-    let spec = Spec {
+    let mut spec = Spec {
         from: keys.endpoint("src-uri", protocols.0)?,
         to: keys.endpoint("dest-uri", protocols.1)?,
         source: source(&mut keys, protocols.0)?,
@@ -49,6 +52,7 @@ pub(crate) fn read(name: &str, value: &Value) -> Read<(Spec, Checked)> {
         prefetch: keys.prefetch(prefetch)?,
         is_on_demand: keys.flag("src-on-demand")?,
         kept_alive: keys.name("dest-keep-alive")?,
+        length_limit: length_limit(&mut keys)?,
         is_mandatory: keys.is_on_confirm()?,
         reconnect_delay: (delay_s > 0).then(|| Duration::from_secs(delay_s.into())),
         shares_connection: keys.flag("share-connection")?,
@@ -58,7 +62,14 @@ pub(crate) fn read(name: &str, value: &Value) -> Read<(Spec, Checked)> {
     if matches!(spec.limit, Limit::Count(_)) && value["ack-mode"] == "no-ack" {
         return Err("Cannot specify 'no-ack' and numerical 'delete-after'".to_owned());
     }
+    if spec.length_limit.is_some() && spec.kept_alive.is_none() {
+        let Target::Queue { queue, .. } = &spec.target else {
+            return Err("dest-max-length and dest-max-length-bytes need dest-queue or dest-keep-alive".to_owned());
+        };
+        spec.kept_alive = Some(queue.name.clone());
+    }
     check_combinations(&spec)?;
+    Pair::of(&spec)?;
     Ok((spec, keys.finish(&KNOWN)?))
 }
 
@@ -125,6 +136,12 @@ fn limit(keys: &mut Keys<'_>) -> Read<Limit> {
             .choice(key, &[("never", Limit::Never), ("queue-length", Limit::QueueLength)])
             .map_err(|why| why + ", or a number"),
     }
+}
+
+fn length_limit(keys: &mut Keys<'_>) -> Read<Option<LengthLimit>> {
+    let messages = keys.number("dest-max-length", u64::MAX)?;
+    let bytes = keys.number("dest-max-length-bytes", u64::MAX)?;
+    Ok((messages.is_some() || bytes.is_some()).then_some(LengthLimit { messages, bytes }))
 }
 
 fn edits(keys: &mut Keys<'_>) -> Read<Edits> {

@@ -110,6 +110,7 @@ impl Upstream {
             prefetch: self.prefetch,
             is_on_demand: false,
             kept_alive: None,
+            length_limit: None,
             shares_connection: false,
             to: Endpoint::local(vhost),
             target,

@@ -19,7 +19,7 @@ use crate::{
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Logs in at one of the URIs, which are tried in turn from a random one on.
-pub(super) async fn any<'a, T, F>(uris: &'a [Uri], log_in: impl Fn(&'a Uri) -> F) -> Result<T, Error>
+pub(crate) async fn any<'a, T, F>(uris: &'a [Uri], log_in: impl Fn(&'a Uri) -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<T, Error>>,
 {
@@ -35,7 +35,7 @@ where
     Err(Error::Lost(why))
 }
 
-pub(super) async fn connect(link: &Link, uri: &Uri) -> Result<Box<dyn Socket>, Error> {
+pub(crate) async fn connect(link: &Link, uri: &Uri) -> Result<Box<dyn Socket>, Error> {
     match &link.node.environment.network {
         Some(network) => network.connect(&uri.host, uri.port).await.map_err(Error::lost),
         None => Ok(Box::new(connect_tcp(link, uri).await?)),

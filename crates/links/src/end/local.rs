@@ -1,11 +1,8 @@
-//! An end in this cluster: a client without a socket, for which rights, limits and alarms hold as for any other.
+//! An end in this cluster: a client without a socket, which has the rights and limits of the link's owner.
 
 mod results;
 
-use std::{
-    net::{Ipv4Addr, SocketAddr},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use broker_core::{
     Client, ClientEvent, Connection, LoginProtocol, ProtocolLabel,
@@ -43,17 +40,20 @@ pub(super) struct Local {
     is_closing: bool,
 }
 
+/// Returns a client that has begun to log in with the rights of the link's owner.
+pub(crate) fn local_client(link: &Link) -> Client {
+    let mut client = Client::direct(&link.node.broker, PROTOCOL);
+    let user = match &link.start.owner {
+        Owner::Operator => None,
+        Owner::User(name) => Some(ShortStr::truncated(name)),
+    };
+    client.log_in_for_link(user.as_ref(), &client_properties(&link.id.to_string()));
+    client
+}
+
 impl Local {
     pub(super) fn new(link: &Link, vhost: &ShortStr) -> Self {
-        // Connections are named by their addresses, so each gets a pair of its own.
-        let address = || SocketAddr::from((Ipv4Addr::LOCALHOST, rand::random()));
-        let mut client = Client::new(&link.node.broker, PROTOCOL, address(), address());
-        let user = match &link.start.owner {
-            Owner::Operator => None,
-            Owner::User(name) => Some(ShortStr::truncated(name)),
-        };
-        client.log_in_for_link(user.as_ref(), &client_properties(&link.id.to_string()));
-        let (connection, results) = (Connection::new(client), Results::default());
+        let (connection, results) = (Connection::new(local_client(link)), Results::default());
         Local {
             link: link.clone(),
             vhost: vhost.clone(),

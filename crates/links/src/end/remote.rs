@@ -77,7 +77,7 @@ impl<'a> WireSettings<'a> {
     pub(crate) fn open(self, protocol: Protocol) -> Box<dyn EndWire> {
         match protocol {
             Protocol::Amqp10 => Box::new(Amqp10::new(self)),
-            Protocol::Amqp091 | Protocol::Local => Box::new(Amqp091::new(self)),
+            Protocol::Amqp091 | Protocol::Local | Protocol::Stream => Box::new(Amqp091::new(self)),
         }
     }
 }

@@ -1,6 +1,9 @@
 //! The state that a link's task shares with the supervisor: orders and demand go in, and the status comes out.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::{
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
 use parking_lot::Mutex;
 use replication::{Groups, clock};
@@ -8,10 +11,12 @@ use tokio::sync::Notify;
 use tracing::{info, warn};
 use types::{GroupId, QueueId};
 
-use crate::{Activity, LinkId, State, plan::Planned};
+use crate::{Activity, Kind, LinkId, State, plan::Planned};
 
 /// The longest reason that is kept, since other brokers write parts of it. Unit: characters.
 const REASON_MAX: usize = 1000;
+/// The time for which a `basic.get` counts as a consumer. The messages that come meanwhile wait for the next poll.
+const POLL_DEMAND: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Order {
@@ -71,7 +76,7 @@ impl Control {
     /// Returns whether the destination's consumers want messages: from when their queue is empty until a prefetch of
     /// messages waits in it.
     pub(crate) fn update_demand(&self, groups: &dyn Groups) -> bool {
-        let backlog = self.demand.and_then(|(group, queue)| groups.backlog_of_consumers(group, queue));
+        let backlog = self.backlog_of_readers(groups);
         let had_demand = self.has_demand.load(Ordering::Relaxed);
         let has_demand = backlog.is_some_and(|ready| ready == 0 || (had_demand && ready < self.prefetch.into()));
         if has_demand != had_demand {
@@ -79,6 +84,16 @@ impl Control {
             self.wake.notify_one();
         }
         has_demand
+    }
+
+    /// Returns the ready messages of the destination queue, if a client reads from it.
+    fn backlog_of_readers(&self, groups: &dyn Groups) -> Option<u64> {
+        let (group, queue) = self.demand?;
+        match groups.backlog_of_consumers(group, queue) {
+            // Queue federation ignores `basic.get`, as in RabbitMQ.
+            None if self.id.kind == Kind::Shovel => groups.backlog_of_pollers(group, queue, POLL_DEMAND),
+            backlog => backlog,
+        }
     }
 
     /// Sets the state, and logs failures and the recovery from them.

@@ -1,6 +1,7 @@
 //! The loop that takes a link's messages from its source to its destination. Each end fails and comes back by itself.
 
 mod handover;
+mod headroom;
 mod report;
 mod sharing;
 mod source;
@@ -11,6 +12,7 @@ use broker_core::{TimeSlice, request::ForwardId};
 use metrics::Counter;
 use tokio::time::{Instant, sleep_until, timeout};
 
+use self::headroom::Headroom;
 use super::{
     Control, Link, Order,
     memory::Account,
@@ -39,6 +41,7 @@ pub(super) struct Pump<'a> {
     source: Slot<Reader>,
     destination: Slot<End>,
     window: Window,
+    headroom: Headroom,
     saver: Saver,
     bindings: BindingWatch,
     /// Set while the source is known not to be a stream, because it has refused an offset.
@@ -69,6 +72,7 @@ impl<'a> Pump<'a> {
             source: Slot::new(link),
             destination: Slot::new(link),
             window: Window::new(),
+            headroom: Headroom::default(),
             saver: Saver::new(link),
             bindings: BindingWatch::new(link),
             is_offset_refused: false,
@@ -150,6 +154,11 @@ impl<'a> Pump<'a> {
                         last_return = Some(route);
                     }
                 }
+                Event::Depth { messages, .. } => {
+                    if let Some(limit) = self.link.spec.length_limit {
+                        self.headroom.answered(limit, messages);
+                    }
+                }
                 Event::Blocked(reason) => self.alarm = reason,
                 _ => {}
             }
@@ -160,6 +169,7 @@ impl<'a> Pump<'a> {
         let refusal = if let Error::Refused { text, .. } = &error { Some(&**text) } else { None };
         let has_suspects = refusal.is_some() && self.window.in_flight() > 1;
         self.window.destination_lost(refusal);
+        self.headroom = Headroom::default();
         (self.alarm, self.retry_at) = (None, None);
         if has_suspects {
             self.destination.reopen(self.link, Duration::ZERO);
@@ -208,12 +218,7 @@ impl<'a> Pump<'a> {
         if self.tick_at <= now {
             self.tick_at = now + TICK;
             self.source.get().into_iter().for_each(|reader| reader.probe(self.link));
-            if let Some(queue) = &self.link.spec.kept_alive
-                && self.alarm.is_none()
-                && let Some(end) = self.destination.get()
-            {
-                end.requests().call(crate::setup::inspect(queue));
-            }
+            self.inspect_destination();
             self.saver.save(self.link, 0);
             self.window.trim();
             self.make_way();
@@ -246,12 +251,30 @@ impl<'a> Pump<'a> {
         }
     }
 
+    /// Declares the destination queue passively, which keeps it from expiring and returns its length.
+    fn inspect_destination(&mut self) {
+        let (Some(queue), Some(end)) = (&self.link.spec.kept_alive, self.destination.get()) else { return };
+        if self.alarm.is_some() {
+            return;
+        }
+        if self.link.spec.length_limit.is_none() || self.headroom.ask(self.window.in_flight()) {
+            end.requests().call(crate::setup::inspect(queue));
+        }
+    }
+
     fn send(&mut self) {
         let Some(requests) = self.destination.get().map(End::requests) else { return };
-        while requests.can_publish()
-            && let Some(delivery) = self.window.next_to_send()
-        {
+        while requests.can_publish() {
+            let bytes = self.link.spec.length_limit.and_then(|_| self.window.next_body_bytes());
+            if bytes.is_some_and(|bytes| !self.headroom.admits(bytes)) {
+                if !self.headroom.is_full() {
+                    self.inspect_destination();
+                }
+                break;
+            }
+            let Some(delivery) = self.window.next_to_send() else { break };
             requests.publish(&delivery.stored, delivery.id);
+            self.headroom.sent(bytes.unwrap_or(0));
         }
         if self.window.awaits_retry() && self.retry_at.is_none() {
             self.retry_at = Some(Instant::now() + self.retry_delay);

@@ -38,6 +38,9 @@ impl Pump<'_> {
                 State::Blocked,
                 Some("the destination rejects messages: a queue is full, or has no majority".to_owned()),
             ),
+            _ if self.headroom.is_full() && !self.window.is_empty() => {
+                (State::Blocked, Some("the destination queue has no room within its length limit".to_owned()))
+            }
             _ if is_reading && self.destination.get().is_some() => (State::Running, None),
             // It stays as it is until it is known whether the new connection works.
             _ => {

@@ -11,7 +11,10 @@ impl Pump<'_> {
     pub(super) fn make_way(&mut self) {
         // An alarm of this cluster blocks the other links too.
         let has_remote_alarm = self.alarm.is_some() && self.link.spec.to.local_vhost().is_none();
-        let is_stuck = self.window.obstacle().is_some() || self.destination.error.is_some() || has_remote_alarm;
+        let is_stuck = self.window.obstacle().is_some()
+            || self.destination.error.is_some()
+            || has_remote_alarm
+            || self.headroom.is_full();
         if !is_stuck || self.has_room() {
             return;
         }
