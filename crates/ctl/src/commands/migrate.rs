@@ -1,18 +1,29 @@
-//! `quorate ctl migrate`: moves a running RabbitMQ to this cluster, or back (ADR 0059).
+//! `quorate ctl migrate`: moves a running RabbitMQ to this cluster, or back (ADRs 0059, 0072).
 //!
 //! A migration is one shovel for each queue and stream. All its state is in this cluster, so every command
 //! can be interrupted and repeated, on any machine.
 
 mod copied;
+mod copy;
+mod count;
 mod definitions;
+mod delays;
+mod differences;
 mod expiry;
+mod fifo;
+mod finish;
+mod holds;
 mod old;
+mod parameter;
 mod plan;
+mod policies;
 mod shovels;
+mod skipped;
 mod status;
 mod streams;
 
 use std::{
+    sync::atomic::{AtomicBool, Ordering},
     thread,
     time::{Duration, Instant},
 };
@@ -22,7 +33,8 @@ use clap::Subcommand;
 
 use self::{
     old::{Old, Options},
-    shovels::{Direction, Phase},
+    shovels::Phase,
+    skipped::Skipped,
     status::Status,
 };
 use crate::{client::Client, output::Format, terminal};
@@ -31,6 +43,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The time for which a migration has to look complete. RabbitMQ's statistics and the shovels' view of their queues are
 /// each about 5 s old.
 const SETTLE_TIME: Duration = Duration::from_secs(12);
+/// The number of requests in flight when there is one for each queue.
+const PARALLEL_REQUESTS: usize = 16;
 
 #[derive(Clone, Debug, Subcommand)]
 pub(crate) enum Migrate {
@@ -40,7 +54,7 @@ pub(crate) enum Migrate {
     Start(Options),
     /// Shows the progress, and who is still connected to the cluster that is being left
     Status(Options),
-    /// Moves all remaining messages, waits until all clients have left, and removes the migration's shovels
+    /// Moves all remaining messages, waits until all clients have left, counts both sides, and removes the migration's shovels
     Finish {
         #[command(flatten)]
         options: Options,
@@ -60,6 +74,12 @@ struct Migration<'a> {
     new: &'a Client,
     old: Old,
     vhost: Option<&'a str>,
+    skipped: Skipped,
+    restarts_delays: bool,
+    /// Set if this cluster takes the policy key `max-priority`.
+    can_keep_order: bool,
+    /// Set if a node of this cluster has refused the newer keys of shovels.
+    has_older_nodes: AtomicBool,
 }
 
 pub(super) fn act(client: &Client, command: &Migrate, format: Format) -> Result<String> {
@@ -68,7 +88,16 @@ pub(super) fn act(client: &Client, command: &Migrate, format: Format) -> Result<
     | Migrate::Status(options)
     | Migrate::Back(options)
     | Migrate::Finish { options, .. }) = command;
-    let migration = Migration { new: client, old: Old::connect(options)?, vhost: options.vhost.as_deref() };
+    let vhost = options.vhost.as_deref();
+    let migration = Migration {
+        new: client,
+        old: Old::connect(options)?,
+        vhost,
+        skipped: Skipped::load(client, vhost, &options.skip)?,
+        can_keep_order: fifo::is_available(&client.get("feature-flags")?),
+        restarts_delays: options.restart_delays,
+        has_older_nodes: AtomicBool::new(false),
+    };
     migration.check_clusters()?;
     match command {
         Migrate::Plan(_) => migration.plan(format),
@@ -77,13 +106,41 @@ pub(super) fn act(client: &Client, command: &Migrate, format: Format) -> Result<
             migration.begin(Phase::OnDemand, "Move the consumers to this cluster, then the publishers")
         }
         Migrate::Back(_) => migration.begin(Phase::Back, "Move the consumers to RabbitMQ, then the publishers"),
-        Migrate::Finish { wait, ignore_clients, .. } => migration.finish(Duration::from_secs(*wait), *ignore_clients),
+        Migrate::Finish { wait, ignore_clients, .. } => {
+            migration.finish(Duration::from_secs(*wait), *ignore_clients, format)
+        }
     }
 }
 
 impl Migration<'_> {
     fn includes(&self, vhost: &serde_json::Value) -> bool {
         self.vhost.is_none_or(|only| vhost == only)
+    }
+
+    /// Returns whether a queue's messages are moved.
+    fn moves(&self, queue: &serde_json::Value) -> bool {
+        self.includes(&queue["vhost"]) && definitions::why_left(queue, &self.skipped).is_none()
+    }
+
+    fn has_older_nodes(&self) -> bool {
+        self.has_older_nodes.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether a status is the first sign of an older node, so that the shovels have to be defined again.
+    fn note_older_nodes(&self, status: &Status) -> bool {
+        let is_news = !self.has_older_nodes() && status.has_problem(parameter::UNKNOWN_KEY);
+        if is_news {
+            self.use_older_keys();
+        }
+        is_news
+    }
+
+    fn use_older_keys(&self) {
+        self.has_older_nodes.store(true, Ordering::Relaxed);
+        terminal::complain(
+            "Warning: this cluster has nodes of an older version. Until they are upgraded, each queue needs its own \
+             connection, and neither length limits nor the order of classic queues are protected.",
+        );
     }
 
     /// Returns the definitions of the old cluster and of the new one.
@@ -94,6 +151,9 @@ impl Migration<'_> {
     fn check_clusters(&self) -> Result<()> {
         // A node of an older version does not know this path, and would store the shovels without running them.
         self.new.get("quorate/links?columns=name")?;
+        if self.new.post_for("definitions-check", &parameter::probe())?.to_string().contains(parameter::UNKNOWN_KEY) {
+            self.use_older_keys();
+        }
         let other = self.old.get(shovels::CLUSTER_ID).ok();
         ensure!(other != Some(self.new.get(shovels::CLUSTER_ID)?), "--from names this cluster itself");
         self.vhost.map(|vhost| self.old.get(&format!("vhosts/{}", crate::client::part(vhost)))).transpose()?;
@@ -103,7 +163,8 @@ impl Migration<'_> {
     fn begin(&self, phase: Phase, advice: &str) -> Result<String> {
         let synced = self.sync(phase)?;
         // Clients go on declaring queues while this command runs. Those are left to the next `start`, or to `finish`.
-        let current = || self.status_of(phase.direction()).map(|status| status.restricted_to(&synced.queues));
+        let current =
+            || self.status_of(phase.direction(), &synced.delays).map(|status| status.restricted_to(&synced.queues));
         let (mut status, begin) = (current()?, Instant::now());
         // A shovel shows the error of an earlier command until it has tried again.
         while (status.is_starting() && begin.elapsed() < 5 * SETTLE_TIME)
@@ -112,49 +173,27 @@ impl Migration<'_> {
             thread::sleep(POLL_INTERVAL / 4);
             status = current()?;
         }
+        if self.note_older_nodes(&status) {
+            return self.begin(phase, advice);
+        }
         if let Some(trouble) = status.trouble() {
-            bail!("{trouble}. Fix that, and run the command again; `migrate status` lists all queues");
+            bail!(
+                "{trouble}. The other queues are being moved. Fix that and run the command again, or leave the queue \
+                 out with --skip; `migrate status` lists all queues"
+            );
         }
         Ok(format!(
             "Queues and streams being moved: {}. {advice}, and run `quorate ctl migrate finish`.\n",
             synced.queues.len()
         ))
     }
+}
 
-    fn finish(&self, wait: Duration, ignores_clients: bool) -> Result<String> {
-        let direction = self.direction()?;
-        let phase = if direction == Direction::Back { Phase::Back } else { Phase::Drain };
-        self.sync(phase)?;
-        let (begin, mut busy_at, mut synced_at, mut shown) =
-            (Instant::now(), Instant::now(), Instant::now(), String::new());
-        loop {
-            let status: Status = self.status_of(direction)?;
-            let obstacle = status.obstacle(ignores_clients);
-            if let Some(obstacle) = &obstacle {
-                ensure!(
-                    begin.elapsed() < wait,
-                    "the migration is not finished: {obstacle}. The shovels go on; run `migrate finish` again"
-                );
-                busy_at = Instant::now();
-            }
-            let line =
-                format!("{}: {}", status.total(), obstacle.as_deref().unwrap_or("checking that nothing more comes"));
-            if line != shown {
-                terminal::complain(&line);
-                shown = line;
-            }
-            // Queues may have been declared or deleted meanwhile.
-            let is_settled = busy_at.elapsed() >= SETTLE_TIME;
-            if is_settled || (status.trouble().is_some() && synced_at.elapsed() >= SETTLE_TIME) {
-                if !self.sync(phase)?.has_changed && is_settled {
-                    self.remove_shovels()?;
-                    return Ok(
-                        "All queues and streams of the plan are moved. The migration's shovels and their password are deleted.\n".to_owned()
-                    );
-                }
-                (busy_at, synced_at) = (Instant::now(), Instant::now());
-            }
-            thread::sleep(POLL_INTERVAL);
-        }
-    }
+/// Makes a request for each item, several at a time.
+fn in_parallel<T: Sync>(items: &[T], request: impl Fn(&T) -> Result<()> + Sync) -> Result<()> {
+    let shares = items.chunks(items.len().div_ceil(PARALLEL_REQUESTS).max(1));
+    thread::scope(|scope| {
+        let workers: Vec<_> = shares.map(|share| scope.spawn(|| share.iter().try_for_each(&request))).collect();
+        workers.into_iter().try_for_each(|worker| worker.join().expect("a request does not panic"))
+    })
 }

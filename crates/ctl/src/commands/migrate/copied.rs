@@ -50,23 +50,24 @@ impl Migration<'_> {
     /// Records the items of `wanted` that this cluster has.
     pub(super) fn record_copied(&self, wanted: &Value) -> Result<()> {
         let new = self.new.clone().without_warnings().get("definitions")?;
-        let parameters = records(&self.record_prefix(), wanted, &new);
+        let parameters = records(&record_prefix(self.vhost), wanted, &new);
         self.new.post_for("definitions", &json!({"global_parameters": parameters}))?;
         Ok(())
     }
 
     pub(super) fn forget_copied(&self, new: &Value) -> Result<()> {
-        let prefix = self.record_prefix();
+        let prefix = record_prefix(self.vhost);
         for (_, name) in items(&new["global_parameters"]).iter().map(name).filter(|(_, name)| name.starts_with(&prefix))
         {
             self.new.delete(&format!("global-parameters/{}", part(&name)), None)?;
         }
         Ok(())
     }
+}
 
-    fn record_prefix(&self) -> String {
-        self.vhost.map_or_else(|| PREFIX.to_owned(), |vhost| format!("{PREFIX}{}.", digest(vhost)))
-    }
+/// Returns the start of the names of the parameters that `finish` deletes.
+pub(super) fn record_prefix(vhost: Option<&str>) -> String {
+    vhost.map_or_else(|| PREFIX.to_owned(), |vhost| format!("{PREFIX}{}.", digest(vhost)))
 }
 
 /// Returns the parameters that complete the record under a prefix.
@@ -99,7 +100,7 @@ fn hash(section: &str, item: &Value, fields: &[&str]) -> String {
     digest(&format!("{section}{}", identity(item, fields)))
 }
 
-fn digest(text: &str) -> String {
+pub(super) fn digest(text: &str) -> String {
     format!("{:.16x}", Sha256::digest(text))
 }
 

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::{
-    copied, expiry,
-    shovels::{Direction, EXCHANGE_PREFIX},
+    copied, expiry, holds,
+    shovels::{Direction, PREFIX},
+    skipped::Skipped,
 };
 use crate::output::{items, text};
 
@@ -33,12 +34,19 @@ pub(super) fn name(item: &Value) -> Name {
     (text(&item["vhost"]), text(&item["name"]))
 }
 
+pub(super) fn by_name(list: &Value) -> BTreeMap<Name, &Value> {
+    items(list).iter().map(|item| (name(item), item)).collect()
+}
+
 pub(super) fn is_stream(queue: &Value) -> bool {
     queue["type"] == "stream" || queue["arguments"]["x-queue-type"] == "stream"
 }
 
 /// Returns why a queue and its messages stay behind; `None` if they are moved.
-pub(super) fn why_left(queue: &Value) -> Option<&'static str> {
+pub(super) fn why_left(queue: &Value, skipped: &Skipped) -> Option<&'static str> {
+    if skipped.includes(queue) {
+        return Some("--skip leaves it out");
+    }
     if queue["exclusive"] == true || queue["auto_delete"] == true || text(&queue["name"]).starts_with("amq.") {
         return Some(
             "it is exclusive, auto-delete or named by the server, so it belongs to its clients, who declare it again",
@@ -50,14 +58,13 @@ pub(super) fn why_left(queue: &Value) -> Option<&'static str> {
 }
 
 /// Returns the part of a document that a migration copies: of one virtual host, or of all.
-pub(super) fn movable(document: &Value, vhost: Option<&str>) -> Value {
+pub(super) fn movable(document: &Value, vhost: Option<&str>, skipped: &Skipped) -> Value {
     let includes = |name: &Value| vhost.is_none_or(|only| name == only);
     let names = |section: &str, is_wanted: &dyn Fn(&Value) -> bool| -> BTreeSet<Name> {
         items(&document[section]).iter().filter(|item| is_wanted(item)).map(name).collect()
     };
-    let queues = names("queues", &|queue| why_left(queue).is_none());
-    let is_of_link =
-        |exchange: &Value| [EXCHANGE_PREFIX, "federation: "].iter().any(|start| text(exchange).starts_with(start));
+    let queues = names("queues", &|queue| why_left(queue, skipped).is_none());
+    let is_of_link = |exchange: &Value| [PREFIX, "federation: "].iter().any(|start| text(exchange).starts_with(start));
     let permitted = items(&document["permissions"]).iter().filter(|item| includes(&item["vhost"]));
     let users: BTreeSet<_> = permitted.map(|item| text(&item["user"])).collect();
     let is_moved = |section, item: &Value| match section {
@@ -67,6 +74,7 @@ pub(super) fn movable(document: &Value, vhost: Option<&str>) -> Value {
             vhost.is_none() && !copied::is_record(item) && !OF_CLUSTER.iter().any(|own| item["name"] == *own)
         }
         _ if !includes(&item["vhost"]) => false,
+        "policies" | "parameters" if text(&item["name"]).starts_with(holds::HOLD) => false,
         "parameters" => Direction::of(item).is_none() && item["component"] != expiry::HOLD,
         "exchanges" => !is_of_link(&item["name"]),
         "queues" => queues.contains(&name(item)),
@@ -152,8 +160,8 @@ mod tests {
     #[test]
     fn a_virtual_host_comes_with_its_users_and_without_the_queues_of_clients() {
         let one = ["vhosts", "users", "permissions", "queues", "bindings"].map(|section| (section, 1));
-        assert_eq!(counts(&movable(&document(), Some("v"))), one);
-        assert_eq!(movable(&document(), None)["global_parameters"], json!([]));
+        assert_eq!(counts(&movable(&document(), Some("v"), &Skipped::default())), one);
+        assert_eq!(movable(&document(), None, &Skipped::default())["global_parameters"], json!([]));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::Result;
 use serde_json::{Value, json};
 
-use super::{Migration, definitions::name};
+use super::{Migration, definitions::name, in_parallel};
 use crate::{
     client::part,
     output::{items, text},
@@ -33,11 +33,13 @@ impl Expiring {
         queue["arguments"].get("x-expires").is_some() || self.0.contains(&text(&queue["vhost"]))
     }
 
-    /// Returns the parameters for those of these queues that may expire.
-    pub(super) fn holds(&self, queues: &[Value]) -> Vec<Value> {
+    /// Returns the parameters for those of these queues that may expire, and have none in this cluster yet.
+    pub(super) fn holds(&self, queues: &[Value], new: &Value) -> Vec<Value> {
+        let held: BTreeSet<_> =
+            items(&new["parameters"]).iter().filter(|item| item["component"] == HOLD).map(name).collect();
         let hold =
             |queue: &Value| json!({"vhost": queue["vhost"], "component": HOLD, "name": queue["name"], "value": {}});
-        queues.iter().filter(|queue| self.includes(queue)).map(hold).collect()
+        queues.iter().filter(|queue| self.includes(queue) && !held.contains(&name(queue))).map(hold).collect()
     }
 }
 
@@ -46,9 +48,7 @@ impl Migration<'_> {
     pub(super) fn release_holds(&self, new: &Value) -> Result<()> {
         let holds =
             items(&new["parameters"]).iter().filter(|item| item["component"] == HOLD && self.includes(&item["vhost"]));
-        for (vhost, queue) in holds.map(name) {
-            self.new.delete(&format!("parameters/{HOLD}/{}/{}", part(&vhost), part(&queue)), None)?;
-        }
-        Ok(())
+        let holds: Vec<_> = holds.map(name).collect();
+        in_parallel(&holds, |(vhost, queue)| self.delete(&format!("parameters/{HOLD}/{}/{}", part(vhost), part(queue))))
     }
 }

@@ -6,10 +6,11 @@ use anyhow::{Context, Result, anyhow, ensure};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
+use super::fifo::Fifo;
 use crate::{
     address,
     client::{Client, Error, TIMEOUT, part},
-    output::items,
+    output::{items, text},
     secure::Certificates,
     target::Target,
 };
@@ -26,6 +27,17 @@ pub(crate) struct Options {
     /// times. By default the one in use, or the URL's host with the port of its listener
     #[arg(long, value_name = "URI")]
     amqp: Vec<String>,
+    /// RabbitMQ's address for the stream protocol, in the same form as --amqp; `off` copies streams in AMQP 0-9-1. By
+    /// default the one in use, or the AMQP address with the port of the stream listener
+    #[arg(long, value_name = "URI")]
+    stream: Vec<String>,
+    /// Leave out the queues and streams whose names match this regular expression; may be given several times. It holds
+    /// for later commands, until another is given or '' clears it
+    #[arg(long, value_name = "PATTERN")]
+    pub(super) skip: Vec<String>,
+    /// Move the messages of delay queues at once, so that their delays start again
+    #[arg(long)]
+    pub(super) restart_delays: bool,
     /// Move only this virtual host
     #[arg(long)]
     pub(super) vhost: Option<String>,
@@ -37,9 +49,20 @@ pub(super) struct Old {
     password: String,
     /// The addresses from `--amqp`.
     given: Vec<String>,
+    /// The addresses from `--stream`.
+    given_for_streams: Vec<String>,
+    /// Unset if the old cluster is Quorate.
+    is_rabbitmq: bool,
     /// The address that the URL and the node's listeners suggest.
     guessed: String,
     pub(super) overview: Value,
+}
+
+/// RabbitMQ's addresses for each protocol, as URIs whose login and virtual host do not count.
+#[derive(Default)]
+pub(super) struct Addresses {
+    pub(super) amqp: Vec<String>,
+    pub(super) stream: Vec<String>,
 }
 
 impl Old {
@@ -52,12 +75,12 @@ impl Old {
         let (scheme, login, place) =
             parts().context("--from has to be a URL with a login: http://USER:PASSWORD@HOST:15672")?;
         let [user, password] = [login.0, login.1].map(|text| percent_decode_str(text).decode_utf8_lossy().into_owned());
-        for uri in &options.amqp {
+        for uri in options.amqp.iter().chain(options.stream.iter().filter(|uri| *uri != "off")) {
             let is_address =
                 split(uri).is_some_and(|(scheme, ..)| matches!(scheme, "amqp" | "amqps")) && !uri.contains('@');
             ensure!(
                 is_address,
-                "--amqp has to be amqp://HOST:PORT or amqps://HOST:PORT, without a login: that of --from is used"
+                "an address in --amqp or --stream has to be amqp://HOST:PORT or amqps://HOST:PORT, without a login: that of --from is used"
             );
         }
         ensure!(scheme != "https" || options.from_ca.is_some(), "an https URL in --from needs --from-ca FILE");
@@ -74,15 +97,44 @@ impl Old {
         })?;
         ensure!(overview.is_object(), "--from: {} is not a management API", client.node());
         let guessed = guess(&overview, address::host(place), scheme == "https");
-        Ok(Old { client, user, password, given: options.amqp.clone(), guessed, overview })
+        let is_rabbitmq = client.get("quorate/links?columns=name").is_err();
+        Ok(Old {
+            client,
+            user,
+            password,
+            is_rabbitmq,
+            given_for_streams: options.stream.clone(),
+            given: options.amqp.clone(),
+            guessed,
+            overview,
+        })
     }
 
     pub(super) fn get(&self, path: &str) -> Result<Value> {
         self.client.get(path).map_err(named)
     }
 
-    pub(super) fn import(&self, document: &Value) -> Result<()> {
-        self.client.post_for("definitions", document).map(drop).map_err(named)
+    /// Imports definitions. Returns the reason if they are refused.
+    pub(super) fn import(&self, document: &Value) -> Result<Option<String>> {
+        match self.client.post_for("definitions", document) {
+            Ok(_) => Ok(None),
+            Err(Error::Failed { status: 400 | 500, reason }) => Ok(Some(reason)),
+            Err(error) => Err(named(error)),
+        }
+    }
+
+    pub(super) fn put(&self, path: &str, body: &Value) -> Result<()> {
+        self.client.put(path, body).map_err(named)
+    }
+
+    pub(super) fn fifo(&self) -> Fifo {
+        if !self.is_rabbitmq {
+            Fifo::None
+        } else if text(&self.overview["rabbitmq_version"]).starts_with("3.") {
+            Fifo::All
+        } else {
+            Fifo::Classic
+        }
     }
 
     pub(super) fn delete(&self, path: &str) -> Result<()> {
@@ -105,10 +157,30 @@ impl Old {
         self.get(&format!("{}{totals}", super::status::QUEUES))
     }
 
-    /// Returns the URIs of a virtual host. `in_use` are those of an earlier command, if there was one.
-    pub(super) fn uris(&self, vhost: &str, in_use: &[String]) -> Vec<String> {
-        let guessed = std::slice::from_ref(&self.guessed);
-        let addresses = [&self.given, in_use].into_iter().find(|list| !list.is_empty()).unwrap_or(guessed);
+    /// Returns the addresses for the shovels. `in_use` are those of an earlier command.
+    pub(super) fn addresses(&self, in_use: Addresses) -> Addresses {
+        let Addresses { mut amqp, mut stream } = in_use;
+        if !self.given.is_empty() {
+            amqp.clone_from(&self.given);
+        } else if amqp.is_empty() {
+            amqp.push(self.guessed.clone());
+        }
+        if self.given_for_streams.iter().any(|uri| uri != "off") {
+            stream.clone_from(&self.given_for_streams);
+        } else if stream.is_empty() {
+            stream.extend(amqp.iter().filter_map(|uri| guess_for_streams(&self.overview, uri)));
+            stream.dedup();
+        }
+        Addresses { amqp, stream }
+    }
+
+    /// Returns whether new copies of streams use the stream protocol. They need the tracking records in RabbitMQ's chunks.
+    pub(super) fn offers_streams(&self, addresses: &Addresses) -> bool {
+        self.is_rabbitmq && !addresses.stream.is_empty() && self.given_for_streams != ["off"]
+    }
+
+    /// Returns the URIs of a virtual host at these addresses.
+    pub(super) fn uris(&self, vhost: &str, addresses: &[String]) -> Vec<String> {
         let (login, vhost) = (format!("{}:{}", part(&self.user), part(&self.password)), part(vhost));
         addresses
             .iter()
@@ -128,10 +200,24 @@ fn split(uri: &str) -> Option<(&str, &str, &str)> {
 /// A password that was sent with TLS is not sent without it.
 fn guess(overview: &Value, host: &str, is_tls: bool) -> String {
     let (scheme, protocol, usual) = if is_tls { ("amqps", "amqp/ssl", 5671) } else { ("amqp", "amqp", 5672) };
-    let listener =
-        items(&overview["listeners"]).iter().find(|one| one["protocol"] == protocol && one["node"] == overview["node"]);
-    let port = listener.and_then(|listener| listener["port"].as_u64()).unwrap_or(usual);
+    let port = port(overview, protocol).unwrap_or(usual);
     if host.contains(':') { format!("{scheme}://[{host}]:{port}") } else { format!("{scheme}://{host}:{port}") }
+}
+
+fn guess_for_streams(overview: &Value, amqp: &str) -> Option<String> {
+    let (scheme, place, query) = split(amqp)?;
+    let port = port(overview, if scheme == "amqps" { "stream/ssl" } else { "stream" })?;
+    let host = match place.rsplit_once(':') {
+        Some((host, _)) if !place.ends_with(']') => host,
+        _ => place,
+    };
+    Some(format!("{scheme}://{host}:{port}{query}"))
+}
+
+/// Returns the port at which the node that has answered serves a protocol.
+fn port(overview: &Value, protocol: &str) -> Option<u64> {
+    let mut listeners = items(&overview["listeners"]).iter();
+    listeners.find(|one| one["protocol"] == protocol && one["node"] == overview["node"])?["port"].as_u64()
 }
 
 /// Keeps an error from being explained as one of this cluster.

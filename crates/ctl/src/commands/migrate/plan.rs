@@ -11,7 +11,10 @@ use serde_json::{Value, json};
 use super::{
     Migration,
     definitions::{self, Name, is_stream, name},
-    status::{CONNECTIONS, QUEUES, ROWS_MAX},
+    differences, holds,
+    policies::Policies,
+    shovels::Direction,
+    status::{CONNECTIONS, QUEUES, ROWS_MAX, SHOVELS_PER_CONNECTION},
 };
 use crate::{
     output::{self, Format, columns, items, text},
@@ -39,16 +42,19 @@ impl Findings {
 impl Migration<'_> {
     pub(super) fn plan(&self, format: Format) -> Result<String> {
         let ((old, new), mut findings) = (self.definitions()?, Findings::default());
-        let wanted = definitions::movable(&old, self.vhost);
+        let wanted = self.wanted(&old, &new);
         let missing = super::copied::to_copy(&wanted, &new);
         self.check_definitions(&wanted, &missing, &new, &mut findings)?;
-        let moved = self.check_queues(&new, &mut findings)?;
+        check_exchanges(&wanted, &mut findings);
+        let moved = self.check_queues(&old, &new, &missing, &mut findings)?;
         let clients = self.clients(&self.old.get(CONNECTIONS)?);
 
         check_listeners(&self.old.overview, &self.new.get("overview")?, &mut findings);
         let [messages, bytes] =
             ["messages", "message_bytes"].map(|field| moved.iter().filter_map(|queue| queue[field].as_u64()).sum());
-        self.check_room(moved.len(), bytes, &mut findings)?;
+        let nodes = self.new.get("nodes")?;
+        check_disks(&nodes, bytes, &mut findings);
+        self.check_limits(&moved, &clients, items(&nodes).len(), &mut findings)?;
         let (counts, version) = (definitions::counts(&missing), text(&self.old.overview["rabbitmq_version"]));
         let rows = findings.0.iter().flat_map(|(remark, objects)| {
             objects.iter().map(move |object| json!({"object": object, "remark": remark}))
@@ -112,19 +118,10 @@ impl Migration<'_> {
                 described(&text(&link["component"]), link),
             );
         }
-        for exchange in items(&wanted["exchanges"])
-            .iter()
-            .filter(|one| one["type"] == "x-delayed-message" || one["type"] == "x-recent-history")
-        {
+        for policy in items(&missing["policies"]).iter().filter(|one| one["definition"]["max-priority"] == 0) {
             findings.add(
-                "Not moved: messages that are still inside the exchange at `finish`",
-                described("exchange", exchange),
-            );
-        }
-        for exchange in items(&wanted["exchanges"]).iter().filter(|one| one["type"] == "x-consistent-hash") {
-            findings.add(
-                "Maps keys to other queues in this cluster: if order matters, drain its queues first",
-                described("exchange", exchange),
+                "Added, so that queues that ignore priorities on RabbitMQ keep their order",
+                described("policy", policy),
             );
         }
         let permitted = items(&wanted["permissions"])
@@ -142,9 +139,12 @@ impl Migration<'_> {
     }
 
     /// Returns the queues and streams that would be moved.
-    fn check_queues(&self, new: &Value, findings: &mut Findings) -> Result<Vec<Value>> {
-        let linked: BTreeSet<Name> =
-            self.shovels(new).map(|one| (text(&one["vhost"]), text(&one["value"]["src-queue"]))).collect();
+    fn check_queues(&self, old: &Value, new: &Value, missing: &Value, findings: &mut Findings) -> Result<Vec<Value>> {
+        let merged = ["policies", "parameters"]
+            .map(|section| (section, [items(&new[section]), items(&missing[section])].concat()));
+        let policies = Policies::of(&Value::from_iter(merged));
+        let streams = self.streams(old, new, self.has_stream_protocol(&self.addresses(new)))?;
+        let delays = self.delay_queues(Direction::Forward, old)?;
         let filled: BTreeSet<Name> =
             items(&self.new.get(QUEUES)?).iter().filter(|one| one["messages"].as_u64() > Some(0)).map(name).collect();
         let mut moved = Vec::new();
@@ -152,59 +152,92 @@ impl Migration<'_> {
             let mut add = |remark: &str| {
                 findings.add(remark, described(if is_stream(queue) { "stream" } else { "queue" }, queue))
             };
-            let setting = |key: &str| {
-                queue["arguments"].get(format!("x-{key}")).or_else(|| queue["effective_policy_definition"].get(key))
-            };
-            if let Some(why) = definitions::why_left(queue) {
+            if let Some(why) = definitions::why_left(queue, &self.skipped) {
                 add(&format!("Not moved: {why}"));
                 continue;
             }
             moved.push(queue.clone());
-            if setting("message-ttl").is_some() {
-                add(
-                    "The TTL of its messages starts again when they are moved, so a delay by dead-lettering gets longer",
-                );
+            let name = name(queue);
+            if self.old.fifo().includes(queue) && (!self.can_keep_order || self.has_older_nodes()) {
+                add("Will be ordered by priority, unless this cluster's upgrade is finished first");
             }
-            if is_stream(queue) {
-                add(
-                    "Not moved: stored offsets and publishing ids. Messages are copied in AMQP 0-9-1, and get new offsets and times",
-                );
-                if filled.contains(&name(queue)) && !linked.contains(&name(queue)) {
-                    add("Has messages in this cluster already: the whole stream would be appended to them");
-                }
-            } else if setting("single-active-consumer").is_some_and(|value| value == true) {
-                add("Has a single active consumer: each cluster chooses its own, so move all its consumers at once");
-            } else if setting("max-length").or_else(|| setting("max-length-bytes")).is_some()
-                && setting("overflow").is_none_or(|value| value == "drop-head")
-            {
-                add("Drops messages if the backlogs of both clusters together exceed its length limit");
+            if !is_stream(queue) {
+                differences::of_queue(queue, &policies, self.old.fifo(), delays.contains(&name))
+                    .into_iter()
+                    .for_each(add);
+                continue;
             }
+            if filled.contains(&name) && streams.is_fresh(&name) {
+                add("Has messages in this cluster already: the whole stream would be appended to them");
+            }
+            differences::of_stream(queue, &policies, streams.uses_stream_protocol(&name)).into_iter().for_each(add);
         }
         Ok(moved)
     }
 
-    fn check_room(&self, shovels: usize, bytes: u64, findings: &mut Findings) -> Result<()> {
-        let room = |node: &Value, total: &str, used: &str| {
-            Some(node[total].as_u64().filter(|total| *total > 0)?.saturating_sub(node[used].as_u64()?))
+    /// Compares what the shovels need with RabbitMQ's limits for virtual hosts and for the migration's user.
+    fn check_limits(&self, moved: &[Value], clients: &[Value], nodes: usize, findings: &mut Findings) -> Result<()> {
+        let mut by_vhost: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for queue in moved {
+            by_vhost.entry(text(&queue["vhost"])).or_default().push(queue);
+        }
+        let connections = |queues: &Vec<&Value>| {
+            let streams = queues.iter().filter(|queue| is_stream(queue)).count();
+            queues.len().min(nodes + streams + queues.len() / SHOVELS_PER_CONNECTION)
         };
-        for node in items(&self.new.get("nodes")?) {
-            if let Some(free) = room(node, "disk_free", "disk_free_limit").filter(|free| *free < bytes) {
+        let mut check = |limits: &Value, owner: &str, key: &str, needed: usize| {
+            let Some(limit) = limits["value"][key].as_u64() else { return };
+            let used = clients.iter().filter(|client| client[owner] == limits[owner]).count();
+            if u64::try_from(used + needed).is_ok_and(|sum| sum >= limit) {
                 findings.add(
-                    "Too little disk for the backlog",
-                    format!("node '{}' has {} MiB free", text(&node["name"]), free / MIB),
+                    format!("Raise {key} on RabbitMQ: the shovels would leave no room for clients"),
+                    format!("{owner} '{}' allows {limit}, and they need up to {needed}", text(&limits[owner])),
                 );
             }
-        }
-        for node in items(&self.old.get("nodes")?) {
-            if let Some(free) =
-                room(node, "fd_total", "fd_used").filter(|free| usize::try_from(*free).is_ok_and(|free| free < shovels))
-            {
-                let remark =
-                    "Too few file descriptors for one connection for each queue: raise the limit, or use --vhost";
-                findings.add(remark, format!("node '{}' has {free} free", text(&node["name"])));
+        };
+        for limits in items(&self.old.get("vhost-limits")?) {
+            if let Some(queues) = by_vhost.get(&text(&limits["vhost"])) {
+                check(limits, "vhost", "max-connections", connections(queues));
             }
         }
+        for limits in items(&self.old.get("user-limits")?).iter().filter(|limits| limits["user"] == *self.old.user) {
+            check(limits, "user", "max-connections", by_vhost.values().map(connections).sum());
+            check(limits, "user", "max-channels", moved.len());
+        }
         Ok(())
+    }
+}
+
+fn check_exchanges(wanted: &Value, findings: &mut Findings) {
+    for exchange in items(&wanted["exchanges"]) {
+        let mut add = |remark| findings.add(remark, described("exchange", exchange));
+        match exchange["type"].as_str() {
+            Some("x-delayed-message" | "x-recent-history") => {
+                add("Not moved: messages that are still inside the exchange at `finish`")
+            }
+            Some("x-consistent-hash" | "x-modulus-hash") => {
+                add("Maps keys to other queues in this cluster: if order matters, drain its queues first")
+            }
+            _ => {}
+        }
+        if exchange["auto_delete"] == true && !holds::can_be_held(exchange) {
+            add("Is deleted on RabbitMQ with its last binding: move its publishers together with its consumers");
+        }
+    }
+}
+
+fn check_disks(nodes: &Value, bytes: u64, findings: &mut Findings) {
+    for node in items(nodes) {
+        let (Some(free @ 1..), Some(limit)) = (node["disk_free"].as_u64(), node["disk_free_limit"].as_u64()) else {
+            continue;
+        };
+        let room = free.saturating_sub(limit);
+        if room < bytes {
+            findings.add(
+                "Too little disk for the backlog",
+                format!("node '{}' has {} MiB free", text(&node["name"]), room / MIB),
+            );
+        }
     }
 }
 

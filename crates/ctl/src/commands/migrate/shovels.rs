@@ -7,21 +7,25 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::{
-    Migration, copied,
-    definitions::{self, Name, is_stream, name},
+    Migration,
+    definitions::{Name, by_name, name},
     expiry::Expiring,
+    in_parallel,
+    old::Addresses,
+    parameter::{Setting, remote_uris, uses_stream_protocol},
+    policies::Policies,
 };
 use crate::{
-    client::{Error, part},
+    client::part,
     output::{items, text},
-    terminal,
+    terminal::{self, visible},
 };
 
 pub(super) const CLUSTER_ID: &str = "global-parameters/internal_cluster_id";
-/// On the way back each queue has a fanout exchange, through which messages keep their routing key.
-pub(super) const EXCHANGE_PREFIX: &str = "quorate-migrate.";
-/// Bounds the duplicates after a failure, and the memory of many shovels.
-const PREFETCH: u16 = 500;
+/// The start of the names of the exchanges, policies and parameters that a migration adds.
+pub(super) const PREFIX: &str = "quorate-migrate.";
+/// The most shovels in one import, which is limited in size and time.
+const IMPORT_SHOVELS: usize = 500;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Direction {
@@ -38,8 +42,10 @@ pub(super) enum Phase {
 }
 
 pub(super) struct Synced {
-    /// The queues and streams that were given a shovel.
+    /// The queues and streams that are being moved.
     pub(super) queues: BTreeSet<Name>,
+    /// Those of them whose messages stay until they are due.
+    pub(super) delays: BTreeSet<Name>,
     pub(super) has_changed: bool,
 }
 
@@ -81,73 +87,115 @@ impl Migration<'_> {
 
     /// Copies the definitions that are missing, and gives each queue its shovel for a phase.
     pub(super) fn sync(&self, phase: Phase) -> Result<Synced> {
+        self.skipped.store(self.new)?;
         let (old, new) = self.definitions()?;
-        let mut streams = self.streams(&old, &new)?;
         let mut present: BTreeMap<Name, &Value> =
             self.shovels(&new).map(|shovel| (name(shovel), &shovel["value"])).collect();
-        let remote =
-            |value: &Value| [&value["src-uri"], &value["dest-uri"]].into_iter().flat_map(items).map(text).collect();
-        let in_use: Vec<String> = present.values().copied().next().map(remote).unwrap_or_default();
-        if in_use.is_empty() {
+        if present.is_empty() {
             self.old.report_guess();
         }
+        let addresses = self.addresses(&new);
+        let mut streams = self.streams(&old, &new, self.has_stream_protocol(&addresses))?;
+        let links = self.new.get("quorate/links")?;
         // A shovel that gets another address forgets its offset.
-        if present.iter().any(|((vhost, _), value)| remote(value) != self.old.uris(vhost, &in_use)) {
-            streams.advance(&self.new.get("quorate/links")?);
+        if present.iter().any(|((vhost, _), value)| {
+            !uses_stream_protocol(value) && remote_uris(value) != self.old.uris(vhost, &addresses.amqp)
+        }) {
+            streams.advance(&links);
         }
         // This comes before the missing streams are declared, since nothing shows afterwards that they were missing.
-        let is_outdated = |(vhost, _): &Name, value: &mut &Value| {
-            value["dest-mark"].is_string() && streams.is_fresh(&(vhost.clone(), text(&value["src-queue"])))
-        };
-        let mut outdated = present.clone();
-        outdated.retain(is_outdated);
-        for shovel in outdated.keys() {
-            self.delete_shovel(shovel)?;
-            present.remove(shovel);
+        for (shovel, value) in present.clone() {
+            if value["dest-mark"].is_string() && streams.is_fresh(&(shovel.0.clone(), text(&value["src-queue"]))) {
+                self.delete_shovel(&shovel)?;
+                present.remove(&shovel);
+            }
         }
         self.new.post_for("definitions", &streams.definitions())?;
         let expiring = Expiring::of([&old, &new]);
-        let queues =
-            if phase == Phase::Back { self.copy_back(&new, &old)? } else { self.copy_forward(&old, &new, &expiring)? };
-        let wanted = queues.iter().map(|queue| {
-            let of_stream = streams.settings(&name(queue), phase.direction()).filter(|_| is_stream(queue));
-            let mut shovel = shovel(phase, &name(queue), &self.old.uris(&text(&queue["vhost"]), &in_use), of_stream);
-            if phase == Phase::Back && expiring.includes(queue) {
-                shovel["value"]["dest-keep-alive"] = queue["name"].clone();
+        let source = if phase == Phase::Back { &new } else { &old };
+        let delays = self.delay_queues(phase.direction(), source)?;
+        let (queues, destination) = match phase.direction() {
+            Direction::Forward => {
+                (self.copy_forward(&old, &new, &expiring)?, self.new.clone().without_warnings().get("definitions")?)
             }
-            shovel
-        });
-        let wanted: BTreeMap<Name, Value> = wanted.map(|shovel| (name(&shovel), shovel)).collect();
-        for (shovel @ (vhost, name), value) in present.iter().filter(|(name, _)| !wanted.contains_key(name)) {
+            Direction::Back => (self.copy_back(&new, &old, &expiring)?, old.clone()),
+        };
+        self.report_deleted(&links, source, phase.direction());
+        let setting = Setting { phase, addresses, streams, expiring, delays, policies: Policies::of(&destination) };
+        // A queue that the destination had before keeps its own arguments.
+        let declared = by_name(&destination["queues"]);
+        let mut wanted = BTreeMap::new();
+        for queue in &queues {
+            let target = declared.get(&name(queue)).copied().unwrap_or(queue);
+            wanted.extend(self.shovel(&setting, queue, target)?.map(|shovel| (name(&shovel), shovel)));
+        }
+        let has_changed = self.replace_shovels(&present, wanted, &links, phase.direction())?;
+        Ok(Synced { queues: queues.iter().map(name).collect(), delays: setting.delays, has_changed })
+    }
+
+    /// Returns whether a shovel was added, changed or started.
+    fn replace_shovels(
+        &self,
+        present: &BTreeMap<Name, &Value>,
+        mut wanted: BTreeMap<Name, Value>,
+        links: &Value,
+        direction: Direction,
+    ) -> Result<bool> {
+        let unwanted: Vec<_> = present.keys().filter(|name| !wanted.contains_key(name)).collect();
+        in_parallel(&unwanted, |shovel| {
+            let (vhost, name) = shovel;
             // A stream's shovel keeps its offset, in case the direction changes again.
-            if value["dest-mark"].is_string() && !name.starts_with(phase.direction().prefix()) {
+            if present[shovel]["dest-mark"].is_string() && !name.starts_with(direction.prefix()) {
                 self.new.post_for(&format!("quorate/links/shovel/{}/{}/stop", part(vhost), part(name)), &json!({}))?;
-            } else {
-                self.delete_shovel(shovel)?;
+                return Ok(());
+            }
+            self.delete_shovel(shovel)
+        })?;
+        let stopped: BTreeSet<_> = items(links).iter().filter(|link| link["state"] == "stopped").map(name).collect();
+        wanted.retain(|name, shovel| stopped.contains(name) || present.get(name) != Some(&&shovel["value"]));
+        let mut changed: Vec<_> = wanted.into_values().collect();
+        // Those that keep a queue from expiring must not wait for thousands of others.
+        changed.sort_by_key(|shovel| shovel["value"]["dest-keep-alive"].is_null());
+        for batch in changed.chunks(IMPORT_SHOVELS) {
+            self.new.post_for("definitions?links=started", &json!({"parameters": batch}))?;
+        }
+        Ok(!changed.is_empty())
+    }
+
+    /// Warns of the queues that had a shovel and no longer exist in the source.
+    fn report_deleted(&self, links: &Value, source: &Value, direction: Direction) {
+        let queues = by_name(&source["queues"]);
+        for link in
+            items(links).iter().filter(|link| self.includes(&link["vhost"]) && Direction::of(link) == Some(direction))
+        {
+            let name = (text(&link["vhost"]), text(&link["source"]["queue"]));
+            if !queues.contains_key(&name) {
+                let (vhost, queue) = name;
+                terminal::complain(&visible(&format!(
+                    "Warning: queue '{queue}' in virtual host '{vhost}' has expired or was deleted in the source, with \
+                     any messages that were not moved yet."
+                )));
             }
         }
-        let has_changed = wanted.iter().any(|(name, shovel)| present.get(name) != Some(&&shovel["value"]));
-        self.new.post_for("definitions?links=started", &json!({"parameters": Vec::from_iter(wanted.into_values())}))?;
-        Ok(Synced { queues: queues.iter().map(name).collect(), has_changed })
     }
 
-    pub(super) fn remove_shovels(&self) -> Result<()> {
-        let (old, new) = self.definitions()?;
-        let mut streams = self.streams(&old, &new)?;
-        streams.advance(&self.new.get("quorate/links")?);
-        self.new.post_for("definitions", &streams.definitions())?;
-        self.release_holds(&new)?;
-        self.shovels(&new).try_for_each(|shovel| self.delete_shovel(&name(shovel)))?;
-        self.forget_copied(&new)?;
-        let exchanges = items(&old["exchanges"]).iter().filter(|exchange| self.includes(&exchange["vhost"])).map(name);
-        for (vhost, name) in exchanges.filter(|(_, name)| name.starts_with(EXCHANGE_PREFIX)) {
-            self.old.delete(&format!("exchanges/{}/{}", part(&vhost), part(&name)))?;
+    pub(super) fn addresses(&self, new: &Value) -> Addresses {
+        let mut in_use = Addresses::default();
+        for value in self.shovels(new).map(|shovel| &shovel["value"]) {
+            let list = if uses_stream_protocol(value) { &mut in_use.stream } else { &mut in_use.amqp };
+            if list.is_empty() {
+                *list = remote_uris(value);
+            }
         }
-        Ok(())
+        self.old.addresses(in_use)
     }
 
-    fn delete_shovel(&self, (vhost, name): &Name) -> Result<()> {
-        Ok(self.new.delete(&format!("parameters/shovel/{}/{}", part(vhost), part(name)), None)?)
+    pub(super) fn has_stream_protocol(&self, addresses: &Addresses) -> bool {
+        self.old.offers_streams(addresses) && !self.has_older_nodes()
+    }
+
+    pub(super) fn delete_shovel(&self, (vhost, name): &Name) -> Result<()> {
+        self.delete(&format!("parameters/shovel/{}/{}", part(vhost), part(name)))
     }
 
     pub(super) fn shovels<'a>(&self, definitions: &'a Value) -> impl Iterator<Item = &'a Value> {
@@ -155,73 +203,6 @@ impl Migration<'_> {
             .iter()
             .filter(|item| self.includes(&item["vhost"]) && Direction::of(item).is_some())
     }
-
-    /// Returns the queues whose messages are to be moved. One that this cluster has refused is among them, so that its
-    /// shovel fails and the migration cannot finish without it.
-    fn copy_forward(&self, old: &Value, new: &Value, expiring: &Expiring) -> Result<Vec<Value>> {
-        let wanted = definitions::movable(old, self.vhost);
-        let mut missing = copied::to_copy(&wanted, new);
-        if let Some(parameters) = missing["parameters"].as_array_mut() {
-            parameters.extend(expiring.holds(items(&wanted["queues"])));
-        }
-        // The old cluster's own links would take messages from systems that it still serves.
-        match self.new.post_for("definitions?links=stopped", &missing) {
-            Err(Error::Failed { status: 400, reason }) => terminal::complain(&format!("Warning: {reason}")),
-            imported => drop(imported?),
-        }
-        self.record_copied(&wanted)?;
-        Ok(items(&wanted["queues"]).to_vec())
-    }
-
-    /// Does the same for the queues, exchanges and bindings of the virtual hosts that RabbitMQ has.
-    fn copy_back(&self, new: &Value, old: &Value) -> Result<Vec<Value>> {
-        let (all, vhosts) = (definitions::movable(new, self.vhost), items(&old["vhosts"]));
-        let vhosts: BTreeSet<_> = vhosts.iter().map(|vhost| text(&vhost["name"])).collect();
-        let with_queues: BTreeSet<_> = items(&all["queues"]).iter().map(|queue| text(&queue["vhost"])).collect();
-        if let Some(vhost) = with_queues.difference(&vhosts).next() {
-            bail!("RabbitMQ has no virtual host '{vhost}': create it there, or name another with --vhost");
-        }
-        let [queues, mut exchanges, mut bindings] = ["queues", "exchanges", "bindings"].map(|section| {
-            Vec::from_iter(items(&all[section]).iter().filter(|item| vhosts.contains(&text(&item["vhost"]))).cloned())
-        });
-        for (vhost, queue) in queues.iter().map(name) {
-            let exchange = prefixed(EXCHANGE_PREFIX, &queue);
-            exchanges.push(json!({
-                "vhost": vhost, "name": exchange, "type": "fanout", "durable": true, "auto_delete": false,
-                "internal": false, "arguments": {},
-            }));
-            bindings.push(json!({
-                "vhost": vhost, "source": exchange, "destination": queue, "destination_type": "queue",
-                "routing_key": "", "arguments": {},
-            }));
-        }
-        self.old.import(&definitions::missing(
-            &json!({"queues": queues, "exchanges": exchanges, "bindings": bindings}),
-            old,
-        ))?;
-        Ok(queues)
-    }
-}
-
-/// Returns the parameter of the shovel for a queue or a stream. Only its remote end has a list of URIs.
-fn shovel(phase: Phase, (vhost, name): &Name, remote: &[String], of_stream: Option<Value>) -> Value {
-    let local = format!("amqp:///{}", part(vhost));
-    let mut value = if phase == Phase::Back {
-        json!({"src-uri": local, "dest-uri": remote, "dest-exchange": prefixed(EXCHANGE_PREFIX, name)})
-    } else {
-        json!({
-            "src-uri": remote, "src-on-demand": phase == Phase::OnDemand && of_stream.is_none(),
-            "dest-uri": local, "dest-queue": name, "dest-predeclared": true, "dest-keep-routing": true,
-        })
-    };
-    let common =
-        json!({"src-queue": name, "src-predeclared": true, "src-prefetch-count": PREFETCH, "reconnect-delay": 2});
-    let of_kind = of_stream.unwrap_or_else(|| {
-        // The consumers that have not moved yet go first. Any type but `stream` spares the shovel a try with an offset.
-        json!({"src-consumer-args": {"x-priority": -1}, "src-queue-args": {"x-queue-type": "classic"}})
-    });
-    [common, of_kind].iter().filter_map(Value::as_object).flatten().for_each(|(key, field)| value[key] = field.clone());
-    json!({"vhost": vhost, "component": "shovel", "name": prefixed(phase.direction().prefix(), name), "value": value})
 }
 
 /// Returns a name of at most 255 bytes that no other queue gets.
@@ -239,16 +220,7 @@ mod tests {
 
     #[test]
     fn long_names_stay_apart_and_fit() {
-        let [one, other] = ["a", "b"].map(|last| prefixed(EXCHANGE_PREFIX, &("𝄞".repeat(63) + last)));
+        let [one, other] = ["a", "b"].map(|last| prefixed(PREFIX, &("𝄞".repeat(63) + last)));
         assert!(one != other && one.len() <= 255);
-    }
-
-    #[test]
-    fn a_streams_shovel_is_the_same_until_the_end() {
-        let stream = ("/".to_owned(), "s".to_owned());
-        let [start, finish, back] =
-            [Phase::OnDemand, Phase::Drain, Phase::Back].map(|phase| shovel(phase, &stream, &[], Some(json!({}))));
-        assert_eq!(start, finish);
-        assert_eq!([&start, &back].map(Direction::of), Direction::ALL.map(Some));
     }
 }

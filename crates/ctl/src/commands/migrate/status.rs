@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::{
     Migration,
-    definitions::{self, Name, is_stream, name},
+    definitions::{Name, by_name, is_stream, name},
     shovels::Direction,
 };
 use crate::{
@@ -18,8 +18,10 @@ use crate::{
     terminal::visible,
 };
 
-pub(super) const QUEUES: &str = "queues?columns=vhost,name,type,exclusive,auto_delete,arguments,messages,message_bytes,consumers,effective_policy_definition";
+pub(super) const QUEUES: &str = "queues?columns=vhost,name,type,exclusive,auto_delete,arguments,messages,message_bytes,consumers,message_stats.deliver_get";
 pub(super) const CONNECTIONS: &str = "connections?columns=vhost,name,user,protocol,client_properties";
+/// The most shovels of one node that share a connection.
+pub(super) const SHOVELS_PER_CONNECTION: usize = 2000;
 const BAR_WIDTH: u64 = 20;
 /// The most rows of a table. The other formats have all.
 pub(super) const ROWS_MAX: usize = 30;
@@ -27,46 +29,70 @@ pub(super) const ROWS_MAX: usize = 30;
 pub(super) struct Status {
     direction: Direction,
     /// Those with a problem come first, then those with the most messages left.
-    queues: Vec<Value>,
+    pub(super) queues: Vec<Value>,
+    /// The queues that are not moved and have messages.
+    pub(super) left_out: Vec<Value>,
     /// The connections to the cluster that is being left, without those of the migration.
     clients: Vec<Value>,
 }
 
 impl Migration<'_> {
     pub(super) fn status(&self) -> Result<Status> {
-        self.status_of(self.direction()?)
+        let direction = self.direction()?;
+        let (old, new) = self.definitions()?;
+        let source = if direction == Direction::Back { new } else { old };
+        self.status_of(direction, &self.delay_queues(direction, &source)?)
     }
 
-    pub(super) fn status_of(&self, direction: Direction) -> Result<Status> {
-        let (old, new) = (self.old.queues()?, self.new.get(QUEUES)?);
-        let (sources, destinations, connections) = match direction {
-            Direction::Forward => (old, new, self.old.get(CONNECTIONS)?),
-            Direction::Back => (new, old, self.new.get(CONNECTIONS)?),
+    /// Lists the queues of the source and of the destination.
+    pub(super) fn queue_lists(&self, direction: Direction) -> Result<[Value; 2]> {
+        let mut lists = [self.old.queues()?, self.new.get(QUEUES)?];
+        if direction == Direction::Back {
+            lists.reverse();
+        }
+        Ok(lists)
+    }
+
+    pub(super) fn status_of(&self, direction: Direction, delays: &BTreeSet<Name>) -> Result<Status> {
+        // The shovels are asked first, so that the destination has had what they report.
+        let links = self.new.get("quorate/links")?;
+        let [sources, destinations] = self.queue_lists(direction)?;
+        let destinations = by_name(&destinations);
+        let connections = match direction {
+            Direction::Forward => self.old.get(CONNECTIONS)?,
+            Direction::Back => self.new.get(CONNECTIONS)?,
         };
-        let (links, destinations) = (self.new.get("quorate/links")?, items(&destinations));
-        let destinations: BTreeMap<Name, &Value> = destinations.iter().map(|queue| (name(queue), queue)).collect();
         let links = items(&links).iter().filter(|link| Direction::of(link) == Some(direction));
         let links: BTreeMap<Name, &Value> =
             links.map(|link| ((text(&link["vhost"]), text(&link["source"]["queue"])), link)).collect();
-        let sources = items(&sources)
-            .iter()
-            .filter(|queue| self.includes(&queue["vhost"]) && definitions::why_left(queue).is_none());
-        let mut queues: Vec<_> = sources
-            .map(|queue| row(queue, destinations.get(&name(queue)).copied(), links.get(&name(queue)).copied()))
-            .collect();
+        let mut queues = Vec::new();
+        let mut left_out = Vec::new();
+        for source in items(&sources).iter().filter(|queue| self.includes(&queue["vhost"])) {
+            let name = name(source);
+            let (destination, link) = (destinations.get(&name).copied(), links.get(&name).copied());
+            if delays.contains(&name) {
+                queues.push(delay_row(source, destination, link));
+            } else if self.moves(source) {
+                queues.push(row(source, destination, link));
+            } else if source["messages"].as_u64() > Some(0) {
+                left_out
+                    .push(json!({"vhost": source["vhost"], "name": source["name"], "messages": source["messages"]}));
+            }
+        }
         queues.sort_by_key(|row| (row["problem"].is_null(), Reverse(row["left"].as_u64())));
         let mut clients = self.clients(&connections);
         if direction == Direction::Forward && self.old.overview["disable_stats"] == true {
-            discount_shovels(&mut clients, &queues, &self.old.user);
+            let sharing = if self.has_older_nodes() { 1 } else { SHOVELS_PER_CONNECTION };
+            discount_shovels(&mut clients, own_connections(links.values().copied(), sharing), &self.old.user);
         }
-        Ok(Status { direction, queues, clients })
+        Ok(Status { direction, queues, left_out, clients })
     }
 
     pub(super) fn clients(&self, connections: &Value) -> Vec<Value> {
         let row = |connection: &Value| {
             let client = text(&connection["client_properties"]["connection_name"]);
-            let is_own =
-                Direction::ALL.iter().any(|direction| client.starts_with(&format!("Shovel {}", direction.prefix())));
+            let is_own = (client.starts_with("Shovels of ") && connection["user"] == *self.old.user)
+                || Direction::ALL.iter().any(|direction| client.starts_with(&format!("Shovel {}", direction.prefix())));
             let [vhost, user, protocol, name] = ["vhost", "user", "protocol", "name"].map(|field| &connection[field]);
             (!is_own).then(
                 || json!({"vhost": vhost, "user": user, "protocol": protocol, "connection": name, "client": client}),
@@ -76,13 +102,26 @@ impl Migration<'_> {
     }
 }
 
-/// Removes one connection of the migration's user for each running shovel. Without its metrics collector, RabbitMQ does
-/// not list the names that tell them from clients.
-fn discount_shovels(clients: &mut Vec<Value>, queues: &[Value], user: &str) {
-    let mut shovels: BTreeMap<String, usize> = BTreeMap::new();
-    for queue in queues.iter().filter(|queue| queue["state"] == "running") {
-        *shovels.entry(text(&queue["vhost"])).or_default() += 1;
+/// Returns the number of connections that running shovels have to each virtual host, if so many share one.
+fn own_connections<'a>(links: impl Iterator<Item = &'a Value>, sharing: usize) -> BTreeMap<String, usize> {
+    let mut connections: BTreeMap<_, usize> = BTreeMap::new();
+    let mut channels: BTreeMap<_, usize> = BTreeMap::new();
+    for link in links.filter(|link| link["state"] == "running" || link["state"] == "blocked") {
+        if link["source"]["protocol"] == "stream" {
+            *connections.entry(text(&link["vhost"])).or_default() += 1;
+        } else {
+            *channels.entry((text(&link["vhost"]), text(&link["node"]))).or_default() += 1;
+        }
     }
+    for ((vhost, _), count) in channels {
+        *connections.entry(vhost).or_default() += count.div_ceil(sharing);
+    }
+    connections
+}
+
+/// Removes as many connections of the migration's user as its shovels have. Without its metrics collector, RabbitMQ does
+/// not list the names that tell them from clients.
+fn discount_shovels(clients: &mut Vec<Value>, mut shovels: BTreeMap<String, usize>, user: &str) {
     clients.retain(|client| match shovels.get_mut(&text(&client["vhost"])) {
         Some(count) if *count > 0 && client["user"] == user => {
             *count -= 1;
@@ -92,14 +131,29 @@ fn discount_shovels(clients: &mut Vec<Value>, queues: &[Value], user: &str) {
     });
 }
 
+/// A delay queue empties itself, so its shovel does not consume, or it has none.
+fn delay_row(source: &Value, destination: Option<&Value>, link: Option<&Value>) -> Value {
+    let mut row = row(source, destination, Some(link.unwrap_or(&Value::Null)));
+    row["drained"] = (source["messages"] == 0 && row["left"] == 0).into();
+    row["is_delay"] = true.into();
+    row
+}
+
 fn row(source: &Value, destination: Option<&Value>, link: Option<&Value>) -> Value {
     let problem = match (destination, link) {
-        (_, None) => json!("it is new and has no shovel yet; `migrate start`, `back` or `finish` adds one"),
+        (_, None) => json!(
+            "it is new and has no shovel yet; `migrate start`, `back` or `finish` adds one, up to links.count_max"
+        ),
         (None, _) => json!("it does not exist in the other cluster; declare it there, or delete it"),
         (_, Some(link)) => link["reason"].clone(),
     };
     let (link, number) = (link.unwrap_or(&Value::Null), |value: &Value| value.as_u64().unwrap_or(0));
-    let is_drained = link["drained"] == true;
+    // The stream protocol shows every offset, so its copy has to reach the source's own count.
+    let is_behind =
+        link["source"]["protocol"] == "stream" && number(&link["next_offset"]) < number(&source["messages"]);
+    let is_drained = link["drained"] == true && !is_behind;
+    let destination = destination.unwrap_or(&Value::Null);
+    let delivered = if is_stream(source) { &Value::Null } else { &destination["message_stats"]["deliver_get"] };
     let (moved, left) = match (is_stream(source), number(&link["next_offset"])) {
         (true, copied) => (copied, if is_drained { 0 } else { number(&source["messages"]).saturating_sub(copied) }),
         // The statistics also count the messages that other consumers hold.
@@ -107,7 +161,8 @@ fn row(source: &Value, destination: Option<&Value>, link: Option<&Value>) -> Val
     };
     json!({
         "vhost": source["vhost"], "queue": source["name"], "progress": link.is_object().then(|| bar(moved, left)), "moved": moved, "left": left,
-        "consumers_at_source": source["consumers"], "consumers_at_destination": destination.map(|queue| &queue["consumers"]),
+        "consumers_at_source": source["consumers"], "consumers_at_destination": destination["consumers"],
+        "forwarded": number(&link["forwarded"]), "at_destination": destination["messages"], "delivered_at_destination": delivered,
         "state": link["state"], "problem": problem,
         "drained": is_drained && left == 0 && (is_stream(source) || source["messages"].is_u64()),
     })
@@ -132,7 +187,15 @@ impl Status {
 
     /// Describes the queues whose messages cannot be moved now, if there are any.
     pub(super) fn trouble(&self) -> Option<String> {
-        let mut troubled = self.queues.iter().filter(|row| !row["problem"].is_null() && row["state"] != "blocked");
+        self.describe(|row| !row["problem"].is_null() && row["state"] != "blocked")
+    }
+
+    pub(super) fn has_problem(&self, words: &str) -> bool {
+        self.queues.iter().any(|row| text(&row["problem"]).contains(words))
+    }
+
+    fn describe(&self, is_troubled: fn(&&Value) -> bool) -> Option<String> {
+        let mut troubled = self.queues.iter().filter(is_troubled);
         let [queue, vhost, problem] =
             troubled.next().map(|row| ["queue", "vhost", "problem"].map(|field| visible(&text(&row[field]))))?;
         let others = match troubled.count() {
@@ -148,8 +211,13 @@ impl Status {
             (self.clients.len(), self.queues.iter().filter(|row| row["drained"] != true).count());
         let clients = (clients > 0 && !ignores_clients)
             .then(|| format!("clients are still connected to {} ({clients})", self.source()));
+        let delaying = self.queues.iter().filter(|row| row["is_delay"] == true && row["drained"] != true).count();
+        let delaying = (delaying > 0)
+            .then(|| format!("delay queues have messages that are not due ({delaying}); --restart-delays moves them"));
         self.trouble()
             .or(clients)
+            .or_else(|| self.describe(|row| row["state"] == "blocked"))
+            .or(delaying)
             .or_else(|| (undrained > 0).then(|| format!("queues are not yet known to be empty ({undrained})")))
     }
 
@@ -193,7 +261,7 @@ impl Status {
     }
 }
 
-fn table(rows: &[Value], paths: &[&str]) -> String {
+pub(super) fn table(rows: &[Value], paths: &[&str]) -> String {
     let table = |rows| output::list(rows, &columns(paths), Format::Table);
     match rows.split_at(rows.len().min(ROWS_MAX)) {
         ([], _) => String::new(),
@@ -207,15 +275,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn without_statistics_only_as_many_connections_as_shovels_are_the_migrations() {
+    fn without_statistics_only_the_connections_that_shovels_share_are_the_migrations() {
         let client = |(vhost, user)| json!({"vhost": vhost, "user": user});
         let mut clients = [("a", "admin"), ("a", "app"), ("a", "admin"), ("b", "admin")].map(client).to_vec();
         let expected = clients[1..].to_vec();
-        discount_shovels(
-            &mut clients,
-            &["running", "failed"].map(|state| json!({"vhost": "a", "state": state})),
-            "admin",
-        );
+        let links = [("running", "n1"), ("running", "n1"), ("failed", "n2")];
+        let links = links.map(|(state, node)| json!({"vhost": "a", "state": state, "node": node}));
+        discount_shovels(&mut clients, own_connections(links.iter(), SHOVELS_PER_CONNECTION), "admin");
         assert_eq!(clients, expected);
     }
 
@@ -224,7 +290,7 @@ mod tests {
         let (empty, drained) = (json!({"messages": 0}), json!({"state": "running", "drained": true}));
         let may_end = |source: &Value, destination, link, clients| {
             let queues = vec![row(source, destination, link)];
-            Status { direction: Direction::Forward, queues, clients: vec![json!({}); clients] }
+            Status { direction: Direction::Forward, queues, left_out: Vec::new(), clients: vec![json!({}); clients] }
                 .obstacle(false)
                 .is_none()
         };

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::{
     Migration,
     definitions::{Name, is_stream, name},
-    shovels::{CLUSTER_ID, Direction, EXCHANGE_PREFIX, prefixed},
+    shovels::{CLUSTER_ID, Direction, PREFIX, prefixed},
 };
 use crate::output::{items, text};
 
@@ -26,11 +26,12 @@ pub(super) struct Streams {
 }
 
 impl Migration<'_> {
-    /// Returns the records for the streams in the definitions of both clusters.
-    pub(super) fn streams(&self, old: &Value, new: &Value) -> Result<Streams> {
+    /// Returns the records for the streams in the definitions of both clusters. A copy keeps the protocol with which it
+    /// has begun, since each has its own way to recognise copied messages.
+    pub(super) fn streams(&self, old: &Value, new: &Value, has_stream_protocol: bool) -> Result<Streams> {
         let [there, here] = [old, new].map(|definitions| -> BTreeSet<Name> {
             let queues = items(&definitions["queues"]).iter();
-            queues.filter(|queue| is_stream(queue) && self.includes(&queue["vhost"])).map(name).collect()
+            queues.filter(|queue| is_stream(queue) && self.moves(queue)).map(name).collect()
         });
         let cluster = text(&self.old.get(CLUSTER_ID)?["value"]);
         let stored: BTreeMap<_, _> =
@@ -38,14 +39,14 @@ impl Migration<'_> {
         let mark = format!("{:x}", UNIX_EPOCH.elapsed()?.as_millis());
         let mut streams = Streams { records: BTreeMap::new(), fresh: BTreeSet::new() };
         for stream in there.union(&here) {
-            let key = prefixed(EXCHANGE_PREFIX, &json!([stream.0, stream.1, cluster]).to_string());
+            let key = prefixed(PREFIX, &json!([stream.0, stream.1, cluster]).to_string());
             let record = match stored.get(&key) {
                 Some(&record) if record["value"].is_object() && there.contains(stream) && here.contains(stream) => {
                     record.clone()
                 }
                 _ => {
                     streams.fresh.insert(stream.clone());
-                    json!({"name": key, "value": {"mark": mark, "to": "first", "from": "first"}})
+                    json!({"name": key, "value": {"mark": mark, "to": "first", "from": "first", "stream_protocol": has_stream_protocol}})
                 }
             };
             streams.records.insert(stream.clone(), record);
@@ -57,6 +58,10 @@ impl Migration<'_> {
 impl Streams {
     pub(super) fn is_fresh(&self, stream: &Name) -> bool {
         self.fresh.contains(stream)
+    }
+
+    pub(super) fn uses_stream_protocol(&self, stream: &Name) -> bool {
+        self.records.get(stream).is_some_and(|record| record["value"]["stream_protocol"] == true)
     }
 
     /// Takes the offsets that the migration's shovels have reached.
@@ -73,6 +78,10 @@ impl Streams {
     /// Returns the settings of a stream's shovel. The marks keep the messages of one direction out of the other.
     pub(super) fn settings(&self, stream: &Name, direction: Direction) -> Option<Value> {
         let (record, [this, other]) = (&self.records.get(stream)?["value"], words(direction));
+        if self.uses_stream_protocol(stream) {
+            let key = if direction == Direction::Back { "dest-protocol" } else { "src-protocol" };
+            return Some(json!({key: "stream", "dest-queue": stream.1, "dest-mark": record["mark"]}));
+        }
         let mark = |word| format!("{word}-{}", text(&record["mark"]));
         Some(json!({
             "src-consumer-args": {"x-stream-offset": record[this]}, "dest-mark": mark(this), "src-skip-mark": mark(other),

@@ -1,0 +1,102 @@
+//! Copies the definitions that the destination lacks. One that it refuses does not stop the others.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Result, bail};
+use serde_json::{Value, json};
+
+use super::{
+    Migration, copied,
+    definitions::{self, name},
+    expiry::Expiring,
+    holds::fanout,
+    shovels::{PREFIX, prefixed},
+};
+use crate::{
+    client::Error,
+    output::{items, text},
+    terminal::{self, visible},
+};
+
+/// The most items in one import into RabbitMQ, which has to end within its HTTP timeout.
+const IMPORT_ITEMS: usize = 200;
+
+impl Migration<'_> {
+    /// Returns the definitions that this cluster is to have.
+    pub(super) fn wanted(&self, old: &Value, new: &Value) -> Value {
+        let mut wanted = definitions::movable(old, self.vhost, &self.skipped);
+        if self.can_keep_order && !self.has_older_nodes() {
+            self.old.fifo().add_policies(&mut wanted, new);
+        }
+        wanted
+    }
+
+    /// Returns the queues whose messages are to be moved. One that this cluster has refused is among them, so that its
+    /// shovel fails and the migration cannot finish without it.
+    pub(super) fn copy_forward(&self, old: &Value, new: &Value, expiring: &Expiring) -> Result<Vec<Value>> {
+        let wanted = self.wanted(old, new);
+        self.hold_old_queues(old, items(&wanted["queues"]))?;
+        self.import_old(&definitions::missing(&self.exchange_holds(old), old))?;
+        let mut missing = copied::to_copy(&wanted, new);
+        if let Some(parameters) = missing["parameters"].as_array_mut() {
+            parameters.extend(expiring.holds(items(&wanted["queues"]), new));
+        }
+        // The old cluster's own links would take messages from systems that it still serves.
+        self.import_new("definitions?links=stopped", &missing)?;
+        self.record_copied(&wanted)?;
+        Ok(items(&wanted["queues"]).to_vec())
+    }
+
+    /// Does the same for the queues, exchanges and bindings of the virtual hosts that RabbitMQ has.
+    pub(super) fn copy_back(&self, new: &Value, old: &Value, expiring: &Expiring) -> Result<Vec<Value>> {
+        let all = definitions::movable(new, self.vhost, &self.skipped);
+        let vhosts: BTreeSet<_> = items(&old["vhosts"]).iter().map(|vhost| text(&vhost["name"])).collect();
+        let with_queues: BTreeSet<_> = items(&all["queues"]).iter().map(|queue| text(&queue["vhost"])).collect();
+        if let Some(vhost) = with_queues.difference(&vhosts).next() {
+            bail!("RabbitMQ has no virtual host '{vhost}': create it there, or name another with --vhost");
+        }
+        let [queues, mut exchanges, mut bindings] = ["queues", "exchanges", "bindings"].map(|section| {
+            Vec::from_iter(items(&all[section]).iter().filter(|item| vhosts.contains(&text(&item["vhost"]))).cloned())
+        });
+        let mut holds = self.exchange_holds(new);
+        holds["parameters"] = expiring.holds(&queues, new).into();
+        self.import_new("definitions", &holds)?;
+        self.hold_old_queues(old, &queues)?;
+        for (vhost, queue) in queues.iter().map(name) {
+            let exchange = prefixed(PREFIX, &queue);
+            exchanges.push(fanout(&vhost, &exchange));
+            bindings.push(json!({
+                "vhost": vhost, "source": exchange, "destination": queue, "destination_type": "queue",
+                "routing_key": "", "arguments": {},
+            }));
+        }
+        let wanted = json!({"queues": queues, "exchanges": exchanges, "bindings": bindings});
+        self.import_old(&definitions::missing(&wanted, old))?;
+        Ok(queues)
+    }
+
+    pub(super) fn import_new(&self, path: &str, document: &Value) -> Result<()> {
+        match self.new.post_for(path, document) {
+            Err(Error::Failed { status: 400, reason }) => terminal::complain(&format!("Warning: {reason}")),
+            imported => drop(imported?),
+        }
+        Ok(())
+    }
+
+    pub(super) fn import_old(&self, document: &Value) -> Result<()> {
+        for section in ["exchanges", "queues", "bindings"] {
+            for batch in items(&document[section]).chunks(IMPORT_ITEMS) {
+                if self.old.import(&json!({section: batch}))?.is_none() {
+                    continue;
+                }
+                // RabbitMQ gives up at the first item that it refuses.
+                for item in batch {
+                    if let Some(reason) = self.old.import(&json!({section: [item]}))? {
+                        terminal::complain(&visible(&format!("Warning: RabbitMQ refused {item}: {reason}")));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,70 @@
+//! The ways in which a queue or a stream behaves differently during or after a migration.
+
+use serde_json::Value;
+
+use super::{
+    fifo::{self, Fifo},
+    policies::{Policies, queue_type},
+};
+
+pub(super) fn of_stream(stream: &Value, policies: &Policies, uses_stream_protocol: bool) -> Vec<&'static str> {
+    let mut remarks = vec![
+        "Its messages get new offsets and times, so an offset or a time that a client keeps itself points elsewhere. \
+         Publishing ids are not moved",
+    ];
+    if uses_stream_protocol {
+        remarks.push(
+            "Copied by the stream protocol, with its stored offsets. RabbitMQ does not reveal the filter values of stream \
+             clients, so their copied messages pass every filter. AMQP 0-9-1 consumers get copies without user_id",
+        );
+    } else {
+        remarks.push(
+            "Copied in AMQP 0-9-1, without stored offsets and the filter values of stream clients, and not at all if it \
+             has plain bytes. To avoid that, enable RabbitMQ's stream plugin or give --stream before the start",
+        );
+    }
+    if policies.has(stream, "max-age") || policies.has(stream, "max-length-bytes") {
+        remarks.push("Its retention starts again, and counts the messages of both clusters");
+    }
+    remarks
+}
+
+pub(super) fn of_queue(queue: &Value, policies: &Policies, order: Fifo, is_delay: bool) -> Vec<&'static str> {
+    let mut remarks = Vec::new();
+    if is_delay {
+        remarks.push(
+            "Taken for a delay queue: unless it gets a consumer, its messages stay until they are dead-lettered, and \
+             `finish` waits for that. --restart-delays moves them at once",
+        );
+    } else if policies.has(queue, "message-ttl") {
+        remarks
+            .push("The TTL of its messages starts again when they are moved, so a delay by dead-lettering gets longer");
+    } else if policies.has(queue, "dead-letter-exchange") {
+        remarks.push("If its messages have a TTL of their own, that starts again, and they are dead-lettered later");
+    }
+    if policies.values(queue, "single-active-consumer").any(|value| value == true) {
+        remarks.push("Has a single active consumer: each cluster chooses its own, so move all its consumers at once");
+    }
+    if policies.has(queue, "max-length") || policies.has(queue, "max-length-bytes") {
+        remarks.push("Has a length limit: its messages are moved only as there is room, and `finish` waits for that");
+    }
+    if queue["arguments"].get("x-expires").is_some() {
+        remarks.push(
+            "Has x-expires, which no policy of RabbitMQ overrides: it expires there if it has neither a consumer nor a \
+             connected shovel for that long",
+        );
+    } else if policies.has(queue, "expires") {
+        remarks.push("Does not expire until `finish`: the migration overrides its policy in both clusters");
+    }
+    if order.includes(queue) && fifo::is_displaced(queue, policies) {
+        remarks
+            .push("Will be ordered by priority: add \"max-priority\": 0 to its policy here before its messages move");
+    }
+    if order == Fifo::Classic && queue_type(queue) == "quorum" {
+        remarks.push("If its messages have priorities, they are ordered strictly here; RabbitMQ 4.2 has two levels");
+    }
+    if queue_type(queue) == "quorum" && (order == Fifo::Classic || policies.has(queue, "delivery-limit")) {
+        remarks.push("The delivery counts of its messages start again");
+    }
+    remarks
+}

@@ -1,0 +1,145 @@
+//! Keeps the order of queues that ignore priorities on RabbitMQ, by the policy key `max-priority`.
+//!
+//! A queue has one policy and one operator policy. The migration adds both with the lowest priority, so that they take the
+//! places that the user's policies leave free. Where those take both, the copy of the operator policy gets the key.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use super::{
+    copied::digest,
+    definitions::{Name, is_stream, name},
+    policies::{Kind, Policies, object, patterns_for, queue_type},
+};
+use crate::output::{items, text};
+
+const POLICY: &str = "quorate-migrate.fifo";
+const KEY: &str = "max-priority";
+const PRIORITY: i64 = -1_000_000;
+
+/// The queues that ignore priorities in the old cluster, unless they have `x-max-priority`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fifo {
+    /// The old cluster is Quorate.
+    None,
+    Classic,
+    /// RabbitMQ 3.
+    All,
+}
+
+impl Fifo {
+    pub(super) fn includes(self, queue: &Value) -> bool {
+        let has_type = match self {
+            Fifo::None => false,
+            Fifo::Classic => queue_type(queue) == "classic",
+            Fifo::All => true,
+        };
+        has_type && is_subject_to_key(queue)
+    }
+
+    /// Adds the policies to the definitions that are to be copied.
+    pub(super) fn add_policies(self, wanted: &mut Value, new: &Value) {
+        let moved: BTreeSet<Name> = items(&wanted["queues"]).iter().map(name).collect();
+        // Queues that were here before the migration keep their priorities.
+        let residents = items(&new["queues"]).iter().filter(|queue| !moved.contains(&name(queue)));
+        let shared: BTreeSet<_> = residents.map(|queue| text(&queue["vhost"])).collect();
+        let present: BTreeSet<Name> = Kind::ALL.iter().flat_map(|kind| kind.items(new)).map(name).collect();
+        let mut by_vhost: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (vhost, queue) in items(&wanted["queues"]).iter().filter(|queue| self.includes(queue)).map(name) {
+            by_vhost.entry(vhost).or_default().push(queue);
+        }
+        self.extend_operator_policies(wanted, &shared);
+        for (vhost, mut queues) in by_vhost {
+            if !shared.contains(&vhost) || present.contains(&(vhost.clone(), POLICY.to_owned())) {
+                self.add_pair(wanted, &vhost, POLICY, ".*");
+                continue;
+            }
+            queues.sort();
+            for pattern in patterns_for(&queues) {
+                self.add_pair(wanted, &vhost, &format!("{POLICY}.{}", digest(&pattern)), &pattern);
+            }
+        }
+    }
+
+    fn add_pair(self, wanted: &mut Value, vhost: &str, name: &str, pattern: &str) {
+        let apply_to = if self == Fifo::All { "queues" } else { "classic_queues" };
+        let fields = json!({"pattern": pattern, "apply-to": apply_to, "priority": PRIORITY, "definition": {KEY: 0}});
+        for kind in Kind::ALL {
+            if let Some(section) = wanted[kind.section()].as_array_mut() {
+                section.push(kind.item(vhost, name, fields.clone()));
+            }
+        }
+    }
+
+    /// Adds the key to the operator policies that need it, unless that would take another queue's priorities away.
+    fn extend_operator_policies(self, wanted: &mut Value, shared: &BTreeSet<String>) {
+        let policies = Policies::of(wanted);
+        let mut needed = BTreeSet::new();
+        let mut harmful = BTreeSet::new();
+        for queue in items(&wanted["queues"]).iter().filter(|queue| is_subject_to_key(queue)) {
+            let Some(policy) = policies.applied(Kind::Operator, queue) else { continue };
+            let vhost = text(&queue["vhost"]);
+            if !self.includes(queue) || shared.contains(&vhost) {
+                harmful.insert((vhost, policy.name.clone()));
+            } else if is_displaced(queue, &policies) {
+                needed.insert((vhost, policy.name.clone()));
+            }
+        }
+        let extended = &needed - &harmful;
+        for item in wanted["parameters"].as_array_mut().into_iter().flatten() {
+            if item["component"] == "operator_policy" && extended.contains(&name(item)) {
+                let mut fields = object(&item["value"]);
+                fields["definition"] = object(&fields["definition"]);
+                fields["definition"][KEY] = 0.into();
+                item["value"] = fields;
+            }
+        }
+    }
+}
+
+/// Returns whether a cluster with these feature flags takes the key.
+pub(super) fn is_available(flags: &Value) -> bool {
+    items(flags).iter().any(|flag| flag["name"] == "data_format_4" && flag["state"] == "enabled")
+}
+
+/// Returns whether the user's policies keep the key from a queue.
+pub(super) fn is_displaced(queue: &Value, policies: &Policies) -> bool {
+    !policies.has(queue, KEY) && Kind::ALL.iter().all(|kind| policies.applied(*kind, queue).is_some())
+}
+
+fn is_subject_to_key(queue: &Value) -> bool {
+    !is_stream(queue) && queue["arguments"].get("x-max-priority").is_none()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn queue(name: &str, kind: &str) -> Value {
+        json!({"vhost": "v", "name": name, "type": kind})
+    }
+
+    #[test]
+    fn queues_that_were_here_before_are_not_matched() {
+        for (residents, pattern) in [(vec![], ".*"), (vec![queue("own", "classic")], "^(a)$")] {
+            let mut wanted = json!({"queues": [queue("a", "classic"), queue("b", "quorum")], "policies": []});
+            Fifo::Classic.add_policies(&mut wanted, &json!({"queues": residents}));
+            assert_eq!(wanted["policies"][0]["pattern"], pattern);
+        }
+    }
+
+    #[test]
+    fn an_operator_policy_gets_the_key_only_if_none_of_its_queues_has_priorities() {
+        for (other, expected) in [("classic", false), ("quorum", true)] {
+            let [regular, operator] =
+                Kind::ALL.map(|kind| kind.item("v", "p", json!({"pattern": "", "definition": {"max-length": 1}})));
+            let queues = [queue("a", "classic"), queue("b", other)];
+            let mut wanted = json!({"queues": queues, "policies": [regular], "parameters": [operator]});
+            Fifo::Classic.add_policies(&mut wanted, &json!({}));
+            let policies = Policies::of(&wanted);
+            assert_eq!(is_displaced(&queues[0], &policies), expected);
+            assert_eq!(policies.values(&queues[0], "max-length").count(), 2);
+        }
+    }
+}

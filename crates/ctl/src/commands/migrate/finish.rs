@@ -1,0 +1,114 @@
+//! Waits until a migration is complete, counts both clusters, and removes what the migration has added.
+
+use std::{
+    thread,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Result, ensure};
+use serde_json::Value;
+
+use super::{
+    Migration, POLL_INTERVAL, SETTLE_TIME,
+    count::Count,
+    definitions::name,
+    holds::HOLD,
+    in_parallel,
+    shovels::{Direction, PREFIX, Phase},
+    status::Status,
+};
+use crate::{
+    client::{Error, part},
+    output::{Format, items},
+    terminal,
+};
+
+impl Migration<'_> {
+    pub(super) fn finish(&self, wait: Duration, ignores_clients: bool, format: Format) -> Result<String> {
+        let direction = self.direction()?;
+        let status = self.drain(direction, wait, ignores_clients)?;
+        let (old, new) = self.definitions()?;
+        let count = Count::of(status, if direction == Direction::Back { &old } else { &new });
+        self.clean_up(&old, &new, direction)?;
+        count.verdict(format)
+    }
+
+    /// Returns the status once it has had no obstacle for a while.
+    fn drain(&self, direction: Direction, wait: Duration, ignores_clients: bool) -> Result<Status> {
+        let phase = if direction == Direction::Back { Phase::Back } else { Phase::Drain };
+        let mut synced = self.sync(phase)?;
+        let begin = Instant::now();
+        let mut busy_at = begin;
+        let mut synced_at = begin;
+        let mut shown = String::new();
+        loop {
+            let asked_at = Instant::now();
+            let status = self.status_of(direction, &synced.delays)?;
+            // Listing many queues is work for both clusters, so it takes at most half of the time.
+            let pause = asked_at.elapsed().max(POLL_INTERVAL);
+            let obstacle = status.obstacle(ignores_clients);
+            if let Some(obstacle) = &obstacle {
+                ensure!(
+                    begin.elapsed() < wait,
+                    "the migration is not finished: {obstacle}. The shovels go on; run `migrate finish` again. \
+                     --skip leaves a queue out"
+                );
+                busy_at = Instant::now();
+            }
+            let line =
+                format!("{}: {}", status.total(), obstacle.as_deref().unwrap_or("checking that nothing more comes"));
+            if line != shown {
+                terminal::complain(&line);
+                shown = line;
+            }
+            self.note_older_nodes(&status);
+            // Queues may have been declared or deleted meanwhile, and a delay queue may have got a consumer.
+            let is_settled = asked_at.saturating_duration_since(busy_at) >= SETTLE_TIME;
+            let may_change = obstacle.is_some() && (status.trouble().is_some() || !synced.delays.is_empty());
+            if is_settled || (may_change && synced_at.elapsed() >= SETTLE_TIME) {
+                synced = self.sync(phase)?;
+                if is_settled && !synced.has_changed {
+                    return Ok(status);
+                }
+                synced_at = Instant::now();
+                busy_at = synced_at;
+            }
+            thread::sleep(pause);
+        }
+    }
+
+    fn clean_up(&self, old: &Value, new: &Value, direction: Direction) -> Result<()> {
+        let mut streams = self.streams(old, new, false)?;
+        streams.advance(&self.new.get("quorate/links")?);
+        self.new.post_for("definitions", &streams.definitions())?;
+        // The shovels that keep queues alive are deleted late. One stays until the end, so that the command can be repeated.
+        let mut shovels: Vec<_> = self.shovels(new).collect();
+        shovels.sort_by_key(|one| (Direction::of(one) == Some(direction), one["value"]["dest-keep-alive"].is_string()));
+        let last = shovels.pop();
+        let (late, early): (Vec<_>, Vec<_>) =
+            shovels.into_iter().partition(|shovel| shovel["value"]["dest-keep-alive"].is_string());
+        in_parallel(&early, |shovel| self.delete_shovel(&name(shovel)))?;
+        let own = |definitions: &Value, prefix: &str| -> Vec<String> {
+            let exchanges =
+                items(&definitions["exchanges"]).iter().filter(|one| self.includes(&one["vhost"])).map(name);
+            let own = exchanges.filter(|(_, name)| name.starts_with(prefix));
+            own.map(|(vhost, name)| format!("exchanges/{}/{}", part(&vhost), part(&name))).collect()
+        };
+        in_parallel(&own(old, PREFIX), |path| self.old.delete(path))?;
+        in_parallel(&own(new, HOLD), |path| self.delete(path))?;
+        self.restore_exchanges(if direction == Direction::Back { old } else { new }, direction)?;
+        in_parallel(&late, |shovel| self.delete_shovel(&name(shovel)))?;
+        self.hold_old_queues(old, &[])?;
+        self.release_holds(new)?;
+        last.map(|shovel| self.delete_shovel(&name(shovel))).transpose()?;
+        self.forget_copied(new)
+    }
+
+    /// Deletes an object of this cluster, unless it is gone already.
+    pub(super) fn delete(&self, path: &str) -> Result<()> {
+        match self.new.delete(path, None) {
+            Ok(()) | Err(Error::NotFound(_)) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! The parameter of the shovel for one queue or stream.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+
+use super::{
+    Migration,
+    definitions::{Name, is_stream, name},
+    expiry::Expiring,
+    old::Addresses,
+    policies::Policies,
+    shovels::{Direction, PREFIX, Phase, prefixed},
+    streams::Streams,
+};
+use crate::{
+    client::part,
+    output::{items, text},
+    terminal::visible,
+};
+
+/// Bounds the duplicates after a failure, and the memory of many shovels.
+const PREFETCH: u16 = 500;
+/// The words with which a node refuses a key that it does not know.
+pub(super) const UNKNOWN_KEY: &str = "Unrecognised terms";
+
+/// The facts from which the shovels of a phase follow.
+pub(super) struct Setting {
+    pub(super) phase: Phase,
+    pub(super) addresses: Addresses,
+    pub(super) streams: Streams,
+    pub(super) expiring: Expiring,
+    pub(super) delays: BTreeSet<Name>,
+    /// The destination's policies.
+    pub(super) policies: Policies,
+}
+
+impl Migration<'_> {
+    /// Returns the parameter of the shovel for a queue or a stream, if it has one in this phase.
+    pub(super) fn shovel(&self, setting: &Setting, source: &Value, target: &Value) -> Result<Option<Value>> {
+        let key = name(source);
+        let (vhost, queue) = &key;
+        let direction = setting.phase.direction();
+        if direction == Direction::Back && setting.delays.contains(&key) {
+            return Ok(None);
+        }
+        let mut value = match setting.streams.settings(&key, direction) {
+            Some(settings) if is_stream(source) => settings,
+            _ => self.queue_settings(setting, target),
+        };
+        let mut addresses = &setting.addresses.stream;
+        if !uses_stream_protocol(&value) {
+            addresses = &setting.addresses.amqp;
+            self.add_amqp_settings(&mut value, queue, direction);
+        }
+        ensure!(
+            !addresses.is_empty(),
+            "stream '{}' was copied by the stream protocol: give RabbitMQ's address with --stream",
+            visible(queue)
+        );
+        let [local, remote] =
+            if direction == Direction::Back { ["src-uri", "dest-uri"] } else { ["dest-uri", "src-uri"] };
+        value[local] = format!("amqp:///{}", part(vhost)).into();
+        value[remote] = self.old.uris(vhost, addresses).into();
+        value["src-queue"] = source["name"].clone();
+        value["reconnect-delay"] = 2.into();
+        Ok(Some(
+            json!({"vhost": vhost, "component": "shovel", "name": prefixed(direction.prefix(), queue), "value": value}),
+        ))
+    }
+
+    fn queue_settings(&self, setting: &Setting, target: &Value) -> Value {
+        // The consumers that have not moved yet go first. Any type but `stream` spares the shovel a try with an offset.
+        let mut value = json!({"src-consumer-args": {"x-priority": -1}, "src-queue-args": {"x-queue-type": "classic"}});
+        if setting.phase == Phase::OnDemand || setting.delays.contains(&name(target)) {
+            value["src-on-demand"] = true.into();
+        }
+        if setting.expiring.includes(target) && setting.phase == Phase::Back {
+            value["dest-keep-alive"] = target["name"].clone();
+        }
+        for key in ["max-length", "max-length-bytes"] {
+            if let Some(limit) = setting.policies.limit(target, key).filter(|_| !self.has_older_nodes()) {
+                value[format!("dest-{key}")] = limit.into();
+                if setting.phase == Phase::Back {
+                    value["dest-keep-alive"] = target["name"].clone();
+                }
+            }
+        }
+        value
+    }
+
+    fn add_amqp_settings(&self, value: &mut Value, queue: &str, direction: Direction) {
+        value["src-predeclared"] = true.into();
+        value["src-prefetch-count"] = PREFETCH.into();
+        if !self.has_older_nodes() {
+            value["share-connection"] = true.into();
+        }
+        if direction == Direction::Back {
+            // Through a fanout exchange, messages keep their routing key.
+            value["dest-exchange"] = prefixed(PREFIX, queue).into();
+        } else {
+            value["dest-queue"] = queue.into();
+            value["dest-predeclared"] = true.into();
+            value["dest-keep-routing"] = true.into();
+        }
+    }
+}
+
+/// Returns definitions that a node refuses with [`UNKNOWN_KEY`] if it lacks the newer keys.
+pub(super) fn probe() -> Value {
+    let value = json!({
+        "src-uri": "amqp://", "src-queue": "a", "dest-uri": "amqp://", "dest-queue": "b", "dest-max-length": 1,
+    });
+    let shovel = json!({"vhost": "/", "component": "shovel", "name": PREFIX, "value": value});
+    json!({"vhosts": [{"name": "/"}], "parameters": [shovel]})
+}
+
+pub(super) fn uses_stream_protocol(shovel: &Value) -> bool {
+    shovel["src-protocol"] == "stream" || shovel["dest-protocol"] == "stream"
+}
+
+/// Only a shovel's remote end has a list of URIs.
+pub(super) fn remote_uris(shovel: &Value) -> Vec<String> {
+    [&shovel["src-uri"], &shovel["dest-uri"]].into_iter().flat_map(items).map(text).collect()
+}

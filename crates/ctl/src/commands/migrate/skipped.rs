@@ -1,0 +1,49 @@
+//! The queues that `--skip` leaves out. A global parameter keeps the patterns for the later commands, until `finish`.
+
+use anyhow::{Context, Result};
+use patterns::Expression;
+use serde_json::{Value, json};
+
+use super::copied::record_prefix;
+use crate::{
+    client::{Client, Error},
+    output::{items, text},
+};
+
+#[derive(Default)]
+pub(super) struct Skipped {
+    path: String,
+    given: Vec<String>,
+    patterns: Vec<Expression>,
+}
+
+impl Skipped {
+    /// Compiles the patterns of the command line, or else the stored ones.
+    pub(super) fn load(client: &Client, vhost: Option<&str>, given: &[String]) -> Result<Self> {
+        let path = format!("global-parameters/{}skipped", record_prefix(vhost));
+        let mut texts = given.to_vec();
+        if texts.is_empty() {
+            match client.get(&path) {
+                Ok(stored) => texts.extend(items(&stored["value"]["patterns"]).iter().map(text)),
+                Err(Error::NotFound(_)) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        let mut patterns = Vec::new();
+        for text in texts.iter().filter(|text| !text.is_empty()) {
+            patterns.push(Expression::new(text).with_context(|| format!("--skip '{text}' is not a valid pattern"))?);
+        }
+        Ok(Skipped { path, given: given.to_vec(), patterns })
+    }
+
+    pub(super) fn store(&self, client: &Client) -> Result<()> {
+        if !self.given.is_empty() {
+            client.put(&self.path, &json!({"value": {"patterns": self.given}}))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn includes(&self, queue: &Value) -> bool {
+        self.patterns.iter().any(|pattern| pattern.matches(text(&queue["name"]).as_bytes()))
+    }
+}
