@@ -8,7 +8,10 @@ use replication::clock;
 use serde_json::{Map, Value, json};
 use types::Timestamp;
 
-use super::item::{Field, Item, OfChannel, OfConsumer, Site, garbage_collection, samples};
+use super::{
+    connection::{host, port},
+    item::{Field, Item, OfChannel, OfConsumer, Site, garbage_collection, samples},
+};
 use crate::{
     list::ListQuery,
     statistics::{details, message_stats},
@@ -52,7 +55,7 @@ pub(super) const DETAILS: &[Field<Of>] = &[
 ];
 
 fn connection_details(client: &Client) -> Value {
-    json!({"name": client.name(), "peer_host": client.peer().ip().to_string(), "peer_port": client.peer().port()})
+    json!({"name": client.name(), "peer_host": host(client, client.peer()), "peer_port": port(client, client.peer())})
 }
 
 /// A channel is either read or not: alarms are the connection's.

@@ -1,6 +1,6 @@
 //! The fields of a connection, in RabbitMQ's words.
 
-use std::sync::Arc;
+use std::{net::SocketAddr, sync::Arc};
 
 use broker_core::{
     ClientCertificate, Secured,
@@ -47,15 +47,15 @@ pub(super) const FIELDS: &[Field<Of>] = &[
     }),
     ("client_id", |c, _| client_id(c)),
     ("container_id", |c, _| c.protocol().ends_with(AMQP_1_0).then(|| text_property(c, "container_id"))?),
-    ("type", |_, _| Some("network".into())),
+    ("type", |c, _| Some(if c.is_direct() { "direct" } else { "network" }.into())),
     ("protocol", |c, _| Some(c.protocol().into())),
     ("auth_mechanism", |c, _| Some(c.mechanism().to_string().into())),
     ("state", |c, site| Some(c.state(site.is_alarmed).as_str().into())),
     ("connected_at", |c, _| Some(c.connected_at().0.into())),
-    ("host", |c, _| Some(c.local().ip().to_string().into())),
-    ("port", |c, _| Some(c.local().port().into())),
-    ("peer_host", |c, _| Some(c.peer().ip().to_string().into())),
-    ("peer_port", |c, _| Some(c.peer().port().into())),
+    ("host", |c, _| Some(host(c, c.local()))),
+    ("port", |c, _| Some(port(c, c.local()))),
+    ("peer_host", |c, _| Some(host(c, c.peer()))),
+    ("peer_port", |c, _| Some(port(c, c.peer()))),
     ("frame_max", |c, _| Some(c.tuning().0.into())),
     ("channel_max", |c, _| Some(c.tuning().1.into())),
     ("timeout", |c, _| Some(c.tuning().2.into())),
@@ -80,6 +80,16 @@ pub(super) const FIELDS: &[Field<Of>] = &[
     ("reductions_details", |_, _| Some(json!({"rate": 0.0}))),
     ("garbage_collection", |_, _| Some(garbage_collection())),
 ];
+
+/// Returns the host of one of a connection's addresses, or null if it has no socket.
+pub(super) fn host(client: &Client, address: SocketAddr) -> Value {
+    if client.is_direct() { Value::Null } else { address.ip().to_string().into() }
+}
+
+/// Returns the port of one of a connection's addresses, or null if it has no socket.
+pub(super) fn port(client: &Client, address: SocketAddr) -> Value {
+    if client.is_direct() { Value::Null } else { address.port().into() }
+}
 
 /// Returns the client id of an MQTT connection.
 fn client_id(client: &Client) -> Option<Value> {

@@ -4,7 +4,10 @@ use broker_core::listing::Activeness;
 use serde_json::json;
 use types::FieldValue;
 
-use super::item::{Field, OfConsumer};
+use super::{
+    connection::{host, port},
+    item::{Field, OfConsumer},
+};
 use crate::{fields, statistics::lag};
 
 type Of = OfConsumer;
@@ -45,7 +48,7 @@ pub(super) const FIELDS: &[Field<Of>] = &[
         Some(json!({
             "name": format!("{connection} ({})", of.channel), "number": of.channel, "node": site.node,
             "user": of.client.user().to_string(), "connection_name": connection,
-            "peer_host": of.client.peer().ip().to_string(), "peer_port": of.client.peer().port(),
+            "peer_host": host(&of.client, of.client.peer()), "peer_port": port(&of.client, of.client.peer()),
         }))
     }),
 ];
