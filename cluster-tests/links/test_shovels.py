@@ -39,6 +39,16 @@ def test_a_shovel_that_stops_returns_its_messages_uncounted(near):
     assert "an operator has stopped it" in near.broker.ctl("links", "list").stdout
 
 
+def test_a_worker_that_polls_is_demand(near, far):
+    near.queue("q")
+    far.queue("q")
+    far.send("q", [1])
+    near.define("shovel", src_uri=far.uri(), src_queue="q", dest_uri=near.local, dest_queue="q", src_on_demand=True)
+    near.link(backlog=1, forwarded=0)
+    with near.channel() as channel:
+        assert until(lambda: channel.basic_get("q", auto_ack=True)[2]) == b"1"
+
+
 def test_a_local_end_has_the_rights_of_the_user_who_set_it(near):
     near.tag_user("policymaker")
     near.queue("secret")
