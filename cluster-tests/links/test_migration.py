@@ -5,11 +5,13 @@ import json
 import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from urllib.parse import quote
 
 import pytest
 
 from brokers import BINARY, HOST, TIMEOUT_S, Cluster, until
 from proxy import Proxy
+from sites import ALL_RIGHTS
 
 
 class Migration:
@@ -109,6 +111,68 @@ def test_a_queue_does_not_expire_while_its_consumers_are_in_the_other_cluster(mi
     assert old.numbers("jobs", 1) == [1]
     migrate("finish", "--ignore-clients")
     until(lambda: not new.get("queues"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("limit", [{"max_length": 10}, {"max_length_bytes": 1000}], ids=["messages", "bytes"])
+def test_two_backlogs_do_not_overflow_a_queue(migrate, limit):
+    old, new = migrate.old, migrate.new
+    old.queue("short", **limit)
+    migrate("start")
+    for words, source, destination in (["finish", "--wait", "0"], old, new), (["back"], new, old):
+        for link in new.links():
+            stop(new, link)
+        until(lambda: old.inspect("short").consumer_count == 0)
+        destination.send("short", range(8), size=100)
+        source.send("short", range(8, 16), size=100)
+        migrate("start")
+        migrate.run(*words)
+        new.link("blocked", "no room")
+        assert destination.numbers("short", 16) == list(range(16))
+
+
+def stop(site, link):
+    site.broker.api("POST", f"quorate/links/shovel/{site.name}/{quote(link['name'])}/stop")
+
+
+@pytest.mark.slow
+def test_the_old_cluster_deletes_nothing_while_the_shovels_are_down(migrate):
+    old, new = migrate.old, migrate.new
+    with old.channel() as channel:
+        channel.exchange_declare("news", "topic", durable=True, auto_delete=True)
+        channel.queue_declare("own", exclusive=True)
+        channel.queue_bind("own", "news", "#")
+        channel.queue_declare("jobs", durable=True)
+        channel.basic_consume("jobs", print)
+        policy = {"pattern": "^jobs", "apply-to": "queues", "definition": {"expires": 3000}}
+        old.broker.api("PUT", f"policies/{old.name}/short", policy)
+        migrate("start")
+        stop(new, new.link())
+    old.send("jobs", [1])
+    old.queue("twin", expires=8000)
+    until(lambda: "twin" not in [queue["name"] for queue in old.get("queues")])
+    old.broker.api("GET", f"exchanges/{old.name}/news")
+    migrate("start")
+    assert new.numbers("jobs", 1) == [1]
+    migrate("finish")
+    assert "quorate-migrate" not in str([old.get("policies"), old.get("exchanges")])
+
+
+@pytest.mark.slow
+def test_a_failing_queue_stops_no_other_and_the_count_finds_a_loss(migrate):
+    old, new = migrate.old, migrate.new
+    for queue in "locked", "purged", "whole":
+        old.queue(queue)
+        old.send(queue, range(5))
+    old.broker.api("PUT", f"permissions/{old.name}/guest", ALL_RIGHTS | {"read": "purged|whole"})
+    migrate.run("start")
+    migrate.run("finish", "--wait", "0")
+    new.link("failed", name="migrate: locked")
+    until(lambda: new.depth("whole") == new.depth("purged") == 5)
+    new.broker.api("DELETE", f"queues/{new.name}/purged/contents")
+    done = migrate.run("finish", "--skip", "locked")
+    assert done.returncode == 1 and "1 queues have fewer messages" in done.stderr, done.stderr
+    assert "whole" not in done.stderr and not new.links()
 
 
 def test_queues_that_are_declared_during_the_start_do_not_fail_it(migrate):
