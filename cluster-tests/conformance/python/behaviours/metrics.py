@@ -7,8 +7,9 @@ import urllib.parse
 from .support import *
 
 REFERENCE = pathlib.Path(__file__).parents[4] / "docs/reference/metrics.md"
-# Not there without TLS, without a panic, without a login back end, without a limit, and without a consumer of a stream.
+# Not there without a backup, TLS, a panic, a login back end, a limit, or a consumer of a stream.
 SELDOM = {
+    "quorate_backup_last_timestamp_seconds",
     "quorate_certificate_expires_timestamp_seconds",
     "quorate_task_panics_total",
     "quorate_login_backend_checks_total",
@@ -199,6 +200,8 @@ def pages(t):
 @once("every metric of the reference is served", http=True, alone=True)
 def documented(t):
     work(t, t.queue())
+    # An exclusive queue is on the node of its connection, which is the one that is scraped.
+    t.send(t.pub.queue_declare("", exclusive=True).method.queue, "dated", timestamp=1_700_000_000)
     names = set(re.findall(r"^\| `([a-z_]+)` \|", REFERENCE.read_text(), re.MULTILINE))
     check(len(names) > 100, "the reference has too few metrics")
     cluster = "/detailed?family=vhost_status&family=exchange_names&family=exchange_bindings"
