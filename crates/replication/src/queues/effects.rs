@@ -239,9 +239,6 @@ impl Effects {
 
     /// Loads the records of a page for a session of `node`.
     async fn peeked(&mut self, node: NodeId, peeked: Peeked) -> Answer {
-        if peeked.next_key.is_some() {
-            self.bodies.note_scan();
-        }
         let mut records = Vec::with_capacity(peeked.messages.len());
         for message in &peeked.messages {
             match self.bodies.record(message).await {

@@ -82,9 +82,9 @@ impl CacheBudget {
         }
     }
 
-    /// Unit: bytes.
-    pub(super) fn limit(&self) -> usize {
-        self.limit.load(Relaxed)
+    /// Returns the position that the next addition gets.
+    pub(super) fn position(&self) -> u64 {
+        self.appended.load(Relaxed)
     }
 
     /// Returns what the caches hold. Unit: bytes.
@@ -101,7 +101,7 @@ impl CacheBudget {
     /// Counts blobs that a cache keeps, and returns their position. Unit: bytes.
     pub(super) fn add_blobs(&self, bytes: usize) -> u64 {
         self.used.fetch_add(bytes, Relaxed);
-        self.appended.load(Relaxed)
+        self.position()
     }
 
     /// Counts what a cache has dropped. Unit: bytes.
@@ -214,14 +214,14 @@ mod tests {
         let budget = budget(1000 * KIB);
         let cache = budget.new_cache();
         fill(&cache, 10);
-        cache.keep_loaded([(7, Blob::default())].into());
+        cache.keep_loaded(7, Blob::default());
         budget.expire();
         append(&cache, 11..16);
         cache.durable(13);
         assert_eq!(kept(&cache), 15);
         for left in [5, 2, 2] {
             budget.expire();
-            assert_eq!((kept(&cache), budget.used(), cache.take_loaded().len()), (left, left * KIB, 0));
+            assert_eq!((kept(&cache), budget.used(), cache.loaded(7)), (left, left * KIB, None));
         }
     }
 
@@ -241,14 +241,15 @@ mod tests {
     fn blobs_that_were_read_ahead_count_and_are_evicted() {
         let mut blob = BlobBuilder::default();
         blob.push(&RecordParts { exchange: b"", routing_key: b"", properties: b"", body: &[vec![0; KIB].into()] });
-        let blobs = std::collections::BTreeMap::from([(7, blob.finish())]);
-        let budget = budget(1000 * KIB);
+        let blob = blob.finish();
+        let budget = budget(4 * KIB);
         let cache = budget.new_cache();
-        cache.keep_loaded(blobs.clone());
-        assert!(budget.used() > KIB);
-        assert_eq!((cache.take_loaded(), budget.used()), (blobs.clone(), 0));
-        cache.keep_loaded(blobs);
-        budget.set_limit(KIB);
-        assert_eq!((cache.take_loaded().len(), budget.used()), (0, 0));
+        for index in 1..=4 {
+            cache.keep_loaded(index, blob.clone());
+            assert!(cache.loaded(1).is_some());
+        }
+        assert_eq!([2, 3, 4].map(|index| cache.loaded(index).is_some()), [false, true, true]);
+        cache.delete_blobs(&[1, 3, 4]);
+        assert_eq!(budget.used(), 0);
     }
 }

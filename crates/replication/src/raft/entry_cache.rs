@@ -1,20 +1,19 @@
 //! The latest entries of one group's log, in memory: those that were appended and are not durable yet, and those that
-//! are soon read to be applied, replicated or delivered. Between two deliveries it also keeps the blobs of a backlog that
-//! were read ahead.
+//! are soon read to be applied, replicated or delivered. It also keeps the blobs that were read from the store, since
+//! each has the next messages of a backlog.
 //!
 //! Entries that the store has not completed are never evicted, so a read that misses here finds its entry in the store.
 //! The caches of all groups share [one budget](CacheBudget).
 
-use std::{
-    collections::{BTreeMap, VecDeque},
-    ops::Range,
-    sync::Arc,
-};
+mod loaded;
+
+use std::{collections::VecDeque, ops::Range, sync::Arc};
 
 use openraft::EntryPayload;
 use parking_lot::Mutex;
 use types::Blob;
 
+use self::loaded::LoadedBlobs;
 use super::cache_budget::CacheBudget;
 use crate::raft_types::Entry;
 
@@ -22,9 +21,6 @@ use crate::raft_types::Entry;
 pub(crate) const CACHE_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// The list of entries keeps memory for this many, however few it has.
 const CAPACITY_MIN: usize = 64;
-
-/// Blobs by the index of their entry.
-pub(crate) type LoadedBlobs = BTreeMap<u64, Blob>;
 
 #[derive(Debug, Default)]
 pub(crate) struct EntryCache {
@@ -39,17 +35,7 @@ struct Inner {
     /// The size of the entries. Unit: bytes.
     bytes: usize,
     durable: u64,
-    loaded: Option<Loaded>,
-}
-
-/// Blobs that were read ahead.
-#[derive(Debug)]
-struct Loaded {
-    blobs: LoadedBlobs,
-    /// The position among the additions to all caches.
-    addition: u64,
-    /// Unit: bytes.
-    bytes: usize,
+    loaded: LoadedBlobs,
 }
 
 impl EntryCache {
@@ -137,6 +123,7 @@ impl EntryCache {
     /// Drops the blobs of entries whose messages are all gone. Their heads stay, as they do in the store.
     pub(crate) fn delete_blobs(&self, indexes: &[u64]) {
         let mut inner = self.inner.lock();
+        indexes.iter().for_each(|index| inner.loaded.remove(*index, &self.budget));
         let Some(first) = inner.entries.front().map(|(_, entry)| entry.log_id.index) else { return };
         let mut freed = 0;
         for at in indexes.iter().filter_map(|index| usize::try_from(index.checked_sub(first)?).ok()) {
@@ -148,24 +135,20 @@ impl EntryCache {
         self.budget.release(freed);
     }
 
-    /// Keeps blobs that the next delivery may need, in place of those that were kept before.
-    pub(crate) fn keep_loaded(&self, blobs: LoadedBlobs) {
-        let bytes = blobs.values().map(|blob| blob.as_bytes().len()).sum();
-        let mut inner = self.inner.lock();
-        inner.take_loaded(&self.budget);
-        inner.loaded = Some(Loaded { blobs, addition: self.budget.add_blobs(bytes), bytes });
-        drop(inner);
+    /// Keeps a blob that was read from the store, until it is deleted or the budget evicts it.
+    pub(crate) fn keep_loaded(&self, index: u64, blob: Blob) {
+        self.inner.lock().loaded.insert(index, blob, &self.budget);
         self.budget.enforce();
     }
 
-    /// Returns the budget of all caches. Unit: bytes.
-    pub(crate) fn limit(&self) -> usize {
-        self.budget.limit()
+    /// Returns such a blob, which then is the last to be evicted.
+    pub(crate) fn loaded(&self, index: u64) -> Option<Blob> {
+        self.inner.lock().loaded.get(index, &self.budget)
     }
 
-    /// Takes the blobs that were kept, unless they have been evicted.
-    pub(crate) fn take_loaded(&self) -> LoadedBlobs {
-        self.inner.lock().take_loaded(&self.budget)
+    /// Drops such a blob, so that it is read again.
+    pub(crate) fn forget_loaded(&self, index: u64) {
+        self.inner.lock().loaded.remove(index, &self.budget);
     }
 
     /// Returns the position of the oldest addition that can be evicted.
@@ -176,8 +159,8 @@ impl EntryCache {
     /// Evicts that addition.
     pub(super) fn evict_oldest(&self) {
         let mut inner = self.inner.lock();
-        if inner.loaded.as_ref().map(|loaded| loaded.addition) == inner.oldest_addition() {
-            inner.take_loaded(&self.budget);
+        if inner.loaded.oldest_use() == inner.oldest_addition() {
+            inner.loaded.evict(&self.budget);
         } else {
             inner.evict_entry(&self.budget);
         }
@@ -186,28 +169,20 @@ impl EntryCache {
 
 impl Drop for EntryCache {
     fn drop(&mut self) {
-        let inner = self.inner.get_mut();
-        inner.clear(&self.budget);
-        inner.take_loaded(&self.budget);
+        self.inner.get_mut().clear(&self.budget);
     }
 }
 
 impl Inner {
     fn clear(&mut self, budget: &CacheBudget) {
         self.entries = VecDeque::new();
+        while self.loaded.evict(budget) {}
         budget.release(std::mem::take(&mut self.bytes));
-    }
-
-    fn take_loaded(&mut self, budget: &CacheBudget) -> LoadedBlobs {
-        let Some(loaded) = self.loaded.take() else { return LoadedBlobs::new() };
-        budget.release(loaded.bytes);
-        loaded.blobs
     }
 
     fn oldest_addition(&self) -> Option<u64> {
         let entry = self.entries.front().filter(|(_, entry)| entry.log_id.index <= self.durable);
-        let loaded = self.loaded.iter().map(|loaded| loaded.addition);
-        loaded.chain(entry.map(|(addition, _)| *addition)).min()
+        self.loaded.oldest_use().into_iter().chain(entry.map(|(addition, _)| *addition)).min()
     }
 
     fn keep_own_limit(&mut self, budget: &CacheBudget) {

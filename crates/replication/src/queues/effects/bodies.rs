@@ -1,16 +1,20 @@
 //! Loads the message bodies that a group's task sends out: from the entry cache, or else from the store, some entries
 //! ahead. The bytes in memory are bounded.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use bytes::Bytes;
-use tokio::time::Instant;
+
 use types::{Blob, GroupId, MessageRef};
 
 use crate::{
     blocking,
     bodies::{Body, BodyStore, Stored},
-    raft::entry_cache::{EntryCache, LoadedBlobs},
+    raft::entry_cache::EntryCache,
 };
 
 /// The bounds of the pause before a reader asks again for a body that is being repaired. Each question is a log entry.
@@ -19,12 +23,6 @@ const RETRY_MAX: Duration = Duration::from_secs(1);
 /// Most bytes of bodies that are loaded together, though always those of one entry. An entry has about 1 MiB, or one
 /// message that is larger. Unit: bytes.
 const LOADED_BYTES_MAX: usize = 16 * 1024 * 1024;
-
-/// The time after its last page at which a scan counts as over.
-const SCAN_PAUSE_MAX: Duration = Duration::from_secs(2);
-
-/// A blob that is kept for a scan counts for at least this much, which bounds their number. Unit: bytes.
-const SCANNED_BYTES_MIN: usize = 32 * 1024;
 
 /// The place where the message bodies of one group are stored.
 pub(crate) trait Blobs: Send + Sync {
@@ -81,20 +79,17 @@ pub(crate) struct Bodies {
     group: GroupId,
     blobs: Arc<dyn Blobs>,
     cache: Arc<EntryCache>,
-    /// The bodies that were loaded last, by log entry. A backlog is drained
-    /// entry by entry, so the next delivery may need the same ones again.
-    at_hand: LoadedBlobs,
+    /// The bodies that were loaded last, by log entry. The cache may evict them before they are sent.
+    at_hand: BTreeMap<u64, Blob>,
     /// The entry that was asked for last.
     last: Option<(u64, Blob)>,
     /// Entries in the order in which they will be asked for.
     ahead: Vec<u64>,
-    /// When a page of retained messages was read last.
-    scanned_at: Option<Instant>,
 }
 
 impl Bodies {
     pub(crate) fn new(group: GroupId, blobs: Arc<dyn Blobs>, cache: Arc<EntryCache>) -> Self {
-        Bodies { group, blobs, cache, at_hand: LoadedBlobs::new(), last: None, ahead: Vec::new(), scanned_at: None }
+        Bodies { group, blobs, cache, at_hand: BTreeMap::new(), last: None, ahead: Vec::new() }
     }
 
     /// Announces the entries whose messages will be asked for, in that order.
@@ -107,19 +102,11 @@ impl Bodies {
         }
     }
 
-    /// Notes that retained messages are being read. They are read by topic, and so return to the same entries many times.
-    pub(crate) fn note_scan(&mut self) {
-        self.scanned_at = Some(Instant::now());
-    }
-
     /// Returns the record of a message. Never waits for another node.
     pub(crate) async fn record(&mut self, message: &MessageRef) -> Result<Bytes, Unavailable> {
         let index = message.index;
         if self.last.as_ref().is_none_or(|(last, _)| *last != index) {
-            if self.at_hand.is_empty() {
-                self.at_hand = self.cache.take_loaded();
-            }
-            if !self.at_hand.contains_key(&index) && (self.fault(index).is_none() || self.cache.blob(index).is_some()) {
+            if !self.at_hand.contains_key(&index) && (self.fault(index).is_none() || self.cached(index).is_some()) {
                 self.load(index).await;
             }
             let Some(blob) = self.at_hand.get(&index) else { return Err(self.unavailable(index)) };
@@ -130,6 +117,7 @@ impl Bodies {
         }
         self.last = None;
         self.at_hand.remove(&index);
+        self.cache.forget_loaded(index);
         self.keep(index, Stored::Absent);
         Err(self.unavailable(index))
     }
@@ -141,6 +129,10 @@ impl Bodies {
         }
         let since = self.blobs.replica().and_then(|replica| replica.faults().since(index));
         since.map_or(RETRY_MIN, |since| (since.elapsed() / 4).clamp(RETRY_MIN, RETRY_MAX))
+    }
+
+    fn cached(&self, index: u64) -> Option<Blob> {
+        self.cache.blob(index).or_else(|| self.cache.loaded(index))
     }
 
     fn fault(&self, index: u64) -> Option<Body> {
@@ -160,14 +152,10 @@ impl Bodies {
         }
     }
 
-    /// Hands the loaded bodies over to the cache, whose budget then covers them. To be called when nothing is left to
-    /// send: that may be so for a long time.
+    /// Releases the bodies at hand. To be called when nothing is left to send: that may be so for a long time.
     pub(crate) fn rest(&mut self) {
         self.last = None;
-        let blobs = std::mem::take(&mut self.at_hand);
-        if !blobs.is_empty() && !self.blobs.is_in_memory() {
-            self.cache.keep_loaded(blobs);
-        }
+        self.at_hand.clear();
     }
 
     /// Deletes the bodies of entries that nobody needs any more.
@@ -190,7 +178,7 @@ impl Bodies {
                 continue;
             }
             let resident = || Blob::from_bytes(self.blobs.resident(*index)?).ok();
-            match self.cache.blob(*index).or_else(|| before.remove(index)).or_else(resident) {
+            match self.cached(*index).or_else(|| before.remove(index)).or_else(resident) {
                 Some(blob) => {
                     bytes += blob.as_bytes().len();
                     self.at_hand.insert(*index, blob);
@@ -199,22 +187,8 @@ impl Bodies {
                 None => missing.push(*index),
             }
         }
-        self.keep_for_scans(before);
+        drop(before);
         self.read(missing, bytes).await;
-    }
-
-    /// Keeps blobs that were loaded earlier during a scan, within half of the caches' budget, and drops them otherwise.
-    fn keep_for_scans(&mut self, mut earlier: LoadedBlobs) {
-        if self.scanned_at.is_none_or(|at| at.elapsed() > SCAN_PAUSE_MAX) {
-            return;
-        }
-        let mut room = self.cache.limit() / 2;
-        earlier.retain(|_, blob| {
-            room = room.saturating_sub(blob.as_bytes().len().max(SCANNED_BYTES_MIN));
-            room > 0
-        });
-        earlier.extend(std::mem::take(&mut self.at_hand));
-        self.at_hand = earlier;
     }
 
     async fn read(&mut self, missing: Vec<u64>, mut bytes: usize) {
@@ -242,7 +216,12 @@ impl Bodies {
 
     fn keep(&mut self, index: u64, stored: Stored) {
         match (stored, self.blobs.replica()) {
-            (Stored::Blob(blob), _) => drop(self.at_hand.insert(index, blob)),
+            (Stored::Blob(blob), _) => {
+                if !self.blobs.is_in_memory() {
+                    self.cache.keep_loaded(index, blob.clone());
+                }
+                self.at_hand.insert(index, blob);
+            }
             (stored, Some(replica)) => drop(replica.judge(index, stored)),
             (_, None) if self.blobs.may_recover(index) => {}
             (_, None) => {

@@ -23,7 +23,7 @@ impl Blobs for Store {
     fn delete(&self, _: Vec<u64>) {}
 
     fn is_in_memory(&self) -> bool {
-        true
+        false
     }
 }
 
@@ -63,13 +63,14 @@ async fn a_body_that_cannot_be_read_is_awaited_until_it_is_repaired_or_lost() {
     assert_eq!(bodies.record(&message(3)).await, Err(Unavailable::Lost));
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_scan_in_another_order_than_the_log_reads_each_entry_once() {
+#[tokio::test]
+async fn backlogs_that_take_turns_read_each_entry_once() {
     let (store, mut bodies) = bodies(64 * 1024);
-    bodies.note_scan();
+
     for index in (0..500).map(|page| page * 7 % 50 + 1) {
         bodies.expect([index].into_iter());
         assert!(ask(&mut bodies, index).await.is_some());
+        bodies.rest();
     }
     assert_eq!(store.read.lock().len(), 50);
 }
