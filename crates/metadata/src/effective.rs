@@ -35,8 +35,10 @@ pub struct QueueSettings {
     pub dead_letter_strategy: DeadLetterStrategy,
     /// Set if at-least-once is requested but not in force.
     pub dead_letter_fallback: Option<DeadLetterFallback>,
-    /// The highest priority of a message, where `x-max-priority` was declared.
+    /// The highest priority of a message, where an argument or a policy sets it.
     pub max_priority: Option<u8>,
+    /// Set if `max_priority` comes from a policy, and so may change while messages wait.
+    pub is_priority_by_policy: bool,
     /// Whether only one consumer at a time gets messages.
     pub single_active_consumer: bool,
     /// Most deliveries of a message that may fail. `None`: no limit. Queues that were declared `quorum` have 20 unless

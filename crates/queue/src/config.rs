@@ -22,6 +22,9 @@ pub struct QueueConfig {
     /// The highest priority of a message. `Some(n)`: priorities are 0 to n, and 0 for messages without one. `None`:
     /// priorities are 0 to 31, and 4 for messages without one.
     pub max_priority: Option<u8>,
+    /// Set if `max_priority` may come and go. Its priorities then start at 4, so that messages without one keep their order.
+    /// From data format 4 on.
+    pub is_priority_by_policy: bool,
     /// Whether only one consumer at a time gets messages.
     pub single_active_consumer: bool,
     /// Whether the queue ends with its last consumer, however that consumer ends.

@@ -170,3 +170,15 @@ fn returned_messages_go_to_their_place_among_those_of_their_priority() {
     group.run(give_back(1, 1, 1, true));
     assert_eq!(drained(&mut group), [2, 0, 1]);
 }
+
+#[test]
+fn messages_without_a_priority_keep_their_order_when_a_policy_on_priorities_ends() {
+    let mut group =
+        Group::with(QueueConfig { max_priority: Some(0), is_priority_by_policy: true, ..QueueConfig::default() });
+    group.machine = queue::Machine::restore(group.machine.snapshot()).unwrap();
+    let first = group.publish(1);
+    group.run(Command::ConfigureQueue { queue: QUEUE, config: QueueConfig::default() });
+    let second = group.publish(1);
+    let (_, out) = group.act(attach(1, prefetch(2)));
+    assert_eq!(out.deliveries[0].messages, [fresh(first, 0), fresh(second, 0)]);
+}

@@ -54,6 +54,7 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
         dead_letter_strategy: strategy.unwrap_or(DeadLetterStrategy::AtMostOnce),
         dead_letter_fallback: strategy.err(),
         max_priority: max_priority(&sources),
+        is_priority_by_policy: max_priority(&sources).is_some() && sources.argument(MAX_PRIORITY.0).is_none(),
         single_active_consumer: matches!(sources.argument("x-single-active-consumer"), Some(FieldValue::Bool(true))),
         delivery_limit: delivery_limit(&sources, queue.declared_type),
         delayed_retry: delayed_retry(&sources),

@@ -43,7 +43,7 @@ const KEYS: [Key; 40] = [
     Key("max-length-bytes", LEAST, is_not_negative, "is not a valid maximum length in bytes"),
     Key("max-in-memory-length", LEAST, is_not_negative, "is not a valid maximum memory in bytes"),
     Key("max-in-memory-bytes", LEAST, is_not_negative, "is not a valid maximum memory in bytes"),
-    Key("max-priority", LEAST, is_priority, "is not a valid maximum priority: 0 to 255"),
+    Key("max-priority", LEAST, is_priority, "is not a valid maximum priority: 0 to 31"),
     Key("overflow", OPERATORS, is_overflow, "is not a valid overflow value"),
     Key("delivery-limit", DELIVERY_LIMIT, is_integer, "is not a valid delivery limit"),
     Key("consumer-timeout", None, is_not_negative, "is not a valid consumer timeout"),
@@ -150,7 +150,7 @@ fn is_integer(value: &FieldValue) -> bool {
 }
 
 fn is_priority(value: &FieldValue) -> bool {
-    value.as_i64().is_some_and(|value| u8::try_from(value).is_ok())
+    value.as_i64().is_some_and(|value| (0..=31).contains(&value))
 }
 
 fn is_not_negative(value: &FieldValue) -> bool {

@@ -12,6 +12,7 @@ impl QueueConfig {
     /// The priority that a message has in this queue.
     fn effective_priority(&self, asked: Option<u8>) -> u8 {
         match self.max_priority {
+            Some(max) if self.is_priority_by_policy => asked.unwrap_or(0).min(max).saturating_add(PRIORITY_DEFAULT),
             Some(max) => asked.unwrap_or(0).min(max),
             None => asked.unwrap_or(PRIORITY_DEFAULT).min(PRIORITY_MAX),
         }

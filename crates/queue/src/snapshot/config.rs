@@ -5,6 +5,7 @@ use crate::{DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, RetryKind};
 
 const FLAG_SINGLE_ACTIVE_CONSUMER: u64 = 1;
 const FLAG_AUTO_DELETE: u64 = 2;
+const FLAG_PRIORITY_BY_POLICY: u64 = 4;
 
 /// Writes the settings as numbers.
 pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
@@ -24,7 +25,11 @@ pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
         Some(RetryKind::Failed) => 2,
         Some(RetryKind::Returned) => 3,
     };
-    let flags = [(config.single_active_consumer, FLAG_SINGLE_ACTIVE_CONSUMER), (config.auto_delete, FLAG_AUTO_DELETE)];
+    let flags = [
+        (config.single_active_consumer, FLAG_SINGLE_ACTIVE_CONSUMER),
+        (config.auto_delete, FLAG_AUTO_DELETE),
+        (config.is_priority_by_policy, FLAG_PRIORITY_BY_POLICY),
+    ];
     let flags = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).sum();
     let retry = config.delayed_retry.unwrap_or_default();
     let mut values = vec![flags, overflow, dead_letter, retry_kind, retry.min_ms];
@@ -44,7 +49,7 @@ pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
 /// Reads settings that [`to_values`] has written.
 pub(super) fn from_values(values: &mut Values<'_>) -> Parsed<QueueConfig> {
     let flags = values.value()?;
-    if flags > FLAG_SINGLE_ACTIVE_CONSUMER | FLAG_AUTO_DELETE {
+    if flags > FLAG_SINGLE_ACTIVE_CONSUMER | FLAG_AUTO_DELETE | FLAG_PRIORITY_BY_POLICY {
         return Err("settings with an unknown flag");
     }
     let overflow = match values.value()? {
@@ -75,6 +80,7 @@ pub(super) fn from_values(values: &mut Values<'_>) -> Parsed<QueueConfig> {
         overflow,
         dead_letter,
         max_priority: narrow(values.option()?)?,
+        is_priority_by_policy: flags & FLAG_PRIORITY_BY_POLICY != 0,
         single_active_consumer: flags & FLAG_SINGLE_ACTIVE_CONSUMER != 0,
         auto_delete: flags & FLAG_AUTO_DELETE != 0,
         delivery_limit: narrow(values.option()?)?,

@@ -145,6 +145,7 @@ fn config() -> impl Strategy<Value = QueueConfig> {
             single_active_consumer,
             message_ttl_ms,
             max_priority,
+            is_priority_by_policy: false,
             max_length,
             max_length_bytes,
             overflow,

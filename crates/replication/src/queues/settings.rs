@@ -92,6 +92,7 @@ pub fn queue_config(machine: &metadata::Machine, queue: QueueId) -> QueueConfig 
         },
         dead_letter: settings.dead_letter_exchange.is_some().then_some(strategy),
         max_priority: settings.max_priority,
+        is_priority_by_policy: settings.is_priority_by_policy,
         single_active_consumer: settings.single_active_consumer,
         auto_delete: settings.auto_delete,
         delivery_limit: settings.delivery_limit,
