@@ -45,10 +45,13 @@ struct Key {
 
 #[derive(Debug)]
 struct Progress {
-    /// The sum of the versions of the rights and of a subscription's bindings. Other queues need no version of their
+    /// The sum of the versions of this client's rights and of a subscription's bindings. Other queues need no version of their
     /// bindings, since a user's own binding is checked when it is made.
     version: u64,
     expires_at: Instant,
+    /// The version of all users' rights at the last page. A result needs it unchanged, since the client hears of a change
+    /// only by mail. An unfinished check does not, or other users' changes could keep it from ever ending.
+    access: u64,
     /// The first binding that is not known to be allowed; `None` if all are.
     next: Option<BindingCursor>,
 }
@@ -68,11 +71,11 @@ impl BindingChecks {
         self.progress.get(&key).filter(|known| known.version == version && Instant::now() < known.expires_at)
     }
 
-    fn record(&mut self, key: Key, version: u64, next: Option<BindingCursor>) {
+    fn record(&mut self, key: Key, version: u64, access: u64, next: Option<BindingCursor>) {
         let now = Instant::now();
         let lifetime = if next.is_some() { PROGRESS_LIFETIME } else { RESULT_LIFETIME };
         self.progress.retain(|_, known| now < known.expires_at);
-        self.progress.insert(key, Progress { version, expires_at: now + lifetime, next });
+        self.progress.insert(key, Progress { version, access, expires_at: now + lifetime, next });
     }
 }
 
@@ -97,9 +100,9 @@ impl Client {
         let queue = self.services.metadata().read().queue(self.vhost.as_bytes(), name.as_bytes()).map(|queue| queue.id);
         let is_recheck = self.external.as_ref().is_some_and(|external| external.is_rechecking);
         let key = Key { queue: queue.unwrap_or_default(), bindings, is_recheck };
-        let version = self.tables_version().access + self.services.access().bindings_version(key.queue);
+        let version = self.rights_version + self.services.access().bindings_version(key.queue);
         let mut from = match self.binding_checks.get(key, version) {
-            Some(Progress { next: None, .. }) => return Ok(()),
+            Some(Progress { next: None, access, .. }) if *access == self.services.access().version() => return Ok(()),
             Some(Progress { next, .. }) => next.clone(),
             None => None,
         };
@@ -109,7 +112,7 @@ impl Client {
             if is_first && from.is_none() {
                 return Ok(());
             }
-            self.binding_checks.record(key, version, from.clone());
+            self.binding_checks.record(key, version, self.services.access().version(), from.clone());
             if from.is_none() {
                 return Ok(());
             }

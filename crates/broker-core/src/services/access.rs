@@ -1,5 +1,6 @@
 //! What users may do in virtual hosts: permissions of metadata, compiled, and shared by the connections of this node.
 
+use std::collections::BTreeMap;
 use std::{
     collections::HashMap,
     sync::{
@@ -19,8 +20,8 @@ use super::Services;
 /// The compiled permissions that connections of this node use.
 #[derive(Debug, Default)]
 pub(crate) struct AccessTable {
-    /// Counts the new bindings of subscriptions. Many queues share each counter.
-    bound: [AtomicU64; 32],
+    /// Counts the new bindings of each subscription.
+    bound: Mutex<BTreeMap<QueueId, u64>>,
     version: AtomicU64,
     patterns: PatternCache,
     compiled: Mutex<HashMap<UserInVhost, Option<Arc<Grants>>>>,
@@ -32,16 +33,17 @@ type UserInVhost = (ShortStr, ShortStr);
 impl AccessTable {
     /// Returns a number that grows when a subscription gets a binding.
     pub(crate) fn bindings_version(&self, queue: QueueId) -> u64 {
-        self.bound_counter(queue).load(Ordering::Acquire)
+        self.bound.lock().get(&queue).copied().unwrap_or(0)
     }
 
     /// Notes that a subscription has got a binding.
     pub(crate) fn subscription_bound(&self, queue: QueueId) {
-        self.bound_counter(queue).fetch_add(1, Ordering::AcqRel);
+        *self.bound.lock().entry(queue).or_default() += 1;
     }
 
-    fn bound_counter(&self, queue: QueueId) -> &AtomicU64 {
-        &self.bound[usize::try_from(queue.0).unwrap_or_default() % self.bound.len()]
+    /// Forgets a deleted queue.
+    pub(crate) fn queue_deleted(&self, queue: QueueId) {
+        self.bound.lock().remove(&queue);
     }
 
     /// Returns a number that grows with every change of users, permissions and policies.

@@ -112,6 +112,8 @@ impl Services {
     pub(crate) fn recheck_readers(&self, machine: &Machine, event: &Event) {
         if let Event::PermissionsChanged { user, .. } | Event::TopicPermissionsChanged { user, .. } = event {
             self.registry().post_to(|entry| entry.user.as_ref() == Some(user), || Mail::RightsChanged);
+        } else if let Event::QueueDeleted { queue, .. } = event {
+            self.access().queue_deleted(*queue);
         } else if let Event::Bound(binding) = event
             && let Destination::Queue(queue) = binding.destination
             && machine.queue_by_id(queue).is_some_and(Queue::is_named_subscription)
