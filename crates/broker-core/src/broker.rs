@@ -36,7 +36,6 @@ pub use self::{
     messages::{Moved, Seen},
     super_streams::NewSuperStream,
 };
-use crate::listing::NO_ADDRESS;
 use crate::{
     Security,
     changes::EndedQueues,
@@ -44,6 +43,7 @@ use crate::{
     config::Config,
     dead_letter::{Inbox, Input},
     events::{self, Events},
+    listing::NO_ADDRESS,
     metrics, reply_to,
     services::{
         Backend, Services,

@@ -6,8 +6,7 @@ mod links;
 mod past;
 mod streams;
 
-use std::net::SocketAddr;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use bytes::Bytes;
 use message::field_table;

@@ -8,8 +8,7 @@ use std::{collections::BTreeMap, future::Future, pin::Pin, time::Duration};
 
 use bytes::Bytes;
 use queue::{Cancelled, Command, DeadLetter, DeathReason, QueueEnded};
-use types::MessageRef;
-use types::{Blob, ConsumerKey, GroupId, NodeId, QueueId, SeqRange, SessionId};
+use types::{Blob, ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SeqRange, SessionId};
 
 /// A boxed future, so that the traits here can be objects.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;

@@ -45,8 +45,7 @@ use std::{
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use queue::Command;
-use types::MessageRef;
-use types::{Blob, ConsumerKey, GroupId, NodeId, QueueId, SessionId, ShortStr};
+use types::{Blob, ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SessionId, ShortStr};
 
 pub use self::{
     admin::{ClusterError, ClusterStatus, GroupStatus, NodeStatus},

@@ -6,8 +6,10 @@ use replication::Answer;
 use types::{Blob, FieldTable, GroupId, QueueId, ShortStr};
 
 use super::Broker;
-use crate::changes::{Follow, place_queue, spread_queue};
-use crate::services::Turnover;
+use crate::{
+    changes::{Follow, place_queue, spread_queue},
+    services::Turnover,
+};
 
 /// How often a group is asked whose answers are lost: each time its leader has changed.
 pub(super) const ASKED_MAX: u32 = 8;

@@ -1,8 +1,7 @@
 //! What users may do in virtual hosts: permissions of metadata, compiled, and shared by the connections of this node.
 
-use std::collections::BTreeMap;
 use std::{
-    collections::HashMap,
+    collections::{BTreeMap, HashMap},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -12,8 +11,7 @@ use std::{
 use auth::{Access, Grants, Pattern, PatternCache, Spelling, Variables};
 use metadata::Machine;
 use parking_lot::Mutex;
-use types::QueueId;
-use types::ShortStr;
+use types::{QueueId, ShortStr};
 
 use super::Services;
 

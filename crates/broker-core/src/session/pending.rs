@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use queue::SlotRange;
 use smallvec::SmallVec;
-use types::ShortStr;
-use types::{Blob, GroupId, QueueId, SeqRange};
+use types::{Blob, GroupId, QueueId, SeqRange, ShortStr};
 
 use crate::message::route::Route;
 

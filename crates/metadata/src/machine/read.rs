@@ -6,10 +6,9 @@ use bytes::Bytes;
 use types::{FieldTable, GroupId, QueueId, ShortStr};
 
 use super::{Machine, VhostState};
-use crate::BindingCursor;
 use crate::{
-    BindingRef, Cluster, ConnectionId, Destination, Exchange, Home, Permissions, Queue, Refusal, Resource, User, Vhost,
-    Zones,
+    BindingCursor, BindingRef, Cluster, ConnectionId, Destination, Exchange, Home, Permissions, Queue, Refusal,
+    Resource, User, Vhost, Zones,
     binding::{BindingKey, ReverseKey},
 };
 
