@@ -126,7 +126,7 @@ fn a_frame_above_the_agreed_size_is_read_only_if_configured() {
 #[test]
 fn a_message_that_is_cut_short_is_a_violation() {
     let mut script = Script::open(Config::default(), 4096);
-    send(&mut script.input, &basic::Deliver::default());
+    frame::encode_method(&mut script.input, CHANNEL, &basic::Deliver::default());
     script.deliver(b"next", 4096);
     assert_eq!(script.poll(), Err(Error::violation("a message is not complete")));
 }
@@ -135,8 +135,8 @@ fn a_message_that_is_cut_short_is_a_violation() {
 fn closing_the_channel_is_answered_and_drops_its_incomplete_message() {
     let mut script = Script::open(Config::default(), 4096);
     script.output.clear();
-    send(&mut script.input, &basic::Deliver::default());
-    send(&mut script.input, &channel::Close { reply_code: 404, ..Default::default() });
+    frame::encode_method(&mut script.input, CHANNEL, &basic::Deliver::default());
+    frame::encode_method(&mut script.input, CHANNEL, &channel::Close { reply_code: 404, ..Default::default() });
     assert!(matches!(script.poll(), Ok(Some(Event::ChannelClosed(CloseReason { code: 404, .. })))));
     assert_eq!(script.sent(), [Method::ChannelCloseOk(channel::CloseOk)]);
     script.deliver(b"next", 4096);
