@@ -8,7 +8,7 @@ use types::ShortStr;
 
 use super::{exists, federation::internal_exchanges, inspect, own_queue, queue_binding};
 use crate::{
-    end::{End, Error, Event, NOT_FOUND},
+    end::{End, Error, Event, NOT_FOUND, PRECONDITION_FAILED},
     run::Link,
     spec::{Role, Source},
 };
@@ -35,12 +35,15 @@ pub(crate) async fn remove(link: &Link, backlog: Backlog) -> Result<(), Error> {
     let mut end = End::open(link, Role::Source).await?;
     let removing = async {
         // No message can arrive after the count, and a queue that stays does not grow.
+        let mut unbound = Ok(());
         for unbind in unbinds {
-            exists(end.call(unbind).await)?;
+            // An empty queue is deleted even without the right to unbind it.
+            if let Err(error) = exists(end.call(unbind).await) {
+                unbound = Err(error);
+            }
         }
-        if backlog == Backlog::Keep
-            && let Some(messages) = waiting(&mut end, &queue).await?
-        {
+        if let Some(messages) = delete_queue(&mut end, &queue, backlog).await? {
+            unbound?;
             warn!(
                 link = link.id.to_string(),
                 queue = queue.to_string(),
@@ -48,13 +51,27 @@ pub(crate) async fn remove(link: &Link, backlog: Backlog) -> Result<(), Error> {
                 messages,
                 "kept the queue of a deleted link: define the link again to forward its messages, or delete the queue"
             );
-            return Ok(());
         }
-        end.call(Call::DeleteQueue(DeleteQueue { queue, ..DeleteQueue::default() })).await.map(drop)
+        Ok::<(), Error>(())
     };
     let result = removing.await;
     end.close().await;
     result
+}
+
+/// Deletes a queue, or returns its ready messages if it has to stay.
+async fn delete_queue(end: &mut End, queue: &ShortStr, backlog: Backlog) -> Result<Option<u64>, Error> {
+    if backlog == Backlog::Keep
+        && let Some(messages) = waiting(end, queue).await?
+    {
+        return Ok(Some(messages));
+    }
+    // Quorate's `if-empty` also counts the messages that wait for a delayed retry.
+    let if_empty = backlog == Backlog::Keep && end.site.cluster_id.is_some();
+    match end.call(Call::DeleteQueue(DeleteQueue { queue: queue.clone(), if_empty, ..DeleteQueue::default() })).await {
+        Err(Error::Refused { code: PRECONDITION_FAILED, .. }) if if_empty => Ok(Some(0)),
+        answer => answer.map(|_| None),
+    }
 }
 
 /// Returns the ready messages of a queue; `None` if it has none, and no consumer that may hold some. RabbitMQ's quorum
