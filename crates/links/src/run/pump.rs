@@ -231,6 +231,9 @@ impl<'a> Pump<'a> {
 
     /// Starts or ends the consumer. It starts only when messages can pass, so that none is delivered in vain.
     fn follow_demand(&mut self) {
+        if self.awaits_room() {
+            return;
+        }
         let (spec, is_below_limit) = (&self.link.spec, self.window.len() < room(&self.saver));
         let Some(reader) = self.source.get() else { return };
         if let (Source::Exchange { name, key }, false) = (&spec.source, reader.is_subscribed) {
@@ -249,6 +252,15 @@ impl<'a> Pump<'a> {
             reader.subscribe(self.link, &mut self.saver.progress, std::mem::take(&mut self.approach), prefetch);
             self.saver.save(self.link, 0);
         }
+    }
+
+    /// Returns true if a new consumer would only take messages to hold them. Each time that the shovel then stopped, they
+    /// would come closer to their delivery limit.
+    fn awaits_room(&mut self) -> bool {
+        if self.link.spec.length_limit.is_none() || self.headroom.had_room() == Some(true) {
+            return false;
+        }
+        self.source.get().is_some_and(|reader| !reader.is_subscribed && reader.source.length > 0)
     }
 
     /// Declares the destination queue passively, which keeps it from expiring and returns its length.

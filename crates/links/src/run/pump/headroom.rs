@@ -18,6 +18,8 @@ pub(super) struct Headroom {
     /// Set from an answer until a message is sent.
     is_answer_unused: bool,
     is_full: bool,
+    /// The last answer: true if it left any room.
+    had_room: Option<bool>,
 }
 
 impl Headroom {
@@ -29,6 +31,11 @@ impl Headroom {
         let fits = self.is_empty || (self.messages > 0 && bytes <= self.bytes);
         self.is_full = !fits && self.is_answer_unused;
         fits
+    }
+
+    /// Returns whether the queue had room at the last answer; `None` before the first.
+    pub(super) fn had_room(&self) -> Option<bool> {
+        self.had_room
     }
 
     pub(super) fn sent(&mut self, bytes: u64) {
@@ -63,6 +70,7 @@ impl Headroom {
         }
         self.is_asking = false;
         self.is_answer_unused = true;
+        self.had_room = Some(self.is_empty || (self.messages > 0 && self.bytes > 0));
     }
 }
 

@@ -30,6 +30,8 @@ impl Pump<'_> {
             }
             (_, _, error) => error.as_ref().map(|error| format!("source: {error}")),
         };
+        let is_waiting = self.awaits_room() && self.headroom.had_room() == Some(false) && !self.link.spec.is_on_demand;
+        let lacks_room = is_waiting || (self.headroom.is_full() && !self.window.is_empty());
         let is_reading = self.source.get().is_some_and(|reader| reader.is_accepted || !reader.is_subscribed);
         match (failure, &self.alarm, self.window.obstacle().is_some()) {
             (Some(failure), ..) => (State::Failed, Some(failure)),
@@ -38,7 +40,7 @@ impl Pump<'_> {
                 State::Blocked,
                 Some("the destination rejects messages: a queue is full, or has no majority".to_owned()),
             ),
-            _ if self.headroom.is_full() && !self.window.is_empty() => {
+            _ if lacks_room => {
                 (State::Blocked, Some("the destination queue has no room within its length limit".to_owned()))
             }
             _ if is_reading && self.destination.get().is_some() => (State::Running, None),
