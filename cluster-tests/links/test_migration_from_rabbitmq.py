@@ -164,7 +164,8 @@ def test_nothing_is_lost_under_load_and_the_plan_names_each_difference(migrate):
             new.broker.start()
     with ledger.consuming(new, CONSUMED, "polled"):
         with ledger.publishing(new, list(LOADED), "hash"):
-            counts = {row["queue"]: row for row in json.loads(migrate("finish", "--wait", "300"))["queues"]}
+            report = json.loads(migrate("finish", "--wait", "300", "--delay-queues", "^delay$"))
+            counts = {row["queue"]: row for row in report["queues"]}
         until(lambda: not ledger.missing(), ledger.missing)
     assert ledger.confirmed.keys() == {*LOADED, "hash"}
     assert (counts["delay"]["moved"], counts["order-classic"]["at_destination"]) == (0, len(PRIORITIES))

@@ -17,6 +17,7 @@ mod old;
 mod parameter;
 mod plan;
 mod policies;
+mod scope;
 mod shovels;
 mod skipped;
 mod status;
@@ -28,8 +29,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use clap::Subcommand;
+use patterns::Expression;
 
 use self::{
     old::{Old, Options},
@@ -75,7 +77,8 @@ struct Migration<'a> {
     old: Old,
     vhost: Option<&'a str>,
     skipped: Skipped,
-    restarts_delays: bool,
+    /// The queues that the operator has named as delay queues.
+    delay_pattern: Option<Expression>,
     /// Set if this cluster takes the policy key `max-priority`.
     can_keep_order: bool,
     /// Set if a node of this cluster has refused the newer keys of shovels.
@@ -88,14 +91,30 @@ pub(super) fn act(client: &Client, command: &Migrate, format: Format) -> Result<
     | Migrate::Status(options)
     | Migrate::Back(options)
     | Migrate::Finish { options, .. }) = command;
-    let vhost = options.vhost.as_deref();
+    if matches!(command, Migrate::Finish { .. }) && options.vhost.is_none() {
+        let vhosts = scope::begun_singly(client)?;
+        if !vhosts.is_empty() {
+            return vhosts.iter().map(|vhost| act_on(client, command, options, Some(vhost), format)).collect();
+        }
+    }
+    act_on(client, command, options, options.vhost.as_deref(), format)
+}
+
+fn act_on(
+    client: &Client,
+    command: &Migrate,
+    options: &Options,
+    vhost: Option<&str>,
+    format: Format,
+) -> Result<String> {
+    let delay_pattern = options.delay_queues.as_deref().map(Expression::new).transpose();
     let migration = Migration {
         new: client,
         old: Old::connect(options)?,
         vhost,
         skipped: Skipped::load(client, vhost, &options.skip)?,
         can_keep_order: fifo::is_available(&client.get("feature-flags")?),
-        restarts_delays: options.restart_delays,
+        delay_pattern: delay_pattern.context("--delay-queues is not a valid pattern")?,
         has_older_nodes: AtomicBool::new(false),
     };
     migration.check_clusters()?;
@@ -161,6 +180,7 @@ impl Migration<'_> {
     }
 
     fn begin(&self, phase: Phase, advice: &str) -> Result<String> {
+        scope::record(self.new, self.vhost)?;
         let synced = self.sync(phase)?;
         // Clients go on declaring queues while this command runs. Those are left to the next `start`, or to `finish`.
         let current =

@@ -1,7 +1,8 @@
 //! Finds the queues in which messages only wait for their TTL, to be dead-lettered.
 //!
 //! No broker tells a message's remaining time. So these messages stay where they are until they are due, and are moved
-//! from the queue that they reach then.
+//! from the queue that they reach then. The operator names such queues: a work queue without workers looks the same, and
+//! dead letters may go to a queue that is not moved.
 
 use std::collections::BTreeSet;
 
@@ -14,23 +15,21 @@ use super::{
     policies::Policies,
     shovels::Direction,
 };
-use crate::output::items;
-
-/// The longest delay that `finish` waits for: half of its default timeout. Unit: milliseconds.
-const DELAY_MS_MAX: u64 = 30 * 60 * 1000;
+use crate::output::{items, text};
 
 impl Migration<'_> {
     /// Returns the delay queues in the definitions of the cluster that is being left.
     pub(super) fn delay_queues(&self, direction: Direction, definitions: &Value) -> Result<BTreeSet<Name>> {
+        let Some(pattern) = &self.delay_pattern else { return Ok(BTreeSet::new()) };
         let policies = Policies::of(definitions);
         let queues: Vec<_> = items(&definitions["queues"]).iter().filter(|queue| self.moves(queue)).collect();
         let mut delays = BTreeSet::new();
         for queue in queues.iter().filter(|queue| policies.has(queue, "dead-letter-exchange")) {
-            if policies.limit(queue, "message-ttl").is_some_and(|ttl| ttl <= DELAY_MS_MAX) {
+            if pattern.matches(text(&queue["name"]).as_bytes()) {
                 delays.insert(name(queue));
             }
         }
-        if self.restarts_delays || delays.is_empty() {
+        if delays.is_empty() {
             return Ok(BTreeSet::new());
         }
         let lists = self.queue_lists(direction)?;

@@ -33,12 +33,14 @@ pub(super) fn of_queue(queue: &Value, policies: &Policies, order: Fifo, is_delay
     let mut remarks = Vec::new();
     if is_delay {
         remarks.push(
-            "Taken for a delay queue: unless it gets a consumer, its messages stay until they are dead-lettered, and \
-             `finish` waits for that. --restart-delays moves them at once",
+            "A delay queue: unless it gets a consumer, its messages stay until they are dead-lettered, and \
+             `finish` waits for that",
         );
     } else if policies.has(queue, "message-ttl") {
-        remarks
-            .push("The TTL of its messages starts again when they are moved, so a delay by dead-lettering gets longer");
+        remarks.push(
+            "The TTL of its messages starts again when they are moved, so a delay by dead-lettering gets longer. \
+             See --delay-queues",
+        );
     } else if policies.has(queue, "dead-letter-exchange") {
         remarks.push("If its messages have a TTL of their own, that starts again, and they are dead-lettered later");
     }
@@ -64,7 +66,10 @@ pub(super) fn of_queue(queue: &Value, policies: &Policies, order: Fifo, is_delay
         remarks.push("If its messages have priorities, they are ordered strictly here; RabbitMQ 4.2 has two levels");
     }
     if queue_type(queue) == "quorum" && (order == Fifo::Classic || policies.has(queue, "delivery-limit")) {
-        remarks.push("The delivery counts of its messages start again");
+        remarks.push(
+            "The delivery counts of its messages start again. A shovel that stops while it holds messages uses up one \
+             of their deliveries",
+        );
     }
     remarks
 }

@@ -1,17 +1,18 @@
 //! Waits until a migration is complete, counts both clusters, and removes what the migration has added.
 
 use std::{
+    collections::BTreeSet,
     thread,
     time::{Duration, Instant},
 };
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use serde_json::Value;
 
 use super::{
     Migration, POLL_INTERVAL, SETTLE_TIME,
     count::Count,
-    definitions::name,
+    definitions::{Name, name},
     holds::HOLD,
     in_parallel,
     shovels::{Direction, PREFIX, Phase},
@@ -26,17 +27,28 @@ use crate::{
 impl Migration<'_> {
     pub(super) fn finish(&self, wait: Duration, ignores_clients: bool, format: Format) -> Result<String> {
         let direction = self.direction()?;
-        let status = self.drain(direction, wait, ignores_clients)?;
+        let (status, expired) = self.drain(direction, wait, ignores_clients)?;
         let (old, new) = self.definitions()?;
         let count = Count::of(status, if direction == Direction::Back { &old } else { &new });
         self.clean_up(&old, &new, direction)?;
-        count.verdict(format)
+        let report = count.verdict(format)?;
+        if let Some((vhost, queue)) = expired.first() {
+            bail!(
+                "the migration has ended, but queues with x-expires vanished from the source ({}), first '{}' in virtual \
+                 host '{}'. Any messages that they still had are lost; the other queues are moved",
+                expired.len(),
+                terminal::visible(queue),
+                terminal::visible(vhost)
+            );
+        }
+        Ok(report)
     }
 
-    /// Returns the status once it has had no obstacle for a while.
-    fn drain(&self, direction: Direction, wait: Duration, ignores_clients: bool) -> Result<Status> {
+    /// Returns the status once it has had no obstacle for a while, and the queues that may have expired in the source.
+    fn drain(&self, direction: Direction, wait: Duration, ignores_clients: bool) -> Result<(Status, BTreeSet<Name>)> {
         let phase = if direction == Direction::Back { Phase::Back } else { Phase::Drain };
         let mut synced = self.sync(phase)?;
+        let mut expired = std::mem::take(&mut synced.expired);
         let begin = Instant::now();
         let mut busy_at = begin;
         let mut synced_at = begin;
@@ -67,8 +79,9 @@ impl Migration<'_> {
             let may_change = obstacle.is_some() && (status.trouble().is_some() || !synced.delays.is_empty());
             if is_settled || (may_change && synced_at.elapsed() >= SETTLE_TIME) {
                 synced = self.sync(phase)?;
+                expired.append(&mut synced.expired);
                 if is_settled && !synced.has_changed {
-                    return Ok(status);
+                    return Ok((status, expired));
                 }
                 synced_at = Instant::now();
                 busy_at = synced_at;

@@ -35,9 +35,9 @@ pub(crate) struct Options {
     /// for later commands, until another is given or '' clears it
     #[arg(long, value_name = "PATTERN")]
     pub(super) skip: Vec<String>,
-    /// Move the messages of delay queues at once, so that their delays start again
-    #[arg(long)]
-    pub(super) restart_delays: bool,
+    /// Leave the messages of the delay queues that match until they are due, so that their delays do not start again
+    #[arg(long, value_name = "PATTERN")]
+    pub(super) delay_queues: Option<String>,
     /// Move only this virtual host
     #[arg(long)]
     pub(super) vhost: Option<String>,

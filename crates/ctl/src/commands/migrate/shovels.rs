@@ -46,6 +46,8 @@ pub(super) struct Synced {
     pub(super) queues: BTreeSet<Name>,
     /// Those of them whose messages stay until they are due.
     pub(super) delays: BTreeSet<Name>,
+    /// The queues that can expire, had a shovel, and are gone from the source.
+    pub(super) expired: BTreeSet<Name>,
     pub(super) has_changed: bool,
 }
 
@@ -120,17 +122,18 @@ impl Migration<'_> {
             }
             Direction::Back => (self.copy_back(&new, &old, &expiring)?, old.clone()),
         };
-        self.report_deleted(&links, source, phase.direction());
+        let declared = by_name(&destination["queues"]);
+        let mut expired = self.report_deleted(&links, source, phase.direction());
+        expired.retain(|queue| declared.get(queue).is_some_and(|queue| queue["arguments"].get("x-expires").is_some()));
         let setting = Setting { phase, addresses, streams, expiring, delays, policies: Policies::of(&destination) };
         // A queue that the destination had before keeps its own arguments.
-        let declared = by_name(&destination["queues"]);
         let mut wanted = BTreeMap::new();
         for queue in &queues {
             let target = declared.get(&name(queue)).copied().unwrap_or(queue);
             wanted.extend(self.shovel(&setting, queue, target)?.map(|shovel| (name(&shovel), shovel)));
         }
         let has_changed = self.replace_shovels(&present, wanted, &links, phase.direction())?;
-        Ok(Synced { queues: queues.iter().map(name).collect(), delays: setting.delays, has_changed })
+        Ok(Synced { queues: queues.iter().map(name).collect(), delays: setting.delays, expired, has_changed })
     }
 
     /// Returns whether a shovel was added, changed or started.
@@ -162,21 +165,24 @@ impl Migration<'_> {
         Ok(!changed.is_empty())
     }
 
-    /// Warns of the queues that had a shovel and no longer exist in the source.
-    fn report_deleted(&self, links: &Value, source: &Value, direction: Direction) {
+    /// Warns of the queues that had a shovel and no longer exist in the source, and returns them.
+    fn report_deleted(&self, links: &Value, source: &Value, direction: Direction) -> BTreeSet<Name> {
+        let mut deleted = BTreeSet::new();
         let queues = by_name(&source["queues"]);
         for link in
             items(links).iter().filter(|link| self.includes(&link["vhost"]) && Direction::of(link) == Some(direction))
         {
             let name = (text(&link["vhost"]), text(&link["source"]["queue"]));
             if !queues.contains_key(&name) {
-                let (vhost, queue) = name;
+                let (vhost, queue) = &name;
                 terminal::complain(&visible(&format!(
                     "Warning: queue '{queue}' in virtual host '{vhost}' has expired or was deleted in the source, with \
                      any messages that were not moved yet."
                 )));
+                deleted.insert(name);
             }
         }
+        deleted
     }
 
     pub(super) fn addresses(&self, new: &Value) -> Addresses {

@@ -22,8 +22,12 @@ impl Skipped {
     pub(super) fn load(client: &Client, vhost: Option<&str>, given: &[String]) -> Result<Self> {
         let path = format!("global-parameters/{}skipped", record_prefix(vhost));
         let mut texts = given.to_vec();
-        if texts.is_empty() {
-            match client.get(&path) {
+        // The patterns for all virtual hosts also hold for a command that names one.
+        for path in [&path, &format!("global-parameters/{}skipped", record_prefix(None))] {
+            if !texts.is_empty() {
+                break;
+            }
+            match client.get(path) {
                 Ok(stored) => texts.extend(items(&stored["value"]["patterns"]).iter().map(text)),
                 Err(Error::NotFound(_)) => {}
                 Err(error) => return Err(error.into()),

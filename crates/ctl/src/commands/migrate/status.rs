@@ -212,8 +212,7 @@ impl Status {
         let clients = (clients > 0 && !ignores_clients)
             .then(|| format!("clients are still connected to {} ({clients})", self.source()));
         let delaying = self.queues.iter().filter(|row| row["is_delay"] == true && row["drained"] != true).count();
-        let delaying = (delaying > 0)
-            .then(|| format!("delay queues have messages that are not due ({delaying}); --restart-delays moves them"));
+        let delaying = (delaying > 0).then(|| format!("delay queues have messages that are not due ({delaying})"));
         self.trouble()
             .or(clients)
             .or_else(|| self.describe(|row| row["state"] == "blocked"))

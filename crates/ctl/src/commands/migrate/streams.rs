@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::{
     Migration,
-    definitions::{Name, is_stream, name},
+    definitions::{Name, by_name, is_stream, name},
     shovels::{CLUSTER_ID, Direction, PREFIX, prefixed},
 };
 use crate::output::{items, text};
@@ -33,6 +33,8 @@ impl Migration<'_> {
             let queues = items(&definitions["queues"]).iter();
             queues.filter(|queue| is_stream(queue) && self.moves(queue)).map(name).collect()
         });
+        // The other cluster may have a queue of the stream's name, which must not get the same copies again.
+        let declared = [old, new].map(|definitions| by_name(&definitions["queues"]));
         let cluster = text(&self.old.get(CLUSTER_ID)?["value"]);
         let stored: BTreeMap<_, _> =
             items(&new["global_parameters"]).iter().map(|record| (text(&record["name"]), record)).collect();
@@ -41,7 +43,9 @@ impl Migration<'_> {
         for stream in there.union(&here) {
             let key = prefixed(PREFIX, &json!([stream.0, stream.1, cluster]).to_string());
             let record = match stored.get(&key) {
-                Some(&record) if record["value"].is_object() && there.contains(stream) && here.contains(stream) => {
+                Some(&record)
+                    if record["value"].is_object() && declared.iter().all(|queues| queues.contains_key(stream)) =>
+                {
                     record.clone()
                 }
                 _ => {
