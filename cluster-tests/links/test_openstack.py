@@ -40,6 +40,15 @@ def test_a_queue_changes_its_type_under_a_consumer(near):
     assert near.numbers("q", 2) == [0, 1]
 
 
+def test_a_type_whose_policy_would_drop_messages_is_refused(near):
+    near.queue("q")
+    near.send("q", range(3))
+    policy = {"pattern": "", "apply-to": "quorum_queues", "definition": {"max-length": 1}}
+    near.broker.api("PUT", f"policies/{near.name}/short", policy)
+    assert "would lower max-length" in set_type(near, "quorum", "q").stderr
+    assert near.depth("q") == 3
+
+
 def test_a_pattern_changes_what_it_can_and_names_the_rest(near):
     for queue in "nova.b", "nova/c", "other":
         near.queue(queue)

@@ -2,6 +2,7 @@
 
 mod order;
 mod places;
+mod retype;
 mod stream;
 mod view;
 
@@ -177,6 +178,7 @@ async fn set_type(State(app): State<App>, Names([vhost, name]): Names<2>, Body(n
     let Some(queue_type @ (QueueType::Classic | QueueType::Quorum)) = QueueType::parse(new.kind.as_bytes()) else {
         return Err(Failure::bad_request("type must be classic or quorum"));
     };
+    retype::check_policies(&app.broker.read_metadata(), &vhost, &name, queue_type)?;
     app.broker.change(Command::SetQueueType(SetQueueType { vhost, name, queue_type })).await?;
     with_detail(no_content(), format!("type={}", queue_type.as_str()))
 }
