@@ -140,7 +140,7 @@ impl Statistics {
     /// Returns whether a sample has covered all queues.
     pub(crate) fn has_sampled(&self) -> bool {
         let state = self.state.read();
-        state.own_depths.is_some() && state.coverage == Coverage::Complete
+        state.own_depths.is_some() && state.has_sums()
     }
 
     /// Returns a queue's recent message rate and its stored bytes, also if this node has no replica of it.
@@ -207,7 +207,7 @@ impl Statistics {
         let at = state.at(state.vhosts.get(vhost).unwrap_or(&nothing));
         view["message_stats"] = counter(&at, ranges.msg_rates, VHOST).into();
         merge(view, counter(&at, ranges.data_rates, TRAFFIC).into());
-        if state.coverage != Coverage::Complete {
+        if !state.has_sums() {
             return;
         }
         merge(view, json!(show::depths(&at, ranges.lengths)));
@@ -219,11 +219,7 @@ impl Statistics {
     pub(crate) fn overview(&self, ranges: &Ranges) -> Overview {
         let state = self.state.read();
         let counts = |sum: &tracked::Tracked| {
-            if state.coverage == Coverage::Complete {
-                show::depths(&state.at(sum), ranges.lengths)
-            } else {
-                MessageCounts::default()
-            }
+            if state.has_sums() { show::depths(&state.at(sum), ranges.lengths) } else { MessageCounts::default() }
         };
         Overview {
             message_stats: Counters(counter(&state.at(&state.cluster), ranges.msg_rates, CLUSTER)),

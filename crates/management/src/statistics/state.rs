@@ -36,6 +36,8 @@ const HISTORIES_MAX: usize = 1000;
 /// Vhosts whose past is kept.
 const VHOST_HISTORIES_MAX: usize = 200;
 
+/// After this many counts, sums do without the groups that do not answer. One queue must not hide all totals.
+const INCOMPLETE_COUNTS_MAX: u32 = 6;
 /// What is gone elsewhere is looked for every so many ticks.
 const SWEPT_EACH: u64 = 12;
 
@@ -46,6 +48,8 @@ pub(crate) struct State {
     /// Ticks between the last two counts; more than one after a stall.
     ticks_between: u64,
     pub(crate) coverage: Coverage,
+    /// The counts since the node caught up at which some group was missing.
+    incomplete_counts: u32,
     /// The groups that this node's last sample covers.
     pub(crate) own_groups: BTreeSet<u32>,
     pub(crate) cluster: Tracked,
@@ -160,6 +164,11 @@ impl State {
         self.end_tick(tick);
     }
 
+    /// Returns true once the sums over queues can be shown.
+    pub(crate) fn has_sums(&self) -> bool {
+        self.coverage == Coverage::Complete || self.incomplete_counts >= INCOMPLETE_COUNTS_MAX
+    }
+
     fn extend_coverage(&mut self, machine: &Machine, others: &[Other]) {
         if self.coverage == Coverage::Complete {
             return;
@@ -168,7 +177,11 @@ impl State {
         for counted in others.iter().filter_map(|other| other.news.counted.as_ref()) {
             self.coverage.add(machine, counted);
         }
-        if self.coverage == Coverage::Complete {
+        let had_sums = self.incomplete_counts >= INCOMPLETE_COUNTS_MAX;
+        if matches!(self.coverage, Coverage::Lacking(_)) {
+            self.incomplete_counts = self.incomplete_counts.saturating_add(1);
+        }
+        if !had_sums && self.has_sums() {
             // Earlier sums lack some queues. They would appear as a dip in the samples, and as a burst in the rates.
             self.cluster = Tracked::default();
             self.backlog = Tracked::default();
