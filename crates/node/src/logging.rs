@@ -31,7 +31,7 @@ const LEVELS: [(&str, &str); 8] = [
     ("none", "off"),
 ];
 /// What logs: our parts, and the libraries that may have something to say.
-const TARGETS: [&str; 58] = [
+const TARGETS: [&str; 59] = [
     "amqp091_client",
     "amqp10_client",
     "amqp10_codec",
@@ -40,6 +40,7 @@ const TARGETS: [&str; 58] = [
     "amqp_connection",
     "amqp_server",
     telemetry::audit::TARGET,
+    "api_documents",
     "archive",
     "auth",
     "axum",
