@@ -1,5 +1,6 @@
 """`quorate ctl migrate` there and back, while `quorate perf` publishes and consumes and a node is killed."""
 
+import contextlib
 import copy
 import json
 import signal
@@ -11,7 +12,7 @@ import pytest
 
 from brokers import BINARY, HOST, TIMEOUT_S, Cluster, until
 from proxy import Proxy
-from sites import ALL_RIGHTS
+from sites import ALL_RIGHTS, Site
 
 
 class Migration:
@@ -232,3 +233,30 @@ def test_nothing_is_lost_there_and_back(migrate, tmp_path):
     print(f"{queues} queues: {sums}")
     assert (report["error"], sums["missing"], sums["invented"]) == (None, 0, 0)
     assert all(queue["confirmed"] for queue in report["queues"])
+
+
+@pytest.mark.slow
+def test_a_shovel_takes_nothing_for_a_full_queue(migrate):
+    migrate.old.queue("q", max_length=5)
+    migrate.old.send("q", range(5))
+    migrate("start")
+    migrate.new.send("q", range(5))
+    migrate.run("finish", "--wait", "0")
+    migrate.new.link("blocked", "no room", pending=0)
+    assert migrate.old.depth("q") == 5
+
+
+@pytest.mark.slow
+def test_a_bare_finish_keeps_to_its_virtual_host_and_guesses_no_delay_queue(migrate):
+    old = migrate.old
+    old.queue("other")
+    old.queue("work", message_ttl=600_000, dead_letter_exchange="nowhere")
+    old.send("work", range(5))
+    with contextlib.closing(Site(old.broker)) as bystander:
+        bystander.queue("q")
+        bystander.send("q", range(3))
+        migrate("start")
+        url = f"http://guest:guest@{HOST}:{old.broker.http}"
+        migrate.cluster.ctl("migrate", "finish", "--wait", "90", "--from", url).check_returncode()
+        assert bystander.depth("q") == 3
+    assert migrate.new.depth("work") == 5

@@ -51,3 +51,17 @@ def test_a_stopped_link_keeps_its_bindings_upstream(near, far):
     near.queue("out", "x")
     near.order("start", "federation-upstream")
     assert near.numbers("out", 1) == [1]
+
+
+@pytest.mark.slow
+def test_a_deleted_link_keeps_the_messages_that_wait_for_a_retry(near):
+    retry = {"delayed-retry-type": "all", "delayed-retry-min": 600_000}
+    near.broker.api("PUT", f"policies/{near.name}/retry", {"pattern": "", "definition": retry})
+    near.queue("out", max_length=0, overflow="reject-publish")
+    near.define("shovel", src_uri=near.local, src_exchange="amq.fanout", dest_uri=near.local, dest_queue="out")
+    near.link()
+    near.send("", range(20), "amq.fanout")
+    near.link("blocked", pending=20)
+    near.broker.api("DELETE", f"parameters/shovel/{near.name}/link")
+    until(lambda: any("kept the queue" in line and near.name in line for line in logs(near).splitlines()))
+    assert len(near.get("queues")) == 2
