@@ -244,6 +244,11 @@ impl End {
         matches!(&self.transport, Transport::Shared(shared) if shared.holds_up_others())
     }
 
+    /// Returns the id of its connection, if that is shared.
+    pub(crate) fn shared_connection(&self) -> Option<u32> {
+        if let Transport::Shared(shared) = &self.transport { Some(shared.connection_id()) } else { None }
+    }
+
     /// Closes in good order, as far as the broker answers in time.
     pub(crate) async fn close(mut self) {
         self.requests().close();

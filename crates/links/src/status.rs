@@ -76,6 +76,8 @@ pub struct Activity {
     pub next_offset: Option<u64>,
     /// Set if it consumes, holds nothing, and has twice in a row found nothing left in its source.
     pub is_drained: bool,
+    /// Identifies the connection to its source, if other links may use that too.
+    pub shared_connection: Option<u32>,
 }
 
 /// One end of a link.

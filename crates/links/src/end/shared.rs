@@ -51,6 +51,10 @@ impl Shared {
         }
     }
 
+    pub(super) fn connection_id(&self) -> u32 {
+        self.connection.id
+    }
+
     pub(super) fn holds_up_others(&self) -> bool {
         self.connection.channels.lock().is_held_up_by(self.channel.number)
     }

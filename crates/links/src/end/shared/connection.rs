@@ -29,6 +29,7 @@ const CHANNELS_MAX: u16 = 2000;
 const IDLE_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(super) struct Connection {
+    pub(super) id: u32,
     pub(super) channels: Mutex<Channels>,
     /// The URI at which it has logged in, or the reason why it could not.
     login: watch::Receiver<Option<Result<Uri, Error>>>,
@@ -50,7 +51,7 @@ impl Connection {
     pub(super) fn start(link: Link, role: Role) -> Arc<Self> {
         let wake = Arc::new(Notify::new());
         let (report, login) = watch::channel(None);
-        let connection = Arc::new(Connection { channels: Mutex::new(Channels::new(&wake)), login });
+        let connection = Arc::new(Connection { id: rand::random(), channels: Mutex::new(Channels::new(&wake)), login });
         let guard = EndOnDrop(Arc::clone(&connection));
         telemetry::spawn(TaskKind::Connection, "link connection", async move {
             let connection = &guard.0;

@@ -13,6 +13,7 @@ impl Pump<'_> {
         (activity.remaining, activity.next_offset) = (progress.remaining, progress.next_offset);
         let reader = self.source.get();
         activity.is_drained = reader.as_ref().is_some_and(|reader| reader.is_drained());
+        activity.shared_connection = reader.as_ref().and_then(|reader| reader.source.end.shared_connection());
         let has_length = progress.next_offset.is_none() && !matches!(self.link.spec.source, Source::Address(_));
         activity.backlog = reader
             .filter(|reader| has_length && reader.source.is_stream != Some(true))

@@ -54,6 +54,7 @@ pub(super) fn link(Status { id, owner, ends, activity, .. }: &Status) -> Value {
         "node": activity.node, "state": activity.state, "reason": activity.reason, "since": activity.since_ms,
         "forwarded": activity.forwarded, "pending": activity.pending, "remaining": activity.remaining,
         "backlog": activity.backlog, "next_offset": activity.next_offset, "drained": activity.is_drained,
+        "shared_connection": activity.shared_connection,
     })
 }
 
