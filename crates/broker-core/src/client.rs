@@ -16,6 +16,7 @@ mod memory;
 mod protocol_connection;
 mod rights;
 mod scram;
+mod session_bindings;
 mod stamp;
 mod subscriptions;
 mod throttle;

@@ -151,10 +151,7 @@ impl MqttConnection {
                 let calls = [prefetch, state(StateCall::Claim(opening.claim.clone())), self.survey()];
                 self.job = Some(Job::new(Goal::Connect(Box::default()), calls.map(Item::Call)));
             }
-            (ClientEvent::RightsChanged, _) => {
-                self.rights.has_denied_filter = None;
-                self.recheck_will();
-            }
+            (ClientEvent::RightsChanged, _) => self.recheck_will(),
             (ClientEvent::LoginRefused, _) => {
                 return Err(Error::new(
                     Reason::BAD_USER_NAME_OR_PASSWORD,

@@ -86,7 +86,8 @@ impl MqttConnection {
             && !self.update.is_full()
         {
             count += 1;
-            self.driver.is_behind = count.is_multiple_of(MESSAGES_PER_READING) && slice.is_over();
+            let was_slow = std::mem::take(&mut self.rights.has_searched);
+            self.driver.is_behind = (was_slow || count.is_multiple_of(MESSAGES_PER_READING)) && slice.is_over();
             if let Some(next) = self.outbound.ready.pop_front() {
                 let Some(next) = self.start_delivery(next, &mut unlocated)? else { continue };
                 self.outbound.ready.push_front(next);
@@ -102,7 +103,7 @@ impl MqttConnection {
                 self.locate(unlocated);
                 return Ok(true);
             }
-            let waiting = self.rights.waiting.take().map(|waiting| (waiting.0, waiting.1));
+            let waiting = self.rights.waiting.take().map(|waiting| (waiting.queue, waiting.delivery));
             let Some((queue, delivery)) = waiting.or_else(|| self.driver.inbox.next_delivery()) else { break };
             if let Some(delivery) = self.authorize(&queue, delivery)? {
                 self.prepare_delivery(&queue, delivery);

@@ -4,13 +4,14 @@
 //! name              value
 //! q, QoS (1)        1
 //! u                 1
+//! d                 written by the state queue: see `DISCARDED_NOTE`
 //! s, filter         options (1) | subscription identifier or 0 (4)
 //! i, packet id (2)  1 if routed, or 0 | source (8) | position (8)
 //! o, packet id (2)  1 if released, or 0 | position (8) and queue (8), unless the message is in no queue
 //! ```
 //! A restore or a forced recovery drops the notes `i`, since the client may have released their packet ids since.
 
-use broker_core::request::{ForwardId, UNTRUSTED_NOTE};
+use broker_core::request::{ForwardId, INHERITED_NOTE};
 use bytes::{Buf, BufMut, Bytes};
 use mqtt_codec::{Options, Qos};
 use types::{QueueId, ShortStr};
@@ -22,8 +23,8 @@ use crate::subscriptions::Terms;
 pub(crate) enum Note {
     /// The session has the queue for this QoS, and is incomplete without it.
     Queue(Qos),
-    /// Its queues may have messages of another user's subscription, or of one that was withdrawn and has ended.
-    Untrusted,
+    /// The session has belonged to another user, whose subscriptions it may have.
+    Inherited,
     /// A shared subscription, by its whole filter.
     Shared(Bytes, Option<Terms>),
     /// A PUBLISH of the client at QoS 2 that it has not released.
@@ -52,7 +53,7 @@ pub(crate) struct Sent {
 impl Note {
     pub(crate) fn encode(&self) -> (ShortStr, Bytes) {
         let name = match self {
-            Note::Untrusted => UNTRUSTED_NOTE.as_bytes().to_vec(),
+            Note::Inherited => INHERITED_NOTE.as_bytes().to_vec(),
             Note::Queue(qos) => vec![b'q', qos.number()],
             Note::Shared(filter, _) => [b"s", &filter[..]].concat(),
             Note::Received(id, _) => [&b"i"[..], &id.to_be_bytes()].concat(),
@@ -60,7 +61,7 @@ impl Note {
         };
         let mut value = Vec::new();
         match self {
-            Note::Untrusted | Note::Queue(_) | Note::Received(_, Some(Received::Routed)) => value.put_u8(1),
+            Note::Inherited | Note::Queue(_) | Note::Received(_, Some(Received::Routed)) => value.put_u8(1),
             Note::Shared(_, Some(Terms { options, id })) => {
                 value.put_u8(options.to_byte());
                 value.put_u32(id.unwrap_or(0));
@@ -84,7 +85,7 @@ impl Note {
     pub(crate) fn decode((name, value): &(ShortStr, Bytes)) -> Option<Note> {
         let ((kind, mut name), (&first, mut value)) = (name.as_bytes().split_first()?, value.split_first()?);
         Some(match kind {
-            b'u' => Note::Untrusted,
+            b'u' => Note::Inherited,
             b'q' => Note::Queue(Qos::from_number(*name.first()?)?),
             b's' => Note::Shared(
                 Bytes::copy_from_slice(name),

@@ -1,6 +1,6 @@
 //! Resumes or discards what a client id has from its last connection, or from imported definitions.
 
-use broker_core::request::{Call, Cancel, Earlier, StateCall, SurveyedQueue};
+use broker_core::request::{Call, Cancel, DISCARDED_NOTE, Earlier, StateCall, SurveyedQueue};
 use bytes::Bytes;
 use types::{QueueId, ShortStr};
 
@@ -33,6 +33,7 @@ impl MqttConnection {
         let notes: Vec<Note> = found.notes.iter().filter_map(Note::decode).collect();
         let exists = |name: &ShortStr| queues.iter().any(|queue| queue.is_durable && queue.name == *name);
         found.is_present = match found.earlier {
+            _ if found.notes.iter().any(|(name, _)| *name == DISCARDED_NOTE) => false,
             // A client whose queue was deleted has to learn that its subscriptions are gone.
             Some(Earlier::Resumed) => {
                 !notes.iter().any(|note| matches!(note, Note::Queue(qos) if !exists(self.session.queues.own_for(*qos))))
@@ -88,7 +89,7 @@ impl MqttConnection {
         let mut sent = Vec::new();
         for note in found.notes.iter().filter_map(Note::decode) {
             match note {
-                Note::Untrusted => self.rights.is_untrusted = true,
+                Note::Inherited => self.rights.is_inherited = true,
                 Note::Received(id, Some(received)) => self.inbound.restore(id, received),
                 // The queue was declared again, and another message may have that position now.
                 Note::Sent(id, Some(one)) if one.queue.is_some_and(|queue| !found.queues.contains(&queue)) => {

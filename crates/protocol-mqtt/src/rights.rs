@@ -6,7 +6,7 @@ use broker_core::{
 };
 use message::mqtt;
 use mqtt_codec::{Error, Reason, topic};
-use types::{QueueId, SeqRange, ShortStr};
+use types::{SeqRange, ShortStr};
 
 use crate::{
     MqttConnection, errors,
@@ -19,16 +19,24 @@ const QUESTIONS_MAX: u8 = 64;
 /// A connection's state of these checks.
 #[derive(Debug, Default)]
 pub(crate) struct Rights {
-    /// The next delivery, with its queue, and the key that a back end has to be asked about first.
-    pub(crate) waiting: Option<Box<(ShortStr, Delivery, ShortStr)>>,
+    pub(crate) waiting: Option<Box<Waiting>>,
     questions: u8,
     has_logged: bool,
-    /// See [`Note::Untrusted`](crate::notes::Note::Untrusted).
-    pub(crate) is_untrusted: bool,
-    /// `None` until it is needed after a change of rights.
-    pub(crate) has_denied_filter: Option<bool>,
+    /// See [`Note::Inherited`](crate::notes::Note::Inherited).
+    pub(crate) is_inherited: bool,
+    /// Set if the last message has taken a search of the session's bindings, which may be slow.
+    pub(crate) has_searched: bool,
     /// Set if the will is not permitted any more, and is still stored.
     pub(crate) must_drop_will: bool,
+}
+
+/// The next delivery, while a back end is asked about an exchange and a key.
+#[derive(Debug)]
+pub(crate) struct Waiting {
+    pub(crate) queue: ShortStr,
+    pub(crate) delivery: Delivery,
+    exchange: ShortStr,
+    key: ShortStr,
 }
 
 impl MqttConnection {
@@ -41,18 +49,18 @@ impl MqttConnection {
             return self.discard(queue, &delivery).map(|()| None);
         }
         // The core cancels the consumer of a shared queue instead, whose messages other members may read.
-        if self.driver.core.client_mut().reads_all_topics(&self.config.exchange)
+        if (delivery.message.exchange == self.config.exchange && self.reads_all_topics())
             || self.session.queues.qos_of(queue).is_none()
         {
             return Ok(Some(delivery));
         }
-        let (right, key) = self.best_right(&delivery);
+        let (right, exchange, key) = self.best_right(&delivery);
         let questions = std::mem::take(&mut self.rights.questions);
         match right {
             TopicRight::Granted => return Ok(Some(delivery)),
             TopicRight::NotAsked if questions < QUESTIONS_MAX => {
                 self.rights.questions = questions + 1;
-                self.rights.waiting = Some(Box::new((queue.clone(), delivery, key)));
+                self.rights.waiting = Some(Box::new(Waiting { queue: queue.clone(), delivery, exchange, key }));
             }
             TopicRight::NotAsked | TopicRight::Undecided => {
                 return Err(Error::new(
@@ -67,8 +75,8 @@ impl MqttConnection {
 
     /// Asks the back end about the delivery that waits, if there is one.
     pub(crate) fn ask_about_delivery(&mut self) {
-        let Some((_, _, key)) = self.rights.waiting.as_deref() else { return };
-        let call = StateCall::Authorize { exchange: self.config.exchange.clone(), key: key.clone() };
+        let Some(Waiting { exchange, key, .. }) = self.rights.waiting.as_deref() else { return };
+        let call = StateCall::Authorize { exchange: exchange.clone(), key: key.clone() };
         self.call(state(call), Pending::Authorize);
     }
 
@@ -103,17 +111,43 @@ impl MqttConnection {
         true
     }
 
+    #[inline]
+    fn reads_all_topics(&mut self) -> bool {
+        self.driver.core.client_mut().reads_all_topics(&self.config.exchange)
+    }
+
+    /// Returns the right to a message, with the exchange and the key that decide it.
+    fn best_right(&mut self, delivery: &Delivery) -> (TopicRight, ShortStr, ShortStr) {
+        let source = &delivery.message.exchange;
+        // The default exchange has no topics: the message was sent to this queue by its name.
+        if source.is_empty() {
+            return (TopicRight::Granted, ShortStr::EMPTY, ShortStr::EMPTY);
+        }
+        // The rights to the exchange of MQTT must not open a binding from another.
+        let is_foreign = *source != self.config.exchange && self.driver.core.client().is_bound(delivery.queue, source);
+        if is_foreign && let Some(found) = self.right_by_bindings(delivery) {
+            return found;
+        }
+        let (right, key) = self.right_by_filters(delivery);
+        let found = if right == TopicRight::Denied && !is_foreign { self.right_by_bindings(delivery) } else { None };
+        found.unwrap_or_else(|| (right, self.config.exchange.clone(), key))
+    }
+
     /// A permission names filters, so a message may be read by any filter that matches it, or by its own topic.
-    fn best_right(&mut self, delivery: &Delivery) -> (TopicRight, ShortStr) {
-        let (message, mut keys) = (&delivery.message, Vec::new());
-        self.subscriptions.for_each_match(message.routing_key.as_bytes(), &mut |key, _| keys.push(key.clone()));
-        if keys.is_empty() && self.trusts_unmatched(delivery) {
+    fn right_by_filters(&mut self, Delivery { message, more_keys, .. }: &Delivery) -> (TopicRight, ShortStr) {
+        if self.reads_all_topics() {
             return (TopicRight::Granted, ShortStr::EMPTY);
         }
+        let mut keys = Vec::new();
+        for topic in [message.routing_key.as_bytes()].into_iter().chain(more_keys.iter().map(|key| &key[..])) {
+            self.subscriptions.for_each_match(topic, &mut |key, _| keys.push(key.clone()));
+        }
+        keys.sort_unstable();
+        keys.dedup();
         keys.push(message.routing_key.clone());
         let mut best = (TopicRight::Denied, ShortStr::EMPTY);
         for key in keys {
-            let right = self.right_to_filter(delivery.queue, &key);
+            let right = self.driver.core.client_mut().right_to_read(&self.config.exchange, &key);
             if right < best.0 {
                 best = (right, key);
             }
@@ -124,32 +158,9 @@ impl MqttConnection {
         best
     }
 
-    /// A binding that an operator has added to the session is a grant to its user.
-    fn right_to_filter(&mut self, queue: QueueId, key: &ShortStr) -> TopicRight {
-        let (client, exchange) = (self.driver.core.client_mut(), &self.config.exchange);
-        match client.right_to_read(exchange, key) {
-            TopicRight::Denied if !self.rights.is_untrusted && client.is_bound_by_other(queue, exchange, key) => {
-                TopicRight::Granted
-            }
-            right => right,
-        }
-    }
-
-    /// A message that matches no filter has come by `CC` or by an operator's binding, or its subscription has ended.
-    fn trusts_unmatched(&mut self, Delivery { queue, message, .. }: &Delivery) -> bool {
-        let is_foreign = message.exchange != self.config.exchange;
-        if is_foreign && self.driver.core.client().is_bound(*queue, &message.exchange) {
-            return true;
-        }
-        if self.rights.is_untrusted {
-            return false;
-        }
-        if self.rights.has_denied_filter.is_none() {
-            let filters: Vec<ShortStr> = self.subscriptions.own.keys().cloned().collect();
-            self.rights.has_denied_filter =
-                Some(filters.iter().any(|key| self.right_to_filter(*queue, key) == TopicRight::Denied));
-        }
-        self.rights.has_denied_filter == Some(false)
+    fn right_by_bindings(&mut self, delivery: &Delivery) -> Option<(TopicRight, ShortStr, ShortStr)> {
+        self.rights.has_searched = true;
+        self.driver.core.client_mut().right_by_bindings(&self.config.exchange, self.rights.is_inherited, delivery)
     }
 
     fn discard(&mut self, queue: &ShortStr, delivery: &Delivery) -> Result<(), Error> {

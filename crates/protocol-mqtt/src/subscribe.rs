@@ -79,17 +79,9 @@ impl MqttConnection {
         Ok((calls, Change { queue, key, is_shared, terms: Some(terms) }))
     }
 
-    pub(crate) fn plan_unsubscribe(&mut self, filter: &Bytes) -> Result<(Vec<Call>, Change), Error> {
+    pub(crate) fn plan_unsubscribe(&self, filter: &Bytes) -> Result<(Vec<Call>, Change), Error> {
         let (change, mut calls) = (self.target(filter, Qos::AtMostOnce)?, Vec::new());
         if !change.is_shared {
-            if self.subscriptions.own.contains_key(&change.key)
-                && !self.rights.is_untrusted
-                && self.driver.core.client_mut().right_to_read(&self.config.exchange, &change.key)
-                    != broker_core::TopicRight::Granted
-            {
-                self.rights.is_untrusted = true;
-                calls.extend(self.store(&Note::Untrusted));
-            }
             calls.extend(
                 self.subscriptions.own.get(&change.key).map(|old| Call::Unbind(self.own_binding(&change.key, old))),
             );

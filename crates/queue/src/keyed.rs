@@ -9,7 +9,7 @@ mod seek;
 use types::{ConsumerKey, MessageRef, ShortStr, Timestamp};
 
 pub use self::command::{
-    Claim, Earlier, Handover, KeyedCommand, NewRetained, NewWill, Quota, SessionUser, UNTRUSTED_NOTE,
+    Claim, DISCARDED_NOTE, Earlier, Handover, INHERITED_NOTE, KeyedCommand, NewRetained, NewWill, Quota, SessionUser,
 };
 pub(crate) use self::{
     clients::{ClientState, Clients, Presence, Will},
@@ -154,9 +154,15 @@ impl Queue {
             None if !is_clean => Earlier::Unknown,
             Some(_) | None => Earlier::Ended,
         };
-        let mut old = old.filter(|_| earlier == Earlier::Resumed);
-        if changes_user && let Some(old) = &mut old {
-            old.notes.insert(UNTRUSTED_NOTE, bytes::Bytes::from_static(&[1]));
+        let discarded_ms = old
+            .as_ref()
+            .map_or(0, |old| old.discarded_ms().max(if changes_user && is_clean { old.expiry_ms } else { 0 }));
+        let mut notes = old.filter(|_| earlier == Earlier::Resumed).map(|old| old.notes).unwrap_or_default();
+        if changes_user && earlier == Earlier::Resumed {
+            notes.insert(INHERITED_NOTE, bytes::Bytes::from_static(&[1]));
+        }
+        if discarded_ms > 0 {
+            notes.insert(DISCARDED_NOTE, bytes::Bytes::copy_from_slice(&discarded_ms.to_be_bytes()));
         }
         let presence = Presence::Connected { owner, earlier };
         let user = user.map(|user| SessionUser { name: user.name.compact(), will_key: user.will_key.compact() });
@@ -165,7 +171,7 @@ impl Queue {
             user: user.map(Box::new),
             expiry_ms: claim.expiry_ms,
             will: will.map(Box::new),
-            notes: old.map(|old| old.notes).unwrap_or_default(),
+            notes,
         };
         let reply = client.claimed();
         keyed.clients.insert(claim.id.compact(), client);

@@ -47,7 +47,9 @@ pub use command::{
 };
 pub use commands::restart::Restart;
 pub use config::{DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, RetryKind};
-pub use keyed::{Claim, Earlier, Handover, KeyedCommand, NewRetained, NewWill, Quota, SessionUser, UNTRUSTED_NOTE};
+pub use keyed::{
+    Claim, DISCARDED_NOTE, Earlier, Handover, INHERITED_NOTE, KeyedCommand, NewRetained, NewWill, Quota, SessionUser,
+};
 pub use lanes::PEEKED_MAX;
 pub use legacy_stream::{GroupMember, Mark, StreamFacts, StreamQuestion};
 pub use machine::{At, HeldPart, Machine};

@@ -3,7 +3,7 @@
 use auth::{Access, Kind, Variables, text};
 use identity::Question;
 use routing::ExchangeKind;
-use types::ShortStr;
+use types::{FieldTable, ShortStr};
 
 use super::Broker;
 use crate::{
@@ -26,6 +26,11 @@ impl Broker {
             }
             tokio::task::yield_now().await;
         }
+    }
+
+    /// Returns the rights to the topic that a new queue subscribes to by its name or its arguments.
+    pub fn defined_rights(&self, vhost: &ShortStr, queue: &ShortStr, arguments: &FieldTable) -> Vec<Question> {
+        self.services.defined_rights(vhost, queue, arguments)
     }
 
     /// Returns whether a routing key is that of a temporary topic, to which only its own connection may subscribe.

@@ -3,9 +3,9 @@
 use auth::{Access, Kind, Pattern};
 use identity::Question;
 use message::mqtt;
-use metadata::{Binding, Destination};
+use metadata::Destination;
 use telemetry::audit;
-use types::{FieldTable, QueueId, ShortStr};
+use types::{QueueId, ShortStr};
 
 use super::Client;
 use crate::{Failure, names, services::subscriptions::Bindings};
@@ -41,18 +41,6 @@ impl Client {
     pub fn is_bound(&self, queue: QueueId, exchange: &ShortStr) -> bool {
         let destination = Destination::Queue(queue);
         self.services.metadata().read().bindings_between(self.vhost.as_bytes(), exchange, &destination).next().is_some()
-    }
-
-    /// Returns whether another user is known to have made a binding without arguments.
-    pub fn is_bound_by_other(&self, queue: QueueId, exchange: &ShortStr, key: &ShortStr) -> bool {
-        let binding = Binding {
-            vhost: self.vhost.clone(),
-            source: exchange.clone(),
-            destination: Destination::Queue(queue),
-            routing_key: key.clone(),
-            arguments: FieldTable::default(),
-        };
-        self.services.metadata().read().creator_of(&binding).is_some_and(|creator| *creator != self.user_name())
     }
 
     /// Checks again that the user may read a queue, without waiting for a back end.

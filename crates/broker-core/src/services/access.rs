@@ -111,10 +111,14 @@ impl Services {
         if *exchange != self.security().mqtt_exchange {
             return Spelling::Literal;
         }
-        let first_word = who.username.split(|byte| *byte == b'.').next().unwrap_or_default();
-        let other = message::mqtt::topic(first_word);
+        let other = enclosing_user(who.username);
         let collides =
             other != who.username && machine.topic_permissions(&other, who.vhost, exchange.as_bytes()).is_some();
         if collides { Spelling::Level } else { Spelling::Both }
     }
+}
+
+/// Returns the user whose topic level is the first word of a name.
+pub(super) fn enclosing_user(name: &[u8]) -> bytes::Bytes {
+    message::mqtt::topic(name.split(|byte| *byte == b'.').next().unwrap_or_default())
 }

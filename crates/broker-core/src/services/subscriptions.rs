@@ -5,9 +5,9 @@ use std::sync::Arc;
 use auth::{Access, Kind};
 use identity::Question;
 use metadata::{BindingCursor, Destination, Event, Machine, Queue, subscriptions};
-use types::{FieldValue, ShortStr};
+use types::{FieldTable, FieldValue, ShortStr};
 
-use super::{Services, mailbox::Mail};
+use super::{Services, access::enclosing_user, mailbox::Mail};
 
 /// The bindings that are checked in one step, which takes less than a millisecond.
 pub(crate) const PAGE_BINDINGS: usize = 128;
@@ -48,27 +48,26 @@ impl Services {
         from: Option<BindingCursor>,
         count: usize,
     ) -> RightsPage {
-        if subscriptions::is_session(name.as_bytes()) {
+        let mut questions = Vec::new();
+        if from.is_none() && subscriptions::is_session(name.as_bytes()) {
             // It keeps the messages of subscriptions that have ended, so its bindings do not tell what it has.
             let exchange = &self.security().mqtt_exchange;
             let all = Question::Topic(Access::Read, exchange.clone(), ShortStr::from_static("#"));
-            let questions = vec![Question::resource(Access::Read, Kind::Exchange, exchange), all];
-            return RightsPage { questions, next: None };
+            questions = vec![Question::resource(Access::Read, Kind::Exchange, exchange), all];
         }
         let (machine, vhost) = (self.metadata().read(), reader.vhost.as_bytes());
-        let Some(queue) = machine.queue(vhost, name.as_bytes()) else { return RightsPage::default() };
+        let Some(queue) = machine.queue(vhost, name.as_bytes()) else { return RightsPage { questions, next: None } };
         let is_subscription = queue.owner.is_some() || queue.is_named_subscription();
         let has_topic_rules = reader.is_external || machine.has_topic_permissions(reader.user.as_bytes(), vhost);
         if !is_subscription && (!has_topic_rules || wanted == Bindings::OfOthers) {
-            return RightsPage::default();
+            return RightsPage { questions, next: None };
         }
         let from = from.unwrap_or_else(|| BindingCursor::first(Destination::Queue(queue.id)));
         let mut bindings = machine.bindings_at(vhost, &from);
-        let mut questions = Vec::new();
         let mut last_source = None;
-        let defined = self.defined_binding(queue);
+        let defined = self.defined_binding(&queue.name, &queue.arguments).filter(|_| queue.owner.is_none());
         for binding in bindings.by_ref().take(count) {
-            let creator = || machine.creator_of(&binding.to_binding(reader.vhost));
+            let creator = || machine.creator_of(&binding.to_binding(reader.vhost)).map(|creator| &creator.user);
             // A further binding of a subscription that defines its own is a grant, as on any other queue.
             let is_subscription = is_subscription
                 && defined
@@ -93,25 +92,43 @@ impl Services {
         RightsPage { questions, next }
     }
 
+    /// Returns the rights to the topic that a queue with this name and these arguments will be bound to.
+    pub(crate) fn defined_rights(&self, vhost: &ShortStr, name: &ShortStr, arguments: &FieldTable) -> Vec<Question> {
+        let Some((exchange, key)) = self.defined_binding(name, arguments) else { return Vec::new() };
+        let mut questions = vec![Question::resource(Access::Read, Kind::Exchange, &exchange)];
+        if self.metadata().read().is_topic_exchange(vhost.as_bytes(), exchange.as_bytes()) {
+            questions.push(Question::Topic(Access::Read, exchange, key));
+        }
+        questions
+    }
+
     /// Returns the exchange and the key that a subscription has by its name or its arguments.
-    fn defined_binding(&self, queue: &Queue) -> Option<(ShortStr, ShortStr)> {
-        if let Some(share) = queue.name.as_bytes().strip_prefix(subscriptions::SHARE_PREFIX.as_bytes()) {
+    fn defined_binding(&self, name: &ShortStr, arguments: &FieldTable) -> Option<(ShortStr, ShortStr)> {
+        if let Some(share) = name.as_bytes().strip_prefix(subscriptions::SHARE_PREFIX.as_bytes()) {
             let filter = share.splitn(2, |byte| *byte == b'/').nth(1)?;
             return Some((self.security().mqtt_exchange.clone(), message::mqtt::routing_key(filter)?));
         }
         // STOMP joins an existing queue whatever this argument says, so whoever declared it first could have forged it.
-        if queue.name.as_bytes().starts_with(subscriptions::STOMP_PREFIX.as_bytes()) {
+        if name.as_bytes().starts_with(subscriptions::STOMP_PREFIX.as_bytes()) {
             return None;
         }
-        let FieldValue::Table(fields) = queue.arguments.get(subscriptions::ARGUMENT)? else { return None };
+        let FieldValue::Table(fields) = arguments.get(subscriptions::ARGUMENT)? else { return None };
         let field = |name| ShortStr::copy_from(fields.get(name)?.as_str()?).ok();
-        field("exchange").zip(field("key")).filter(|_| queue.owner.is_none())
+        field("exchange").zip(field("key"))
     }
 
     /// Has the consumers that a change of metadata concerns check their rights again.
     pub(crate) fn recheck_readers(&self, machine: &Machine, event: &Event) {
-        if let Event::PermissionsChanged { user, .. } | Event::TopicPermissionsChanged { user, .. } = event {
+        if let Event::PermissionsChanged { user, .. } = event {
             self.registry().post_to(|entry| entry.user.as_ref() == Some(user), || Mail::RightsChanged);
+        } else if let Event::TopicPermissionsChanged { user, .. } = event {
+            // They also decide how the names below this one are spelled. The lengths rule out most names cheaply.
+            let is_below = |name: &[u8]| {
+                name.get(user.len()).is_none_or(|byte| *byte == b'.') && enclosing_user(name) == user.as_bytes()
+            };
+            let is_concerned =
+                |name: &ShortStr| name == user || (name.len() >= user.len() && is_below(name.as_bytes()));
+            self.registry().post_to(|entry| entry.user.as_ref().is_some_and(is_concerned), || Mail::RightsChanged);
         } else if let Event::QueueDeleted { queue, .. } = event {
             self.access().queue_deleted(*queue);
         } else if let Event::Bound(binding) = event

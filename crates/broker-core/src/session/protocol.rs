@@ -179,6 +179,8 @@ pub struct Delivery {
     pub format: Format,
     /// The message.
     pub message: MessageRecord,
+    /// For a consumer in the format of MQTT, which has no such field, the routing keys in `CC`. Otherwise empty.
+    pub more_keys: Box<[bytes::Bytes]>,
 }
 
 /// The modes of a session, and how many of its deliveries and publishes are open.

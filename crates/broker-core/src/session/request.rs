@@ -6,8 +6,8 @@
 mod state;
 
 pub use self::state::{
-    Claim, Earlier, Lease, Quota, RETAINED_PER_UPDATE_MAX, Scan, StateCall, StateResponse, SurveyedQueue,
-    UNTRUSTED_NOTE, Will,
+    Claim, DISCARDED_NOTE, Earlier, INHERITED_NOTE, Lease, Quota, RETAINED_PER_UPDATE_MAX, Scan, StateCall,
+    StateResponse, SurveyedQueue, Will,
 };
 
 use std::sync::Arc;

@@ -7,6 +7,7 @@ mod amqp10;
 mod mqtt;
 mod names;
 mod over_time;
+mod session_bindings;
 mod sessions;
 mod stomp;
 mod table;

@@ -8,7 +8,7 @@ use axum::{
 };
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use bytes::Bytes;
-use metadata::{Bind, BindingRef, Command, ConnectionId, Destination, Machine, Queue, Target, Unbind};
+use metadata::{Bind, BindingRef, Command, ConnectionId, Creator, Destination, Machine, Queue, Target, Unbind};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -178,7 +178,10 @@ async fn bind(State(app): State<App>, caller: Caller, ends: Ends, Body(new): Bod
     let location =
         format!("{}/{}", path_encoded(name_of(&destination).as_bytes()), path_encoded(properties_key.as_bytes()));
     let bind = Bind { vhost, source, destination, routing_key, arguments, connection: ConnectionId::default() };
-    app.broker.change_by(caller.creator(), Command::Bind(bind)).await.map_err(refused)?;
+    app.broker
+        .change_by(Some(caller.creator().unwrap_or(Creator::TOKEN)), Command::Bind(bind))
+        .await
+        .map_err(refused)?;
     let location = HeaderValue::from_str(&location).map_err(|why| Failure::bad_request(why.to_string()))?;
     Ok((StatusCode::CREATED, [(header::LOCATION, location)]).into_response())
 }

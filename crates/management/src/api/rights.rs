@@ -29,7 +29,11 @@ impl Caller {
         let Some(user) = self.limited().filter(|_| access == Access::Read && kind == Kind::Queue) else {
             return Ok(());
         };
-        for question in app.broker.subscribed_rights(user, vhost, name).await {
+        self.may_all(app, vhost, app.broker.subscribed_rights(user, vhost, name).await).await
+    }
+
+    async fn may_all(&self, app: &App, vhost: &ShortStr, questions: Vec<Question>) -> Result<(), Failure> {
+        for question in questions {
             tokio::task::coop::consume_budget().await;
             match question {
                 Question::Resource(access, kind, name) => self.may_use(app, access, kind, (vhost, &name)).await?,
@@ -83,6 +87,9 @@ impl Caller {
         // A longer name is refused as such.
         let Ok(next) = ShortStr::copy_from(next) else { return Ok(()) };
         self.may(app, Access::Read, kind, named).await?;
+        if kind == Kind::Queue {
+            self.may_all(app, named.0, app.broker.defined_rights(named.0, named.1, arguments)).await?;
+        }
         if let Some(target) = app.broker.security().dead_letter_target(arguments) {
             self.may(app, Access::Write, Kind::Queue, (named.0, &target)).await?;
         }

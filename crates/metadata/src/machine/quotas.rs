@@ -19,6 +19,11 @@ pub struct Creator {
     pub connection: Option<ConnectionId>,
 }
 
+impl Creator {
+    /// A caller of the HTTP API with a node's token, which has no user name.
+    pub const TOKEN: Creator = Creator { user: ShortStr::EMPTY, connection: None };
+}
+
 /// An exchange or a binding that has a [`Creator`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Created {
@@ -171,10 +176,10 @@ impl Machine {
         Command::Attributed(creator, Box::new(command))
     }
 
-    /// Returns the user that has created a binding, if that was recorded.
-    pub fn creator_of(&self, binding: &Binding) -> Option<&ShortStr> {
+    /// Returns the creator of a binding, if that was recorded.
+    pub fn creator_of(&self, binding: &Binding) -> Option<&Creator> {
         let (_, creator) = self.creators.objects.get(&Key::Binding(binding.vhost.clone(), binding.key()))?;
-        Some(&creator.user)
+        Some(creator)
     }
 
     /// Returns whether a command subscribes to a topic with a queue that does not show whose it is.

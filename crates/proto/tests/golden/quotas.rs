@@ -10,6 +10,11 @@ use super::{golden, meta};
 
 const NAME: ShortStr = ShortStr::from_static("n");
 
+fn bind(connection: ConnectionId) -> Bind {
+    let (destination, arguments) = (Target::Exchange(NAME), FieldTable::default());
+    Bind { vhost: NAME, source: NAME, destination, routing_key: NAME, arguments, connection }
+}
+
 #[test]
 fn quotas_and_creators_are_written_and_read_as_ever() {
     let connection = ConnectionId { node: NodeId(1), serial: 2 };
@@ -22,14 +27,6 @@ fn quotas_and_creators_are_written_and_read_as_ever() {
         internal: false,
         arguments: FieldTable::default(),
         history: None,
-    };
-    let bind = Bind {
-        vhost: NAME,
-        source: NAME,
-        destination: Target::Exchange(NAME),
-        routing_key: NAME,
-        arguments: FieldTable::default(),
-        connection,
     };
     let mut commands = vec![
         Command::PutVhost(PutVhost { vhost: NAME, ..PutVhost::default() }),
@@ -47,7 +44,7 @@ fn quotas_and_creators_are_written_and_read_as_ever() {
             value: Some(-value),
         }));
     }
-    for command in [Command::DeclareExchange(exchange), Command::Bind(bind)] {
+    for command in [Command::DeclareExchange(exchange), Command::Bind(bind(connection))] {
         commands.push(Command::Attributed(Creator { user: NAME, connection: Some(connection) }, Box::new(command)));
     }
     let mut machine = metadata::Machine::new();
@@ -62,4 +59,14 @@ fn quotas_and_creators_are_written_and_read_as_ever() {
     let restored = meta::decode_snapshot(Vec::from_iter(keys.into_iter().zip(kept_segments.to_vec()))).unwrap();
     assert_eq!(restored.objects_of(&Tenant::User(NAME), Measure::Bindings), 1);
     assert_eq!(restored, machine);
+}
+
+#[test]
+fn a_token_is_written_and_read_as_ever() {
+    let connection = ConnectionId { node: NodeId(1), serial: 2 };
+    let command = Command::Attributed(Creator::TOKEN, Box::new(Command::Bind(bind(connection))));
+
+    let kept = golden("format-4-token.bin", &[meta::encode_command(&command)]);
+
+    assert_eq!(meta::decode_command(kept[0].clone()).unwrap(), command);
 }

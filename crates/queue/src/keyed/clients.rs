@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use types::{ConsumerKey, ShortStr, Timestamp};
 
-use super::{Earlier, Record, RetainedChange, SessionUser};
+use super::{DISCARDED_NOTE, Earlier, Record, RetainedChange, SessionUser};
 use crate::{Reply, machine::NEVER, number};
 
 /// The weight beyond which all sessions of a queue together do not grow. Unit: bytes.
@@ -37,7 +37,7 @@ pub(crate) struct ClientState {
     pub(crate) user: Option<Box<SessionUser>>,
     pub(crate) expiry_ms: u64,
     pub(crate) will: Option<Box<Will>>,
-    /// Only the client's protocol reads them.
+    /// Apart from [`DISCARDED_NOTE`], only the client's protocol reads them.
     pub(crate) notes: BTreeMap<ShortStr, Bytes>,
 }
 
@@ -76,11 +76,18 @@ impl ClientState {
         matches!(self.presence, Presence::Away { since } if since.plus_ms(self.expiry_ms) <= now)
     }
 
+    /// Returns how long the queues of another user's discarded session may remain, or zero. Unit: milliseconds.
+    pub(super) fn discarded_ms(&self) -> u64 {
+        self.notes.get(&DISCARDED_NOTE).and_then(|value| value.first_chunk()).map_or(0, |ms| u64::from_be_bytes(*ms))
+    }
+
     /// Returns how long after its owner has ended something is due. Unit: milliseconds.
     fn wait_ms(&self) -> u64 {
-        self.will
-            .as_ref()
-            .map_or_else(|| self.expiry_ms.saturating_add(ENDED_MS), |will| will.delay_ms.min(self.expiry_ms))
+        match &self.will {
+            Some(will) => will.delay_ms.min(self.expiry_ms),
+            // Queues whose client id is unknown pass for an imported session, which any user resumes.
+            None => self.expiry_ms.max(self.discarded_ms()).saturating_add(ENDED_MS),
+        }
     }
 
     fn weight(&self, id: &ShortStr) -> usize {

@@ -53,7 +53,11 @@ pub struct Claim {
 }
 
 /// The name of the note that a session gets when it passes to another user. Its value is 1.
-pub const UNTRUSTED_NOTE: ShortStr = ShortStr::from_static("u");
+pub const INHERITED_NOTE: ShortStr = ShortStr::from_static("u");
+
+/// The name of the note that a client id has from the moment that another user discards its session, until a connection has
+/// deleted that session's queues and removes the note. Its value is that session's expiry in milliseconds, in 8 bytes.
+pub const DISCARDED_NOTE: ShortStr = ShortStr::from_static("d");
 
 /// The user that a session belongs to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -168,6 +168,7 @@ impl Consuming {
             delivery_count: got.delivery_count,
             format: P::FORMAT,
             message,
+            more_keys: Box::default(),
         };
         if endpoint.is_open {
             let what = if no_ack { Count::GetNoAck } else { Count::Get };

@@ -1,6 +1,6 @@
 //! Hands a consumer's messages to the connection: each at once, or gathered when they share the work of a view.
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use message::{Format, Stored, set_stream_offset};
 use origin::Stamped;
 use replication::DeliveredRecord;
@@ -18,6 +18,8 @@ use crate::{failure::Failure, statistics::Count};
 
 /// The most that a view adds to a message, as a rule. Unit: bytes.
 const VIEW_BYTES: usize = 800;
+/// The most keys in [`Delivery::more_keys`]. Each is matched with the client's filters.
+const MORE_KEYS_MAX: usize = 256;
 
 /// Messages on their way to one consumer.
 pub(super) struct Sending {
@@ -37,6 +39,7 @@ struct Envelope {
     redelivered: bool,
     delivery_count: u32,
     format: Format,
+    more_keys: Box<[Bytes]>,
 }
 
 impl Sending {
@@ -65,7 +68,7 @@ impl Sending {
         let Waiting { seq, message: DeliveredRecord { record, redelivered, delivery_count, .. } } = waiting;
         let is_kept = P::ALSO_TAKES_AMQP10 && !self.has_view && Format::of(&record) == Ok(Format::Amqp10);
         let format = if is_kept { Format::Amqp10 } else { P::FORMAT };
-        let envelope = Envelope { seq, redelivered, delivery_count, format };
+        let mut envelope = Envelope { seq, redelivered, delivery_count, format, more_keys: Box::default() };
         let unreadable = |_| {
             error!(queue_id = %consumer.queue, seq, "a stored message cannot be read");
             Failure::unreadable()
@@ -75,15 +78,18 @@ impl Sending {
         if self.has_view || !self.messages.is_empty() || !is_plain {
             self.bytes += record.len() + VIEW_BYTES;
             let format = consumer.view.input_format(format);
-            let stamped = Stored::decode(record).and_then(|stored| stored.into_format(format, &consumer.view.queue));
-            let mut stamped = stamped.map_err(unreadable)?;
+            let stored = Stored::decode(record).map_err(unreadable)?;
+            if P::FORMAT == Format::Mqtt {
+                envelope.more_keys = more_keys(&stored);
+            }
+            let mut stamped = stored.into_format(format, &consumer.view.queue).map_err(unreadable)?;
             self.add_offset(consumer, seq, format, &mut stamped.message)?;
             self.messages.push(stamped);
             self.envelopes.push(envelope);
         } else {
             let mut message = MessageRecord::decode(record).map_err(unreadable)?;
             self.add_offset(consumer, seq, Format::Amqp091, &mut message)?;
-            self.send(cx, consumer, &envelope, message);
+            self.send(cx, consumer, envelope, message);
         }
         Ok(())
     }
@@ -92,7 +98,7 @@ impl Sending {
     pub(super) fn finish<P: Protocol>(mut self, cx: &mut Context<'_, P>, consumer: &Consumer) -> Result<(), Failure> {
         let mut messages = std::mem::take(&mut self.messages);
         consumer.view.show(cx.shared, &mut messages, P::FORMAT)?;
-        for (envelope, stamped) in self.envelopes.iter().zip(messages) {
+        for (envelope, stamped) in std::mem::take(&mut self.envelopes).into_iter().zip(messages) {
             self.send(cx, consumer, envelope, stamped.message);
         }
         Ok(())
@@ -118,10 +124,10 @@ impl Sending {
         &self,
         cx: &mut Context<'_, P>,
         consumer: &Consumer,
-        envelope: &Envelope,
+        envelope: Envelope,
         message: MessageRecord,
     ) {
-        let Envelope { seq, redelivered, delivery_count, format } = *envelope;
+        let Envelope { seq, redelivered, delivery_count, format, more_keys } = envelope;
         if cx.shared.client.services.traced_vhosts().are_any() {
             cx.shared.tap_out(self.channel, consumer.queue, redelivered, format, &message);
         }
@@ -134,6 +140,7 @@ impl Sending {
             delivery_count,
             format,
             message,
+            more_keys,
         };
         let what = if consumer.no_ack { Count::DeliverNoAck } else { Count::Deliver };
         cx.shared.client.tally.delivered += 1;
@@ -142,4 +149,18 @@ impl Sending {
         counts.add(Count::Redeliver, u64::from(redelivered));
         cx.protocol.deliver(self.channel, &consumer.tag, delivery);
     }
+}
+
+/// Returns the routing keys that a message has beside its first, unless they are too many.
+fn more_keys(stored: &Stored) -> Box<[Bytes]> {
+    let view = stored.view();
+    if stored.format == Format::Mqtt
+        || !view.may_have_options()
+        || view.key_bytes() > MORE_KEYS_MAX * size_of::<Bytes>()
+    {
+        return Box::default();
+    }
+    // A message with invalid options was not routed by them.
+    let keys = view.options().unwrap_or_default().more_keys;
+    if keys.len() > MORE_KEYS_MAX { Box::default() } else { keys.into() }
 }

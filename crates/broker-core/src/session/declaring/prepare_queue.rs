@@ -97,6 +97,9 @@ fn check_dead_letter_rights(
     let Some(FieldValue::LongStr(exchange)) = arguments.get("x-dead-letter-exchange") else { return Ok(()) };
     let Ok(exchange) = ShortStr::from_bytes(exchange.clone()) else { return Ok(()) };
     cx.shared.client.check_readable(name)?;
+    // Another user may resume the subscription, and bind the queue with rights that this one lacks.
+    let defined = cx.shared.client.services.defined_rights(&cx.shared.client.vhost, name, arguments);
+    cx.shared.client.check_all(&defined)?;
     if let Some(target) = cx.shared.client.services.security().dead_letter_target(arguments) {
         cx.shared.client.check(Access::Write, Kind::Queue, &target)?;
     }

@@ -1,7 +1,7 @@
 //! The requests of a client whose session outlives its connection under a client id (ADR 0062).
 
 use bytes::Bytes;
-pub use queue::{Earlier, Quota, UNTRUSTED_NOTE};
+pub use queue::{DISCARDED_NOTE, Earlier, INHERITED_NOTE, Quota};
 use types::{FieldTable, MessageRecord, ShortStr};
 
 use super::Publish;

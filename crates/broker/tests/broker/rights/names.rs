@@ -1,6 +1,6 @@
 //! No character of a name widens or shifts a topic permission, or the subscription that it allows.
 
-use amqp_codec::Method;
+use amqp_codec::{Method, methods::queue};
 use auth::{Pattern, Spelling, Variables};
 use message::mqtt::routing_key;
 use metadata::{Command, Permissions, PutUser, SetPermissions};
@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use super::{
     LOOPBACK,
-    over_time::{permit_topics, start},
+    over_time::{binding, deliveries, permit_topics, start},
 };
 use crate::{
     client::{Client, short},
@@ -69,5 +69,30 @@ async fn over_amqp_a_dotted_name_is_literal_unless_that_is_another_users_topic()
         client.publish("amq.topic", key, "m");
         let is_closed = client.heard_so_far().await.iter().any(|heard| matches!(heard.method, Method::ChannelClose(_)));
         assert_eq!(!is_closed, is_allowed, "{name} with {key}");
+    }
+}
+
+#[tokio::test]
+async fn a_dotted_names_consumer_ends_when_its_keys_become_another_users() {
+    let (fake, broker) = start().await;
+    for name in ["pump.7", "pump"] {
+        fake.change(Command::PutUser(PutUser { user: short(name), password: Some(password("pw")), tags: vec![] }));
+        let permissions = Permissions { configure: ".*".into(), write: ".*".into(), read: ".*".into() };
+        fake.change(Command::SetPermissions(SetPermissions { user: short(name), vhost: short("/"), permissions }));
+    }
+    permit_topics(&fake, "pump.7", r"^d\.{username}\.");
+    let mut client = Client::log_in(&broker, "pump.7", "pw", LOOPBACK).await;
+    client.open_vhost("/").await;
+    client.open_channel(1).await;
+    client.declare("s").await;
+    client.send(1, queue::Bind { routing_key: short("d.pump.7.#"), ..binding("s") });
+    client.expect::<queue::BindOk>().await;
+    client.consume("s", "tag").await;
+    let mut publisher = Client::connect(&broker).await;
+    for (user, count) in [("app", 1), ("pump", 0)] {
+        permit_topics(&fake, user, r"^d\.{username}\.");
+        publisher.publish("amq.topic", "d.pump.7.x", "m");
+        publisher.heard_so_far().await;
+        assert_eq!(deliveries(&mut client).await, count, "{user}");
     }
 }

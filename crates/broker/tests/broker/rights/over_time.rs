@@ -255,6 +255,22 @@ async fn a_forged_definition_does_not_open_a_stomp_subscription() {
     assert!(matches!(squatter.hear().await.method, Method::ChannelClose(close) if close.reply_code == 403));
 }
 
+#[tokio::test]
+async fn a_subscription_gets_a_dead_letter_exchange_only_from_a_user_with_its_topic() {
+    let (_fake, broker) = start().await;
+    let text = |(name, value): (&str, &'static str)| (short(name), FieldValue::LongStr(value.into()));
+    for (word, key, is_allowed) in [("a", "a.b", true), ("b", "b.b", false)] {
+        let definition = FieldTable([("exchange", "amq.topic"), ("key", key)].map(text).into());
+        let jms = (format!("subscription.c.{word}"), Some((short("x-subscription"), FieldValue::Table(definition))));
+        for (name, definition) in [jms, (format!("mqtt-share-g/{word}/b"), None)] {
+            let arguments = FieldTable(definition.into_iter().chain([text(("x-dead-letter-exchange", "y"))]).collect());
+            let mut client = app(&broker).await;
+            client.send(1, queue::Declare { queue: short(&name), durable: true, arguments, ..Default::default() });
+            assert_eq!(matches!(client.hear().await.method, Method::QueueDeclareOk(_)), is_allowed, "{name}");
+        }
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn many_bindings_are_checked_in_slices_and_again_only_after_a_change() {
     for (name, withdraws) in [("plain", true), ("stomp-subscription-1", true), ("stomp-subscription-1", false)] {

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Returns the reason code, whether the session was present, and the number of messages that follow.
-async fn visit(broker: &Arc<Broker>, config: Config, connect: Connect) -> (Reason, bool, usize) {
+pub(super) async fn visit(broker: &Arc<Broker>, config: Config, connect: Connect) -> (Reason, bool, usize) {
     let (mut peer, mut answers) = Peer::connect(broker, config, connect).await;
     answers.extend(peer.take().await);
     let Packet::ConnAck { reason, session_present, .. } = answers[0] else { panic!("{answers:?}") };
@@ -148,5 +148,30 @@ async fn an_operators_binding_is_a_grant_to_a_session_and_does_not_end_a_share()
         peer.hang_up().await;
         publish(&broker).await;
         assert_eq!(visit(&broker, Config::default(), as_app()).await, (Reason::SUCCESS, true, 1), "{filter}");
+    }
+}
+
+#[tokio::test]
+async fn a_session_stays_discarded_if_the_connection_ends_before_its_queues() {
+    // Without an expiry, the client id is forgotten long before the queues expire.
+    for connect in [as_app(), Connect { properties: Default::default(), ..as_app() }] {
+        let (fake, broker) = start().await;
+        permit_topics(&fake, "app", r"^b\.");
+        let (mut owner, _) = Peer::connect(&broker, Config::default(), persistent(Version::V5)).await;
+        owner.ask(&subscribe("a/#", Qos::AtLeastOnce)).await;
+        owner.hang_up().await;
+        publish(&broker).await;
+        for _ in 0..2 {
+            fake.hold_metadata();
+            let mut other = Peer::open(&broker, Config::default(), connect.clone());
+            assert!(other.take().await.is_empty());
+            other.hang_up().await;
+            fake.forget_proposals();
+            fake.release_metadata();
+            other.take().await;
+            fake.pass_ms(60_000);
+        }
+        assert_eq!(visit(&broker, Config::default(), as_app()).await, (Reason::SUCCESS, false, 0));
+        assert_eq!(visit(&broker, Config::default(), as_app()).await, (Reason::SUCCESS, true, 0));
     }
 }
