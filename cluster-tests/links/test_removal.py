@@ -65,3 +65,15 @@ def test_a_deleted_link_keeps_the_messages_that_wait_for_a_retry(near):
     near.broker.api("DELETE", f"parameters/shovel/{near.name}/link")
     until(lambda: any("kept the queue" in line and near.name in line for line in logs(near).splitlines()))
     assert len(near.get("queues")) == 2
+
+
+@pytest.mark.slow
+def test_a_shovel_that_is_replaced_at_once_keeps_no_earlier_binding(near):
+    def keys():
+        return [binding["routing_key"] for binding in near.get("bindings") if binding["source"] == "amq.direct"]
+
+    for key in "abcdef":
+        near.broker.request("DELETE", f"parameters/shovel/{near.name}/link")
+        ends = {"src_uri": near.local, "dest_uri": near.local}
+        near.define("shovel", src_exchange="amq.direct", src_exchange_key=key, dest_queue="out", **ends)
+        until(lambda key=key: keys() == [key], keys)

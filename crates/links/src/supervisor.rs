@@ -191,7 +191,13 @@ impl Links {
                 link
             }),
         };
-        previous.iter().filter(|task| task.is_owned()).for_each(|task| task.control.give(Order::Stop));
+        if let Some(task) = &previous {
+            if link.as_ref().is_some_and(|link| task.is_replaced_by(link)) {
+                task.control.give(Order::Remove);
+            } else if task.is_owned() {
+                task.control.give(Order::Stop);
+            }
+        }
         let (own_link, own_control) = (link.clone(), Arc::clone(&control));
         let claims = Arc::clone(&self.claims);
         let start_at = Instant::now() + if is_taken_over { TAKEOVER_DELAY } else { Duration::ZERO };
@@ -212,6 +218,14 @@ impl Links {
 impl Task {
     fn is_owned(&self) -> bool {
         self.control.order() == Order::Run
+    }
+
+    /// Returns whether its link was deleted, and one with another source was defined before a plan showed that. The
+    /// records that would tell the new link what to unbind were deleted too.
+    fn is_replaced_by(&self, new: &Link) -> bool {
+        self.link.as_ref().is_some_and(|old| {
+            old.start.incarnation != new.start.incarnation && old.spec.ends()[0] != new.spec.ends()[0]
+        })
     }
 }
 
