@@ -14,8 +14,10 @@ pub(crate) struct Spec {
     pub(crate) consumer_tag: ShortStr,
     pub(crate) consumer_arguments: FieldTable,
     pub(crate) prefetch: u16,
-    /// Set if it takes messages only while consumers wait at its destination queue, which is local.
+    /// Set if it takes messages only while consumers wait at its destination queue. A remote one is `kept_alive`.
     pub(crate) is_on_demand: bool,
+    /// The time after which its source queue expires if it is not used, which the link prevents.
+    pub(crate) source_expiry: Option<Duration>,
     /// A queue at the destination that it declares passively each second, so that it does not expire.
     pub(crate) kept_alive: Option<ShortStr>,
     /// The limit of that queue, which it must not exceed.

@@ -51,6 +51,7 @@ pub(crate) fn read(name: &str, value: &Value) -> Read<(Spec, Checked)> {
         consumer_arguments: keys.table("src-consumer-args")?,
         prefetch: keys.prefetch(prefetch)?,
         is_on_demand: keys.flag("src-on-demand")?,
+        source_expiry: keys.number("src-expires", u64::MAX)?.map(Duration::from_millis),
         kept_alive: keys.name("dest-keep-alive")?,
         length_limit: length_limit(&mut keys)?,
         is_mandatory: keys.is_on_confirm()?,
@@ -75,8 +76,12 @@ pub(crate) fn read(name: &str, value: &Value) -> Read<(Spec, Checked)> {
 
 fn check_combinations(spec: &Spec) -> Result<(), &'static str> {
     let has_local_queue = spec.to.local_vhost().is_some() && matches!(spec.target, Target::Queue { .. });
-    if !has_local_queue && (spec.is_on_demand || matches!(spec.target, Target::Queue { keeps_routing: true, .. })) {
-        return Err("src-on-demand and dest-keep-routing need a dest-queue in this cluster");
+    if !has_local_queue && matches!(spec.target, Target::Queue { keeps_routing: true, .. }) {
+        return Err("dest-keep-routing needs a dest-queue in this cluster");
+    }
+    let has_remote_queue = spec.to.local_vhost().is_none() && spec.kept_alive.is_some();
+    if spec.is_on_demand && !has_local_queue && !has_remote_queue {
+        return Err("src-on-demand needs a dest-queue in this cluster, or dest-keep-alive in another");
     }
     if spec.from.protocol == Protocol::Amqp10 && spec.limit == Limit::QueueLength {
         return Err("src-delete-after cannot be queue-length with amqp10, which does not tell that length");

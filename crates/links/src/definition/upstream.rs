@@ -109,6 +109,7 @@ impl Upstream {
             consumer_arguments: FieldTable::default(),
             prefetch: self.prefetch,
             is_on_demand: false,
+            source_expiry: None,
             kept_alive: None,
             length_limit: None,
             shares_connection: false,

@@ -2,6 +2,7 @@
 
 mod handover;
 mod headroom;
+mod renewal;
 mod report;
 mod sharing;
 mod source;
@@ -54,6 +55,8 @@ pub(super) struct Pump<'a> {
     next_id: Option<ForwardId>,
     /// The reason why the destination blocks publishers.
     alarm: Option<String>,
+    /// Set if the queue that the link keeps alive had a consumer at the last answer.
+    has_destination_consumer: bool,
     /// The value of `forwarded` up to which the prefetch is one, after the link has returned its messages.
     singly_until: Option<u64>,
     retry_at: Option<Instant>,
@@ -81,6 +84,7 @@ impl<'a> Pump<'a> {
             next_id: matches!(link.spec.target, Target::Exchange { .. })
                 .then(|| ForwardId { source: rand::random(), position: 0 }),
             alarm: None,
+            has_destination_consumer: false,
             singly_until: None,
             retry_at: None,
             retry_delay: RETRY_DELAY_MIN,
@@ -154,7 +158,8 @@ impl<'a> Pump<'a> {
                         last_return = Some(route);
                     }
                 }
-                Event::Depth { messages, .. } => {
+                Event::Depth { messages, consumers } => {
+                    self.has_destination_consumer = consumers > 0;
                     if let Some(limit) = self.link.spec.length_limit {
                         self.headroom.answered(limit, messages);
                     }
@@ -170,7 +175,7 @@ impl<'a> Pump<'a> {
         let has_suspects = refusal.is_some() && self.window.in_flight() > 1;
         self.window.destination_lost(refusal);
         self.headroom = Headroom::default();
-        (self.alarm, self.retry_at) = (None, None);
+        (self.alarm, self.retry_at, self.has_destination_consumer) = (None, None, false);
         if has_suspects {
             self.destination.reopen(self.link, Duration::ZERO);
         } else {
@@ -231,7 +236,7 @@ impl<'a> Pump<'a> {
 
     /// Starts or ends the consumer. It starts only when messages can pass, so that none is delivered in vain.
     fn follow_demand(&mut self) {
-        if self.awaits_room() {
+        if self.renew_source() || self.awaits_room() {
             return;
         }
         let (spec, is_below_limit) = (&self.link.spec, self.window.len() < room(&self.saver));
@@ -239,8 +244,11 @@ impl<'a> Pump<'a> {
         if let (Source::Exchange { name, key }, false) = (&spec.source, reader.is_subscribed) {
             self.saver.progress.binding = Some((name.to_string(), key.to_string()));
         }
-        let is_wanted =
-            is_below_limit && (!spec.is_on_demand || self.control.update_demand(self.link.node.broker.groups()));
+        let has_demand = || match spec.to.local_vhost() {
+            Some(_) => self.control.update_demand(self.link.node.broker.groups()),
+            None => self.has_destination_consumer,
+        };
+        let is_wanted = is_below_limit && (!spec.is_on_demand || has_demand());
         // Cancelling would delete an auto-delete queue with the messages in flight, so a limit alone does not.
         if reader.is_subscribed && !is_wanted && spec.is_on_demand {
             reader.cancel();

@@ -21,12 +21,16 @@ use crate::{
 
 const OFFSET: &str = "x-stream-offset";
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
+/// A source that expires is used this many times within its expiry, so that one use may be late.
+const RENEWALS_PER_EXPIRY: u32 = 4;
 /// Comparing bindings takes at most one part in this many of the link's time.
 const BINDINGS_TIME_SHARE: u32 = 100;
 
 pub(super) struct Reader {
     pub(super) source: Opened,
     pub(super) is_subscribed: bool,
+    /// Set while the consumer only keeps the source from expiring.
+    pub(super) is_renewing: bool,
     /// Set once the broker has accepted a consumer.
     pub(super) is_accepted: bool,
     /// The number of answers in a row that have found the source empty, with no delivery between them.
@@ -41,6 +45,13 @@ pub(super) struct Reader {
     limit_of_queue: Option<u64>,
     /// The time of the next probe; `None` while one is in flight.
     probe_at: Option<Instant>,
+    probe_interval: Duration,
+    /// The longest time for which the source may be without a consumer, if a probe does not keep it from expiring.
+    renewal_interval: Option<Duration>,
+    /// The time at which the source last had a consumer, as far as that is known.
+    consumed_at: Option<Instant>,
+    /// Set if the last probe has found it without one for too long.
+    needs_renewal: bool,
 }
 
 /// Tells a federation link when to compare its bindings.
@@ -53,11 +64,17 @@ pub(super) struct BindingWatch {
 impl Side for Reader {
     fn open(link: Link) -> BoxFuture<Result<Self, Error>> {
         Box::pin(async move {
+            let interval = link.spec.source_expiry.map(|expiry| expiry / RENEWALS_PER_EXPIRY);
+            let is_quorum = matches!(
+                &link.spec.source,
+                Source::Queue(queue) if queue.arguments.get("x-queue-type").and_then(FieldValue::as_str) == Some("quorum")
+            );
             let (source, probe_at) = (setup::open_source(link).await?, Some(Instant::now()));
             Ok(Reader {
                 cluster_hash: stable_hash(&source.end.site.cluster_id),
                 source,
                 is_subscribed: false,
+                is_renewing: false,
                 is_accepted: false,
                 empty_probes: 0,
                 consumers: 0,
@@ -65,6 +82,10 @@ impl Side for Reader {
                 has_offsets: false,
                 limit_of_queue: None,
                 probe_at,
+                probe_interval: interval.unwrap_or(PROBE_INTERVAL).min(PROBE_INTERVAL),
+                renewal_interval: interval.filter(|_| is_quorum),
+                consumed_at: None,
+                needs_renewal: false,
             })
         })
     }
@@ -153,8 +174,13 @@ impl Reader {
     }
 
     pub(super) fn cancel(&mut self) {
-        (self.is_subscribed, self.empty_probes) = (false, 0);
+        (self.is_subscribed, self.is_renewing, self.empty_probes) = (false, false, 0);
+        (self.consumed_at, self.needs_renewal) = (Some(Instant::now()), false);
         self.end().requests().cancel();
+    }
+
+    pub(super) fn is_renewal_due(&self) -> bool {
+        self.needs_renewal && !self.is_subscribed
     }
 
     /// Returns whether an error may say that the source is no stream. AMQP has no other way to ask for that.
@@ -178,8 +204,13 @@ impl Reader {
     pub(super) fn probed(&mut self, messages: u64, consumers: u32, is_idle: bool) {
         let is_empty = is_idle && self.is_subscribed && (messages == 0 || self.reads_stream());
         self.empty_probes = if is_empty { self.empty_probes.saturating_add(1) } else { 0 };
-        (self.source.length, self.consumers, self.probe_at) =
-            (messages, consumers, Some(Instant::now() + PROBE_INTERVAL));
+        let now = Instant::now();
+        (self.source.length, self.consumers, self.probe_at) = (messages, consumers, Some(now + self.probe_interval));
+        if consumers > 0 {
+            self.consumed_at = Some(now);
+        }
+        self.needs_renewal = consumers == 0
+            && self.renewal_interval.is_some_and(|interval| self.consumed_at.is_none_or(|at| now - at >= interval));
     }
 
     pub(super) fn is_probing(&self) -> bool {
