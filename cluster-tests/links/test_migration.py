@@ -97,8 +97,7 @@ def test_a_queue_does_not_expire_while_its_consumers_are_in_the_other_cluster(mi
     old, new = migrate.old, migrate.new
 
     def outlives_a_twin(site):
-        site.queue("twin", expires=5000)
-        until(lambda: "twin" not in [queue["name"] for queue in site.get("queues")])
+        outlive(site, 5000)
         return [queue["name"] for queue in site.get("queues")] == ["jobs"]
 
     old.queue("jobs", expires=4000)
@@ -150,8 +149,7 @@ def test_the_old_cluster_deletes_nothing_while_the_shovels_are_down(migrate):
         migrate("start")
         stop(new, new.link())
     old.send("jobs", [1])
-    old.queue("twin", expires=8000)
-    until(lambda: "twin" not in [queue["name"] for queue in old.get("queues")])
+    outlive(old, 8000)
     old.broker.api("GET", f"exchanges/{old.name}/news")
     migrate("start")
     assert new.numbers("jobs", 1) == [1]
@@ -260,3 +258,79 @@ def test_a_bare_finish_keeps_to_its_virtual_host_and_guesses_no_delay_queue(migr
         migrate.cluster.ctl("migrate", "finish", "--wait", "90", "--from", url).check_returncode()
         assert bystander.depth("q") == 3
     assert migrate.new.depth("work") == 5
+
+
+def outlive(site, milliseconds):
+    """Waits until an unused queue with this expiry is gone."""
+    site.queue("twin", expires=milliseconds)
+    until(lambda: "twin" not in [queue["name"] for queue in site.get("queues")])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("queue_type", ["classic", "quorum"])
+def test_an_idle_shovel_keeps_its_source_from_expiring(migrate, queue_type):
+    old, new = migrate.old, migrate.new
+    with old.channel() as channel:
+        old.queue("jobs", queue_type=queue_type, expires=4500)
+        channel.basic_qos(prefetch_count=1)
+        channel.basic_consume("jobs", print)
+        old.send("jobs", range(100))
+        migrate("start")
+    outlive(old, 15_000)
+    assert old.depth("jobs") > 50
+    assert sorted(new.numbers("jobs", 100)) == list(range(100))
+
+
+@pytest.mark.slow
+def test_finish_reports_an_expiry_that_an_earlier_command_has_seen(migrate):
+    old, new = migrate.old, migrate.new
+    old.queue("other")
+    old.queue("jobs", expires=600_000)
+    migrate("start")
+    old.broker.api("DELETE", f"queues/{old.name}/jobs")
+    for verb in "status", "start", "status":
+        assert "'jobs'" in migrate.run(verb).stderr
+    done = migrate.run("finish")
+    assert done.returncode == 1 and "first 'jobs'" in done.stderr, done.stderr
+    assert "jobs" not in str(new.broker.api("GET", "global-parameters"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("verb", "key"), [("start", "message_ttl"), ("back", "message_ttl"), ("back", "expires")])
+def test_messages_that_can_expire_wait_for_a_consumer_or_for_the_last_client(migrate, verb, key):
+    source, destination = (migrate.old, migrate.new) if verb == "start" else (migrate.new, migrate.old)
+    migrate.old.queue("plain")
+    migrate.old.queue("jobs", **{key: 600_000})
+    migrate("start")
+    with source.channel():
+        migrate(verb)
+        migrate.run("finish", "--wait", "0")
+        source.send("jobs", [1])
+        source.send("plain", [1])
+        until(lambda: destination.depth("plain") == 1)
+        migrate.new.link(drained=True)
+        assert source.depth("jobs") == 1
+        assert destination.numbers("jobs", 1) == [1]
+    source.send("jobs", [2])
+    migrate("finish")
+    assert destination.numbers("jobs", 1) == [2]
+
+
+@pytest.mark.slow
+def test_the_migration_adds_no_route_and_brings_none_back(migrate):
+    old = migrate.old
+    policy = {"pattern": "", "apply-to": "exchanges", "definition": {"alternate-exchange": "unrouted"}}
+    old.broker.api("PUT", f"policies/{old.name}/alternate", policy)
+    old.queue("unrouted", "unrouted")
+    old.queue("jobs", "x")
+    with old.channel() as channel:
+        channel.exchange_declare("news", "direct", durable=True, auto_delete=True)
+        channel.queue_bind("jobs", "news", "key")
+    migrate("start")
+    old.send("key", [1], "quorate-migrate.amq.hold")
+    assert old.depth("unrouted") == 0
+    migrate("back")
+    with old.channel() as channel:
+        channel.queue_unbind("jobs", "x", "#")
+    migrate("finish")
+    assert "x" not in [binding["source"] for binding in old.get("bindings")]

@@ -3,6 +3,7 @@
 //! A migration is one shovel for each queue and stream. All its state is in this cluster, so every command
 //! can be interrupted and repeated, on any machine.
 
+mod applicability;
 mod copied;
 mod copy;
 mod count;
@@ -12,6 +13,7 @@ mod differences;
 mod expiry;
 mod fifo;
 mod finish;
+mod header_bindings;
 mod holds;
 mod old;
 mod parameter;
@@ -35,7 +37,7 @@ use patterns::Expression;
 
 use self::{
     old::{Old, Options},
-    shovels::Phase,
+    shovels::{Clients, Phase},
     skipped::Skipped,
     status::Status,
 };
@@ -164,7 +166,7 @@ impl Migration<'_> {
 
     /// Returns the definitions of the old cluster and of the new one.
     fn definitions(&self) -> Result<(serde_json::Value, serde_json::Value)> {
-        Ok((self.old.get("definitions")?, self.new.clone().without_warnings().get("definitions")?))
+        Ok((self.old.definitions()?, self.new.clone().without_warnings().get("definitions")?))
     }
 
     fn check_clusters(&self) -> Result<()> {
@@ -181,7 +183,7 @@ impl Migration<'_> {
 
     fn begin(&self, phase: Phase, advice: &str) -> Result<String> {
         scope::record(self.new, self.vhost)?;
-        let synced = self.sync(phase)?;
+        let synced = self.sync(phase, Clients::Remain)?;
         // Clients go on declaring queues while this command runs. Those are left to the next `start`, or to `finish`.
         let current =
             || self.status_of(phase.direction(), &synced.delays).map(|status| status.restricted_to(&synced.queues));

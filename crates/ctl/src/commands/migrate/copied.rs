@@ -1,6 +1,6 @@
-//! Records the definitions that this cluster has had during a migration, so that one that is deleted here stays deleted.
+//! Records the definitions that the destination has had during a migration, so that one that is deleted there stays deleted.
 //!
-//! The record is a list of hashes in global parameters. `finish` deletes it.
+//! The record is a list of hashes in global parameters of this cluster. `finish` deletes it.
 
 use std::collections::BTreeSet;
 
@@ -11,6 +11,7 @@ use sha2::{Digest, Sha256};
 use super::{
     Migration,
     definitions::{self, SECTIONS, identity, name},
+    shovels::Direction,
 };
 use crate::{
     client::part,
@@ -26,11 +27,11 @@ pub(super) fn is_record(parameter: &Value) -> bool {
     text(&parameter["name"]).starts_with(PREFIX)
 }
 
-/// Returns the items of `wanted` that this cluster lacks and has not deleted.
+/// Returns the items of `wanted` that the destination lacks and has not deleted.
 ///
 /// A queue or a virtual host returns in any case, with all that was deleted with it, since it may have messages to move.
-pub(super) fn to_copy(wanted: &Value, new: &Value) -> Value {
-    let (mut missing, recorded) = (definitions::missing(wanted, new), recorded(new));
+pub(super) fn to_copy(direction: Direction, wanted: &Value, destination: &Value, new: &Value) -> Value {
+    let (mut missing, recorded) = (definitions::missing(wanted, destination), recorded(new));
     let vhosts: BTreeSet<_> = items(&missing["vhosts"]).iter().map(|vhost| text(&vhost["name"])).collect();
     let queues: BTreeSet<_> = items(&missing["queues"]).iter().map(name).collect();
     let returns = |item: &Value| {
@@ -40,17 +41,19 @@ pub(super) fn to_copy(wanted: &Value, new: &Value) -> Value {
     };
     for (section, fields) in recorded_sections() {
         if let Some(Value::Array(list)) = missing.get_mut(section) {
-            list.retain(|item| returns(item) || !recorded.contains(&hash(section, item, fields)));
+            list.retain(|item| returns(item) || !recorded.contains(&hash(direction, section, item, fields)));
         }
     }
     missing
 }
 
 impl Migration<'_> {
-    /// Records the items of `wanted` that this cluster has.
-    pub(super) fn record_copied(&self, wanted: &Value) -> Result<()> {
+    /// Records the items of `wanted` that the destination has.
+    pub(super) fn record_copied(&self, direction: Direction, wanted: &Value) -> Result<()> {
         let new = self.new.clone().without_warnings().get("definitions")?;
-        let parameters = records(&record_prefix(self.vhost), wanted, &new);
+        let old = (direction == Direction::Back).then(|| self.old.definitions()).transpose()?;
+        let present = &hashes(direction, wanted) & &hashes(direction, old.as_ref().unwrap_or(&new));
+        let parameters = records(&record_prefix(self.vhost), &present, &new);
         self.new.post_for("definitions", &json!({"global_parameters": parameters}))?;
         Ok(())
     }
@@ -71,8 +74,8 @@ pub(super) fn record_prefix(vhost: Option<&str>) -> String {
 }
 
 /// Returns the parameters that complete the record under a prefix.
-fn records(prefix: &str, wanted: &Value, new: &Value) -> Vec<Value> {
-    let fresh = Vec::from_iter(&(&hashes(wanted) & &hashes(new)) - &recorded_under(prefix, new));
+fn records(prefix: &str, hashes: &BTreeSet<String>, new: &Value) -> Vec<Value> {
+    let fresh = Vec::from_iter(hashes - &recorded_under(prefix, new));
     let record = |part: &[String]| json!({"name": format!("{prefix}{}", digest(&part.concat())), "value": part});
     fresh.chunks(HASHES_PER_PARAMETER).map(record).collect()
 }
@@ -90,14 +93,17 @@ fn recorded_sections() -> impl Iterator<Item = (&'static str, &'static [&'static
     SECTIONS.into_iter().filter(|(section, _)| !matches!(*section, "vhosts" | "queues"))
 }
 
-fn hashes(document: &Value) -> BTreeSet<String> {
+fn hashes(direction: Direction, document: &Value) -> BTreeSet<String> {
     recorded_sections()
-        .flat_map(|(section, fields)| items(&document[section]).iter().map(move |item| hash(section, item, fields)))
+        .flat_map(|(section, fields)| {
+            items(&document[section]).iter().map(move |item| hash(direction, section, item, fields))
+        })
         .collect()
 }
 
-fn hash(section: &str, item: &Value, fields: &[&str]) -> String {
-    digest(&format!("{section}{}", identity(item, fields)))
+fn hash(direction: Direction, section: &str, item: &Value, fields: &[&str]) -> String {
+    let side = if direction == Direction::Back { "back " } else { "" };
+    digest(&format!("{side}{section}{}", identity(item, fields)))
 }
 
 pub(super) fn digest(text: &str) -> String {
@@ -114,19 +120,34 @@ mod tests {
         let binding = |queue| json!({"vhost": "v", "source": "x", "destination": queue, "destination_type": "queue"});
         let bindings = ["kept", "gone"].map(binding);
         let mut old = json!({"users": [{"name": "leaver"}], "queues": [kept, gone], "bindings": bindings});
-        let new = json!({"queues": [kept], "global_parameters": records(PREFIX, &old, &old)});
+        let new =
+            json!({"queues": [kept], "global_parameters": records(PREFIX, &hashes(Direction::Forward, &old), &old)});
         old["users"] = json!([{"name": "leaver"}, {"name": "late"}]);
         assert_eq!(
-            to_copy(&old, &new),
+            to_copy(Direction::Forward, &old, &new, &new),
             json!({"users": [{"name": "late"}], "queues": [gone], "bindings": [binding("gone")]})
         );
     }
 
     #[test]
+    fn each_direction_has_its_own_record() {
+        let (wanted, empty) = (json!({"exchanges": [{"vhost": "v", "name": "x"}]}), json!({}));
+        for recorded in Direction::ALL {
+            let new = json!({"global_parameters": records(PREFIX, &hashes(recorded, &wanted), &empty)});
+            for direction in Direction::ALL {
+                assert_eq!(to_copy(direction, &wanted, &empty, &new) == wanted, direction != recorded);
+            }
+        }
+    }
+
+    #[test]
     fn a_long_record_fits_its_parameters() {
         let users = json!({"users": Value::from_iter((0..3001).map(|name| json!({"name": name})))});
-        let sizes =
-            Vec::from_iter(records(PREFIX, &users, &users).iter().map(|record| record["value"].to_string().len()));
+        let sizes = Vec::from_iter(
+            records(PREFIX, &hashes(Direction::Forward, &users), &users)
+                .iter()
+                .map(|record| record["value"].to_string().len()),
+        );
         assert_eq!(sizes, [57_001, 20]);
     }
 }

@@ -10,7 +10,7 @@ use super::{
     definitions::{self, name},
     expiry::Expiring,
     holds::fanout,
-    shovels::{PREFIX, prefixed},
+    shovels::{Direction, PREFIX, prefixed},
 };
 use crate::{
     client::Error,
@@ -35,15 +35,14 @@ impl Migration<'_> {
     /// shovel fails and the migration cannot finish without it.
     pub(super) fn copy_forward(&self, old: &Value, new: &Value, expiring: &Expiring) -> Result<Vec<Value>> {
         let wanted = self.wanted(old, new);
-        self.hold_old_queues(old, items(&wanted["queues"]))?;
         self.import_old(&definitions::missing(&self.exchange_holds(old), old))?;
-        let mut missing = copied::to_copy(&wanted, new);
+        let mut missing = copied::to_copy(Direction::Forward, &wanted, new, new);
         if let Some(parameters) = missing["parameters"].as_array_mut() {
             parameters.extend(expiring.holds(items(&wanted["queues"]), new));
         }
         // The old cluster's own links would take messages from systems that it still serves.
         self.import_new("definitions?links=stopped", &missing)?;
-        self.record_copied(&wanted)?;
+        self.record_copied(Direction::Forward, &wanted)?;
         Ok(items(&wanted["queues"]).to_vec())
     }
 
@@ -55,13 +54,17 @@ impl Migration<'_> {
         if let Some(vhost) = with_queues.difference(&vhosts).next() {
             bail!("RabbitMQ has no virtual host '{vhost}': create it there, or name another with --vhost");
         }
-        let [queues, mut exchanges, mut bindings] = ["queues", "exchanges", "bindings"].map(|section| {
+        let [queues, exchanges, bindings] = ["queues", "exchanges", "bindings"].map(|section| {
             Vec::from_iter(items(&all[section]).iter().filter(|item| vhosts.contains(&text(&item["vhost"]))).cloned())
         });
         let mut holds = self.exchange_holds(new);
         holds["parameters"] = expiring.holds(&queues, new).into();
         self.import_new("definitions", &holds)?;
-        self.hold_old_queues(old, &queues)?;
+        let wanted = json!({"queues": queues, "exchanges": exchanges, "bindings": bindings});
+        self.import_old(&copied::to_copy(Direction::Back, &wanted, old, new))?;
+        self.record_copied(Direction::Back, &wanted)?;
+        // The migration's own routes are not recorded, since they have to return whenever they are missing.
+        let (mut exchanges, mut bindings) = (Vec::new(), Vec::new());
         for (vhost, queue) in queues.iter().map(name) {
             let exchange = prefixed(PREFIX, &queue);
             exchanges.push(fanout(&vhost, &exchange));
@@ -70,8 +73,7 @@ impl Migration<'_> {
                 "routing_key": "", "arguments": {},
             }));
         }
-        let wanted = json!({"queues": queues, "exchanges": exchanges, "bindings": bindings});
-        self.import_old(&definitions::missing(&wanted, old))?;
+        self.import_old(&definitions::missing(&json!({"exchanges": exchanges, "bindings": bindings}), old))?;
         Ok(queues)
     }
 

@@ -4,21 +4,19 @@ use anyhow::{Result, bail};
 use serde_json::{Value, json};
 
 use super::{
-    definitions::by_name,
+    definitions::{by_name, is_stream},
     policies::Policies,
     status::{Status, table},
 };
 use crate::output::{self, Format, columns, text};
 
 const COLUMNS: [&str; 7] = ["vhost", "queue", "left", "moved", "at_destination", "delivered_at_destination", "result"];
-/// The settings by which a queue drops messages, or expects them to expire.
-const LIMITS: [&str; 5] = ["dead-letter-exchange", "message-ttl", "max-age", "max-length", "max-length-bytes"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Outcome {
     /// The destination has fewer messages than it has confirmed, for no known reason.
     Missing,
-    /// It has confirmed them all, but consumers or limits keep its numbers from showing that.
+    /// It has confirmed them all, but consumers, dead-lettering or retention keep its numbers from showing that.
     Confirmed,
     /// It holds or has delivered at least as many as were moved.
     Counted,
@@ -32,7 +30,7 @@ pub(super) struct Count {
 }
 
 impl Outcome {
-    fn of(row: &Value, has_limit: bool) -> Self {
+    fn of(row: &Value, may_shrink: bool) -> Self {
         let [moved, held, delivered] =
             ["moved", "at_destination", "delivered_at_destination"].map(|field| row[field].as_u64());
         if held.unwrap_or(0).saturating_add(delivered.unwrap_or(0)) >= moved.unwrap_or(0) {
@@ -40,7 +38,7 @@ impl Outcome {
         }
         // A node that fails takes its counters of deliveries with it.
         let is_unread = row["consumers_at_destination"] == 0 && delivered.unwrap_or(0) == 0;
-        if held.is_some() && is_unread && !has_limit { Outcome::Missing } else { Outcome::Confirmed }
+        if held.is_some() && is_unread && !may_shrink { Outcome::Missing } else { Outcome::Confirmed }
     }
 
     fn name(self) -> &'static str {
@@ -60,10 +58,10 @@ impl Count {
         let mut rows = Vec::new();
         for mut row in status.queues {
             let queue = queues.get(&(text(&row["vhost"]), text(&row["queue"])));
-            let has_limit = queue.is_some_and(|queue| LIMITS.iter().any(|key| policies.has(queue, key)));
+            let may_shrink = queue.is_some_and(|queue| may_shrink(queue, &policies));
             // The status has a stream's offset there, which is not a number of messages.
             row["moved"] = row["forwarded"].clone();
-            let outcome = Outcome::of(&row, has_limit);
+            let outcome = Outcome::of(&row, may_shrink);
             row["result"] = outcome.name().into();
             rows.push((outcome, COLUMNS.iter().map(|column| (*column, row[column].clone())).collect()));
         }
@@ -78,7 +76,7 @@ impl Count {
         if missing > 0 {
             bail!(
                 "the migration has ended, but {missing} queues have fewer messages than were moved. They were purged or \
-                 deleted, or their messages had a TTL of their own:\n{}",
+                 deleted, or their messages have expired or overflowed:\n{}",
                 table(&rows[..missing], &COLUMNS)
             );
         }
@@ -98,9 +96,28 @@ impl Count {
     }
 }
 
+/// Returns whether messages leave an unread queue without being lost. A stream's originals stay in the source.
+fn may_shrink(queue: &Value, policies: &Policies) -> bool {
+    let keys: &[&str] = if is_stream(queue) { &["max-age", "max-length-bytes"] } else { &["dead-letter-exchange"] };
+    keys.iter().any(|key| policies.has(queue, key))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_ttl_or_a_length_limit_does_not_excuse_a_loss() {
+        for (kind, argument, expected) in [
+            ("classic", "x-message-ttl", false),
+            ("quorum", "x-max-length-bytes", false),
+            ("classic", "x-dead-letter-exchange", true),
+            ("stream", "x-max-length-bytes", true),
+        ] {
+            let queue = json!({"type": kind, "arguments": {argument: 1}});
+            assert_eq!(may_shrink(&queue, &Policies::of(&json!({}))), expected);
+        }
+    }
 
     #[test]
     fn messages_are_missing_if_neither_consumers_nor_limits_explain_a_lower_count() {

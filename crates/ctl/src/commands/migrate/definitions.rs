@@ -107,8 +107,18 @@ pub(super) fn missing(wanted: &Value, present: &Value) -> Value {
 
 /// Returns the items that both documents have with different settings, each with its section.
 pub(super) fn differing<'a>(wanted: &'a Value, present: &Value) -> Vec<(&'static str, &'a Value)> {
-    const SETTINGS: [&str; 9] =
-        ["password_hash", "configure", "write", "read", "value", "pattern", "definition", "durable", "arguments"];
+    const SETTINGS: [&str; 10] = [
+        "password_hash",
+        "configure",
+        "write",
+        "read",
+        "value",
+        "pattern",
+        "apply-to",
+        "definition",
+        "durable",
+        "arguments",
+    ];
     let settings = |item: &Value| {
         let mut item = item.clone();
         // Brokers differ in whether they write the default type.

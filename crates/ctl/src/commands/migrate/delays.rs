@@ -34,7 +34,7 @@ impl Migration<'_> {
         }
         let lists = self.queue_lists(direction)?;
         let [sources, destinations] = lists.each_ref().map(by_name);
-        delays.retain(|queue| sources.get(queue).is_some_and(|source| source["consumers"] == 0 && !is_read(source)));
+        delays.retain(|queue| sources.get(queue).is_some_and(|source| !is_read(source)));
         delays.retain(|queue| !destinations.get(queue).is_some_and(|destination| is_read(destination)));
         // Without another queue, the messages that are due would not be moved.
         Ok(if delays.len() < queues.len() { delays } else { BTreeSet::new() })

@@ -26,6 +26,12 @@ pub(super) fn of_stream(stream: &Value, policies: &Policies, uses_stream_protoco
     if policies.has(stream, "max-age") || policies.has(stream, "max-length-bytes") {
         remarks.push("Its retention starts again, and counts the messages of both clusters");
     }
+    if policies.has(stream, "max-length-bytes") {
+        remarks.push(
+            "Its size limit counts 32 bytes for each message here, and 4 on RabbitMQ, so the copy may drop its oldest \
+             messages sooner",
+        );
+    }
     remarks
 }
 
@@ -55,6 +61,9 @@ pub(super) fn of_queue(queue: &Value, policies: &Policies, order: Fifo, is_delay
             "Has x-expires, which no policy of RabbitMQ overrides: it expires there if it has neither a consumer nor a \
              connected shovel for that long",
         );
+        if queue_type(queue) == "quorum" {
+            remarks.push("While it has no consumer, the shovel moves up to four messages in each x-expires to keep it");
+        }
     } else if policies.has(queue, "expires") {
         remarks.push("Does not expire until `finish`: the migration overrides its policy in both clusters");
     }
@@ -65,6 +74,12 @@ pub(super) fn of_queue(queue: &Value, policies: &Policies, order: Fifo, is_delay
     if order == Fifo::Classic && queue_type(queue) == "quorum" {
         remarks.push("If its messages have priorities, they are ordered strictly here; RabbitMQ 4.2 has two levels");
     }
+    if order == Fifo::All && queue_type(queue) == "quorum" && !policies.has(queue, "delivery-limit") {
+        remarks.push(
+            "Gets a delivery limit of 20, as in RabbitMQ 4, and then drops or dead-letters a message. To avoid that, \
+             add \"delivery-limit\": -1 to its policy here",
+        );
+    }
     if queue_type(queue) == "quorum" && (order == Fifo::Classic || policies.has(queue, "delivery-limit")) {
         remarks.push(
             "The delivery counts of its messages start again. A shovel that stops while it holds messages uses up one \
@@ -72,4 +87,24 @@ pub(super) fn of_queue(queue: &Value, policies: &Policies, order: Fifo, is_delay
         );
     }
     remarks
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn limits_that_are_new_or_count_differently_are_named() {
+        let policies = Policies::of(&json!({}));
+        let names_limit = |order, arguments: Value| {
+            let remarks = of_queue(&json!({"type": "quorum", "arguments": arguments}), &policies, order, false);
+            remarks.concat().contains("delivery limit of 20")
+        };
+        assert!(names_limit(Fifo::All, json!({})));
+        assert!(!names_limit(Fifo::All, json!({"x-delivery-limit": 5})) && !names_limit(Fifo::Classic, json!({})));
+        let stream = json!({"arguments": {"x-max-length-bytes": 1}});
+        assert!(of_stream(&stream, &policies, true).concat().contains("32 bytes"));
+    }
 }

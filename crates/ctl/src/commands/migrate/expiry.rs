@@ -5,7 +5,12 @@ use std::collections::BTreeSet;
 use anyhow::Result;
 use serde_json::{Value, json};
 
-use super::{Migration, definitions::name, in_parallel};
+use super::{
+    Migration,
+    copied::{self, digest, record_prefix},
+    definitions::{Name, name},
+    in_parallel,
+};
 use crate::{
     client::part,
     output::{items, text},
@@ -13,6 +18,8 @@ use crate::{
 
 /// The component of the parameters that each keep one queue of this cluster from expiring.
 pub(super) const HOLD: &str = "expiry-hold";
+/// A parameter has at most 64 KiB, and a name at most 1,530 bytes in JSON.
+const NAMES_PER_PARAMETER: usize = 40;
 
 /// The virtual hosts in which a policy of either cluster sets `expires`.
 pub(super) struct Expiring(BTreeSet<String>);
@@ -44,11 +51,54 @@ impl Expiring {
 }
 
 impl Migration<'_> {
+    /// Records queues that may have expired in the source. `finish` reports them, and deletes the record with the others.
+    pub(super) fn record_expired(&self, queues: &BTreeSet<Name>) -> Result<()> {
+        if !queues.is_empty() {
+            self.new.post_for("definitions", &json!({"global_parameters": expiry_records(queues)}))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn expired(&self, new: &Value) -> BTreeSet<Name> {
+        recorded_expiries(new).filter(|(vhost, _)| self.vhost.is_none_or(|only| vhost == only)).collect()
+    }
+
     /// Removes the holds. Each queue's time to expire starts then.
     pub(super) fn release_holds(&self, new: &Value) -> Result<()> {
         let holds =
             items(&new["parameters"]).iter().filter(|item| item["component"] == HOLD && self.includes(&item["vhost"]));
         let holds: Vec<_> = holds.map(name).collect();
         in_parallel(&holds, |(vhost, queue)| self.delete(&format!("parameters/{HOLD}/{}/{}", part(vhost), part(queue))))
+    }
+}
+
+fn expiry_records(queues: &BTreeSet<Name>) -> Vec<Value> {
+    let record = |queues: &[&Name]| {
+        let vhost = &queues[0].0;
+        let value = json!({"vhost": vhost, "expired": Vec::from_iter(queues.iter().map(|(_, queue)| queue))});
+        json!({"name": format!("{}expired.{}", record_prefix(Some(vhost)), digest(&value.to_string())), "value": value})
+    };
+    let queues = Vec::from_iter(queues);
+    let by_vhost = queues.chunk_by(|one, next| one.0 == next.0);
+    by_vhost.flat_map(|queues| queues.chunks(NAMES_PER_PARAMETER)).map(record).collect()
+}
+
+fn recorded_expiries(new: &Value) -> impl Iterator<Item = Name> {
+    let records = items(&new["global_parameters"]).iter().filter(|item| copied::is_record(item));
+    let values = records.map(|record| &record["value"]);
+    values.flat_map(|value| items(&value["expired"]).iter().map(|queue| (text(&value["vhost"]), text(queue))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn expired_queues_are_read_back_from_parameters_that_fit() {
+        let queue = |number: u32| (format!("v{}", number % 2), format!("{number:\u{1}>255}"));
+        let queues: BTreeSet<Name> = (0..100).map(queue).collect();
+        let records = expiry_records(&queues);
+        assert!(records.iter().all(|record| record["value"].to_string().len() < 64 * 1024));
+        assert_eq!(BTreeSet::from_iter(recorded_expiries(&json!({"global_parameters": records}))), queues);
     }
 }

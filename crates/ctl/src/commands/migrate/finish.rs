@@ -1,7 +1,6 @@
 //! Waits until a migration is complete, counts both clusters, and removes what the migration has added.
 
 use std::{
-    collections::BTreeSet,
     thread,
     time::{Duration, Instant},
 };
@@ -12,10 +11,10 @@ use serde_json::Value;
 use super::{
     Migration, POLL_INTERVAL, SETTLE_TIME,
     count::Count,
-    definitions::{Name, name},
+    definitions::name,
     holds::HOLD,
     in_parallel,
-    shovels::{Direction, PREFIX, Phase},
+    shovels::{Clients, Direction, PREFIX, Phase},
     status::Status,
 };
 use crate::{
@@ -27,14 +26,15 @@ use crate::{
 impl Migration<'_> {
     pub(super) fn finish(&self, wait: Duration, ignores_clients: bool, format: Format) -> Result<String> {
         let direction = self.direction()?;
-        let (status, expired) = self.drain(direction, wait, ignores_clients)?;
+        let status = self.drain(direction, wait, ignores_clients)?;
         let (old, new) = self.definitions()?;
+        let expired = self.expired(&new);
         let count = Count::of(status, if direction == Direction::Back { &old } else { &new });
         self.clean_up(&old, &new, direction)?;
         let report = count.verdict(format)?;
         if let Some((vhost, queue)) = expired.first() {
             bail!(
-                "the migration has ended, but queues with x-expires vanished from the source ({}), first '{}' in virtual \
+                "the migration has ended, but queues that can expire vanished from the source ({}), first '{}' in virtual \
                  host '{}'. Any messages that they still had are lost; the other queues are moved",
                 expired.len(),
                 terminal::visible(queue),
@@ -44,14 +44,15 @@ impl Migration<'_> {
         Ok(report)
     }
 
-    /// Returns the status once it has had no obstacle for a while, and the queues that may have expired in the source.
-    fn drain(&self, direction: Direction, wait: Duration, ignores_clients: bool) -> Result<(Status, BTreeSet<Name>)> {
+    /// Returns the status once it has had no obstacle for a while.
+    fn drain(&self, direction: Direction, wait: Duration, ignores_clients: bool) -> Result<Status> {
         let phase = if direction == Direction::Back { Phase::Back } else { Phase::Drain };
-        let mut synced = self.sync(phase)?;
-        let mut expired = std::mem::take(&mut synced.expired);
+        let mut clients = if ignores_clients { Clients::Left } else { Clients::Remain };
+        let mut synced = self.sync(phase, clients)?;
         let begin = Instant::now();
         let mut busy_at = begin;
         let mut synced_at = begin;
+        let mut connected_at = begin;
         let mut shown = String::new();
         loop {
             let asked_at = Instant::now();
@@ -77,14 +78,24 @@ impl Migration<'_> {
             // Queues may have been declared or deleted meanwhile, and a delay queue may have got a consumer.
             let is_settled = asked_at.saturating_duration_since(busy_at) >= SETTLE_TIME;
             let may_change = obstacle.is_some() && (status.trouble().is_some() || !synced.delays.is_empty());
-            if is_settled || (may_change && synced_at.elapsed() >= SETTLE_TIME) {
-                synced = self.sync(phase)?;
-                expired.append(&mut synced.expired);
+            if status.has_clients() {
+                connected_at = Instant::now();
+            }
+            // RabbitMQ lists a new connection late. The decision is final, since each change restarts shovels.
+            let have_left =
+                clients == Clients::Remain && asked_at.saturating_duration_since(connected_at) >= SETTLE_TIME / 2;
+            if have_left {
+                clients = Clients::Left;
+            }
+            if is_settled || have_left || (may_change && synced_at.elapsed() >= SETTLE_TIME) {
+                synced = self.sync(phase, clients)?;
                 if is_settled && !synced.has_changed {
-                    return Ok((status, expired));
+                    return Ok(status);
                 }
                 synced_at = Instant::now();
-                busy_at = synced_at;
+                if synced.has_changed {
+                    busy_at = synced_at;
+                }
             }
             thread::sleep(pause);
         }

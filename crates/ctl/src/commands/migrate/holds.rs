@@ -9,13 +9,14 @@ use serde_json::{Value, json};
 use super::{
     Migration,
     copied::digest,
-    definitions::name,
+    definitions::{Name, name},
     policies::{Kind, Policies, Policy, patterns_for},
     shovels::Direction,
 };
 use crate::{
     client::part,
-    output::{items, text},
+    output::items,
+    terminal::{self, visible},
 };
 
 /// The start of the names of the policies, and the name of the exchange. No queue's exchange for the way back has it,
@@ -24,25 +25,66 @@ pub(super) const HOLD: &str = "quorate-migrate.amq.hold";
 /// Three weeks. RabbitMQ refuses a policy without keys, so `expires` cannot be left out. Unit: milliseconds.
 const EXPIRES_MS: u64 = 21 * 24 * 60 * 60 * 1000;
 
+/// A policy that lets queues expire.
+struct Expiry<'a> {
+    vhost: String,
+    policy: &'a Policy,
+    expires_ms: u64,
+    queues: Vec<String>,
+}
+
+impl<'a> Expiry<'a> {
+    fn all(kind: Kind, policies: &'a Policies, queues: &[&Value]) -> Vec<Self> {
+        let mut all = BTreeMap::new();
+        for queue in queues {
+            let Some(policy) = policies.applied(kind, queue) else { continue };
+            if let Some(expires_ms) = policy.definition["expires"].as_u64().filter(|ms| *ms < EXPIRES_MS) {
+                let (vhost, name) = name(queue);
+                let entry = all.entry((vhost.clone(), &policy.name));
+                entry.or_insert_with(|| Expiry { vhost, policy, expires_ms, queues: Vec::new() }).queues.push(name);
+            }
+        }
+        all.values_mut().for_each(|expiry| expiry.queues.sort());
+        all.into_values().collect()
+    }
+}
+
 impl Migration<'_> {
     /// Overrides RabbitMQ's policies that let these queues expire, and removes the overrides that are not needed.
-    pub(super) fn hold_old_queues(&self, old: &Value, queues: &[Value]) -> Result<()> {
+    ///
+    /// Returns the queues that can still expire there, each with its time in milliseconds.
+    pub(super) fn hold_old_queues(&self, old: &Value, queues: &[&Value]) -> Result<BTreeMap<Name, u64>> {
         let policies = Policies::of(old);
+        let own_expiry = |queue: &&Value| Some((name(queue), queue["arguments"]["x-expires"].as_u64()?));
+        let mut expiries: BTreeMap<_, _> = queues.iter().filter_map(own_expiry).collect();
         for kind in Kind::ALL {
             let present = kind.items(old).filter(|item| self.includes(&item["vhost"])).map(name);
             let mut stale: BTreeSet<_> = present.filter(|(_, name)| name.starts_with(HOLD)).collect();
-            for (vhost, fields) in overrides(kind, &policies, queues) {
-                let name = format!("{HOLD}.{}", digest(&fields.to_string()));
-                let path = format!("{}/{}/{name}", kind.path(), part(&vhost));
-                if !stale.remove(&(vhost, name)) {
-                    self.old.put(&path, &fields)?;
+            for Expiry { vhost, policy, expires_ms, queues } in Expiry::all(kind, &policies, queues) {
+                let mut refusal = None;
+                for fields in overrides(policy, &queues) {
+                    let name = format!("{HOLD}.{}", digest(&fields.to_string()));
+                    let path = format!("{}/{}/{name}", kind.path(), part(&vhost));
+                    if !stale.remove(&(vhost.clone(), name)) {
+                        refusal = refusal.or(self.old.put_policy(&path, &fields)?);
+                    }
+                }
+                let Some(reason) = refusal else { continue };
+                terminal::complain(&visible(&format!(
+                    "Warning: RabbitMQ refused to override policy '{}' in virtual host '{vhost}', so only connected \
+                     shovels keep its queues from expiring: {reason}",
+                    policy.name
+                )));
+                for queue in queues {
+                    let lowest = expiries.entry((vhost.clone(), queue)).or_insert(expires_ms);
+                    *lowest = expires_ms.min(*lowest);
                 }
             }
             for (vhost, name) in stale {
                 self.old.delete(&format!("{}/{}/{}", kind.path(), part(&vhost), part(&name)))?;
             }
         }
-        Ok(())
+        Ok(expiries)
     }
 
     /// Returns the definitions that give a binding to each auto-delete exchange of the cluster that is being left. It
@@ -50,8 +92,7 @@ impl Migration<'_> {
     pub(super) fn exchange_holds(&self, source: &Value) -> Value {
         let mut exchanges = BTreeMap::new();
         let mut bindings = Vec::new();
-        let held = items(&source["exchanges"]).iter().filter(|one| self.includes(&one["vhost"]) && can_be_held(one));
-        for (vhost, exchange) in held.map(name) {
+        for (vhost, exchange) in self.held_exchanges(source).into_iter().map(name) {
             bindings.push(json!({
                 "vhost": vhost, "source": exchange, "destination": HOLD, "destination_type": "exchange",
                 "routing_key": HOLD, "arguments": {HOLD: true},
@@ -64,55 +105,60 @@ impl Migration<'_> {
     /// Declares the destination's auto-delete exchanges again. After a change of direction they had holds too, and one
     /// without other bindings was deleted with its hold.
     pub(super) fn restore_exchanges(&self, destination: &Value, direction: Direction) -> Result<()> {
-        let held =
-            items(&destination["exchanges"]).iter().filter(|one| self.includes(&one["vhost"]) && can_be_held(one));
-        let document = json!({"exchanges": Vec::from_iter(held)});
+        let document = json!({"exchanges": self.held_exchanges(destination)});
         match direction {
             Direction::Forward => self.import_new("definitions", &document),
             Direction::Back => self.import_old(&document),
         }
     }
+
+    fn held_exchanges<'a>(&self, definitions: &'a Value) -> Vec<&'a Value> {
+        let (all, policies) = (items(&definitions["exchanges"]).iter(), Policies::of(definitions));
+        all.filter(|one| self.includes(&one["vhost"]) && can_be_held(one, &policies)).collect()
+    }
 }
 
+/// Returns an exchange of the migration. It is its own alternate exchange, so that no policy gives it another.
 pub(super) fn fanout(vhost: &str, name: &str) -> Value {
     json!({
         "vhost": vhost, "name": name, "type": "fanout", "durable": true, "auto_delete": false, "internal": false,
-        "arguments": {},
+        "arguments": {"alternate-exchange": name},
     })
 }
 
 /// Returns whether an exchange is auto-delete, and one more binding would not change where its messages go.
-pub(super) fn can_be_held(exchange: &Value) -> bool {
+pub(super) fn can_be_held(exchange: &Value, policies: &Policies) -> bool {
+    let has_alternate = |settings: &Value| settings.get("alternate-exchange").is_some();
     let is_neutral = match exchange["type"].as_str() {
         Some("direct" | "topic" | "headers") => true,
-        Some("fanout") => exchange["arguments"].get("alternate-exchange").is_none(),
+        Some("fanout") => {
+            !has_alternate(&exchange["arguments"])
+                && !policies.of_exchange(exchange).is_some_and(|policy| has_alternate(&policy.definition))
+        }
         _ => false,
     };
     is_neutral && exchange["auto_delete"] == true
 }
 
-/// Returns policies that name the expiring queues, and keep their other keys. Each comes with its virtual host.
-fn overrides(kind: Kind, policies: &Policies, queues: &[Value]) -> Vec<(String, Value)> {
-    let mut groups: BTreeMap<_, (&Policy, Vec<String>)> = BTreeMap::new();
-    for queue in queues {
-        let Some(policy) = policies.applied(kind, queue) else { continue };
-        if policy.definition["expires"].as_u64().is_some_and(|ms| ms < EXPIRES_MS) {
-            let (_, names) =
-                groups.entry((text(&queue["vhost"]), &policy.name)).or_insert_with(|| (policy, Vec::new()));
-            names.push(text(&queue["name"]));
-        }
+/// Returns policies that name these queues, and keep the other keys of their policy.
+fn overrides(policy: &Policy, queues: &[String]) -> Vec<Value> {
+    let mut definition = policy.definition.clone();
+    definition["expires"] = EXPIRES_MS.into();
+    let priority = policy.priority.saturating_add(1);
+    let fields =
+        |pattern| json!({"pattern": pattern, "apply-to": "queues", "priority": priority, "definition": definition});
+    patterns_for(queues).into_iter().map(fields).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_fanout_exchange_is_not_held_if_a_policy_gives_it_an_alternate_exchange() {
+        let policy = json!({"vhost": "v", "pattern": "^a", "definition": {"alternate-exchange": "x"}});
+        let policies = Policies::of(&json!({"policies": [policy]}));
+        let exchange = |name| json!({"vhost": "v", "name": name, "type": "fanout", "auto_delete": true});
+        assert_eq!(["a", "b"].map(|name| can_be_held(&exchange(name), &policies)), [false, true]);
     }
-    let mut overrides = Vec::new();
-    for ((vhost, _), (policy, mut names)) in groups {
-        let mut definition = policy.definition.clone();
-        definition["expires"] = EXPIRES_MS.into();
-        let priority = policy.priority.saturating_add(1);
-        names.sort();
-        for pattern in patterns_for(&names) {
-            let fields =
-                json!({"pattern": pattern, "apply-to": "queues", "priority": priority, "definition": definition});
-            overrides.push((vhost.clone(), fields));
-        }
-    }
-    overrides
 }

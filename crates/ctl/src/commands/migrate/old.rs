@@ -6,7 +6,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
-use super::fifo::Fifo;
+use super::{applicability, fifo::Fifo, header_bindings};
 use crate::{
     address,
     client::{Client, Error, TIMEOUT, part},
@@ -114,6 +114,26 @@ impl Old {
         self.client.get(path).map_err(named)
     }
 
+    /// Returns the definitions, so that they mean in this cluster what they mean there.
+    pub(super) fn definitions(&self) -> Result<Value> {
+        let mut definitions = self.get("definitions")?;
+        self.translate(&mut definitions);
+        Ok(definitions)
+    }
+
+    /// Rewrites what this cluster would read differently. Returns the policies that it has replaced.
+    pub(super) fn translate(&self, definitions: &mut Value) -> Vec<Value> {
+        if !self.is_rabbitmq {
+            return Vec::new();
+        }
+        header_bindings::restore_void(definitions);
+        applicability::narrow(definitions, self.is_version_3())
+    }
+
+    fn is_version_3(&self) -> bool {
+        text(&self.overview["rabbitmq_version"]).starts_with("3.")
+    }
+
     /// Imports definitions. Returns the reason if they are refused.
     pub(super) fn import(&self, document: &Value) -> Result<Option<String>> {
         match self.client.post_for("definitions", document) {
@@ -123,14 +143,19 @@ impl Old {
         }
     }
 
-    pub(super) fn put(&self, path: &str, body: &Value) -> Result<()> {
-        self.client.put(path, body).map_err(named)
+    /// Sets a policy. Returns the reason if it is refused, as hosted brokers refuse operator policies.
+    pub(super) fn put_policy(&self, path: &str, body: &Value) -> Result<Option<String>> {
+        match self.client.put(path, body) {
+            Ok(()) => Ok(None),
+            Err(Error::Failed { status: 400 | 405, reason }) => Ok(Some(reason)),
+            Err(error) => Err(named(error)),
+        }
     }
 
     pub(super) fn fifo(&self) -> Fifo {
         if !self.is_rabbitmq {
             Fifo::None
-        } else if text(&self.overview["rabbitmq_version"]).starts_with("3.") {
+        } else if self.is_version_3() {
             Fifo::All
         } else {
             Fifo::Classic

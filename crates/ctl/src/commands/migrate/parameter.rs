@@ -1,6 +1,6 @@
 //! The parameter of the shovel for one queue or stream.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
@@ -10,8 +10,8 @@ use super::{
     definitions::{Name, is_stream, name},
     expiry::Expiring,
     old::Addresses,
-    policies::Policies,
-    shovels::{Direction, PREFIX, Phase, prefixed},
+    policies::{Policies, queue_type},
+    shovels::{Clients, Direction, PREFIX, Phase, prefixed},
     streams::Streams,
 };
 use crate::{
@@ -28,12 +28,24 @@ pub(super) const UNKNOWN_KEY: &str = "Unrecognised terms";
 /// The facts from which the shovels of a phase follow.
 pub(super) struct Setting {
     pub(super) phase: Phase,
+    pub(super) clients: Clients,
     pub(super) addresses: Addresses,
     pub(super) streams: Streams,
     pub(super) expiring: Expiring,
+    /// The queues that no policy keeps from expiring on RabbitMQ, each with its time in milliseconds.
+    pub(super) old_expiries: BTreeMap<Name, u64>,
     pub(super) delays: BTreeSet<Name>,
     /// The destination's policies.
     pub(super) policies: Policies,
+}
+
+impl Setting {
+    /// Returns whether a queue's messages are safer with the consumers of the source than without any at the destination.
+    fn defers(&self, target: &Value) -> bool {
+        let can_expire = self.phase == Phase::Back
+            && (self.old_expiries.contains_key(&name(target)) || target["arguments"].get("x-expires").is_some());
+        self.clients == Clients::Remain && (can_expire || self.policies.has(target, "message-ttl"))
+    }
 }
 
 impl Migration<'_> {
@@ -47,7 +59,7 @@ impl Migration<'_> {
         }
         let mut value = match setting.streams.settings(&key, direction) {
             Some(settings) if is_stream(source) => settings,
-            _ => self.queue_settings(setting, target),
+            _ => self.queue_settings(setting, source, target),
         };
         let mut addresses = &setting.addresses.stream;
         if !uses_stream_protocol(&value) {
@@ -70,19 +82,29 @@ impl Migration<'_> {
         ))
     }
 
-    fn queue_settings(&self, setting: &Setting, target: &Value) -> Value {
+    fn queue_settings(&self, setting: &Setting, source: &Value, target: &Value) -> Value {
         // The consumers that have not moved yet go first. Any type but `stream` spares the shovel a try with an offset.
         let mut value = json!({"src-consumer-args": {"x-priority": -1}, "src-queue-args": {"x-queue-type": "classic"}});
-        if setting.phase == Phase::OnDemand || setting.delays.contains(&name(target)) {
+        let is_back = setting.phase == Phase::Back;
+        let is_deferred = setting.defers(target) && !(is_back && self.has_older_nodes());
+        if setting.phase == Phase::OnDemand || is_deferred || setting.delays.contains(&name(target)) {
             value["src-on-demand"] = true.into();
         }
-        if setting.expiring.includes(target) && setting.phase == Phase::Back {
+        if is_back && (is_deferred || setting.expiring.includes(target)) {
             value["dest-keep-alive"] = target["name"].clone();
+        }
+        if let Some(expires_ms) =
+            setting.old_expiries.get(&name(source)).filter(|_| !is_back && !self.has_older_nodes())
+        {
+            value["src-expires"] = (*expires_ms).into();
+            if queue_type(source) == "quorum" {
+                value["src-queue-args"]["x-queue-type"] = "quorum".into();
+            }
         }
         for key in ["max-length", "max-length-bytes"] {
             if let Some(limit) = setting.policies.limit(target, key).filter(|_| !self.has_older_nodes()) {
                 value[format!("dest-{key}")] = limit.into();
-                if setting.phase == Phase::Back {
+                if is_back {
                     value["dest-keep-alive"] = target["name"].clone();
                 }
             }

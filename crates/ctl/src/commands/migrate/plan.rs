@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 use super::{
     Migration,
     definitions::{self, Name, is_stream, name},
-    differences, holds,
+    differences, header_bindings, holds,
     policies::Policies,
     shovels::Direction,
-    status::{CONNECTIONS, QUEUES, ROWS_MAX, SHOVELS_PER_CONNECTION},
+    status::{CONNECTIONS, QUEUES, ROWS_MAX},
 };
 use crate::{
     output::{self, Format, columns, items, text},
@@ -22,6 +22,8 @@ use crate::{
 };
 
 const MIB: u64 = 1024 * 1024;
+/// The most shovels of one node that share a connection.
+const SHOVELS_PER_CONNECTION: usize = 2000;
 
 /// The protocols that are off by default: a part of their listeners' names, the settings, and what stays behind.
 const OPTIONAL: &[(&str, &str, Option<&str>)] = &[
@@ -41,9 +43,16 @@ impl Findings {
 
 impl Migration<'_> {
     pub(super) fn plan(&self, format: Format) -> Result<String> {
-        let ((old, new), mut findings) = (self.definitions()?, Findings::default());
+        let (mut old, mut findings) = (self.old.get("definitions")?, Findings::default());
+        for policy in self.old.translate(&mut old).iter().filter(|policy| self.includes(&policy["vhost"])) {
+            findings.add(
+                "RabbitMQ skips it for queue types that lack one of its keys: each other type gets a copy of its own",
+                described(policy["component"].as_str().unwrap_or("policy"), policy),
+            );
+        }
+        let new = self.new.clone().without_warnings().get("definitions")?;
         let wanted = self.wanted(&old, &new);
-        let missing = super::copied::to_copy(&wanted, &new);
+        let missing = super::copied::to_copy(Direction::Forward, &wanted, &new, &new);
         self.check_definitions(&wanted, &missing, &new, &mut findings)?;
         check_exchanges(&wanted, &mut findings);
         let moved = self.check_queues(&old, &new, &missing, &mut findings)?;
@@ -209,6 +218,14 @@ impl Migration<'_> {
 }
 
 fn check_exchanges(wanted: &Value, findings: &mut Findings) {
+    for (vhost, name) in header_bindings::uncertain(wanted) {
+        findings.add(
+            "Has bindings with values that are not texts, whose types are not exported. A copy may match other \
+             messages, and its client may be unable to unbind it: let the clients bind again",
+            described("exchange", &json!({"vhost": vhost, "name": name})),
+        );
+    }
+    let policies = Policies::of(wanted);
     for exchange in items(&wanted["exchanges"]) {
         let mut add = |remark| findings.add(remark, described("exchange", exchange));
         match exchange["type"].as_str() {
@@ -220,7 +237,7 @@ fn check_exchanges(wanted: &Value, findings: &mut Findings) {
             }
             _ => {}
         }
-        if exchange["auto_delete"] == true && !holds::can_be_held(exchange) {
+        if exchange["auto_delete"] == true && !holds::can_be_held(exchange, &policies) {
             add("Is deleted on RabbitMQ with its last binding: move its publishers together with its consumers");
         }
     }

@@ -1,6 +1,6 @@
 //! Derives the settings of queues from exported definitions. RabbitMQ's list of queues has them late, or not at all.
 
-use std::collections::BTreeMap;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use patterns::Expression;
 use serde_json::{Value, json};
@@ -49,8 +49,12 @@ impl Kind {
     }
 
     pub(super) fn items(self, definitions: &Value) -> impl Iterator<Item = &Value> {
-        let all = items(&definitions[self.section()]).iter();
-        all.filter(move |item| self == Kind::Regular || item["component"] == "operator_policy")
+        items(&definitions[self.section()]).iter().filter(move |item| self.includes(item))
+    }
+
+    /// Returns whether an item of its section is a policy.
+    pub(super) fn includes(self, item: &Value) -> bool {
+        self == Kind::Regular || item["component"] == "operator_policy"
     }
 
     /// Returns a policy as an item of definitions.
@@ -92,12 +96,21 @@ impl Policies {
             "quorum" => "quorum_queues",
             _ => "classic_queues",
         };
-        let name = queue["name"].as_str()?;
-        let candidates = self.0.get(queue["vhost"].as_str()?)?.iter();
+        self.best(kind, queue, &["all", "queues", own])
+    }
+
+    pub(super) fn of_exchange(&self, exchange: &Value) -> Option<&Policy> {
+        self.best(Kind::Regular, exchange, &["all", "exchanges"])
+    }
+
+    /// Of policies with the same priority, this cluster applies the first by name.
+    fn best(&self, kind: Kind, object: &Value, targets: &[&str]) -> Option<&Policy> {
+        let name = object["name"].as_str()?;
+        let candidates = self.0.get(object["vhost"].as_str()?)?.iter();
         candidates
-            .filter(|policy| policy.kind == kind && ["all", "queues", own].contains(&&*policy.apply_to))
+            .filter(|policy| policy.kind == kind && targets.contains(&&*policy.apply_to))
             .filter(|policy| policy.pattern.matches(name.as_bytes()))
-            .max_by_key(|policy| policy.priority)
+            .min_by_key(|policy| (Reverse(policy.priority), &policy.name))
     }
 
     /// Returns the values that a queue's arguments and policies have for a key.

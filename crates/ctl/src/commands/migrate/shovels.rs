@@ -41,13 +41,19 @@ pub(super) enum Phase {
     Back,
 }
 
+/// Tells whether the cluster that is being left may still have consumers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Clients {
+    /// Messages that could expire at the destination stay until it has a consumer.
+    Remain,
+    Left,
+}
+
 pub(super) struct Synced {
     /// The queues and streams that are being moved.
     pub(super) queues: BTreeSet<Name>,
     /// Those of them whose messages stay until they are due.
     pub(super) delays: BTreeSet<Name>,
-    /// The queues that can expire, had a shovel, and are gone from the source.
-    pub(super) expired: BTreeSet<Name>,
     pub(super) has_changed: bool,
 }
 
@@ -88,7 +94,7 @@ impl Migration<'_> {
     }
 
     /// Copies the definitions that are missing, and gives each queue its shovel for a phase.
-    pub(super) fn sync(&self, phase: Phase) -> Result<Synced> {
+    pub(super) fn sync(&self, phase: Phase, clients: Clients) -> Result<Synced> {
         self.skipped.store(self.new)?;
         let (old, new) = self.definitions()?;
         let mut present: BTreeMap<Name, &Value> =
@@ -116,6 +122,8 @@ impl Migration<'_> {
         let expiring = Expiring::of([&old, &new]);
         let source = if phase == Phase::Back { &new } else { &old };
         let delays = self.delay_queues(phase.direction(), source)?;
+        let moved = Vec::from_iter(items(&source["queues"]).iter().filter(|queue| self.moves(queue)));
+        let old_expiries = self.hold_old_queues(&old, &moved)?;
         let (queues, destination) = match phase.direction() {
             Direction::Forward => {
                 (self.copy_forward(&old, &new, &expiring)?, self.new.clone().without_warnings().get("definitions")?)
@@ -124,8 +132,15 @@ impl Migration<'_> {
         };
         let declared = by_name(&destination["queues"]);
         let mut expired = self.report_deleted(&links, source, phase.direction());
-        expired.retain(|queue| declared.get(queue).is_some_and(|queue| queue["arguments"].get("x-expires").is_some()));
-        let setting = Setting { phase, addresses, streams, expiring, delays, policies: Policies::of(&destination) };
+        expired.retain(|key| {
+            let shovel = present.get(&(key.0.clone(), prefixed(phase.direction().prefix(), &key.1)));
+            shovel.is_some_and(|value| value["src-expires"].is_u64())
+                || declared.get(key).is_some_and(|queue| queue["arguments"].get("x-expires").is_some())
+        });
+        // Their shovels, which are the only sign of them, are deleted next.
+        self.record_expired(&expired)?;
+        let policies = Policies::of(&destination);
+        let setting = Setting { phase, clients, addresses, streams, expiring, old_expiries, delays, policies };
         // A queue that the destination had before keeps its own arguments.
         let mut wanted = BTreeMap::new();
         for queue in &queues {
@@ -133,7 +148,7 @@ impl Migration<'_> {
             wanted.extend(self.shovel(&setting, queue, target)?.map(|shovel| (name(&shovel), shovel)));
         }
         let has_changed = self.replace_shovels(&present, wanted, &links, phase.direction())?;
-        Ok(Synced { queues: queues.iter().map(name).collect(), delays: setting.delays, expired, has_changed })
+        Ok(Synced { queues: queues.iter().map(name).collect(), delays: setting.delays, has_changed })
     }
 
     /// Returns whether a shovel was added, changed or started.
@@ -166,7 +181,7 @@ impl Migration<'_> {
     }
 
     /// Warns of the queues that had a shovel and no longer exist in the source, and returns them.
-    fn report_deleted(&self, links: &Value, source: &Value, direction: Direction) -> BTreeSet<Name> {
+    pub(super) fn report_deleted(&self, links: &Value, source: &Value, direction: Direction) -> BTreeSet<Name> {
         let mut deleted = BTreeSet::new();
         let queues = by_name(&source["queues"]);
         for link in
@@ -174,11 +189,7 @@ impl Migration<'_> {
         {
             let name = (text(&link["vhost"]), text(&link["source"]["queue"]));
             if !queues.contains_key(&name) {
-                let (vhost, queue) = &name;
-                terminal::complain(&visible(&format!(
-                    "Warning: queue '{queue}' in virtual host '{vhost}' has expired or was deleted in the source, with \
-                     any messages that were not moved yet."
-                )));
+                warn_of_deleted(&name);
                 deleted.insert(name);
             }
         }
@@ -209,6 +220,13 @@ impl Migration<'_> {
             .iter()
             .filter(|item| self.includes(&item["vhost"]) && Direction::of(item).is_some())
     }
+}
+
+pub(super) fn warn_of_deleted((vhost, queue): &Name) {
+    terminal::complain(&visible(&format!(
+        "Warning: queue '{queue}' in virtual host '{vhost}' has expired or was deleted in the source, with any messages \
+         that were not moved yet."
+    )));
 }
 
 /// Returns a name of at most 255 bytes that no other queue gets.

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::{
     Migration,
     definitions::{Name, by_name, is_stream, name},
-    shovels::Direction,
+    shovels::{Direction, warn_of_deleted},
 };
 use crate::{
     output::{self, Format, columns, items, text},
@@ -20,8 +20,6 @@ use crate::{
 
 pub(super) const QUEUES: &str = "queues?columns=vhost,name,type,exclusive,auto_delete,arguments,messages,message_bytes,consumers,message_stats.deliver_get";
 pub(super) const CONNECTIONS: &str = "connections?columns=vhost,name,user,protocol,client_properties";
-/// The most shovels of one node that share a connection.
-pub(super) const SHOVELS_PER_CONNECTION: usize = 2000;
 const BAR_WIDTH: u64 = 20;
 /// The most rows of a table. The other formats have all.
 pub(super) const ROWS_MAX: usize = 30;
@@ -40,7 +38,9 @@ impl Migration<'_> {
     pub(super) fn status(&self) -> Result<Status> {
         let direction = self.direction()?;
         let (old, new) = self.definitions()?;
+        self.expired(&new).iter().for_each(warn_of_deleted);
         let source = if direction == Direction::Back { new } else { old };
+        self.report_deleted(&self.new.get("quorate/links")?, &source, direction);
         self.status_of(direction, &self.delay_queues(direction, &source)?)
     }
 
@@ -82,8 +82,7 @@ impl Migration<'_> {
         queues.sort_by_key(|row| (row["problem"].is_null(), Reverse(row["left"].as_u64())));
         let mut clients = self.clients(&connections);
         if direction == Direction::Forward && self.old.overview["disable_stats"] == true {
-            let sharing = if self.has_older_nodes() { 1 } else { SHOVELS_PER_CONNECTION };
-            discount_shovels(&mut clients, own_connections(links.values().copied(), sharing), &self.old.user);
+            discount_shovels(&mut clients, own_connections(links.values().copied()), &self.old.user);
         }
         Ok(Status { direction, queues, left_out, clients })
     }
@@ -102,19 +101,16 @@ impl Migration<'_> {
     }
 }
 
-/// Returns the number of connections that running shovels have to each virtual host, if so many share one.
-fn own_connections<'a>(links: impl Iterator<Item = &'a Value>, sharing: usize) -> BTreeMap<String, usize> {
+/// Returns the number of connections that shovels have to each virtual host.
+fn own_connections<'a>(links: impl Iterator<Item = &'a Value>) -> BTreeMap<String, usize> {
     let mut connections: BTreeMap<_, usize> = BTreeMap::new();
-    let mut channels: BTreeMap<_, usize> = BTreeMap::new();
-    for link in links.filter(|link| link["state"] == "running" || link["state"] == "blocked") {
-        if link["source"]["protocol"] == "stream" {
-            *connections.entry(text(&link["vhost"])).or_default() += 1;
-        } else {
-            *channels.entry((text(&link["vhost"]), text(&link["node"]))).or_default() += 1;
-        }
-    }
-    for ((vhost, _), count) in channels {
-        *connections.entry(vhost).or_default() += count.div_ceil(sharing);
+    let mut shared = BTreeSet::new();
+    for link in links {
+        let has_another = match link["shared_connection"].as_u64() {
+            Some(id) => shared.insert(id),
+            None => link["state"] == "running" || link["state"] == "blocked",
+        };
+        *connections.entry(text(&link["vhost"])).or_default() += usize::from(has_another);
     }
     connections
 }
@@ -177,6 +173,10 @@ fn bar(moved: u64, left: u64) -> String {
 impl Status {
     pub(super) fn is_starting(&self) -> bool {
         self.queues.iter().any(|row| row["state"] == "starting")
+    }
+
+    pub(super) fn has_clients(&self) -> bool {
+        !self.clients.is_empty()
     }
 
     /// Leaves out all other queues.
@@ -278,10 +278,12 @@ mod tests {
         let client = |(vhost, user)| json!({"vhost": vhost, "user": user});
         let mut clients = [("a", "admin"), ("a", "app"), ("a", "admin"), ("b", "admin")].map(client).to_vec();
         let expected = clients[1..].to_vec();
-        let links = [("running", "n1"), ("running", "n1"), ("failed", "n2")];
-        let links = links.map(|(state, node)| json!({"vhost": "a", "state": state, "node": node}));
-        discount_shovels(&mut clients, own_connections(links.iter(), SHOVELS_PER_CONNECTION), "admin");
+        let link = |(state, id)| json!({"vhost": "a", "state": state, "shared_connection": id});
+        let links = [("running", Some(1)), ("running", Some(1)), ("failed", None)].map(link);
+        discount_shovels(&mut clients, own_connections(links.iter()), "admin");
         assert_eq!(clients, expected);
+        let links = [("running", Some(1)), ("running", Some(2)), ("running", None)].map(link);
+        assert_eq!(own_connections(links.iter())["a"], 3);
     }
 
     #[test]
