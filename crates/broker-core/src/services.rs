@@ -24,6 +24,7 @@ pub(crate) mod subscriptions;
 pub(crate) mod tables;
 pub(crate) mod traced_vhosts;
 pub(crate) mod usage;
+pub(crate) mod watchers;
 
 use std::{
     net::SocketAddr,

@@ -28,6 +28,7 @@ mod pending;
 mod progress;
 mod protocol;
 mod publishing;
+mod recheck;
 mod repair;
 pub mod request;
 mod retry;
@@ -250,14 +251,6 @@ impl Connection {
                     client.services.activities().publisher_added(client.protocol.counted_as);
                 }
             }
-        }
-    }
-
-    /// Ends the consumers of queues that the user may not read any more.
-    pub fn recheck(&mut self, protocol: &mut impl Protocol) {
-        for session in self.channels.values_mut() {
-            session.touch(&mut self.shared.touched);
-            session.recheck_consumers(&mut Context::new(&mut self.shared, protocol));
         }
     }
 }

@@ -135,14 +135,12 @@ pub(crate) enum Mail {
     Wake,
     /// The permissions of the client's user have changed.
     RightsChanged,
-    /// The queue of a consumer has a new binding.
+    /// A queue that the connection consumes from has new bindings.
     Bound {
-        /// The new binding.
-        binding: Arc<metadata::BindingCursor>,
-        /// The channel.
-        to: Address,
-        /// The consumer.
-        number: u32,
+        /// The queue.
+        queue: types::QueueId,
+        /// The bindings.
+        bindings: Arc<super::watchers::NewBindings>,
     },
     /// The client's password was checked.
     LoginChecked(Verdict),

@@ -1,7 +1,7 @@
 //! Which sessions of this node are whose: a session is one AMQP channel, its mail goes to its connection.
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::{HashMap, HashSet},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -16,7 +16,10 @@ use replication::ChunkReplies;
 use tokio::sync::oneshot;
 use types::{ConsumerKey, NodeId, QueueId, SessionId, ShortStr};
 
-use super::mailbox::{Address, Mail, Mailbox};
+use super::{
+    mailbox::{Address, Mail, Mailbox},
+    watchers::Watchers,
+};
 use crate::listing::Client;
 
 /// Locks are split so that connections do not meet at one.
@@ -69,8 +72,8 @@ pub(crate) struct Registry {
     exempt: AtomicU64,
     /// When the rates of connections were last taken.
     measured_at: Mutex<Instant>,
-    /// Consumers of queues in the memory of other nodes.
-    watchers: Mutex<HashMap<QueueId, BTreeSet<ConsumerKey>>>,
+    /// This node's consumers of each queue.
+    watchers: Mutex<HashMap<QueueId, Watchers>>,
 }
 
 impl Registry {
@@ -122,14 +125,20 @@ impl Registry {
 
     /// Gives a mail to the session's connection. Mail for a session that is over is dropped.
     pub(crate) fn post(&self, session: SessionId, mail: impl FnOnce(Address) -> Mail) {
-        if session.node != self.node {
-            return;
+        if let Some((mailbox, channel)) = self.channel_of(session) {
+            mailbox.push(mail(Address { channel, session }));
         }
-        let (mailbox, channel) = match self.shard(session).lock().get(&session.serial) {
-            Some(Recipient::Channel(mailbox, channel)) => (Arc::clone(mailbox), *channel),
-            Some(Recipient::Listener(_) | Recipient::Waiter(_)) | None => return,
-        };
-        mailbox.push(mail(Address { channel, session }));
+    }
+
+    /// Returns the mailbox and the channel of an open session of this node.
+    fn channel_of(&self, session: SessionId) -> Option<(Arc<Mailbox>, u16)> {
+        if session.node != self.node {
+            return None;
+        }
+        match self.shard(session).lock().get(&session.serial)? {
+            Recipient::Channel(mailbox, channel) => Some((Arc::clone(mailbox), *channel)),
+            Recipient::Listener(_) | Recipient::Waiter(_) => None,
+        }
     }
 
     /// Gives the answers to a chunk to whoever waits for them.
@@ -163,15 +172,15 @@ impl Registry {
     /// Has the consumer told when metadata loses its queue. The group tells it, too, but only once: a leader that dies,
     /// or a link that is down at that moment, loses that.
     pub(crate) fn watch(&self, queue: QueueId, consumer: ConsumerKey) {
-        self.watchers.lock().entry(queue).or_default().insert(consumer);
+        self.watchers.lock().entry(queue).or_default().add(consumer);
     }
 
     /// Forgets a consumer that is over.
     pub(crate) fn unwatch(&self, queue: QueueId, consumer: ConsumerKey) {
         let mut watchers = self.watchers.lock();
         if let Some(of_queue) = watchers.get_mut(&queue) {
-            of_queue.remove(&consumer);
-            if of_queue.is_empty() {
+            of_queue.consumers.remove(&consumer);
+            if of_queue.consumers.is_empty() {
                 watchers.remove(&queue);
             }
         }
@@ -180,16 +189,24 @@ impl Registry {
     /// Tells a queue's watchers that metadata has lost it.
     pub(crate) fn queue_gone(&self, queue: QueueId) {
         let watchers = self.watchers.lock().remove(&queue).unwrap_or_default();
-        for ConsumerKey { session, number } in watchers {
+        for ConsumerKey { session, number } in watchers.consumers {
             self.post(session, |to| Mail::Cancelled { to, number, reason: CancelReason::QueueGone });
         }
     }
 
-    /// Notifies the consumers of a queue that has a new binding.
-    pub(crate) fn queue_bound(&self, queue: QueueId, binding: &Arc<BindingCursor>) {
-        let watchers = self.watchers.lock().get(&queue).cloned().unwrap_or_default();
-        for ConsumerKey { session, number } in watchers {
-            self.post(session, |to| Mail::Bound { to, number, binding: Arc::clone(binding) });
+    /// Notifies the connections that consume from a queue of its new binding.
+    pub(crate) fn queue_bound(&self, queue: QueueId, binding: &BindingCursor) {
+        let mut watchers = self.watchers.lock();
+        let Some(of_queue) = watchers.get_mut(&queue) else { return };
+        let Some(bindings) = of_queue.note_binding(binding.clone()) else { return };
+        let mut sessions: Vec<SessionId> = of_queue.consumers.iter().map(|consumer| consumer.session).collect();
+        drop(watchers);
+        sessions.dedup();
+        let mut notified = HashSet::new();
+        for (mailbox, _) in sessions.into_iter().filter_map(|session| self.channel_of(session)) {
+            if notified.insert(Arc::as_ptr(&mailbox)) {
+                mailbox.push(Mail::Bound { queue, bindings: Arc::clone(&bindings) });
+            }
         }
     }
 

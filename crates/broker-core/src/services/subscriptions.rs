@@ -1,7 +1,5 @@
 //! The rights that a reader of a queue needs beside that to the queue, because of the topics in it (ADR 0067).
 
-use std::sync::Arc;
-
 use auth::{Access, Kind};
 use identity::Question;
 use metadata::{BindingCursor, Destination, Event, Machine, Queue, subscriptions};
@@ -136,7 +134,7 @@ impl Services {
             && machine.queue_by_id(queue).is_some_and(Queue::is_named_subscription)
         {
             self.access().subscription_bound(queue);
-            self.registry().queue_bound(queue, &Arc::new(BindingCursor::at(binding)));
+            self.registry().queue_bound(queue, &BindingCursor::at(binding));
         }
     }
 }

@@ -126,9 +126,7 @@ impl Connection {
                 self.on_client_events(protocol);
                 self.release_held(protocol);
             }
-            Mail::Bound { to, number, binding } => {
-                self.with_channel(protocol, to, |channel, cx| channel.recheck_consumer(cx, number, Some(&binding)))
-            }
+            Mail::Bound { queue, bindings } => self.check_new_bindings(protocol, queue, &bindings.read()),
             Mail::RightsChanged | Mail::LoginChecked(_) | Mail::Backend(_) | Mail::ForceClose(_) | Mail::Wake => {
                 self.shared.client.on_mail(mail);
                 self.on_client_events(protocol);

@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 
-use metadata::BindingCursor;
 use telemetry::audit;
 use tracing::debug;
 use types::SessionId;
@@ -177,23 +176,6 @@ impl Session {
         }
         self.consuming.grant_credit(cx.shared, &mut self.endpoint);
         self.endpoint.rest(cx.shared, self.consuming.has_waiting());
-    }
-
-    /// Cancels the consumers of queues that the user may not read.
-    pub(crate) fn recheck_consumers(&mut self, cx: &mut Context<'_, impl Protocol>) {
-        let numbers: Vec<u32> = self.consuming.consumers.iter().map(|(number, _)| number).collect();
-        numbers.into_iter().for_each(|number| self.recheck_consumer(cx, number, None));
-    }
-
-    /// Does the same for one consumer. If a binding is given, only that one is checked.
-    pub(crate) fn recheck_consumer(
-        &mut self,
-        cx: &mut Context<'_, impl Protocol>,
-        number: u32,
-        binding: Option<&BindingCursor>,
-    ) {
-        let is_deleting = self.declaring.is_deleting();
-        self.consuming.recheck(cx, &mut self.endpoint, number, binding, is_deleting);
     }
 
     /// Reports an error to the client and ends the session. A tolerant session survives a failed call, unless the error

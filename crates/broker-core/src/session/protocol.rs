@@ -180,7 +180,7 @@ pub struct Delivery {
     /// The message.
     pub message: MessageRecord,
     /// For a consumer in the format of MQTT, which has no such field, the routing keys in `CC`. Otherwise empty.
-    pub more_keys: Box<[bytes::Bytes]>,
+    pub more_keys: Box<[Bytes]>,
 }
 
 /// The modes of a session, and how many of its deliveries and publishes are open.

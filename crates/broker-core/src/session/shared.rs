@@ -2,7 +2,7 @@
 
 use routing::Routes;
 
-use super::{Protocol, flow::Flow, selection::Selection, time_slices::TimeSlices};
+use super::{Protocol, flow::Flow, recheck::Recheck, selection::Selection, time_slices::TimeSlices};
 use crate::{Charge, Holding, client::Client};
 
 /// Output beyond which deliveries wait in the session. Enough to fill a socket's buffer more than once. Unit: bytes.
@@ -35,6 +35,8 @@ pub(crate) struct Shared {
     pub(super) time_slices: TimeSlices,
     /// For the mail that is acted on, or waits at the front.
     pub(super) selection: Option<Box<Selection>>,
+    /// The check of its consumers' rights.
+    pub(super) recheck: Recheck,
     /// The cost of the current batch, and which sessions wait for room.
     pub(super) flow: Flow,
 }
@@ -87,6 +89,7 @@ impl Shared {
             routes: Routes::new(),
             time_slices: TimeSlices::default(),
             selection: None,
+            recheck: Recheck::default(),
             flow: Flow::default(),
         }
     }

@@ -29,7 +29,7 @@ impl Shared {
     }
 
     pub(super) fn schedule_slice(&mut self) {
-        let has_work = !self.time_slices.waiting.is_empty() || self.selection.is_some();
+        let has_work = !self.time_slices.waiting.is_empty() || self.selection.is_some() || self.recheck.is_paused;
         if self.time_slices.is_scheduled || !has_work {
             return;
         }
@@ -57,6 +57,9 @@ impl Connection {
             // A slice of its own, or busy sessions would starve it.
             self.shared.time_slices.current = TimeSlice::default();
             self.resume_mail(protocol);
+        }
+        if self.shared.recheck.is_paused {
+            self.continue_recheck(protocol);
         }
         self.shared.time_slices.is_scheduled = false;
         self.shared.schedule_slice();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use amqp_codec::{
     BasicProperties,
-    methods::{basic, channel, exchange, queue, tx},
+    methods::{basic, channel, connection, exchange, queue, tx},
 };
 use broker::Broker;
 use test_support::Cost;
@@ -124,5 +124,23 @@ fn a_rollback_costs_the_same_however_many_deliveries_the_client_holds() {
             client.send(1, tx::Rollback {});
             client.expect::<tx::RollbackOk>().await;
         }
+    });
+}
+
+#[test]
+fn the_rights_of_many_consumers_to_many_bindings_are_checked_in_linear_cost() {
+    const QUEUE: &str = "stomp-subscription-s";
+    assert_linear(12, async |client, _, size| {
+        client.declare(QUEUE).await;
+        for number in 0..size {
+            client.consume(QUEUE, &number.to_string()).await;
+        }
+        for number in 0..size {
+            let (exchange, routing_key) = (short("amq.topic"), short(&number.to_string()));
+            client.send(1, queue::Bind { queue: short(QUEUE), exchange, routing_key, ..queue::Bind::default() });
+            client.expect::<queue::BindOk>().await;
+        }
+        client.send(0, connection::UpdateSecret { new_secret: "guest".into(), reason: short("renewed") });
+        client.expect::<connection::UpdateSecretOk>().await;
     });
 }

@@ -1,8 +1,6 @@
 //! Ends consumers, with or without a request of their client.
 
-use metadata::BindingCursor;
 use queue::{CancelReason, Command};
-use telemetry::audit;
 
 use super::{
     super::{
@@ -82,30 +80,14 @@ impl Consuming {
         }
     }
 
-    /// Ends a consumer if the user may not read its queue.
-    pub(crate) fn recheck(
+    /// Ends a consumer whose user may not read its queue.
+    pub(crate) fn revoke(
         &mut self,
         cx: &mut Context<'_, impl Protocol>,
         endpoint: &mut Endpoint,
         number: u32,
-        binding: Option<&BindingCursor>,
         is_deleting: bool,
     ) {
-        let Some(consumer) = self.consumers.get(number) else { return };
-        let client = &mut cx.shared.client;
-        let name = client.services.metadata().read().queue_by_id(consumer.queue).map(|queue| queue.name.clone());
-        let Some(name) = name else { return };
-        let checked = match binding {
-            Some(binding) => client.recheck_binding(&name, binding),
-            None => client.recheck_readable(&name),
-        };
-        if let Err(failure) = checked {
-            audit::access_refused(&client.who(), &failure.text);
-            self.revoke(cx, endpoint, number, is_deleting);
-        }
-    }
-
-    fn revoke(&mut self, cx: &mut Context<'_, impl Protocol>, endpoint: &mut Endpoint, number: u32, is_deleting: bool) {
         let Some(consumer) = self.consumers.get(number) else { return };
         let (queue, group) = (consumer.queue, consumer.group);
         self.cancelled(cx, endpoint, number, CancelReason::QueueGone, is_deleting);
