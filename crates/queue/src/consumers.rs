@@ -146,13 +146,17 @@ impl Consumers {
         self.by_key.range(first..=last).next().is_some()
     }
 
-    /// The others that may get the queue's next message: the single active consumer, or else all that are attached or have
-    /// used `basic.get`.
-    pub(crate) fn competitors(&self, key: ConsumerKey) -> impl Iterator<Item = &Consumer> {
-        let active = self.active.map(|slot| self.get(slot));
-        let all = active.is_none().then(|| self.iter()).into_iter().flatten();
-        let takers = all.filter(|other| other.attached || other.key.number == ConsumerKey::GET);
-        takers.chain(active).filter(move |other| other.key != key)
+    /// Whether one of the others that may get the queue's next message passes a test. Those are the single active consumer,
+    /// or else all that are attached or have used `basic.get`. Among very many consumers, one is assumed to.
+    pub(crate) fn may_have_competitor(&self, key: ConsumerKey, test: impl Fn(&Consumer) -> bool) -> bool {
+        /// Each consumer that ends asks this, so a longer search would be quadratic.
+        const SEARCHED_MAX: usize = 64;
+        let passes = |other: &Consumer| other.key != key && test(other);
+        if let Some(slot) = self.active {
+            return passes(self.get(slot));
+        }
+        self.by_key.len() > SEARCHED_MAX
+            || self.iter().filter(|other| other.attached || other.key.number == ConsumerKey::GET).any(passes)
     }
 
     /// All consumers by key.

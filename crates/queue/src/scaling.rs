@@ -228,6 +228,19 @@ fn consumers_with_timeouts_cost_an_expiring_message_nothing() {
 }
 
 #[test]
+fn many_consumers_return_unsent_messages_in_linear_work() {
+    assert_linear(100, |count| {
+        let mut group = Group::new(QueueConfig::default());
+        group.attach(2 * count, |serial| ConsumerOptions { initial_credit: (serial > count).into(), ..prefetch(0) });
+        group.publish(count, |_| EnqueueOptions::default());
+        for serial in count + 1..=2 * count {
+            group.run(serial, Command::Recall { queue: QUEUE, number: 1, keep_up_to: 0 });
+        }
+        assert_eq!(group.stats().ready, count);
+    });
+}
+
+#[test]
 fn a_group_of_stream_consumers_is_found_without_looking_at_the_others() {
     assert_linear(100, |count| {
         let mut group = stream();

@@ -14,7 +14,7 @@ pub(super) fn grant(
     out: &mut Outcome,
 ) -> Reply {
     let key = scope.consumer(number);
-    let is_alone = machine.queues.get(&queue).is_some_and(|state| state.consumers.competitors(key).next().is_none());
+    let is_alone = machine.queues.get(&queue).is_some_and(|state| !state.consumers.may_have_competitor(key, |_| true));
     if !is_alone {
         return Reply::Done;
     }
@@ -39,7 +39,7 @@ pub(super) fn recall(
         consumer.credit = consumer.credit.min(keep_up_to);
         // Only a redelivery may reach a consumer out of order.
         let may_be_overtaken =
-            last_seq > keep_up_to && state.consumers.competitors(key).any(|other| other.held.next_seq() > 1);
+            last_seq > keep_up_to && state.consumers.may_have_competitor(key, |other| other.held.next_seq() > 1);
         let verdict = if may_be_overtaken { Verdict::Withdraw } else { Verdict::Recall };
         let unsent = SeqRange { first: keep_up_to.saturating_add(1), last: last_seq };
         state.give_up(&key, &[unsent], verdict, work);
