@@ -40,12 +40,20 @@ def test_a_queue_changes_its_type_under_a_consumer(near):
     assert near.numbers("q", 2) == [0, 1]
 
 
-def test_a_type_whose_policy_would_drop_messages_is_refused(near):
-    near.queue("q")
+@pytest.mark.parametrize(
+    ("kind", "definition", "risk"),
+    [
+        ("quorum", {"max-length": 1}, "lower max-length"),
+        ("classic", {"overflow": "reject-publish"}, "change overflow"),
+        ("classic", {"dead-letter-exchange": "x"}, "remove dead-letter-exchange"),
+    ],
+)
+def test_a_type_whose_policy_would_drop_messages_is_refused(near, kind, definition, risk):
+    near.queue("q", max_length=3)
     near.send("q", range(3))
-    policy = {"pattern": "", "apply-to": "quorum_queues", "definition": {"max-length": 1}}
-    near.broker.api("PUT", f"policies/{near.name}/short", policy)
-    assert "would lower max-length" in set_type(near, "quorum", "q").stderr
+    policy = {"pattern": "", "apply-to": f"{kind}_queues", "definition": definition}
+    near.broker.api("PUT", f"policies/{near.name}/of-one-type", policy)
+    assert f"would {risk}" in set_type(near, "quorum", "q").stderr
     assert near.depth("q") == 3
 
 

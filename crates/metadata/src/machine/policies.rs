@@ -26,7 +26,19 @@ struct PolicyChange {
 impl Machine {
     /// Returns the settings that are in force for a queue of this machine: its arguments, merged with its policies.
     pub fn effective_queue(&self, queue: &Queue) -> QueueSettings {
-        let mut settings = effective::queue_settings(queue, self.applied_to_queue(queue));
+        self.settings_with(queue, self.applied_to_queue(queue))
+    }
+
+    /// Returns the settings that a queue of this machine would have with another declared type.
+    pub fn effective_retyped_queue(&self, queue: &Queue, declared_type: QueueType) -> QueueSettings {
+        let queue = Queue { declared_type, ..queue.clone() };
+        let state = self.vhosts.get(&queue.vhost);
+        let applied = state.and_then(|state| state.policies.applied(queue.subject(), queue.name.as_bytes()));
+        self.settings_with(&queue, applied.as_ref())
+    }
+
+    fn settings_with(&self, queue: &Queue, applied: Option<&AppliedPolicies>) -> QueueSettings {
+        let mut settings = effective::queue_settings(queue, applied);
         let is_held =
             || self.parameter(queue.vhost.as_bytes(), Machine::EXPIRY_HOLD.as_bytes(), queue.name.as_bytes()).is_some();
         if settings.expires_ms.is_some() && is_held() {

@@ -1,16 +1,11 @@
-//! Keeps a change of a queue's type from dropping its messages through the policies of the new type.
+//! Keeps a change of a queue's type from dropping its messages through the settings of the new type.
 
-use std::cmp::Reverse;
-
-use metadata::{ApplyTo, Machine, Policy, QueueType};
-use types::{FieldValue, ShortStr};
+use metadata::{DeadLetterStrategy, Machine, Overflow, QueueSettings, QueueType};
+use types::ShortStr;
 
 use crate::outcome::Failure;
 
-/// The policy keys that can remove messages which are already in a queue.
-const LIMITS: [&str; 3] = ["max-length", "max-length-bytes", "expires"];
-
-/// Refuses with 400 if a policy for the new type has a lower limit than the queue has now.
+/// Refuses with 400 if the queue would get settings that can drop the messages which it has.
 pub(super) fn check_policies(
     machine: &Machine,
     vhost: &ShortStr,
@@ -18,30 +13,33 @@ pub(super) fn check_policies(
     queue_type: QueueType,
 ) -> Result<(), Failure> {
     let Some(queue) = machine.queue(vhost.as_bytes(), name.as_bytes()) else { return Ok(()) };
-    if queue.declared_type == queue_type {
-        return Ok(());
+    match risk(&machine.effective_queue(queue), &machine.effective_retyped_queue(queue, queue_type)) {
+        Some(risk) => Err(Failure::bad_request(format!(
+            "the policies for the new type would {risk} of queue '{name}', which can drop its messages: give the queue \
+             the same value with both types first"
+        ))),
+        None => Ok(()),
     }
-    let settings = machine.effective_queue(queue);
-    let present = [settings.max_length, settings.max_length_bytes, settings.expires_ms];
-    for is_operator in [false, true] {
-        let matching =
-            machine.policies(vhost.as_bytes(), is_operator).filter(|policy| covers(policy, name, queue_type));
-        let Some(policy) = matching.min_by_key(|policy| (Reverse(policy.priority), &policy.name)) else { continue };
-        for (key, present) in LIMITS.into_iter().zip(present) {
-            let Some(limit) = policy.value(key).and_then(FieldValue::as_i64) else { continue };
-            if present.is_none_or(|present| limit.unsigned_abs() < present) {
-                return Err(Failure::bad_request(format!(
-                    "policy '{}' would lower {key} of queue '{name}', which can drop its messages: give the queue that \
-                     limit first, or exclude it from the policy",
-                    policy.name
-                )));
-            }
-        }
-    }
-    Ok(())
 }
 
-fn covers(policy: &Policy, name: &ShortStr, queue_type: QueueType) -> bool {
-    let of_type = if queue_type == QueueType::Quorum { ApplyTo::QuorumQueues } else { ApplyTo::ClassicQueues };
-    [ApplyTo::All, ApplyTo::Queues, of_type].contains(&policy.apply_to) && policy.pattern.matches(name.as_bytes())
+/// Returns the change of settings that can remove messages which are already in a queue.
+fn risk(old: &QueueSettings, new: &QueueSettings) -> Option<&'static str> {
+    let is_lowered = |old: Option<u64>, new: Option<u64>| new.is_some_and(|new| old.is_none_or(|old| new < old));
+    let has_limit = new.max_length.is_some() || new.max_length_bytes.is_some();
+    let keeps_letters = |settings: &QueueSettings| settings.dead_letter_strategy == DeadLetterStrategy::AtLeastOnce;
+    if is_lowered(old.max_length, new.max_length) {
+        Some("lower max-length")
+    } else if is_lowered(old.max_length_bytes, new.max_length_bytes) {
+        Some("lower max-length-bytes")
+    } else if is_lowered(old.expires_ms, new.expires_ms) {
+        Some("lower expires")
+    } else if has_limit && old.overflow != Overflow::DropHead && new.overflow == Overflow::DropHead {
+        Some("change overflow")
+    } else if old.dead_letter_exchange.is_some() && new.dead_letter_exchange.is_none() {
+        Some("remove dead-letter-exchange")
+    } else if keeps_letters(old) && !keeps_letters(new) {
+        Some("change dead-letter-strategy")
+    } else {
+        None
+    }
 }
