@@ -94,7 +94,8 @@ impl Broker {
     pub fn attach(&self, groups: Arc<dyn Groups>, metadata: Arc<dyn Metadata>, counts: Arc<dyn Counts>) {
         let (tables, registry) = (Arc::clone(self.services.tables()), Arc::clone(self.services.registry()));
         let senders = Arc::clone(self.services.senders());
-        let is_first = self.services.attach(Backend { groups, metadata, counts, tables, senders, registry });
+        let quotas = Arc::clone(self.services.quotas());
+        let is_first = self.services.attach(Backend { groups, metadata, counts, tables, senders, registry, quotas });
         debug_assert!(is_first, "a broker is attached once");
         metrics::start();
         let machine = self.services.metadata().read();

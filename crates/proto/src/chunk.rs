@@ -142,8 +142,8 @@ fn command_to_wire(command: &Command) -> wire::Command {
             W::Locate(wire::Locate { queue, number, first, last })
         }
         Command::EnqueueOnce(enqueue, provenance) => W::EnqueueOnce(once_to_wire(enqueue, provenance)),
-        &Command::Replace { queue: QueueId(queue), number, seq, slot } => {
-            W::Replace(wire::Replace { queue, number, seq, slot })
+        &Command::Replace { queue: QueueId(queue), number, seq, slot, added_bytes } => {
+            W::Replace(wire::Replace { queue, number, seq, slot, added_bytes })
         }
     };
     wire::Command { command: Some(command) }
@@ -257,7 +257,7 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
             Command::StopDeliveries { queue: QueueId(c.queue), number: c.number, keep_up_to: c.keep_up_to }
         }
         W::PeekHeld(c) => Command::PeekHeld { queue: QueueId(c.queue), number: c.number, seq: c.seq },
-        W::Replace(c) => Command::Replace { queue: QueueId(c.queue), number: c.number, seq: c.seq, slot: c.slot },
+        W::Replace(c) => replace_from_wire(&c),
         W::Locate(wire::Locate { queue, number, first, last }) => {
             Command::Locate { queue: QueueId(queue), number, range: SeqRange { first, last } }
         }
@@ -288,6 +288,11 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
         W::AdoptStreamFormat(_) => Command::AdoptStreamFormat,
         W::Stream(c) => Command::Stream(stream_command::from_wire(c)?),
     })
+}
+
+fn replace_from_wire(wire: &wire::Replace) -> Command {
+    let wire::Replace { queue, number, seq, slot, added_bytes } = *wire;
+    Command::Replace { queue: QueueId(queue), number, seq, slot, added_bytes }
 }
 
 /// Most messages of one chunk, over all its commands. A chunk comes from one read of a socket, so it has far fewer.

@@ -296,7 +296,7 @@ fn commands_for_links_are_written_and_read_as_ever() {
     let commands = vec![
         Command::StopDeliveries { queue, number, keep_up_to: u64::MAX },
         Command::PeekHeld { queue, number, seq: 7 },
-        Command::Replace { queue, number, seq: 7, slot: 1 },
+        Command::Replace { queue, number, seq: 7, slot: 1, added_bytes: 0 },
     ];
     let written = Chunk { seq: 4, slots: 2, commands, ..Chunk::default() };
     let kept = golden("format-3-links.bin", &[chunk::encode_with_target_sets(&written)]);
@@ -498,4 +498,12 @@ fn the_commands_for_reserves_and_queue_types_stay_readable() {
     let kept = golden("format-4-reserves-and-types.bin", &[chunk::encode(&written), meta::encode_command(&retype)]);
     assert_eq!(chunk::decode(kept[0].clone()), Ok(written));
     assert_eq!(meta::decode_command(kept[1].clone()), Ok(retype));
+}
+
+#[test]
+fn the_growth_of_an_annotated_message_stays_readable() {
+    let commands = vec![Command::Replace { queue: QueueId(1), number: 2, seq: 3, slot: 0, added_bytes: 400 }];
+    let written = Chunk { commands, slots: 1, ..Chunk::default() };
+    let kept = golden("format-4-annotations.bin", &[chunk::encode(&written)]);
+    assert_eq!(chunk::decode(kept[0].clone()), Ok(written));
 }

@@ -82,6 +82,13 @@ impl Session {
                 for published in &entries {
                     appender.push(published.id, published.entry.bodies(), |blob, sizes, client| {
                         record::store_as(layout, published, blob, sizes, |push| push(client.next_stamp()));
+                        let charged = client.charged_property_bytes(filter_bytes(published));
+                        if charged > 0 {
+                            let added = u32::try_from(charged).unwrap_or(u32::MAX);
+                            for size in sizes.iter_mut().rev().take(published.entry.bodies().len()) {
+                                *size = size.saturating_add(added);
+                            }
+                        }
                     });
                 }
             }
@@ -94,13 +101,23 @@ impl Session {
     }
 }
 
+/// Returns the size of an entry's filter value, which is stored with each of its bodies. Unit: bytes.
+fn filter_bytes(published: &Published) -> usize {
+    published.filter.as_ref().map_or(0, Bytes::len)
+}
+
+/// Returns the size of an entry's bodies with their filter values. Unit: bytes.
+fn content_bytes(published: &Published) -> usize {
+    published.entry.bodies().iter().map(|body| body.len() + filter_bytes(published)).sum()
+}
+
 /// Returns how a request is treated while its client is held back.
 pub(crate) fn demand(request: &Request) -> Demand {
     match request {
         Request::Publish { entries, .. } => Demand::Publish {
             is_confirmed: true,
             messages: entries.iter().map(|one| one.entry.count()).sum(),
-            bytes: entries.iter().flat_map(|one| one.entry.bodies()).map(Bytes::len).sum(),
+            bytes: entries.iter().map(content_bytes).sum(),
         },
         Request::Topology(_, Topology::Create { .. }) => Demand::Declare(1),
         Request::Topology(_, Topology::CreateSuperStream { partitions, .. }) => {

@@ -235,6 +235,8 @@ pub enum Command {
         seq: u64,
         /// The slot of the new record, in the chunk's blob.
         slot: u32,
+        /// By how much the message's size grows, for a quota that counts its properties. From data format 4 on.
+        added_bytes: u32,
     },
     /// Finds the positions of messages that a consumer holds; changes nothing. A message keeps its position while it is
     /// in the queue, and no other message of the queue ever gets it. Reply: `Positions`.

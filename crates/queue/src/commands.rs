@@ -115,8 +115,9 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
             lease::apply(machine, queue, scope.consumer(number), ms, evicts, out)
         }
         Command::Move(step) => moves::apply(machine, scope, step, out).unwrap_or_else(Reply::Refused),
-        Command::Replace { queue, number, seq, slot } => {
-            replace::apply(machine, scope, (*queue, *number), *seq, *slot, out)
+        Command::Replace { queue, number, seq, slot, added_bytes } => {
+            let record = replace::Record { slot: *slot, added_bytes: *added_bytes };
+            replace::apply(machine, scope, (*queue, *number), *seq, record, out)
         }
         Command::Withhold { queue, number, ranges } => {
             give_up(machine, &scope.consumer(*number), *queue, ranges, Verdict::Withhold, out)

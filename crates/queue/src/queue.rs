@@ -203,6 +203,11 @@ impl Queue {
         self.lower_due(self.lease_end());
     }
 
+    /// Notes that a held message has grown.
+    pub(crate) fn add_unacked_bytes(&mut self, bytes: u32) {
+        self.unacked_bytes += u64::from(bytes);
+    }
+
     /// Number of ready messages.
     pub(crate) fn ready(&self) -> u64 {
         self.lanes.messages()

@@ -135,6 +135,7 @@ impl<T> Gate<T> {
     #[inline]
     pub fn release(&mut self, client: &mut Client) -> Option<T> {
         let &Waiting { demand, bytes, place: Place { number, .. }, .. } = self.held.as_ref()?.requests.front()?;
+        client.unconfirmed.has_dropped |= client.is_evicted();
         if client.unconfirmed.has_dropped {
             return self.discard(client);
         }

@@ -158,7 +158,7 @@ impl Client {
 
     /// Returns how many bytes of a message's properties count like its body. Headers would otherwise evade a storage quota.
     #[inline]
-    pub(crate) fn charged_property_bytes(&self, bytes: usize) -> usize {
+    pub fn charged_property_bytes(&self, bytes: usize) -> usize {
         /// Ordinary messages keep the size that they have in RabbitMQ.
         const FREE_BYTES: usize = 128;
         let is_charged =
@@ -172,6 +172,25 @@ impl Client {
         for account in &self.throttle.accounts {
             account.store(copies * (wide(bytes) + STORED_OVERHEAD), queues.iter().copied());
         }
+    }
+
+    /// Counts the bytes by which a stored message grows. Its consumer must not wait, so at a full quota they come from the
+    /// allowance.
+    ///
+    /// # Errors
+    /// When the allowance is used up.
+    pub(crate) fn admit_growth(&self, bytes: usize, queue: QueueId) -> Result<(), Failure> {
+        if bytes == 0 {
+            return Ok(());
+        }
+        for account in &self.throttle.accounts {
+            if !account.excuse(wide(bytes)) {
+                let reason = account.block_reason().unwrap_or_default();
+                return Err(Failure::precondition(format!("cannot store the message's annotations: {reason}")));
+            }
+            account.store(wide(bytes), std::iter::once(queue));
+        }
+        Ok(())
     }
 
     /// Blocks or unblocks a client that publishes, and tells it.
@@ -297,7 +316,8 @@ impl Client {
         Verdict::Later
     }
 
-    fn follow_quotas(&mut self) {
+    /// Looks up its accounts again if a quota has changed.
+    pub(crate) fn follow_quotas(&mut self) {
         if self.throttle.version != self.services.quotas().version() {
             self.look_up_accounts(&self.vhost.clone());
         }

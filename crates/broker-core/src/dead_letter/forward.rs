@@ -120,6 +120,7 @@ impl Worker {
         slice: &mut TimeSlice,
     ) {
         let (mut drafts, mut finished) = (Vec::<Draft>::new(), Vec::new());
+        let is_over_quota = backend.quotas.is_far_exceeded(vhost);
         {
             let machine = backend.metadata.read();
             let table = backend.tables.read();
@@ -137,7 +138,7 @@ impl Worker {
                     finished.extend(self.pending.unrouted(id));
                     continue;
                 };
-
+                let has_died_before = stored.is_dead_letter;
                 let Ok(mut rewritten) = settings.rewrite(stored, &letter, &backend.senders) else {
                     error!(queue_id = %queue, number = letter.number, "a stored message cannot be read");
                     finished.extend(self.pending.unrouted(id));
@@ -157,6 +158,11 @@ impl Worker {
                     let guard = backend.senders.guard_of_stored(&machine, settings.vhost.as_bytes(), &stamp, &keys);
                     let guard = if settings.exchange.is_some() { guard } else { guard.direct() };
                     guard.restrict(Some((&rewritten.stored.message.exchange, &self.routes)), Arc::make_mut(&mut route));
+                }
+                // A loop that copies its letters would fill the disk, since no publisher is involved.
+                if is_over_quota && has_died_before && route.queue_count() > 1 {
+                    finished.extend(self.pending.postpone(id));
+                    continue;
                 }
                 let delay = options::delay(if route.is_delayed() { rewritten.stored.take_delay_ms() } else { None });
                 // Only a will still has an expiration.

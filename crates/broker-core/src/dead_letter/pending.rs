@@ -161,15 +161,25 @@ impl Pending {
         self.finish(id)
     }
 
+    /// Ends a letter that has to come again later, whatever its queue's strategy.
+    pub(crate) fn postpone(&mut self, id: u64) -> Option<Finished> {
+        self.finish_as(id, Fate::Failed)
+    }
+
     /// Ends a letter that is answered by all its targets, or that all have from earlier tries.
     pub(crate) fn finish(&mut self, id: u64) -> Option<Finished> {
-        let Letter { source, letter, failed, reached, .. } = self.letters.remove(&id)?;
-        self.in_hand.remove(&(source, letter.number));
-        let fate = match (failed, source.at_least_once) {
+        let letter = self.letters.get(&id)?;
+        let fate = match (letter.failed, letter.source.at_least_once) {
             (false, _) => Fate::Delivered,
             (true, false) => Fate::Dropped,
             (true, true) => Fate::Failed,
         };
+        self.finish_as(id, fate)
+    }
+
+    fn finish_as(&mut self, id: u64, fate: Fate) -> Option<Finished> {
+        let Letter { source, letter, reached, .. } = self.letters.remove(&id)?;
+        self.in_hand.remove(&(source, letter.number));
         if fate == Fate::Failed && !reached.is_empty() {
             self.partly.insert(source.queue, (source, letter.message), reached, Instant::now().into_std());
         }

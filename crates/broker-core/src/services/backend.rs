@@ -23,6 +23,8 @@ pub(crate) struct Backend {
     pub(crate) senders: Arc<Senders>,
     /// Where answers are heard.
     pub(crate) registry: Arc<Registry>,
+    /// The accounts of quotas.
+    pub(crate) quotas: Arc<super::quotas::Quotas>,
 }
 
 impl std::fmt::Debug for Backend {

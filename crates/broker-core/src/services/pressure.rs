@@ -32,7 +32,8 @@ const TARGET_PERCENT: usize = 70;
 /// While large holders have less than this percentage of the limit together, they are not the cause.
 const HOLDERS_PERCENT: usize = 20;
 
-/// A client that holds less is not stopped, unless it has the second amount in transactions and unfinished messages. Unit: bytes.
+/// A client that holds less is not stopped, unless it has the second amount in transactions, and in unfinished and
+/// waiting messages. Unit: bytes.
 const HOLDER_BYTES_MIN: usize = 256 * 1024;
 const UNFINISHED_BYTES_MIN: usize = 16 * 1024;
 
@@ -178,7 +179,8 @@ impl Services {
             if !with_deliveries {
                 bytes = bytes.saturating_sub(holdings.get(Holding::Deliveries) + holdings.get(Holding::Output));
             }
-            let unfinished = holdings.get(Holding::Transactions) + holdings.get(Holding::Input);
+            let unfinished: usize =
+                [Holding::Transactions, Holding::Input, Holding::HeldBack].map(|kind| holdings.get(kind)).iter().sum();
             if bytes >= HOLDER_BYTES_MIN || bytes.min(unfinished) >= UNFINISHED_BYTES_MIN {
                 let (_, purpose) = holdings.largest().max((exclusive, "exclusive queues and their bindings"));
                 tenants.entry(tenant).or_default().push(Holder { bytes, purpose, client });

@@ -114,6 +114,13 @@ impl Quotas {
         accounts
     }
 
+    /// Returns whether a virtual host stores half as much again as its quota allows.
+    pub(crate) fn is_far_exceeded(&self, vhost: &types::ShortStr) -> bool {
+        let account =
+            self.state.lock().tenants.get(&Tenant::Vhost(vhost.clone())).map(|(_, account)| Arc::clone(account));
+        account.is_some_and(|account| account.is_far_exceeded())
+    }
+
     /// Returns the usage that the meter has found last.
     pub(crate) fn usage(&self, tenant: &Tenant, quota: Quota) -> u64 {
         let thousandths = self.state.lock().usage.get(&meter::key(tenant, quota)).copied().unwrap_or(0);

@@ -8,7 +8,7 @@ use std::sync::{
 use amqp_codec::methods::{connection, tx};
 use broker_core::MemoryUse;
 
-use crate::{client::Client, fake::Fake};
+use crate::{client::Client, fake::Fake, quotas};
 
 const MIB: usize = 1024 * 1024;
 
@@ -39,4 +39,25 @@ async fn only_the_largest_holder_is_closed_and_only_when_memory_is_short() {
     assert!(text.ends_with("bytes, mostly for open transactions"), "{text}");
     small.send(1, tx::Commit {});
     small.expect::<tx::CommitOk>().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn publishes_that_departed_clients_left_behind_a_rate_are_dropped_when_memory_is_short() {
+    let (fake, broker) = Fake::start();
+    broker.watch_memory(|| Some(MemoryUse { used: 60 * MIB, limit: 64 * MIB }));
+    quotas::set(&fake, quotas::VHOST, "max-publish-rate", Some(0));
+    let mut departed = Vec::new();
+    for _ in 0..150 {
+        let mut client = Client::connect(&broker).await;
+        client.publish("", "q", &"m".repeat(120_000));
+        client.hang_up();
+        departed.push(client);
+    }
+    tokio::time::advance(std::time::Duration::from_secs(1)).await;
+    let mut finished = 0;
+    for client in &mut departed {
+        client.heard_so_far().await;
+        finished += usize::from(client.handler.is_finished());
+    }
+    assert!(finished >= 20, "{finished}");
 }

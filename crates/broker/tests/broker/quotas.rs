@@ -6,6 +6,7 @@ use amqp_codec::{
     BasicProperties, ReplyCode,
     methods::{basic, connection, queue},
 };
+use amqp10_codec::{Map, Modified, Outcome, Value};
 use metadata::{Command, Quota, SetUserLimit, SetVhostLimit, UserLimit, VhostLimit};
 use mqtt_codec::{Packet, Publish, Qos, Version};
 use tokio::time::Instant;
@@ -13,22 +14,28 @@ use tokio::time::Instant;
 use crate::{
     amqp10,
     client::{Client, consume, short},
+    dead_letter,
     fake::Fake,
     mqtt::peer as mqtt,
 };
 
-const VHOST: &str = "vhost '/'";
+pub(crate) const VHOST: &str = "vhost '/'";
 const USER: &str = "user 'guest'";
 
 /// The tenants, with the suffixes of their quotas.
 const SCOPES: [(&str, &str); 3] = [(VHOST, ""), (USER, ""), (USER, "-per-connection")];
 
-fn set(fake: &Fake, tenant: &str, name: &str, value: Option<i64>) {
+pub(crate) fn set(fake: &Fake, tenant: &str, name: &str, value: Option<i64>) {
     let quota = Quota::parse(name.as_bytes()).unwrap();
     fake.change(match tenant {
         VHOST => Command::SetVhostLimit(SetVhostLimit { vhost: short("/"), limit: VhostLimit::Quota(quota), value }),
         _ => Command::SetUserLimit(SetUserLimit { user: short("guest"), limit: UserLimit::Quota(quota), value }),
     });
+}
+
+/// Lets the simulated time pass in which stored bytes are measured.
+async fn run_meter() {
+    tokio::time::timeout(Duration::from_secs(1), std::future::pending::<()>()).await.unwrap_err();
 }
 
 fn assert_two_seconds_since(began: Instant) {
@@ -172,6 +179,54 @@ async fn an_ack_on_another_channel_is_dropped_with_the_unconfirmed_result_before
 
         let left = Client::connect(&broker).await.declare("tasks").await.message_count;
         assert_eq!(left, u32::from(!has_confirms));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn annotations_count_as_stored_bytes_and_are_refused_beyond_the_allowance() {
+    let (fake, _broker, mut client, mut peer) = amqp10::start().await;
+    (0..4).for_each(|_| client.publish("", "q", "m"));
+    set(&fake, VHOST, "max-stored-bytes", Some(10_000));
+    let link = peer.receiver(amqp10::source("/queues/q")).await;
+    let note = vec![b'n'; 30_000];
+    // The first fills the quota, and the next two use up the allowance.
+    let conditions = [None, None, None, Some("amqp:precondition-failed")];
+    for (message, condition) in peer.receive(link, 4).await.iter().zip(conditions) {
+        let message_annotations = Map::of_symbols([("x-opt-note", Value::String(&note))]);
+        peer.settle(message, Outcome::from(Modified { message_annotations, ..Modified::default() }), true);
+        peer.sync().await;
+        assert_eq!(peer.condition(link).as_deref(), condition);
+        run_meter().await;
+    }
+    assert_eq!(client.declare("q").await.message_count, 4);
+}
+
+#[tokio::test(start_paused = true)]
+async fn far_beyond_the_quota_a_letter_that_dies_again_is_not_copied() {
+    let (fake, broker) = Fake::start();
+    fake.change(Command::adopt_stream_format());
+    let mut client = Client::connect(&broker).await;
+    let source = dead_letter::declare(&fake, "q", &[("x-dead-letter-exchange", "amq.fanout")]);
+    for name in ["a", "b"] {
+        client.declare(name).await;
+        client.send(1, queue::Bind { queue: short(name), exchange: short("amq.fanout"), ..queue::Bind::default() });
+        client.expect::<queue::BindOk>().await;
+    }
+    client.publish("", "a", &"m".repeat(10_000));
+    for (number, limit, has_died_before, waits) in
+        [(1, 5000, false, false), (2, 5000, true, true), (3, 9000, true, false)]
+    {
+        set(&fake, VHOST, "max-stored-bytes", Some(limit));
+        run_meter().await;
+        let (letter, record) = dead_letter::died(number, ::queue::DeathReason::Rejected, "k", "x");
+        let mut stored = message::Stored::decode(record).unwrap();
+        stored.is_dead_letter = has_died_before;
+        let mut blob = types::BlobBuilder::default();
+        blob.push_with_meta(&stored.parts(), &stored.meta(&stored.stamp));
+        dead_letter::tell(&broker, source, vec![(letter, blob.finish().record(0).unwrap())]);
+        let expected =
+            if waits { dead_letter::retried(source, number) } else { dead_letter::settled(source, number, number) };
+        assert_eq!(dead_letter::told(&fake).await, [expected]);
     }
 }
 

@@ -5,12 +5,19 @@ use types::QueueId;
 use super::Scope;
 use crate::{Machine, Outcome, Reply};
 
+/// The new record of a message.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Record {
+    pub(super) slot: u32,
+    pub(super) added_bytes: u32,
+}
+
 pub(super) fn apply(
     machine: &mut Machine,
     scope: &Scope,
     (queue, number): (QueueId, u32),
     seq: u64,
-    slot: u32,
+    Record { slot, added_bytes }: Record,
     out: &mut Outcome,
 ) -> Reply {
     let in_entry = u32::try_from(scope.slots_before + u64::from(slot)).ok().filter(|_| slot < scope.slots);
@@ -22,6 +29,9 @@ pub(super) fn apply(
         {
             work.releaser.release(message.index, 1);
             (message.index, message.slot) = (scope.index, slot);
+            let added_bytes = added_bytes.min(u32::MAX - message.size);
+            message.size += added_bytes;
+            state.add_unacked_bytes(added_bytes);
         }
     });
     Reply::Done

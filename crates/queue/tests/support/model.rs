@@ -788,7 +788,7 @@ impl Model {
                     next_key: None,
                 })
             }
-            Command::Replace { queue, number, seq, slot } => {
+            Command::Replace { queue, number, seq, slot, .. } => {
                 if let Some(queue) = self.at(*queue, effects).filter(|_| *slot < chunk.slots) {
                     queue.replace(chunk.consumer(*number), *seq, MessageRef { index, slot: base + slot });
                 }

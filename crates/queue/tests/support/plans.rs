@@ -227,7 +227,7 @@ fn command() -> impl Strategy<Value = Command> {
             .prop_map(|((queue, number), keep_up_to)| Command::Recall { queue, number, keep_up_to }),
         1 => (consumer(), 0..10_u64).prop_map(|((queue, number), seq)| Command::PeekHeld { queue, number, seq }),
         2 => (consumer(), 0..6_u64, 0..3_u32)
-            .prop_map(|((queue, number), seq, slot)| Command::Replace { queue, number, seq, slot }),
+            .prop_map(|((queue, number), seq, slot)| Command::Replace { queue, number, seq, slot, added_bytes: 0 }),
         5 => (consumer(), ranges()).prop_map(|((queue, number), ranges)| Command::Settle { queue, number, ranges }),
         4 => (consumer(), ranges(), any::<bool>())
             .prop_map(|((queue, number), ranges, failed)| Command::Return { queue, number, ranges, failed }),

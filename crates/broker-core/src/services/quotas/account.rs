@@ -128,6 +128,11 @@ impl Account {
         self.state.lock().storage.as_ref().map_or(Room::Free, Storage::room)
     }
 
+    /// Returns whether the stored bytes exceed their limit by half.
+    pub(super) fn is_far_exceeded(&self) -> bool {
+        self.state.lock().storage.as_ref().is_some_and(Storage::is_far_exceeded)
+    }
+
     /// Unit: bytes.
     pub(crate) fn storage_limit(&self) -> Option<u64> {
         self.state.lock().storage.as_ref().map(|storage| storage.limit)
@@ -171,6 +176,10 @@ impl Ticket {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        self.account.refund(&[(self.measure, self.tokens)]);
+        if self.tokens > 0
+            && let Some(bucket) = self.account.state.lock().bucket(self.measure)
+        {
+            bucket.cancel(self.number, self.tokens);
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! A token bucket that serves its clients in the order in which they came, and the sharing of a rate between nodes.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use tokio::time::Instant;
 
@@ -16,13 +16,15 @@ const BURST: Duration = Duration::from_millis(100);
 /// About the time over which the usage is averaged.
 const AVERAGED: Duration = Duration::from_millis(500);
 
-/// Both counters only grow. A request takes the value of `taken` as its number, and may pass when `supplied` exceeds it.
+/// A request takes the value of `taken` as its number, and may pass when `supplied` exceeds it.
 #[derive(Debug)]
 pub(super) struct Bucket {
     rate: u64,
     taken: u128,
     supplied: u128,
     supplied_at: Instant,
+    /// The tokens of requests that were given up while they waited, as the start of each range by its end. Adjacent ranges are one.
+    gaps: BTreeMap<u128, u128>,
     /// The tokens that were both taken and supplied at the last measurement, and its time.
     measured: (u128, Instant),
     usage: u64,
@@ -35,6 +37,7 @@ impl Bucket {
             taken: 0,
             supplied: u128::from(rate) * BURST.as_micros(),
             supplied_at: now,
+            gaps: BTreeMap::new(),
             measured: (0, now),
             usage: 0,
         }
@@ -53,10 +56,25 @@ impl Bucket {
         number
     }
 
-    /// Returns the tokens of a request that was given up.
+    /// Returns the tokens of a request that has passed and had no effect.
     pub(super) fn refund(&mut self, tokens: u64) {
-        self.supplied += u128::from(tokens) * TOKEN;
-        self.measured.0 += u128::from(tokens) * TOKEN;
+        self.skip(u128::from(tokens) * TOKEN);
+    }
+
+    /// Removes a request that still waits. Only those behind it gain, or requests that are given up would let others pass early.
+    pub(super) fn cancel(&mut self, number: u128, tokens: u64) {
+        let start = self.gaps.remove(&number).unwrap_or(number);
+        let mut end = number + u128::from(tokens) * TOKEN;
+        if let Some((&next_end, &next_start)) = self.gaps.range(end..).next()
+            && next_start == end
+        {
+            end = next_end;
+        }
+        if end == self.taken {
+            self.taken = start;
+        } else {
+            self.gaps.insert(end, start);
+        }
     }
 
     /// Returns how long a request has to wait at the current rate; `None` if it may pass.
@@ -91,7 +109,18 @@ impl Bucket {
         let (rate, elapsed) = (u128::from(self.rate), now - self.supplied_at);
         self.supplied_at += elapsed;
         let tokens = rate.saturating_mul(elapsed.as_nanos()) / 1000;
-        self.supplied = self.supplied.saturating_add(tokens).min(self.taken + rate * BURST.as_micros());
+        self.supplied = self.supplied.saturating_add(tokens);
+        while let Some(gap) = self.gaps.first_entry().filter(|gap| *gap.get() <= self.supplied) {
+            let (end, start) = gap.remove_entry();
+            self.skip(end - start);
+        }
+        self.supplied = self.supplied.min(self.taken + rate * BURST.as_micros());
+    }
+
+    /// Supplies tokens that do not count as used.
+    fn skip(&mut self, tokens: u128) {
+        self.supplied = self.supplied.saturating_add(tokens);
+        self.measured.0 += tokens;
     }
 }
 
@@ -125,6 +154,26 @@ mod tests {
         }
         assert_eq!(now - began, Duration::from_secs(10));
         assert_eq!(bucket.measure(now).div_ceil(SCALE), 100);
+    }
+
+    #[test]
+    fn requests_that_are_given_up_speed_up_only_those_behind_them() {
+        for order in [[0, 1, 2], [2, 1, 0], [0, 2, 1]] {
+            let now = Instant::now();
+            let mut bucket = Bucket::new(10 * SCALE, now);
+            bucket.take(11, now);
+            let before = bucket.take(10, now);
+            let given_up = [(); 3].map(|()| bucket.take(100, now));
+            let behind = bucket.take(10, now);
+            let last = bucket.take(100, now);
+            order.into_iter().for_each(|at| bucket.cancel(given_up[at], 100));
+            bucket.cancel(last, 100);
+            assert_eq!(bucket.gaps.len(), 1);
+            assert_eq!(bucket.wait(before, now), Some(Duration::from_secs(1)));
+            assert!(bucket.wait(behind, now + Duration::from_millis(1999)).is_some());
+            assert_eq!(bucket.wait(behind, now + Duration::from_millis(2001)), None);
+            assert_eq!(bucket.next_wait(now + Duration::from_millis(2500)), Some(Duration::from_millis(500)));
+        }
     }
 
     #[test]

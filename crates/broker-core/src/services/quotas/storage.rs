@@ -72,11 +72,19 @@ impl Storage {
         }
     }
 
+    /// Returns whether the stored bytes exceed the limit by half.
+    pub(super) fn is_far_exceeded(&self) -> bool {
+        self.stored > self.limit.saturating_add(self.limit / 2)
+    }
+
     pub(super) fn admit(&mut self, bytes: u64) {
         self.admitted[0] += bytes;
     }
 
     pub(super) fn excuse(&mut self, bytes: u64) -> bool {
+        if self.room() != Room::Full {
+            return true;
+        }
         if self.excused + bytes > EXCUSED_BYTES_MAX {
             return false;
         }
@@ -123,6 +131,14 @@ impl Storage {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_full_quota_limits_the_allowance() {
+        let mut storage = Storage::new(Quota::parse(b"max-stored-bytes").unwrap(), 1000);
+        assert!(storage.excuse(2 * EXCUSED_BYTES_MAX));
+        storage.measured(1000, 1);
+        assert_eq!([storage.excuse(EXCUSED_BYTES_MAX), storage.excuse(1)], [true, false]);
+    }
 
     #[test]
     fn three_nodes_with_late_measurements_fill_the_quota_and_overshoot_by_a_message_each_at_most() {

@@ -37,7 +37,8 @@ impl Consuming {
     /// follow it in the same group, so the response need not wait.
     ///
     /// # Errors
-    /// When the queue cannot read the message, so that the outcome is not settled without its annotations.
+    /// When the queue cannot read the message, or a quota has no room for the annotations, so that the outcome is not
+    /// settled without them.
     pub(crate) fn replace_held(
         &self,
         cx: &mut Context<'_, impl Protocol>,
@@ -48,12 +49,17 @@ impl Consuming {
     ) -> Result<(), Failure> {
         if let (Some(record), Some(consumer)) = (held.records.into_iter().next(), self.consumers.get(number)) {
             let mut stored = Stored::decode(record).map_err(|_| Failure::unreadable())?;
+            cx.shared.client.follow_quotas();
+            let before = cx.shared.client.charged_property_bytes(stored.message.properties.len());
             stored.annotate(annotations).map_err(|invalid| Failure::precondition(invalid.to_string()))?;
+            let added = cx.shared.client.charged_property_bytes(stored.message.properties.len()).saturating_sub(before);
+            cx.shared.client.admit_growth(added, place.queue)?;
             let senders = cx.shared.client.services.senders();
             let stamp = senders.passed_on(&stored.stamp, "modified", consumer.view.queue.as_bytes());
             let chunk = endpoint.chunk(cx.shared, place.group);
             let slot = chunk.blob.push_with_meta(&stored.parts(), &stored.meta(&stamp));
-            chunk.push(Command::Replace { queue: place.queue, number, seq, slot });
+            let added_bytes = u32::try_from(added).unwrap_or(u32::MAX);
+            chunk.push(Command::Replace { queue: place.queue, number, seq, slot, added_bytes });
         }
         endpoint.send(cx, Response::Done(RequestKind::Annotate));
         Ok(())

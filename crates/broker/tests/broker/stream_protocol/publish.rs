@@ -7,6 +7,7 @@ use super::{
     Client, FORMATS, Format, STREAM, code, connect, content, declare_publisher, expect_confirm, expect_nothing,
     expect_unavailable, publish, send, start,
 };
+use crate::quotas;
 
 async fn publishing_id(client: &mut Client, name: &str) -> u64 {
     client.query(Request::QueryPublisherSequence { name, stream: STREAM }).await.unwrap().unwrap()
@@ -153,4 +154,16 @@ async fn an_alarm_holds_publishes_back_and_lets_consumers_read() {
     broker.set_alarm(None);
     expect_confirm(&mut client, &[2]).await;
     assert_eq!(content(&broker).await, "0=1 1=2");
+}
+
+#[tokio::test(start_paused = true)]
+async fn filter_values_count_as_stored_bytes() {
+    let (fake, _broker, mut client) = start(Format::Three).await;
+    quotas::set(&fake, quotas::VHOST, "max-stored-bytes", Some(10_000));
+    declare_publisher(&mut client, "").await;
+    let entry = Entry { filter: Some("f".repeat(20_000)), ..Entry::new(1, "m") };
+    client.send(Request::Publish { publisher: 0, entries: &[entry] }).unwrap();
+    expect_confirm(&mut client, &[1]).await;
+    send(&mut client, &[2]);
+    expect_nothing(&mut client).await;
 }
