@@ -87,7 +87,8 @@ mod tests {
             (json!({"src-queue": "q".repeat(256)}), "src-queue has to be a text of at most 255 bytes"),
             (json!({"dest-publish-properties": {"colour": "red"}}), "Unrecognised terms \"colour\""),
             (json!({"src-protocol": "amqp10"}), "src-uri needs a host"),
-            (json!({"src-on-demand": true}), "src-on-demand and dest-keep-routing need"),
+            (json!({"src-on-demand": true}), "src-on-demand needs a dest-queue in this cluster, or dest-keep-alive"),
+            (json!({"dest-keep-routing": true}), "dest-keep-routing needs a dest-queue in this cluster"),
             (json!({"src-skip-mark": "m"}), "src-skip-mark needs"),
             (json!({"dest-queu": "b"}), "Unrecognised terms \"dest-queu\" in p"),
         ] {
