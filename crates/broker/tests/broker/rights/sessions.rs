@@ -161,16 +161,18 @@ async fn a_session_stays_discarded_if_the_connection_ends_before_its_queues() {
         owner.ask(&subscribe("a/#", Qos::AtLeastOnce)).await;
         owner.hang_up().await;
         publish(&broker).await;
-        for _ in 0..2 {
+        for attempt in 0..2 {
+            // The claim is committed, and the look for its queues waits for the metadata.
             fake.hold_metadata();
             let mut other = Peer::open(&broker, Config::default(), connect.clone());
-            assert!(other.take().await.is_empty());
+            assert_eq!(other.take().await, [], "attempt {attempt}");
             other.hang_up().await;
-            fake.forget_proposals();
+            drop(other);
             fake.release_metadata();
-            other.take().await;
+            publish(&broker).await;
             fake.pass_ms(60_000);
         }
+        assert!(broker.read_metadata().queue(b"/", b"mqtt-subscription-cqos1").is_some());
         assert_eq!(visit(&broker, Config::default(), as_app()).await, (Reason::SUCCESS, false, 0));
         assert_eq!(visit(&broker, Config::default(), as_app()).await, (Reason::SUCCESS, true, 0));
     }
