@@ -63,7 +63,7 @@ def test_a_replay_that_retention_overtakes_goes_on_with_what_is_left(cluster):
     client.subscribe(credit=30_000)
     offsets = [offset for offset, _ in client.read(1)]
     cluster.policy("%2F", "s", {"max-length-bytes": 10_000_000})
-    until(lambda: cluster.api("GET", "queues/%2F/s")["messages"] < 2000)
+    until(lambda: cluster.api("GET", "queues/%2F/s").get("messages", len(SIZES)) < 2000)
     offsets += read_to_the_end(client)
     assert offsets == sorted(set(offsets)) and len(offsets) < len(SIZES) // 2
     assert offsets[-500:] == list(range(len(SIZES) - 500, len(SIZES)))

@@ -57,7 +57,7 @@ def test_unread_notifications_do_not_block_rpc(cluster, vhost, options):
         stack.callback(cluster.api, "DELETE", f"vhost-limits/{vhost}/max-stored-bytes-per-connection")
 
         pool.submit(notify, "versioned_notifications", range(NOTIFICATIONS)).result(DEADLINE_S)
-        until(lambda: cluster.api("GET", f"queues/{vhost}/versioned_notifications.info")["messages"] == 2)
+        until(lambda: cluster.api("GET", f"queues/{vhost}/versioned_notifications.info").get("messages") == 2)
 
         stop = threading.Event()
         stack.callback(stop.set)

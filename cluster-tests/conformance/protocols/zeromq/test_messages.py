@@ -39,7 +39,7 @@ def test_push_reaches_amqp_and_amqp_reaches_pull_in_order(both):
             channel.basic_publish("", "q", body, properties)
     pull = both.connect(zmq.PULL)
     assert [pull.recv_multipart() for _ in sent] == sent
-    until(lambda: both.queues()["q"]["messages"] == 0)
+    until(lambda: both.queues()["q"].get("messages") == 0)
 
 
 def test_headers_that_do_not_fit_the_message_are_ignored(site):
