@@ -485,6 +485,27 @@ fn the_user_of_a_client_id_is_written_and_read_as_ever() {
 }
 
 #[test]
+fn a_session_that_another_user_has_discarded_is_written_and_read_as_ever() {
+    let (queue, mut machine) = (QueueId(5), Machine::new());
+    let mut commands = vec![Command::AdoptFormat4, Command::CreateQueue { queue, config: QueueConfig::default() }];
+    for (number, name) in [(1, "ann"), (2, "bob")] {
+        let user = Some(queue::SessionUser { name: ShortStr::from_static(name), ..Default::default() });
+        let (id, handover) = (ShortStr::from_static("id"), queue::Handover::Discard);
+        let claim = queue::Claim { id, user, handover, expiry_ms: 7000, ..Default::default() };
+        commands.push(Command::Attach { queue, number, options: Default::default() });
+        commands.push(Command::Keyed { queue, number, command: Box::new(queue::KeyedCommand::Claim(claim)) });
+    }
+    let (chunk, mut outcome) = (Chunk { commands, ..Chunk::default() }, Outcome::default());
+    machine.apply_entry(At { index: 1, proposed_at: Timestamp(1000) }, &[chunk], &mut outcome);
+    let queue::ChunkResult::Applied(replies) = &outcome.replies[0].result else { panic!("{outcome:?}") };
+    let notes = vec![(ShortStr::from_static("d"), 7000_u64.to_be_bytes().to_vec().into())];
+    assert_eq!(replies.last(), Some(&queue::Reply::Claimed { earlier: queue::Earlier::Ended, notes }));
+    let parts: Vec<_> = machine.snapshot().into_iter().map(|(_, segment)| segment).collect();
+    let kept = golden("format-4-discarded-session.bin", &parts);
+    assert_eq!(Machine::restore((0..).zip(kept)).unwrap().snapshot(), machine.snapshot());
+}
+
+#[test]
 fn the_commands_for_reserves_and_queue_types_stay_readable() {
     let queue = QueueId(1);
     let commands =
