@@ -191,6 +191,7 @@ def measurements(prometheus: Prometheus, cluster: Cluster) -> Iterator[tuple[str
 
     def overview() -> None:
         found = cluster.api("overview")
+        require("messages_ready" in found.get("backlog", {}), "the queues are not counted yet")
         waiting, everything = found["backlog"]["messages_ready"], found["queue_totals"]["messages_ready"]
         require(BACKLOG["quorum"] <= waiting <= everything - BACKLOG["stream"], f"{waiting} of {everything} messages")
 

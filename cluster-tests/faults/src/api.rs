@@ -4,7 +4,10 @@ pub(crate) mod disks;
 pub(crate) mod groups;
 pub(crate) mod tenants;
 
-use std::time::Duration;
+use std::{
+    thread,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Context, Result};
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -18,6 +21,9 @@ use crate::secure;
 const TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a node may take to carry out an order before it tells what it waits for.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a restarted node may leave out a queue's counts, and the pause between two requests for them.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(30);
+const COUNT_POLL: Duration = Duration::from_millis(50);
 /// guest:guest in base64.
 const AUTHORIZATION: &str = "Basic Z3Vlc3Q6Z3Vlc3Q=";
 
@@ -169,12 +175,17 @@ impl Api {
         Ok(view["leader"].as_str().and_then(number_of))
     }
 
-    /// Returns a queue's depth as this node's replica has it.
+    /// Returns a queue's depth as this node's replica has it. Waits until a restarted node knows it.
     ///
     /// # Errors
     /// When the node does not answer.
     pub fn depth(&self, queue: &str) -> Result<Depth> {
-        let view = self.get(&format!("/api/queues/%2F/{queue}"))?;
+        let (path, deadline) = (format!("/api/queues/%2F/{queue}"), Instant::now() + COUNT_TIMEOUT);
+        let mut view = self.get(&path)?;
+        while view["messages_ready"].is_null() && Instant::now() < deadline {
+            thread::sleep(COUNT_POLL);
+            view = self.get(&path)?;
+        }
         let figure = |name: &str| view[name].as_u64().with_context(|| format!("{name} is not told"));
         Ok(Depth { ready: figure("messages_ready")?, unacked: figure("messages_unacknowledged")? })
     }
