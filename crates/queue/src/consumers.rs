@@ -146,7 +146,7 @@ impl Consumers {
         self.by_key.range(first..=last).next().is_some()
     }
 
-    /// Whether one of the others that may get the queue's next message passes a test. Those are the single active consumer,
+    /// Returns true if a competing consumer passes `test`. A consumer's competitors are the single active consumer,
     /// or else all that are attached or have used `basic.get`. Among very many consumers, one is assumed to.
     pub(crate) fn may_have_competitor(&self, key: ConsumerKey, test: impl Fn(&Consumer) -> bool) -> bool {
         /// Each consumer that ends asks this, so a longer search would be quadratic.

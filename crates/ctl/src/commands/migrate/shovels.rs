@@ -180,7 +180,7 @@ impl Migration<'_> {
         Ok(!changed.is_empty())
     }
 
-    /// Warns of the queues that had a shovel and no longer exist in the source, and returns them.
+    /// Warns of the queues that have a shovel but are missing from the source, and returns them.
     pub(super) fn report_deleted(&self, links: &Value, source: &Value, direction: Direction) -> BTreeSet<Name> {
         let mut deleted = BTreeSet::new();
         let queues = by_name(&source["queues"]);
