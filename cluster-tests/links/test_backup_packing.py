@@ -3,6 +3,7 @@
 import contextlib
 import http.server
 import os
+import stat
 import subprocess
 import threading
 from pathlib import Path
@@ -40,11 +41,13 @@ def restore_queue(site, file, *words):
 
 
 def files_of(process, folder):
-    """Returns the content of the files in a folder, and of all that a process has open, even without a name."""
+    """Returns the content of the files in a folder, and of all that a process has open for writing, even without a name."""
     content = b""
     for path in [*folder.rglob("*"), *Path(f"/proc/{process.pid}/fd").iterdir()]:
         with contextlib.suppress(FileNotFoundError):
-            content += path.read_bytes() if path.is_file() else b""
+            # A process that is still starting has its libraries open for reading, which are larger than the backup.
+            if path.is_file() and path.lstat().st_mode & stat.S_IWUSR:
+                content += path.read_bytes()
     return content
 
 
