@@ -20,6 +20,9 @@ impl Session {
     /// Takes the answers to a chunk: publishes are confirmed, the channel's operations go on.
     pub(crate) fn replied(&mut self, cx: &mut Context<'_, impl Protocol>, token: u64, replies: ChunkReplies) {
         let Some(mut chunk) = self.endpoint.pending.remove(&token) else { return };
+        if let Some(submitted_at) = chunk.submitted_at {
+            self.endpoint.commit_time = submitted_at.elapsed();
+        }
         let expected = std::mem::take(&mut chunk.expected);
         for (at, number) in std::mem::take(&mut chunk.stops) {
             self.consuming.stop_answered(cx, &mut self.endpoint, number, &replies, at);

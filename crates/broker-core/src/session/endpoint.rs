@@ -1,8 +1,9 @@
 //! What all parts of a channel share: who it is, whether its client still listens, and what is on its way to the
 //! groups.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
+use tokio::time::Instant;
 use types::{Blob, ConsumerKey, GroupId, SessionId, ShortStr};
 
 use super::{
@@ -40,6 +41,8 @@ pub(crate) struct Endpoint {
     pub(crate) pending: BTreeMap<u64, PendingChunk>,
     /// The groups in which the session has consumers or holds messages.
     pub(crate) holding: Vec<GroupId>,
+    /// How long a group took for its last answer while the session held something.
+    pub(crate) commit_time: Duration,
     /// The last chunk with messages.
     last_publishes: u64,
     next_token: u64,
@@ -63,6 +66,7 @@ impl Endpoint {
             outbox: Outbox::default(),
             pending: BTreeMap::new(),
             holding: Vec::new(),
+            commit_time: Duration::ZERO,
             last_publishes: 0,
             next_token: 0,
             is_busy: false,
@@ -160,6 +164,9 @@ impl Endpoint {
             if chunk.pending.is_told() {
                 chunk.pending.blob = blob.clone();
             }
+        }
+        if !self.holding.is_empty() {
+            chunk.pending.submitted_at = Some(Instant::now());
         }
         self.pending.insert(token, chunk.pending);
         self.outbox.recycle(chunk.blob);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use queue::SlotRange;
 use smallvec::SmallVec;
+use tokio::time::Instant;
 use types::{Blob, GroupId, QueueId, SeqRange, ShortStr};
 
 use crate::message::route::Route;
@@ -40,6 +41,8 @@ pub(crate) struct PendingChunk {
     pub(crate) expected: Vec<(usize, u64)>,
     /// The positions of the commands that stop deliveries, each with the number of its consumer.
     pub(crate) stops: Vec<(usize, u32)>,
+    /// When it was submitted. Only sessions that consume measure their commits.
+    pub(crate) submitted_at: Option<Instant>,
 }
 
 /// Messages in consecutive slots of a chunk that are to come back when no queue takes them.
@@ -87,6 +90,7 @@ impl PendingChunk {
             is_commit: false,
             expected: Vec::new(),
             stops: Vec::new(),
+            submitted_at: None,
         }
     }
 

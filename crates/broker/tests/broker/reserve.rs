@@ -85,6 +85,21 @@ async fn a_slow_consumer_has_no_reserve() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn slow_commits_do_not_make_a_consumer_slow() {
+    let mut rig = Rig::start(false).await;
+    let mut client = rig.consumer().await;
+    for first in [0, 100] {
+        take(&mut client, first..first + 100).await;
+        rig.fake.hold();
+        client.ack(0, true);
+        tokio::time::advance(Duration::from_millis(400)).await;
+        rig.fake.release();
+    }
+    take(&mut client, 200..300).await;
+    assert_eq!(rig.ready().await, 600);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_reserve_is_ready_again_when_its_consumer_slows_down() {
     let mut rig = Rig::start(false).await;
     let mut client = rig.fast_consumer().await;

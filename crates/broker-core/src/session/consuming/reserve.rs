@@ -20,8 +20,10 @@ use crate::services::mailbox::Mail;
 
 /// The smallest window that gets a reserve. Smaller ones are chosen to spread long work evenly.
 pub(super) const WINDOW_MIN: u64 = 64;
-/// A client is fast while it takes one window of messages in this time.
+/// A client is fast while it takes one window of messages in this time, not counting the wait for a commit.
 const INTERVAL: Duration = Duration::from_millis(250);
+/// The most that a commit adds to the interval. A longer one has waited for an election or a stalled disk.
+const COMMIT_TIME_MAX: Duration = Duration::from_secs(1);
 /// The windows that a client has to take at that rate to get a reserve. Every client takes its first window at once.
 const WINDOWS_TO_START: u32 = 2;
 
@@ -84,7 +86,7 @@ impl Consumer {
         }
         reserve.sent = 0;
         reserve.since = None;
-        if since.elapsed() <= INTERVAL * WINDOWS_TO_START && has_format_4(shared) {
+        if since.elapsed() <= interval(endpoint) * WINDOWS_TO_START && has_format_4(shared) {
             reserve.is_active = true;
             check_later(shared, endpoint, number);
         }
@@ -106,11 +108,17 @@ impl Consuming {
     }
 }
 
+/// Returns the time in which a fast client takes one window. Without a reserve, no client gets more than one for each commit.
+fn interval(endpoint: &Endpoint) -> Duration {
+    INTERVAL + endpoint.commit_time.min(COMMIT_TIME_MAX)
+}
+
 fn check_later(shared: &Shared, endpoint: &Endpoint, number: u32) {
     let mailbox = Arc::clone(&shared.client.mailbox);
     let to = endpoint.address();
+    let interval = interval(endpoint);
     telemetry::spawn(TaskKind::Background, "prefetch-reserve", async move {
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep(interval).await;
         mailbox.push(Mail::CheckReserve { to, number });
     });
 }
