@@ -54,6 +54,10 @@ pub struct RunArgs {
     /// Type of the queues, which are durable.
     #[arg(long, value_enum, default_value_t = QueueType::Quorum, default_value_if("protocol", "mqtt", "none"))]
     pub queue_type: QueueType,
+    /// Declare the queues through the consumers' brokers in turn, instead of all through the first broker. A queue is usually
+    /// led by the node that declared it.
+    #[arg(long)]
+    pub spread_queues: bool,
     /// Body size in bytes; suffixes k and M are binary. Messages of 16 bytes or more are tracked individually.
     #[arg(long, default_value = "1024", value_parser = parse_size, value_name = "BYTES")]
     pub size: usize,
@@ -79,6 +83,9 @@ pub struct RunArgs {
     /// possible.
     #[arg(long, default_value = "0", value_parser = parse_rate, value_name = "R")]
     pub rate: f64,
+    /// Publish at random times, as independent clients do; --rate is then the mean. The times are the same in every run.
+    #[arg(long)]
+    pub random_times: bool,
     /// Warm-up in seconds, excluded from the results. The default is 2, or 0 with --messages, --fill or --drain.
     #[arg(long, value_parser = parse_seconds, value_name = "S")]
     pub warmup: Option<f64>,

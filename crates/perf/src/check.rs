@@ -40,6 +40,7 @@ impl RunArgs {
             self.prefetch == 0 || self.ack_every <= u32::from(self.prefetch),
             "--ack-every must not exceed --prefetch: deliveries would stop before the first ack"
         );
+        ensure!(!self.random_times || self.rate > 0.0, "--random-times needs --rate");
         ensure!(!self.fill || self.publishers > 0, "--fill needs a publisher");
         ensure!(!self.drain || self.consumers > 0, "--drain needs a consumer");
         ensure!(self.publishes() || self.consumes(), "there is nothing to do: use --publishers or --consumers");
@@ -47,10 +48,8 @@ impl RunArgs {
             self.publishes() || self.drain || self.messages.is_none() || self.seconds.is_some(),
             "--messages needs a publisher: use --seconds or --drain instead"
         );
-        ensure!(self.size <= BODY_BYTES_MAX, "--size must not exceed 512M: no broker accepts larger messages");
-        for pid in &self.broker_pids {
-            ensure!(cpu_seconds(*pid).is_some(), "--broker-pids: there is no process {pid} on this host");
-        }
+        check_size(self.size)?;
+        check_pids(&self.broker_pids)?;
         let (publishers, consumers) = (u64::from(self.publishers), u64::from(self.consumers));
         check_files(publishers + consumers + u64::from(self.connections_idle))
     }
@@ -61,6 +60,7 @@ impl RunArgs {
             (self.confirm_window == 0, "--confirm-window 0", "each publish at QoS 1 is acknowledged"),
             (self.ack_every != 1, "--ack-every", "each delivery at QoS 1 is acknowledged"),
             (self.queue_type != QueueType::None, "--queue-type", "the broker chooses the queues of a session"),
+            (self.spread_queues, "--spread-queues", "the broker declares the queues of a session"),
             (self.is_staged(), "--fill or --drain", "a client cannot count a backlog"),
             (u32::from(self.consumers) > self.queues, "more --consumers than --queues", "each would get every message"),
             (self.queue_pattern.contains(['+', '#']), "+ or # in --queue-pattern", "they are wildcards"),
@@ -95,7 +95,22 @@ impl ConnectArgs {
     }
 }
 
-fn check_uris(uris: &UriList) -> Result<()> {
+/// Checks that brokers can take a body of that size.
+pub(crate) fn check_size(bytes: usize) -> Result<()> {
+    ensure!(bytes <= BODY_BYTES_MAX, "--size must not exceed 512M: no broker accepts larger messages");
+    Ok(())
+}
+
+/// Checks that the processes of `--broker-pids` exist.
+pub(crate) fn check_pids(pids: &[u32]) -> Result<()> {
+    for pid in pids {
+        ensure!(cpu_seconds(*pid).is_some(), "--broker-pids: there is no process {pid} on this host");
+    }
+    Ok(())
+}
+
+/// Checks that the names of the virtual hosts fit in a frame.
+pub(crate) fn check_uris(uris: &UriList) -> Result<()> {
     let longest = uris.iter().map(|uri| uri.vhost.len()).max().unwrap_or(0);
     ensure!(longest <= NAME_BYTES_MAX, "the virtual host name has {longest} bytes: the maximum is {NAME_BYTES_MAX}");
     Ok(())

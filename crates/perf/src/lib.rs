@@ -43,6 +43,7 @@ mod ledger;
 mod link;
 mod mqtt;
 mod pacer;
+mod poisson;
 mod progress;
 mod publisher;
 mod report;

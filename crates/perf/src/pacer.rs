@@ -44,10 +44,10 @@ impl Pacer {
     ///
     /// # Errors
     /// When the system refuses a thread.
-    pub(crate) fn start(clock: Clock, paced: Vec<Paced>) -> io::Result<Self> {
+    pub(crate) fn start(clock: Clock, mut paced: Vec<Paced>) -> io::Result<Self> {
         let stop = Arc::new(AtomicBool::new(false));
         let stopped = Arc::clone(&stop);
-        let thread = telemetry::spawn_thread("perf-pacer", move || pace(clock, &paced, &stopped))?;
+        let thread = telemetry::spawn_thread("perf-pacer", move || pace(clock, &mut paced, &stopped))?;
         Ok(Pacer { stop, thread: Some(thread) })
     }
 }
@@ -62,9 +62,9 @@ impl Drop for Pacer {
     }
 }
 
-fn pace(clock: Clock, paced: &[Paced], stop: &AtomicBool) {
+fn pace(clock: Clock, paced: &mut [Paced], stop: &AtomicBool) {
     let mut next: BinaryHeap<Reverse<(u64, usize)>> =
-        paced.iter().enumerate().map(|(at, paced)| Reverse((paced.schedule.wake_ns(0), at))).collect();
+        paced.iter_mut().enumerate().map(|(at, paced)| Reverse((paced.schedule.wake_after_ns(0), at))).collect();
     while !stop.load(Ordering::Relaxed) {
         let Some(Reverse((due, at))) = next.peek().copied() else {
             return;
@@ -77,7 +77,6 @@ fn pace(clock: Clock, paced: &[Paced], stop: &AtomicBool) {
         }
         next.pop();
         paced[at].wake.notify_one();
-        let schedule = &paced[at].schedule;
-        next.push(Reverse((schedule.wake_ns(schedule.wake_after(now.max(due))), at)));
+        next.push(Reverse((paced[at].schedule.wake_after_ns(now.max(due)), at)));
     }
 }

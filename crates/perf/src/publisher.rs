@@ -283,7 +283,7 @@ impl Flow {
             return None;
         }
         let sequence = self.next_sequence;
-        let start_ns = match &self.schedule {
+        let start_ns = match &mut self.schedule {
             Some(schedule) => {
                 let due = schedule.due_ns(sequence);
                 if due > now_ns + EARLY_NS {
@@ -381,9 +381,12 @@ impl Flow {
     }
 }
 
-/// Makes a publisher's schedule; publishers start one after the other within the first interval.
+/// Makes a publisher's schedule. With equal intervals, publishers start one after the other within the first.
 pub(crate) fn schedule(context: &Context, publisher: u16) -> Schedule {
     let args = &context.args;
+    if args.random_times {
+        return Schedule::random(context.began_ns(), args.rate, publisher);
+    }
     let step_ns = 1e9 / args.rate / f64::from(args.publishers.max(1));
     let first_ns = context.began_ns().saturating_add(crate::units::whole(step_ns * f64::from(publisher)));
     Schedule::new(first_ns, args.rate)

@@ -330,7 +330,8 @@ fn headline(args: &RunArgs) -> String {
             window => format!("{} unconfirmed", grouped(window.into())),
         });
         if args.rate > 0.0 {
-            parts.push(format!("{}/s each", human_rate(args.rate)));
+            let times = if args.random_times { " at random times" } else { "" };
+            parts.push(format!("{}/s each{times}", human_rate(args.rate)));
         }
     }
     if args.consumes() {

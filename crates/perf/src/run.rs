@@ -91,11 +91,19 @@ fn queue_names(args: &RunArgs) -> impl Iterator<Item = String> {
 }
 
 async fn declare_queues(args: &RunArgs) -> Result<()> {
-    let mut client = topology::connect(&args.uri).await?;
-    for name in queue_names(args) {
-        topology::declare(&mut client, &name, args.queue_type).await?;
+    let consumers = args.consumer_uris();
+    let brokers = if args.spread_queues {
+        (0..consumers.brokers().count()).map(|number| consumers.only(number)).collect()
+    } else {
+        vec![args.uri.clone()]
+    };
+    for (first, uris) in brokers.iter().enumerate() {
+        let mut client = topology::connect(uris).await?;
+        for name in queue_names(args).skip(first).step_by(brokers.len()) {
+            topology::declare(&mut client, &name, args.queue_type).await?;
+        }
+        client.close().await;
     }
-    client.close().await;
     Ok(())
 }
 

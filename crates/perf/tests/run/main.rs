@@ -189,6 +189,26 @@ async fn a_stall_shows_in_the_latency_of_every_message_that_was_due_in_it() {
 }
 
 #[tokio::test]
+async fn messages_at_random_times_all_arrive() {
+    let broker = Broker::start(Script::default()).await;
+    let line = "run --messages 60 --queues 6 --publishers 6 --consumers 6 --rate 1000 --random-times --ack-every 1";
+    let ended = perf(&broker, line).await;
+    assert_eq!((ended.queues("received"), ended.exit), (60, Ok(ExitCode::SUCCESS)));
+    assert_eq!(perf(&broker, "run --random-times").await.exit.unwrap_err(), "--random-times needs --rate");
+}
+
+#[tokio::test]
+async fn spread_queues_are_declared_through_the_brokers_of_their_consumers() {
+    let (first, second) = (Broker::start(Script::default()).await, Broker::start(Script::default()).await);
+    let consumers = format!("amqp://{},amqp://{}", second.address, first.address);
+    let line =
+        format!("run --publishers 0 --seconds 0.01 --keep --queues 5 --spread-queues --consumer-uri {consumers}");
+    assert_eq!(perf(&first, &line).await.exit, Ok(ExitCode::SUCCESS));
+    assert_eq!(second.queues(), ["perf-0", "perf-2", "perf-4"]);
+    assert_eq!(first.queues(), ["perf-1", "perf-3"]);
+}
+
+#[tokio::test]
 async fn a_backlog_is_filled_and_drained_by_runs_of_their_own() {
     let broker = Broker::start(Script { lose_every: 500, ..Script::default() }).await;
     let filled = perf(&broker, "run --fill --messages 2200 --queues 2 --publishers 2").await;
