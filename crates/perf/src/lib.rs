@@ -48,6 +48,7 @@ mod progress;
 mod publisher;
 mod report;
 mod report_file;
+mod rpc;
 mod run;
 mod schedule;
 mod secure;
@@ -87,6 +88,8 @@ enum Measurement {
     Agents(agents::AgentsArgs),
     /// Connect many MQTT devices with persistent sessions; report how fast they reconnect, and whether each gets a message.
     Devices(devices::DevicesArgs),
+    /// Make one call at a time through a request queue and a reply queue; report the rate and the latency of calls.
+    Rpc(rpc::RpcArgs),
 }
 
 impl CommandLine {
@@ -104,6 +107,7 @@ impl CommandLine {
             Measurement::Basic(command) => run(Args { command }).await,
             Measurement::Agents(args) => agents::run(args).await,
             Measurement::Devices(args) => devices::run(args).await,
+            Measurement::Rpc(args) => rpc::run(args).await,
             Measurement::Stream(args) => stream::run(args).await,
             Measurement::Subscribe(args) => connect::run(args.connect, Some(args.queues)).await,
         }

@@ -71,6 +71,8 @@ struct State {
     /// The topics of each MQTT client id.
     sessions: Mutex<BTreeMap<Bytes, Vec<Bytes>>>,
     published: Mutex<u64>,
+    /// Deliveries that were acknowledged without `multiple`.
+    single_acks: Mutex<u64>,
     arrived: Notify,
 }
 
@@ -97,6 +99,14 @@ impl Broker {
 
     pub(crate) fn sessions(&self) -> usize {
         self.state.sessions.lock().len()
+    }
+
+    pub(crate) fn published(&self) -> u64 {
+        *self.state.published.lock()
+    }
+
+    pub(crate) fn single_acks(&self) -> u64 {
+        *self.state.single_acks.lock()
     }
 
     pub(crate) fn queues(&self) -> Vec<String> {
@@ -256,9 +266,10 @@ impl Session {
                 self.consumed.push((consume.queue.compact(), consume.no_ack));
             }
             Method::BasicPublish(publish) => self.incoming = Some((publish.routing_key.compact(), 0, BytesMut::new())),
+            Method::BasicAck(ack) if ack.multiple => self.unacked = self.unacked.split_off(&(ack.delivery_tag + 1)),
             Method::BasicAck(ack) => {
-                assert!(ack.multiple, "the generator acknowledges in groups");
-                self.unacked = self.unacked.split_off(&(ack.delivery_tag + 1));
+                assert!(self.unacked.remove(&ack.delivery_tag).is_some(), "the tag of an open delivery");
+                *self.state.single_acks.lock() += 1;
             }
             Method::ConnectionClose(_) => self.answer(0, &connection::CloseOk),
             other => return Err(io::Error::other(other.name())),

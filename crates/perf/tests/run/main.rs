@@ -5,6 +5,7 @@
 mod amqp10;
 mod broker;
 mod mqtt;
+mod rpc;
 mod secure;
 
 use std::{process::ExitCode, time::Duration};
@@ -58,6 +59,7 @@ async fn all_that_is_confirmed_arrives_and_the_queues_are_deleted() {
     assert_eq!((ended.queues("published"), ended.queues("confirmed"), ended.queues("received")), (9001, 9001, 9001));
     assert_eq!((ended.number("/missing"), ended.queues("duplicates"), ended.queues("out_of_order")), (0, 0, 0));
     assert_eq!(ended.number("/stages/0/confirm_latency/count"), 9001);
+    assert_eq!(broker.single_acks(), 0, "the generator acknowledges in groups");
     assert_eq!(ended.number("/stages/0/measured/consumed"), ended.number("/stages/0/end_to_end_latency/count"));
     assert_eq!(broker.queues(), [""; 0]);
 }
