@@ -8,6 +8,7 @@ mod activity;
 mod asking;
 mod floor;
 mod latency_plot;
+mod leaders;
 mod load;
 mod mqtt;
 mod nats;
@@ -24,6 +25,7 @@ mod work;
 use std::{
     collections::BTreeMap,
     env,
+    fs::File,
     num::NonZeroU32,
     path::{Path, PathBuf},
 };
@@ -288,9 +290,16 @@ fn measure_alone(cluster: &Cluster, binary: &Path, args: &BenchArgs, series: &mu
     for one in series.iter_mut().filter(|one| one.work.needs_cluster()) {
         println!("\n{}", one.work.name);
         for round in 0..args.rounds {
-            one.ours.push(Broker::found(cluster, binary, args.tls)?.measure(cluster, one.work, args.seconds)?);
-            if let Some(other) = &args.against_binary {
-                one.theirs.push(Broker::found_other(cluster, other)?.measure(cluster, one.work, args.seconds)?);
+            for is_ours in [round.is_multiple_of(2), !round.is_multiple_of(2)] {
+                if is_ours {
+                    one.ours.push(Broker::found(cluster, binary, args.tls)?.measure(
+                        cluster,
+                        one.work,
+                        args.seconds,
+                    )?);
+                } else if let Some(other) = &args.against_binary {
+                    one.theirs.push(Broker::found_other(cluster, other)?.measure(cluster, one.work, args.seconds)?);
+                }
             }
             // RabbitMQ takes minutes for one round of these, and longer for the 10,000 queues of the other loads.
             if round == 0 && matches!(one.work.load, Load::Agents(_)) {
@@ -313,10 +322,13 @@ fn start_rabbitmq(cluster: &Cluster, args: &BenchArgs) -> Result<Option<RabbitMq
 }
 
 impl Broker {
-    /// Founds the own cluster anew.
+    /// Founds the own cluster anew, and waits until it is at rest.
     fn found(cluster: &Cluster, binary: &Path, has_tls: bool) -> Result<Self> {
         cluster.clean()?;
         if has_tls { cluster.up_secure(binary) } else { cluster.up(binary) }?;
+        // Otherwise the kernel writes the copy of the binary half a minute later, during the first loads.
+        File::open(cluster.spec().binary())?.sync_all()?;
+        leaders::wait_until_spread(&cluster.spec().node(1).http)?;
         let mut pids = Vec::new();
         for number in 1..=NODES {
             pids.extend(cluster.pid(number)?);

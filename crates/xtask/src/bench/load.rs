@@ -18,7 +18,7 @@ const FEW_QUEUES: &str = "declare --connections 1 --count 100";
 /// The clients that lose their node.
 const SUBSCRIBERS: &str = "subscribe --count 10k --concurrency 500";
 /// How long a cluster gets to end what it has begun before it counts as idle: leaders move after five seconds.
-const SETTLING: Duration = Duration::from_secs(8);
+pub(super) const SETTLING: Duration = Duration::from_secs(8);
 
 /// A load generator and the broker that it works on.
 pub(super) struct Generator<'a> {
