@@ -8,7 +8,7 @@ use super::{
 /// The curves of each broker: the name, the figure and the dashes of the line.
 const CURVES: [(&str, Figure, &str); 2] = [("p50", |o| o.p50_ms, "none"), ("p99", |o| o.p99_ms, "5 4")];
 
-/// Returns the plot of all loads with a given rate, as SVG. `comparison` names the two brokers.
+/// Returns the plot of one publisher and one consumer at given rates, as SVG. `comparison` names the two brokers.
 pub(super) fn draw(series: &[Series], comparison: &str) -> String {
     let mut svg = vec![
         r#"<svg xmlns="http://www.w3.org/2000/svg" width="800" height="440" font-family="sans-serif" font-size="13">

@@ -17,6 +17,15 @@ use crate::{cluster::Cluster, process::KillOnDrop, shell};
 const FEW_QUEUES: &str = "declare --connections 1 --count 100";
 /// The clients that lose their node.
 const SUBSCRIBERS: &str = "subscribe --count 10k --concurrency 500";
+/// Queues that are led where they are consumed, each with one publisher, and an ack for every message.
+const MANY: &str = "--queues 200 --publishers 200 --consumers 200 --rate 5 --random-times --spread-queues \
+                    --confirm-window 100 --prefetch 100 --ack-every 1";
+/// The queues of a backlog. The drain needs the number of publishers too, to check their messages.
+const BACKLOG: &str = "run --queues 8 --publishers 8 --consumers 8 --prefetch 1 --ack-every 1";
+/// The messages of a backlog for each second that other loads run: about what a small machine drains in that time.
+const BACKLOG_PER_SECOND: u64 = 4000;
+/// How long a backlog waits for its consumers. Quorate keeps written entries in memory for up to ten seconds.
+const BACKLOG_AGE: Duration = Duration::from_secs(11);
 /// How long a cluster gets to end what it has begun before it counts as idle: leaders move after five seconds.
 pub(super) const SETTLING: Duration = Duration::from_secs(8);
 
@@ -42,6 +51,12 @@ impl Generator<'_> {
             Load::Stream(arguments) => {
                 Outcome::of_pass(&self.report(&format!("stream {arguments}{}", self.pids()), uris)?, "")
             }
+            Load::Rpc => {
+                let arguments = format!("rpc --seconds {}{}{}", self.seconds, warmup(self.seconds), self.pids());
+                Outcome::of_pass(&self.report(&arguments, uris)?, "")
+            }
+            Load::Many => self.run_at(&format!("{MANY} --consumer-uri {uris}"), self.seconds, &crossed(uris)),
+            Load::Backlog => self.backlog(),
             Load::Declare => Outcome::of_pass(&self.report(FEW_QUEUES, uris)?, "/declare"),
             Load::Delete => Outcome::of_pass(&self.report(FEW_QUEUES, uris)?, "/delete"),
             Load::DeclareAgain => {
@@ -57,11 +72,23 @@ impl Generator<'_> {
     }
 
     fn run(&self, arguments: &str, seconds: u32) -> Result<Outcome> {
-        let pids = self.pids();
-        let warmup = if seconds <= 2 { " --warmup 0" } else { "" };
+        self.run_at(arguments, seconds, &self.broker.uris)
+    }
+
+    fn run_at(&self, arguments: &str, seconds: u32, uris: &str) -> Result<Outcome> {
+        let (pids, warmup) = (self.pids(), warmup(seconds));
         let before = Usage::of(self.broker)?;
-        let report = self.report(&format!("run --seconds {seconds} {arguments}{warmup}{pids}"), &self.broker.uris)?;
+        let report = self.report(&format!("run --seconds {seconds} {arguments}{warmup}{pids}"), uris)?;
         Outcome::read(&report, &Usage::of(self.broker)?.since(&before))
+    }
+
+    /// Measures the drain alone. All clients use the first node, which leads the queues.
+    fn backlog(&self) -> Result<Outcome> {
+        let first = self.broker.uris.split(',').next().unwrap_or_default();
+        let messages = BACKLOG_PER_SECOND * u64::from(self.seconds);
+        self.report(&format!("{BACKLOG} --fill --messages {messages}"), first)?;
+        thread::sleep(BACKLOG_AGE);
+        Outcome::read(&self.report(&format!("{BACKLOG} --drain{}", self.pids()), first)?, &Usage::default())
     }
 
     fn pids(&self) -> String {
@@ -112,5 +139,32 @@ impl Generator<'_> {
         }
         perf.arg("perf").args(arguments.split_whitespace()).args(["--uri", uris]);
         perf
+    }
+}
+
+/// Returns the option that leaves out the warm-up of a run that is too short for one.
+fn warmup(seconds: u32) -> &'static str {
+    if seconds <= 2 { " --warmup 0" } else { "" }
+}
+
+/// Returns a list for publishers that pairs each node equally often with each node of the consumers' list `uris`. With one list for
+/// both, every publisher would be on the node of its queue.
+fn crossed(uris: &str) -> String {
+    let nodes: Vec<&str> = uris.split(',').collect();
+    nodes.iter().flat_map(|node| vec![*node; nodes.len()]).collect::<Vec<_>>().join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn publishers_meet_consumers_on_every_pair_of_nodes() {
+        let publishers = crossed("a,b,c");
+        let pairs: Vec<_> = publishers.split(',').zip(["a", "b", "c"].into_iter().cycle()).collect();
+        assert_eq!((pairs.len(), BTreeSet::from_iter(&pairs).len()), (9, 9));
+        assert_eq!(crossed("a"), "a");
     }
 }

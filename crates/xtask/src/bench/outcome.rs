@@ -25,7 +25,7 @@ pub(super) struct Outcome {
     pub(super) memory_mib: Option<f64>,
     /// How often the threads of the busiest node were woken. Unit: per second.
     pub(super) wakes: Option<f64>,
-    /// CPU time of all nodes per message. Unit: microseconds.
+    /// CPU time of all nodes per message, or per call. Unit: microseconds.
     pub(super) cpu_us: Option<f64>,
     /// Cores that all nodes kept busy.
     pub(super) cores: Option<f64>,
@@ -72,6 +72,7 @@ struct Latency {
 #[derive(Deserialize)]
 struct Pass {
     cpu_us: Option<f64>,
+    cores: Option<f64>,
     per_second: f64,
     latency: Option<Latency>,
 }
@@ -101,12 +102,12 @@ impl Outcome {
         })
     }
 
-    /// Makes an outcome from the part of a report on queues or connections that a JSON pointer names.
+    /// Makes an outcome from the part of a report on queues, connections or calls that a JSON pointer names.
     pub(super) fn of_pass(report: &[u8], pointer: &str) -> Result<Self> {
         let report: serde_json::Value = serde_json::from_slice(report)?;
         let pass = report.pointer(pointer).and_then(|pass| Pass::deserialize(pass).ok());
         let pass = pass.context("the load generator's report has another form")?;
-        Ok(Outcome { cpu_us: pass.cpu_us, ..Outcome::timed(pass.per_second, pass.latency.as_ref()) })
+        Ok(Outcome { cpu_us: pass.cpu_us, cores: pass.cores, ..Outcome::timed(pass.per_second, pass.latency.as_ref()) })
     }
 
     /// Adds the cores that were busy, and the CPU time per message that follows from them.

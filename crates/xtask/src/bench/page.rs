@@ -79,7 +79,7 @@ fn host(folder: &Path) -> Result<String> {
 /// Draws the ratio of the rates for each load that runs as fast as it can: a bar to the median, a line over all rounds.
 fn plot(series: &[Series], comparison: &str) -> String {
     let x = |ratio: f64| AXIS.0 + AXIS.1 * ratio.clamp(0.4, 100.0).log10();
-    let rows = series.iter().filter(|one| !one.work.is_paced());
+    let rows = series.iter().filter(|one| !one.work.has_given_rate());
     let rows: Vec<_> = rows.filter_map(|one| Some((one.work.name, one.ratios(|outcome| outcome.rate)?))).collect();
     let bottom = 44 + 24 * rows.len();
     let mut svg = vec![format!(

@@ -28,6 +28,12 @@ pub(super) enum Load {
     Part(f64),
     /// `quorate perf stream` with these arguments.
     Stream(&'static str),
+    /// One call at a time, with the caller and the server on different nodes.
+    Rpc,
+    /// Many queues with few messages each, at random times. Its figure is the CPU time per message.
+    Many,
+    /// Several queues are filled in bulk, and later drained at once with prefetch 1.
+    Backlog,
     /// One client declares new queues, one after the other.
     Declare,
     /// One client declares queues that are there.
@@ -44,6 +50,11 @@ pub(super) enum Load {
 
 impl Work {
     /// Returns whether the rate is given, not measured.
+    pub(super) fn has_given_rate(&self) -> bool {
+        self.is_paced() || matches!(self.load, Load::Many)
+    }
+
+    /// Returns whether the load is one publisher and one consumer at a given rate.
     pub(super) fn is_paced(&self) -> bool {
         matches!(self.load, Load::Part(_)) || matches!(self.load, Load::Run(arguments) if arguments.contains("--rate"))
     }
@@ -68,7 +79,7 @@ pub(super) const fn run(name: &'static str, arguments: &'static str) -> Work {
 }
 
 /// All standard loads. The first takes a new cluster past its first log files; those that leave a disk with much to tidy come late.
-pub(super) static WORKS: [Work; 27] = [
+pub(super) static WORKS: [Work; 30] = [
     Work { references: &[Reference::Nats { window: 1000 }], ..run("1 + 1, 1 KiB", "--size 1024") },
     run("AMQP 1.0, 1 KiB", "--size 1024 --protocol amqp10"),
     run("1 + 1, 1 KiB, 1,000/s", "--size 1024 --rate 1000"),
@@ -79,6 +90,8 @@ pub(super) static WORKS: [Work; 27] = [
         ..run("1 + 1, 1 KiB, one at a time", "--size 1024 --confirm-window 1")
     },
     run("drain with prefetch 1", "--messages 3000 --fill --drain --prefetch 1 --ack-every 1"),
+    work("rpc: one call at a time", Load::Rpc),
+    work("many: 200 queues at 5/s", Load::Many),
     work("declare a new queue", Load::Declare),
     work("declare a queue that is there", Load::DeclareAgain),
     work("delete a queue", Load::Delete),
@@ -90,6 +103,7 @@ pub(super) static WORKS: [Work; 27] = [
     run("4 + 4 on 4 queues, 1 KiB", "--publishers 4 --consumers 4 --queues 4 --size 1024"),
     run("1 + 1, 16 B", "--size 16"),
     run("1 + 1, 16 KiB", "--size 16k"),
+    work("backlog: 8 queues, prefetch 1", Load::Backlog),
     work("stream, 1 reader", Load::Stream("--readers 1 --messages 400000")),
     work("stream, 10 readers", Load::Stream("--readers 10 --messages 200000")),
     work("stream, 1,000 readers", Load::Stream("--readers 1000 --messages 3000")),
