@@ -95,6 +95,9 @@ pub struct BenchArgs {
     /// Needs 3.2 KB of disk for each message, and 8 GB more
     #[arg(long, conflicts_with_all = ["against", "tls", "asked", "senders"], value_name = "MESSAGES", num_args = 0..=1, default_missing_value = "10000000")]
     replay: Option<NonZeroU32>,
+    /// Give Quorate's nodes the workers and groups that they would have with this many cores: 7 and 24 with 8
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..), conflicts_with_all = ["senders", "scrub", "replay", "mqtt"])]
+    cores: Option<u8>,
     /// How long each work runs, with two seconds of warm-up if it is longer than that
     #[arg(long, default_value_t = 10)]
     seconds: u32,
@@ -189,9 +192,10 @@ pub fn run(args: &BenchArgs) -> Result<()> {
     if args.senders {
         return senders::run(&root, &binary, args, &series.iter().map(|one| one.work).collect::<Vec<_>>());
     }
-    let cluster = Cluster::new(ClusterSpec::beside(&root, "bench", PORT_OFFSET));
+    let [cluster, other] = [("bench", PORT_OFFSET), ("bench-other", OTHER_PORT_OFFSET)].map(|(name, offset)| {
+        Cluster::new(ClusterSpec { cores: args.cores, ..ClusterSpec::beside(&root, name, offset) })
+    });
     let mut comparison = String::new();
-    let other = Cluster::new(ClusterSpec::beside(&root, "bench-other", OTHER_PORT_OFFSET));
     let result = compare(&cluster, &other, &binary, args, &mut series, &mut comparison)
         .and_then(|()| other.clean())
         .and_then(|()| measure_alone(&cluster, &binary, args, &mut series));
@@ -289,6 +293,7 @@ fn take_turns(
 fn measure_alone(cluster: &Cluster, binary: &Path, args: &BenchArgs, series: &mut [Series]) -> Result<()> {
     for one in series.iter_mut().filter(|one| one.work.needs_cluster()) {
         println!("\n{}", one.work.name);
+        let cluster = &Cluster::new(ClusterSpec { cores: one.work.cores.or(args.cores), ..cluster.spec().clone() });
         for round in 0..args.rounds {
             for is_ours in [round.is_multiple_of(2), !round.is_multiple_of(2)] {
                 if is_ours {

@@ -8,6 +8,8 @@ pub(super) struct Work {
     pub(super) name: &'static str,
     pub(super) load: Load,
     pub(super) references: &'static [Reference],
+    /// Runs the load on a cluster with the defaults of this many cores.
+    pub(super) cores: Option<u8>,
 }
 
 /// The same load on something that is no AMQP broker.
@@ -66,12 +68,12 @@ impl Work {
 
     /// Returns whether the load needs a new cluster of its own.
     pub(super) fn needs_cluster(&self) -> bool {
-        matches!(self.load, Load::Idle | Load::Return | Load::Agents(_))
+        self.cores.is_some() || matches!(self.load, Load::Idle | Load::Return | Load::Agents(_))
     }
 }
 
 const fn work(name: &'static str, load: Load) -> Work {
-    Work { name, load, references: &[] }
+    Work { name, load, references: &[], cores: None }
 }
 
 pub(super) const fn run(name: &'static str, arguments: &'static str) -> Work {
@@ -79,7 +81,7 @@ pub(super) const fn run(name: &'static str, arguments: &'static str) -> Work {
 }
 
 /// All standard loads. The first takes a new cluster past its first log files; those that leave a disk with much to tidy come late.
-pub(super) static WORKS: [Work; 30] = [
+pub(super) static WORKS: [Work; 31] = [
     Work { references: &[Reference::Nats { window: 1000 }], ..run("1 + 1, 1 KiB", "--size 1024") },
     run("AMQP 1.0, 1 KiB", "--size 1024 --protocol amqp10"),
     run("1 + 1, 1 KiB, 1,000/s", "--size 1024 --rate 1000"),
@@ -109,6 +111,7 @@ pub(super) static WORKS: [Work; 30] = [
     work("stream, 1,000 readers", Load::Stream("--readers 1000 --messages 3000")),
     run("1 + 1, 1 MiB", "--size 1M --confirm-window 16 --prefetch 16 --ack-every 1"),
     run("20 + 4, 8 MiB", "--publishers 20 --consumers 4 --size 8M --confirm-window 1 --prefetch 4 --ack-every 1"),
+    Work { cores: Some(8), ..work("many: with the defaults of 8 cores", Load::Many) },
     work("idle: 10,000 queues, 1,000 connections", Load::Idle),
     work("10,000 clients return after a kill", Load::Return),
     work("2,000 agents return: transient", Load::Agents("")),

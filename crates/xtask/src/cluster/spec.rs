@@ -28,6 +28,8 @@ const OPTIONAL_PORTS: [(&str, usize, bool); 5] = [
     ("stomps", 61622, true),
     ("zeromq", 5554, false),
 ];
+/// By default, each founding node adds one group for each of its cores, within these bounds (`cluster.shards`).
+const GROUPS_PER_NODE: (usize, usize) = (2, 8);
 /// The offset of the cluster of `cargo xtask bench`.
 pub(crate) const BENCH_PORT_OFFSET: u16 = 3000;
 
@@ -46,6 +48,8 @@ pub struct ClusterSpec {
     pub has_stream_ports: bool,
     /// Gives the nodes ports for MQTT, STOMP and ZeroMQ. Nodes of earlier releases do not start with them.
     pub has_all_protocols: bool,
+    /// Gives the nodes the workers and groups that they would choose with this many cores, instead of this machine's.
+    pub cores: Option<u8>,
 }
 
 /// One node's folder, name and addresses (`host:port`).
@@ -73,6 +77,7 @@ impl ClusterSpec {
             settings: String::new(),
             has_stream_ports: false,
             has_all_protocols: false,
+            cores: None,
         }
     }
 
@@ -183,8 +188,9 @@ impl ClusterSpec {
             .collect::<String>();
         let stream = listener("stream", self.stream_port(number).map(|port| format!("127.0.0.1:{port}")));
         let listen = stream + listen;
+        let [threads, shards] = self.cores.map(sized_for).unwrap_or_default();
         format!(
-            "[node]\nname = {:?}\ndata_dir = {:?}\n\n[listen]\namqp = {:?}\nhttp = {:?}\npeer = {:?}\n{listen}\n[cluster]\nname = {:?}\nnodes = [\n{peers}]\n{sections}{}",
+            "[node]\nname = {:?}\ndata_dir = {:?}\n{threads}\n[listen]\namqp = {:?}\nhttp = {:?}\npeer = {:?}\n{listen}\n[cluster]\nname = {:?}\n{shards}nodes = [\n{peers}]\n{sections}{}",
             node.name,
             node.data_dir().to_string_lossy(),
             node.amqp,
@@ -194,6 +200,12 @@ impl ClusterSpec {
             self.settings,
         )
     }
+}
+
+/// Returns the lines of `[node]` and of `[cluster]` with the defaults of a node that has this many cores.
+fn sized_for(cores: u8) -> [String; 2] {
+    let shards = NODES * usize::from(cores).clamp(GROUPS_PER_NODE.0, GROUPS_PER_NODE.1);
+    [format!("threads = {}\n", cores.saturating_sub(1).max(1)), format!("shards = {shards}\n")]
 }
 
 /// Returns the line of `[listen]` for an address, if there is one.
@@ -251,6 +263,15 @@ mod tests {
         let spec = ClusterSpec { has_all_protocols: true, ..ClusterSpec::standard(Path::new("/x")) };
         assert!(spec.config(1).contains("mqtt = \"127.0.0.1:1883\"\nstomp = "));
         assert!(spec.secure_config(3).contains("mqtts = \"127.0.0.1:8885\"\n"));
+    }
+
+    #[test]
+    fn nodes_can_have_the_defaults_of_another_number_of_cores() {
+        for (cores, threads, shards) in [(1, 1, 6), (8, 7, 24), (64, 63, 24)] {
+            let config = ClusterSpec { cores: Some(cores), ..ClusterSpec::standard(Path::new("/x")) }.config(1);
+            assert!(config.contains(&format!("/data\"\nthreads = {threads}\n\n[listen]")), "{config}");
+            assert!(config.contains(&format!("[cluster]\nname = \"local\"\nshards = {shards}\n")), "{config}");
+        }
     }
 
     #[test]
