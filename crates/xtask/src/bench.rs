@@ -18,6 +18,7 @@ mod references;
 mod replay;
 mod scrub;
 mod senders;
+mod summary;
 mod table;
 mod usage;
 mod work;
@@ -202,6 +203,9 @@ pub fn run(args: &BenchArgs) -> Result<()> {
     other.clean()?;
     end(&cluster, &result)?;
     // What was measured before a failure is still worth seeing.
+    if let Some(summary) = summary::render(&series, &comparison) {
+        print!("\n{summary}");
+    }
     println!("\n{}", table::render(&series, &comparison));
     result?;
     if args.write { page::write(&root, &series, &comparison) } else { Ok(()) }

@@ -12,7 +12,7 @@ use std::{
 
 use anyhow::{Context, Result};
 
-use super::{Series, latency_plot, outcome::Spread, table};
+use super::{Series, latency_plot, outcome::Spread, summary, table};
 use crate::shell;
 
 const PAGE: &str = "docs/reference/performance.md";
@@ -20,10 +20,13 @@ const PLOT: &str = "docs/images/performance.svg";
 const LATENCY_PLOT: &str = "docs/images/latency.svg";
 /// The lines between which the page has the figures.
 const MARKS: [&str; 2] = ["<!-- figures: written by cargo xtask bench --write -->\n", "<!-- end of figures -->\n"];
+/// The same for the summary, with which it opens.
+const SUMMARY_MARKS: [&str; 2] =
+    ["<!-- summary: written by cargo xtask bench --write -->\n", "<!-- end of summary -->\n"];
 /// Where a ratio of 1 lies in the plot, and how far from it one of 10. Unit: pixels.
 const AXIS: (f64, f64) = (340.0, 200.0);
 
-/// Replaces the figures of the page and the plots.
+/// Replaces the summary and the figures of the page, and the plots.
 pub(super) fn write(root: &Path, series: &[Series], comparison: &str) -> Result<()> {
     let quoted = |word: String| if word.contains(' ') { format!("'{word}'") } else { word };
     let words: Vec<String> = env::args().skip(1).map(|word| quoted(without_login(&word))).collect();
@@ -37,7 +40,8 @@ pub(super) fn write(root: &Path, series: &[Series], comparison: &str) -> Result<
         table::render(series, comparison),
     );
     let page = fs::read_to_string(root.join(PAGE)).with_context(|| format!("cannot read {PAGE}"))?;
-    let page = replace(&page, &figures).with_context(|| format!("{PAGE} lacks the lines {MARKS:?}"))?;
+    let summary = summary::render(series, comparison).map(|table| format!("\n{table}\n")).unwrap_or_default();
+    let page = replace(&replace(&page, SUMMARY_MARKS, &summary)?, MARKS, &figures)?;
     fs::write(root.join(PAGE), page)?;
     fs::write(root.join(PLOT), plot(series, comparison))?;
     fs::write(root.join(LATENCY_PLOT), latency_plot::draw(series, comparison))?;
@@ -52,9 +56,10 @@ fn without_login(word: &str) -> String {
         .map_or_else(|| word.to_owned(), |(flag, _)| format!("{flag}URI"))
 }
 
-fn replace(page: &str, figures: &str) -> Option<String> {
-    let (before, rest) = page.split_once(MARKS[0])?;
-    Some([before, MARKS[0], figures, MARKS[1], rest.split_once(MARKS[1])?.1].concat())
+fn replace(page: &str, marks: [&str; 2], text: &str) -> Result<String> {
+    let parts = page.split_once(marks[0]).and_then(|(before, rest)| Some((before, rest.split_once(marks[1])?.1)));
+    let (before, after) = parts.with_context(|| format!("{PAGE} lacks the lines {marks:?}"))?;
+    Ok([before, marks[0], text, marks[1], after].concat())
 }
 
 /// Describes the processor, and the disk of a folder.
@@ -110,8 +115,16 @@ mod tests {
     #[test]
     fn only_the_figures_of_the_page_are_replaced() {
         let page = |figures: &str| ["text\n", MARKS[0], figures, MARKS[1], "more\n"].concat();
-        assert_eq!(replace(&page("old\n"), "new\n"), Some(page("new\n")));
-        assert_eq!(replace("text\n", "new\n"), None);
+        assert_eq!(replace(&page("old\n"), MARKS, "new\n").unwrap(), page("new\n"));
+        assert!(replace(&page("old\n"), SUMMARY_MARKS, "new\n").is_err());
+    }
+
+    #[test]
+    fn the_page_has_a_place_for_the_summary_and_for_the_figures() {
+        let page = fs::read_to_string(crate::paths::root().unwrap().join(PAGE)).unwrap();
+        for marks in [SUMMARY_MARKS, MARKS] {
+            replace(&page, marks, "").unwrap();
+        }
     }
 
     #[test]
