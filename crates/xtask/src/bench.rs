@@ -20,6 +20,7 @@ mod scrub;
 mod senders;
 mod summary;
 mod table;
+mod training;
 mod usage;
 mod work;
 
@@ -33,6 +34,7 @@ use std::{
 
 use anyhow::{Result, ensure};
 
+pub(crate) use self::training::train;
 use self::{
     load::Generator,
     outcome::{Figure, Outcome, Spread},
@@ -68,8 +70,11 @@ pub struct BenchArgs {
     /// Measure the build that users get, which takes long to compile, instead of that of the local cluster
     #[arg(long)]
     dist: bool,
+    /// Measure the build that users get, with profile-guided optimisation; implies --dist
+    #[arg(long)]
+    pgo: bool,
     /// Measure this binary, and build nothing
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["dist", "write"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["dist", "pgo", "write"])]
     binary: Option<PathBuf>,
     /// Measure MQTT: the rate at `QoS` 1 in rounds, and once each `idle` connections and `devices` that lose their node
     #[arg(long, conflicts_with_all = ["against_binary", "against_pids", "tls", "asked", "senders", "replay", "write"])]
@@ -171,7 +176,7 @@ pub fn run(args: &BenchArgs) -> Result<()> {
     let root = paths::root()?;
     let binary = match &args.binary {
         Some(binary) => std::path::absolute(binary)?,
-        None if args.dist || args.write => image::static_binary(&root, env::consts::ARCH)?,
+        None if args.dist || args.pgo || args.write => image::static_binary(&root, env::consts::ARCH, args.pgo)?,
         None => cargo::build_broker(&root)?,
     };
     if args.mqtt {

@@ -10,7 +10,11 @@ use std::{
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::{cargo, install, paths, rocksdb, shell};
+use crate::{
+    cargo, install, paths,
+    pgo::{self, Rustflag},
+    rocksdb, shell,
+};
 
 /// The linker that makes a program static although crates ask for shared libraries: it gives the compiler all arguments
 /// but that one.
@@ -32,6 +36,9 @@ pub struct ImageArgs {
     /// The processor, as in `uname -m`: x86_64 or aarch64
     #[arg(long, value_name = "PROCESSOR", default_value = env::consts::ARCH)]
     arch: String,
+    /// Optimise with a profile: build twice, and train the first build on a local cluster. Needs llvm-profdata
+    #[arg(long)]
+    pgo: bool,
     /// Where to write the image; by default target/image
     #[arg(long, value_name = "FOLDER")]
     to: Option<PathBuf>,
@@ -44,17 +51,23 @@ pub struct ImageArgs {
 pub fn run(args: &ImageArgs) -> Result<()> {
     let root = paths::root()?;
     let folder = args.to.clone().unwrap_or_else(|| root.join("target/image"));
-    let binary = static_binary(&root, &args.arch)?;
+    let binary = static_binary(&root, &args.arch, args.pgo)?;
     let mut command = packaging(&root, "image", &binary, &folder)?;
     shell::run(command.args(["--name", &args.name, "--arch", &args.arch]))
 }
 
 /// Builds the broker for a processor as a program that needs no library of the system it runs on; returns the path of a
-/// copy without symbols. They are beside it in `quorate.debug`.
+/// copy without symbols. They are beside it in `quorate.debug`. `has_pgo` asks for profile-guided optimisation, which is
+/// skipped with a message where this machine cannot do it.
 ///
 /// # Errors
-/// When the build fails, or this machine cannot build for that processor.
-pub fn static_binary(root: &Path, arch: &str) -> Result<PathBuf> {
+/// When the build or the training fails, or this machine cannot build for that processor.
+pub fn static_binary(root: &Path, arch: &str, has_pgo: bool) -> Result<PathBuf> {
+    if has_pgo { pgo::build(root, arch, |flag| build_static(root, arch, flag)) } else { build_static(root, arch, None) }
+}
+
+/// Does the build of [`static_binary`] once, with one more flag for all crates of the broker.
+fn build_static(root: &Path, arch: &str, flag: Option<&Rustflag>) -> Result<PathBuf> {
     let is_foreign = arch != env::consts::ARCH;
     if is_foreign {
         install_compilers(arch)?;
@@ -68,11 +81,16 @@ pub fn static_binary(root: &Path, arch: &str) -> Result<PathBuf> {
     let linker = format!("linker={}", linker.display());
     let triple = format!("{arch}-unknown-linux-gnu");
     let mut args = vec!["rustc", "--profile", "dist", "--locked", "--package", cargo::BROKER, "--bin", cargo::BROKER];
-    if is_foreign {
+    // With a named target, cargo keeps the flag away from build scripts and macros.
+    let names_target = is_foreign || flag.is_some();
+    if names_target {
         args.extend(["--target", &triple]);
     }
-    args.extend(["--", "-C", "target-feature=+crt-static", "-C", &linker, "-C", "linker-flavor=gcc"]);
     let mut build = cargo::command(root, &args)?;
+    if let Some(flag) = flag {
+        flag.add_to(&mut build, &triple);
+    }
+    build.args(["--", "-C", "target-feature=+crt-static", "-C", &linker, "-C", "linker-flavor=gcc"]);
     if is_foreign {
         rocksdb::link_for(root, &mut build, arch)?;
         build.env("LINKED_BY", format!("{arch}-linux-gnu-gcc"));
@@ -84,7 +102,7 @@ pub fn static_binary(root: &Path, arch: &str) -> Result<PathBuf> {
     shell::run(&mut build)?;
     // Cargo has put it where the next build puts one that is not static.
     let (built, binary) = (folder.join("built"), folder.join(cargo::BROKER));
-    let made = paths::target()?.join(if is_foreign { &triple } else { "" }).join("dist").join(cargo::BROKER);
+    let made = paths::target()?.join(if names_target { &triple } else { "" }).join("dist").join(cargo::BROKER);
     fs::copy(&made, &built).with_context(|| format!("cannot copy {}", made.display()))?;
     if names_a_loader(&fs::read(&built)?) {
         bail!("another build has replaced the static binary; try again");

@@ -24,6 +24,7 @@ pub mod openstack;
 pub mod package;
 pub mod page;
 pub mod paths;
+mod pgo;
 pub mod process;
 pub mod python;
 pub mod rabbitmq;

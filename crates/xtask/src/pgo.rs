@@ -1,0 +1,95 @@
+//! Profile-guided optimisation: builds the broker with counters, trains it, and builds it again with the counts.
+//!
+//! The counts differ between runs, so two such builds of one commit differ too. Only Rust is covered: RocksDB and jemalloc are compiled
+//! as without a profile.
+
+mod profdata;
+mod rustflag;
+
+use std::{
+    env, fs,
+    io::ErrorKind,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use anyhow::{Context, Result, ensure};
+
+pub(crate) use self::rustflag::Rustflag;
+use crate::{bench, shell};
+
+/// Builds the broker for a CPU architecture with a profile of its own training, and returns its path. `build` compiles it with one
+/// more flag for all crates. If no profile can be made on this machine, the reason is printed, and the broker is built without one.
+pub(crate) fn build(root: &Path, arch: &str, build: impl Fn(Option<&Rustflag>) -> Result<PathBuf>) -> Result<PathBuf> {
+    let profdata = match tool(root, arch) {
+        Ok(profdata) => profdata,
+        Err(why) => {
+            println!("skipped - profile-guided optimisation: {why:#}");
+            return build(None);
+        }
+    };
+    let folder = root.join("target/pgo");
+    let (raw, merged) = (folder.join("raw"), folder.join("merged.profdata"));
+    println!("building the broker with counters");
+    // Each process replaces `%p` by its id, and so has a folder of its own.
+    let counting = build(Some(&Rustflag::with_path("profile-generate", &raw.join("%p"))?))?;
+    // A process adds its counts to a file that an earlier one with the same id has left.
+    match fs::remove_dir_all(&raw) {
+        Err(error) if error.kind() == ErrorKind::NotFound => {}
+        removed => removed.with_context(|| format!("cannot remove {}", raw.display()))?,
+    }
+    let nodes = bench::train(root, &counting);
+    // It has the path of the broker that is shipped, and must not stay there if a step fails.
+    fs::remove_file(&counting).context("cannot remove the broker with counters")?;
+    check_profiles(&raw, &nodes.context("the training for --pgo has failed")?)?;
+    // The load generator's counts are merged too: it is the same binary, and code without counts is optimised for size.
+    shell::quiet(Command::new(profdata).args(["merge", "--output"]).arg(&merged).arg(&raw))?;
+    println!("building the broker with {}", merged.display());
+    build(Some(&Rustflag::with_path("profile-use", &merged)?))
+}
+
+/// Returns the program that merges the counts, or the reason why this machine cannot make a profile.
+fn tool(root: &Path, arch: &str) -> Result<PathBuf> {
+    ensure!(arch == env::consts::ARCH, "a broker for {arch} cannot be trained on {}", env::consts::ARCH);
+    profdata::find(root)
+}
+
+/// Checks that each of these processes has written its counts, which it does when it exits normally. Without this, a profile of the
+/// load generator alone would mark the whole broker as rarely run.
+fn check_profiles(folder: &Path, pids: &[u32]) -> Result<()> {
+    for pid in pids {
+        let mut files = fs::read_dir(folder.join(pid.to_string())).into_iter().flatten().flatten();
+        ensure!(
+            files.any(|file| file.metadata().is_ok_and(|metadata| metadata.len() > 0)),
+            "the node with process id {pid} has left no counts in {}: it was killed, or LLVM_PROFILE_FILE is set",
+            folder.display()
+        );
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_node_must_have_written_its_counts() {
+        let folder = tempfile::tempdir().unwrap();
+        for (pid, counts) in [(41, "counts"), (42, "counts"), (43, "")] {
+            let own = folder.path().join(pid.to_string());
+            fs::create_dir(&own).unwrap();
+            fs::write(own.join("default_987_0.profraw"), counts).unwrap();
+        }
+        check_profiles(folder.path(), &[41, 42]).unwrap();
+        for pid in [43, 44] {
+            let error = check_profiles(folder.path(), &[41, pid]).unwrap_err().to_string();
+            assert!(error.contains(&format!("process id {pid} ")), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_broker_for_another_cpu_is_built_once_and_without_a_profile() {
+        let built = build(Path::new("/nowhere"), "another", |flag| Ok(PathBuf::from(format!("{flag:?}"))));
+        assert_eq!(built.unwrap(), Path::new("None"));
+    }
+}
