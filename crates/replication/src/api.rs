@@ -29,8 +29,19 @@ pub trait Groups: Send + Sync + 'static {
     /// and may count what is submitted while it waits.
     fn submit(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>, blob: Blob);
 
+    /// Does as [`Groups::submit`] for acks and credit whose answers are not urgent. While their queues have no ready messages,
+    /// they wait up to 50 ms for other commands, with which they share a log entry.
+    fn submit_acks(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>) {
+        self.submit(group, session, token, commands, Blob::default());
+    }
+
     /// Returns whether this node leads the given shard group now. It is a hint for placing a queue near its declarer.
     fn is_leader(&self, group: GroupId) -> bool;
+
+    /// Returns whether this node leads the group, and would also with all nodes up.
+    fn is_preferred_leader(&self, group: GroupId) -> bool {
+        self.is_leader(group)
+    }
 
     /// Returns the group that has the queue with this [address](metadata::Queue::address) now, as far as this node knows.
     fn group_of(&self, address: GroupId, _queue: QueueId) -> GroupId {

@@ -72,7 +72,8 @@ pub fn message(kind: Kind) -> Option<p::Message> {
         }
         Kind::Submit(submit) => {
             let blob = Blob::from_bytes(submit.blob).ok()?;
-            return Some(wire::submit(types::GroupId(submit.group), submit.chunk, blob.as_bytes().clone()));
+            let queues: Vec<_> = submit.deferrable_in.into_iter().map(types::QueueId).collect();
+            return Some(wire::submit(types::GroupId(submit.group), submit.chunk, blob.as_bytes().clone(), &queues));
         }
         Kind::Replies(replies) => {
             let (group, answers) = wire::replies_from(replies).ok()?;

@@ -111,7 +111,12 @@ fn messages() -> Vec<Kind> {
         Kind::VoteReply(p::VoteReply { seq: 6, vote, granted: true, last: at, failed: true }),
         Kind::Transfer(p::TransferRequest { group: 4, seq: 6, from: vote, to: 3, last: at }),
         Kind::TransferReply(p::TransferReply { seq: 6, result: 2, actual_vote: vote, actual_log: at }),
-        Kind::Submit(p::Submit { group: 4, chunk: Bytes::from_static(b"chunk"), blob: blob().as_bytes().clone() }),
+        Kind::Submit(p::Submit {
+            group: 4,
+            chunk: Bytes::from_static(b"chunk"),
+            blob: blob().as_bytes().clone(),
+            deferrable_in: Vec::new(),
+        }),
         Kind::Leader(p::Leader { group: 4, term: 7 }),
         Kind::Applied(p::Applied { index: 99 }),
         Kind::Alarms(p::Alarms { memory: true, disk: true }),
@@ -144,6 +149,13 @@ fn messages_between_nodes_are_written_and_read_as_ever() {
     let Some(Kind::Replies(replies)) = p::Message::decode(kept).unwrap().kind else { panic!("another kind") };
     let (group, read) = wire::replies_from(replies).unwrap();
     assert_eq!((group, read.len()), (GroupId(4), 1));
+}
+
+#[test]
+fn a_submission_that_may_wait_is_written_as_ever() {
+    let submit = wire::submit(GroupId(4), Bytes::from_static(b"chunk"), Bytes::new(), &[types::QueueId(5)]);
+    let kept = golden("deferrable-submit.bin", &submit.encode_to_vec());
+    assert_eq!(p::Message::decode(kept).unwrap(), submit);
 }
 
 #[test]

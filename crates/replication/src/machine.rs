@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tokio::sync::Notify;
-use types::NodeId;
+use tokio::sync::{Notify, watch};
+use types::{NodeId, QueueId, Timestamp};
 
 use crate::{bodies::BodyStore, raft_types::Batch};
 
@@ -29,6 +29,26 @@ pub(crate) struct Encoded {
 
 /// A state that no later entry changes. Calling it encodes the state, which may take long.
 pub(crate) type Frozen = Box<dyn FnOnce() -> Encoded + Send + Sync>;
+
+/// The index of the last entry that all followers should get and apply within milliseconds. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Urgency(watch::Sender<u64>);
+
+impl Urgency {
+    /// Makes the entries up to this index urgent.
+    pub(crate) fn raise_to(&self, index: u64) {
+        self.0.send_if_modified(|last| {
+            let is_later = index > *last;
+            *last = index.max(*last);
+            is_later
+        });
+    }
+
+    /// Returns a receiver of the index.
+    pub(crate) fn subscribe(&self) -> watch::Receiver<u64> {
+        self.0.subscribe()
+    }
+}
 
 /// A deterministic machine, together with the code that acts on its effects while this node leads.
 pub(crate) trait Machine: Send + 'static {
@@ -70,6 +90,16 @@ pub(crate) trait Machine: Send + 'static {
     /// Returns whether the blob of a log entry is still needed; `None` when the entry is not applied yet.
     fn is_referenced(&self, _index: u64) -> Option<bool> {
         Some(false)
+    }
+
+    /// Returns whether acks for a queue may wait until that time of the group: it has no ready messages, and no deadline comes first.
+    fn may_defer(&self, _queue: QueueId, _until: Timestamp) -> bool {
+        false
+    }
+
+    /// Returns how it marks urgent entries; `None` if all followers need every entry at once.
+    fn urgency(&self) -> Option<Urgency> {
+        None
     }
 
     /// Returns the message bodies, if the machine has any.

@@ -289,8 +289,20 @@ impl Groups for Replication {
         }
     }
 
+    fn submit_acks(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>) {
+        if group.local_node().is_some() {
+            self.submit(group, session, token, commands, Blob::default());
+        } else {
+            self.0.router.submit_acks(group, session, token, commands);
+        }
+    }
+
     fn is_leader(&self, group: GroupId) -> bool {
         self.0.shards.read().get(&group).is_some_and(|group| group.is_leader())
+    }
+
+    fn is_preferred_leader(&self, group: GroupId) -> bool {
+        self.is_leader(group) && self.0.members.preferred(group) == Some(self.0.identity.node)
     }
 
     fn group_of(&self, address: GroupId, queue: QueueId) -> GroupId {

@@ -20,4 +20,5 @@ pub(crate) mod settings;
 pub(crate) mod shard;
 pub(crate) mod spill;
 pub(crate) mod timeout_cache;
+mod traffic;
 pub(crate) mod trim;

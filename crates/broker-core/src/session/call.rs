@@ -48,6 +48,7 @@ impl Session {
             Call::Locate(held) => Some(consuming.locate(cx.shared, held)?),
             Call::State(call) => return self.state_call(cx, caller, call),
             Call::Barrier => {
+                endpoint.hurry_acks(cx.shared);
                 endpoint.send(cx, Response::Done(RequestKind::Barrier));
                 None
             }

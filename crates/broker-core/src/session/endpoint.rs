@@ -1,7 +1,10 @@
 //! What all parts of a channel share: who it is, whether its client still listens, and what is on its way to the
 //! groups.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use tokio::time::Instant;
 use types::{Blob, ConsumerKey, GroupId, SessionId, ShortStr};
@@ -144,6 +147,16 @@ impl Endpoint {
         token == self.last_publishes && !self.outbox.has_publishes()
     }
 
+    /// Has the acks so far committed without waiting for company. A chunk without commands takes along those that were submitted.
+    pub(crate) fn hurry_acks(&mut self, shared: &mut Shared) {
+        let groups: BTreeSet<GroupId> =
+            self.pending.values().filter(|chunk| chunk.may_wait).map(|chunk| chunk.group).collect();
+        for group in groups {
+            self.chunk(shared, group);
+        }
+        self.outbox.mark_awaited();
+    }
+
     /// Submits what was gathered.
     pub(crate) fn submit(&mut self, shared: &mut Shared) {
         for chunk in self.outbox.take() {
@@ -168,8 +181,15 @@ impl Endpoint {
         if !self.holding.is_empty() {
             chunk.pending.submitted_at = Some(Instant::now());
         }
+        let may_wait = chunk.only_has_acks();
+        chunk.pending.may_wait = may_wait;
         self.pending.insert(token, chunk.pending);
         self.outbox.recycle(chunk.blob);
-        shared.client.services.groups().submit(chunk.group, self.session, token, chunk.commands, blob);
+        let groups = shared.client.services.groups();
+        if may_wait {
+            groups.submit_acks(chunk.group, self.session, token, chunk.commands);
+        } else {
+            groups.submit(chunk.group, self.session, token, chunk.commands, blob);
+        }
     }
 }

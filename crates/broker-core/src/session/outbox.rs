@@ -7,7 +7,7 @@
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use queue::{Command, Enqueue, Provenance};
-use types::{BlobBuilder, GroupId, QueueId, RecordMeta, RecordParts, SeqRange};
+use types::{BlobBuilder, ConsumerKey, GroupId, QueueId, RecordMeta, RecordParts, SeqRange};
 
 use super::{
     pending::PendingChunk,
@@ -52,6 +52,8 @@ pub(crate) struct ChunkDraft {
     open_runs: OpenRuns,
     /// What the messages [cost](Command::cost) in their queues. Unit: bytes.
     pub(crate) publish_cost: usize,
+    /// Set if the client waits for its answers, whatever its commands are.
+    is_awaited: bool,
 }
 
 impl Outbox {
@@ -91,6 +93,13 @@ impl Outbox {
         self.chunks.len()
     }
 
+    /// Notes that the client waits for the answers to all that was gathered.
+    pub(crate) fn mark_awaited(&mut self) {
+        for chunk in &mut self.chunks {
+            chunk.is_awaited = true;
+        }
+    }
+
     /// Takes all chunks.
     pub(crate) fn take(&mut self) -> Vec<ChunkDraft> {
         std::mem::take(&mut self.chunks)
@@ -124,6 +133,7 @@ impl ChunkDraft {
             enqueue_at: None,
             open_runs: OpenRuns::default(),
             publish_cost: 0,
+            is_awaited: false,
         }
     }
 
@@ -224,6 +234,17 @@ impl ChunkDraft {
     /// Adds credit that a consumer is granted ahead of its client.
     pub(crate) fn reserve(&mut self, queue: QueueId, number: u32, up_to: u64) {
         self.commands.push(Command::Reserve { queue, number, up_to });
+    }
+
+    /// Returns whether it only has consumers' acks and credit, and no client waits for its answers.
+    pub(crate) fn only_has_acks(&self) -> bool {
+        let is_ack = |command: &Command| match command {
+            Command::Settle { number, .. } => *number != ConsumerKey::GET,
+            Command::Credit { .. } | Command::Reserve { .. } => true,
+            _ => false,
+        };
+        let is_awaited = self.is_awaited || self.pending.is_commit || !self.pending.expected.is_empty();
+        !is_awaited && self.commands.iter().all(is_ack)
     }
 
     /// Returns what the chunk will weigh in flight, besides its blob. Unit: bytes.

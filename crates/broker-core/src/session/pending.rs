@@ -41,6 +41,8 @@ pub(crate) struct PendingChunk {
     pub(crate) expected: Vec<(usize, u64)>,
     /// The positions of the commands that stop deliveries, each with the number of its consumer.
     pub(crate) stops: Vec<(usize, u32)>,
+    /// Set if it only has acks, which may wait for the group's next entry.
+    pub(crate) may_wait: bool,
     /// When it was submitted. Only sessions that consume measure their commits.
     pub(crate) submitted_at: Option<Instant>,
 }
@@ -90,6 +92,7 @@ impl PendingChunk {
             is_commit: false,
             expected: Vec::new(),
             stops: Vec::new(),
+            may_wait: false,
             submitted_at: None,
         }
     }

@@ -48,6 +48,8 @@ struct State {
     held: Vec<Submitted>,
     is_holding: bool,
     log: Vec<Submitted>,
+    /// Set if the last chunk may wait for another.
+    is_deferring: bool,
     metadata_is_down: bool,
     old_member: Option<String>,
     is_holding_metadata: bool,
@@ -212,6 +214,11 @@ impl Fake {
     /// They do.
     pub(crate) fn release_spread(&self) {
         self.state.lock().unspread = None;
+    }
+
+    /// Returns whether a real group would now wait for another chunk.
+    pub(crate) fn is_deferring(&self) -> bool {
+        self.state.lock().is_deferring
     }
 
     /// From now on chunks are kept instead of being applied.
@@ -505,12 +512,18 @@ impl Groups for Fake {
         let submitted = Submitted { group, session, token, commands, blob };
         let mut state = self.state.lock();
         state.log.push(submitted.clone());
+        state.is_deferring = false;
         if state.is_holding {
             state.held.push(submitted);
         } else {
             drop(state);
             self.apply(submitted);
         }
+    }
+
+    fn submit_acks(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>) {
+        self.submit(group, session, token, commands, Blob::default());
+        self.state.lock().is_deferring = true;
     }
 
     fn stored_bytes(&self, group: GroupId, after: Option<QueueId>) -> Vec<(QueueId, u64)> {

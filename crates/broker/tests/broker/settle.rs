@@ -1,6 +1,9 @@
 //! `basic.ack`, `basic.nack`, `basic.reject`, `basic.recover`.
 
-use amqp_codec::{ReplyCode, methods::basic};
+use amqp_codec::{
+    ReplyCode,
+    methods::{basic, tx},
+};
 use queue::Command;
 
 use crate::{
@@ -29,6 +32,31 @@ async fn acks_of_one_batch_are_one_command() {
     let [Command::Settle { ranges, .. }] = &log[0].commands[..] else { panic!("{:?}", log[0].commands) };
     let ranges: Vec<(u64, u64)> = ranges.iter().map(|range| (range.first, range.last)).collect();
     assert_eq!(ranges, [(1, 2), (4, 4)]);
+}
+
+#[tokio::test]
+async fn acks_may_wait_for_the_next_entry_but_a_requeue_or_a_commit_may_not() {
+    let (fake, broker) = Fake::start();
+    let mut client = Client::connect(&broker).await;
+    client.declare("q").await;
+    client.qos(100, false).await;
+    client.consume("q", "c").await;
+    for _ in 0..3 {
+        client.publish("", "q", "m");
+        client.expect_delivery().await;
+    }
+    client.ack(1, false);
+    assert!(fake.is_deferring());
+    client.send(1, basic::Nack { delivery_tag: 2, multiple: false, requeue: true });
+    assert!(!fake.is_deferring());
+    client.expect_delivery().await;
+    client.send(1, tx::Select {});
+    client.hear().await;
+    client.ack(3, false);
+    fake.clear_log();
+    client.send(1, tx::Commit {});
+    assert!(matches!(fake.log()[0].commands[0], Command::Settle { .. }));
+    assert!(!fake.is_deferring());
 }
 
 #[tokio::test]

@@ -144,7 +144,7 @@ impl MetaState {
         let chunk = self.chunk(id, &command);
         pending.waiting.insert(id, (chunk.clone(), sender));
         if let Some((leader, _)) = pending.leader {
-            self.route.submit(leader, GroupId::META, Submission { chunk, blob: Blob::default() });
+            self.route.submit(leader, GroupId::META, Submission::new(chunk, Blob::default()));
         }
         Ok(id)
     }
@@ -189,7 +189,7 @@ impl MetaState {
         }
         pending.leader = Some((node, term));
         for (chunk, _) in pending.waiting.values() {
-            let submission = Submission { chunk: chunk.clone(), blob: Blob::default() };
+            let submission = Submission::new(chunk.clone(), Blob::default());
             self.route.submit(node, GroupId::META, submission);
         }
     }

@@ -25,8 +25,8 @@ const ROUND: Duration = rounds::SHORT;
 const BALANCE_AFTER: Duration = Duration::from_secs(5);
 /// Leaders are not balanced while syncs take longer than this: a group confirms nothing during the syncs of an election.
 const BALANCE_SYNC_MAX: Duration = Duration::from_secs(1);
-/// Most entries that the preferred node may be behind when it is given the leadership.
-const BALANCE_LAG_MAX: u64 = 16;
+/// Most entries that the preferred node may be behind when it is given the leadership. A spare follower lacks up to 64.
+const BALANCE_LAG_MAX: u64 = 80;
 /// How long a supervisor waits for the metadata to accept its report: it has other duties.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use proto::generated::peer::{Message, message::Kind};
-use types::{Blob, GroupId, NodeId};
+use types::{Blob, GroupId, NodeId, QueueId};
 
 use super::Inner;
 use crate::{
@@ -18,7 +18,8 @@ impl Inner {
             Kind::Submit(submit) => {
                 self.forwarded.fetch_add(1, Ordering::Relaxed);
                 let blob = Blob::from_bytes(submit.blob).map_err(|_| proto::DecodeError::new("message blob"))?;
-                let submission = Submission { chunk: submit.chunk, blob };
+                let deferrable_in = submit.deferrable_in.into_iter().map(QueueId).collect();
+                let submission = Submission { chunk: submit.chunk, blob, deferrable_in };
                 self.routes.submit(self.identity.node, GroupId(submit.group), submission);
             }
             Kind::Replies(replies) => {

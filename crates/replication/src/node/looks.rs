@@ -2,7 +2,8 @@
 //! that is there wants to know nothing else, and thousands do so at once after a node is lost.
 //!
 //! The leader answers from its machine's memory while it is sure to lead. When it cannot, when it does not answer, or when this node
-//! has sent the group something that is not applied yet and that the answer has to count, the commands go the usual way.
+//! has sent the group something that is not applied yet and that the answer has to count, the commands go the usual way. Acks only
+//! count in a queue with ready messages.
 
 use std::{
     collections::BTreeMap,
@@ -39,6 +40,8 @@ pub(super) struct Looks {
 struct Look {
     leader: NodeId,
     since: Instant,
+    /// Set if acks of this node were not applied yet.
+    follows_acks: bool,
     request: Request,
 }
 
@@ -58,11 +61,13 @@ impl Inner {
         let group = self.router.group_of(request.group, queues[0]);
         let client = self.client(group);
         let Some(leader) = client.known_leader() else { return Err(request) };
-        if group.local_node().is_some() || !self.router.is_idle() || client.is_waiting() {
+        if group.local_node().is_some() || !self.router.is_idle() || client.has_more_than_acks() {
             return Err(request);
         }
+        let follows_acks = client.is_waiting();
         if leader == self.identity.node {
-            let Some(depths) = self.depths(group, &queues) else { return Err(request) };
+            let depths = self.depths(group, &queues).filter(|depths| are_final(depths, follows_acks));
+            let Some(depths) = depths else { return Err(request) };
             self.tell(request, &depths);
             return Ok(());
         }
@@ -70,7 +75,7 @@ impl Inner {
             return Err(request);
         }
         let number = self.looks.next.fetch_add(1, Ordering::Relaxed);
-        self.looks.asked.lock().insert(number, Look { leader, since: Instant::now(), request });
+        self.looks.asked.lock().insert(number, Look { leader, since: Instant::now(), follows_acks, request });
         let queues = queues.into_iter().map(|queue| queue.0).collect();
         self.peers.forward(leader, wire::message(p::message::Kind::Look(p::Look { group: group.0, number, queues })));
         Ok(())
@@ -86,11 +91,11 @@ impl Inner {
 
     /// Passes a leader's answer on.
     pub(super) fn looked(&self, looked: &p::Looked) {
-        let Some(Look { request, .. }) = self.looks.asked.lock().remove(&looked.number) else { return };
-        if looked.depths.is_empty() {
+        let Some(Look { request, follows_acks, .. }) = self.looks.asked.lock().remove(&looked.number) else { return };
+        let depths: Vec<_> = looked.depths.iter().map(|depth| (depth.messages, depth.consumers)).collect();
+        if depths.is_empty() || !are_final(&depths, follows_acks) {
             self.submit(request);
         } else {
-            let depths: Vec<_> = looked.depths.iter().map(|depth| (depth.messages, depth.consumers)).collect();
             self.tell(request, &depths);
         }
     }
@@ -146,6 +151,11 @@ impl Inner {
     }
 }
 
+/// Returns whether depths stay as they are when the asker's acks are applied. Those make room for ready messages.
+fn are_final(depths: &[(u64, u32)], follows_acks: bool) -> bool {
+    !follows_acks || depths.iter().all(|(ready, _)| *ready == 0)
+}
+
 /// Returns the queues that commands ask for, in order; `None` when they do anything else.
 fn looked_at(commands: &[Command]) -> Option<Vec<QueueId>> {
     let mut queues = Vec::new();
@@ -167,6 +177,12 @@ fn looked_at(commands: &[Command]) -> Option<Vec<QueueId>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn acks_in_flight_only_matter_to_ready_messages() {
+        assert!(are_final(&[(0, 1)], true) && are_final(&[(5, 1)], false));
+        assert!(!are_final(&[(0, 1), (5, 1)], true));
+    }
 
     #[test]
     fn only_what_changes_nothing_is_a_look() {

@@ -22,7 +22,8 @@ pub(super) struct Routes {
 impl Route for Routes {
     fn submit(&self, to: NodeId, group: GroupId, submission: Submission) {
         if to != self.node {
-            self.peers.forward(to, wire::submit(group, submission.chunk, submission.blob.as_bytes().clone()));
+            let Submission { chunk, blob, deferrable_in } = submission;
+            self.peers.forward(to, wire::submit(group, chunk, blob.as_bytes().clone(), &deferrable_in));
         } else if group == GroupId::local(self.node) {
             self.local.push(submission);
         } else if let Some(batcher) = self.batchers.read().get(&group) {

@@ -148,7 +148,7 @@ pub(crate) fn system_chunk(commands: Vec<Command>) -> Submission {
 /// Encodes commands that the leader proposes on behalf of a session. The session gets no reply.
 fn chunk_for(session: SessionId, commands: Vec<Command>) -> Submission {
     let chunk = Chunk { producer: Producer::default(), seq: 0, session, commands, slots: 0, epoch: 0 };
-    Submission { chunk: proto::chunk::encode(&chunk), blob: Blob::default() }
+    Submission::new(proto::chunk::encode(&chunk), Blob::default())
 }
 
 #[cfg(test)]

@@ -174,7 +174,9 @@ impl GroupClient {
     /// Numbers a chunk and keeps it. Refuses one that no link would carry: with a number it would be sent again and again, and
     /// hold up all later chunks of this node.
     fn enqueue(&self, inner: &mut Inner, encoding: Encoding, request: Request) -> Result<Submission, Origin> {
-        let Request { origin, commands, blob } = request;
+        let deferrable_in = request.deferrable_in();
+        let Request { mut origin, commands, blob } = request;
+        origin.may_wait = !deferrable_in.is_empty();
         let (producer, seq) = (Producer { node: self.node, boot: inner.boot }, inner.next_seq);
         let chunk = Chunk {
             producer,
@@ -195,7 +197,7 @@ impl GroupClient {
         if origin.waiter.is_none() {
             inner.kept_bytes += blob.as_bytes().len();
         }
-        let submission = Submission { chunk: chunk.clone(), blob: blob.clone() };
+        let submission = Submission { chunk: chunk.clone(), blob: blob.clone(), deferrable_in };
         inner.in_flight.push_back(Some(Pending { origin, chunk, blob }));
         Ok(submission)
     }
@@ -243,6 +245,11 @@ impl GroupClient {
     /// Returns whether anything is unanswered.
     pub(crate) fn is_waiting(&self) -> bool {
         !self.inner.lock().in_flight.is_empty()
+    }
+
+    /// Returns whether anything is unanswered beside acks that may wait.
+    pub(crate) fn has_more_than_acks(&self) -> bool {
+        self.inner.lock().in_flight.iter().flatten().any(|pending| !pending.origin.may_wait)
     }
 
     /// Notes that the link to the owner of a memory group is down: no other node could answer, and what is submitted
@@ -362,7 +369,7 @@ impl GroupClient {
     fn resend(&self, inner: &Inner) {
         let Some((leader, _)) = inner.leader else { return };
         for pending in inner.in_flight.iter().flatten() {
-            let submission = Submission { chunk: pending.chunk.clone(), blob: pending.blob.clone() };
+            let submission = Submission::new(pending.chunk.clone(), pending.blob.clone());
             self.route.submit(leader, self.group, submission);
         }
     }

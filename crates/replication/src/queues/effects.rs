@@ -4,10 +4,11 @@
 //! Each group has one task for this, which works in the order of the log. When too much waits for it, no further
 //! entries are applied. However many messages the machine gives a consumer, its session gets a bounded number of bytes
 //! at once, and [asks](behind) for the rest. A consumer whose next message is being repaired waits in the same way, while
-//! the task goes on with the others. It never waits for a repair.
+//! the task goes on with the others. It never waits for a repair. While it waits for the disk, it [confirms](confirms) later publishes.
 
 mod behind;
 mod bodies;
+mod confirms;
 mod letters;
 mod waiting;
 
@@ -17,12 +18,12 @@ use bytes::Bytes;
 use queue::{ChunkReply, ChunkResult, Delivery, HeldPart, Outcome, Peeked, Reply};
 use types::{ConsumerKey, GroupId, NodeId, QueueId};
 
-use self::bodies::Unavailable;
 pub(crate) use self::{
     behind::{Behind, MESSAGE_OVERHEAD, PART_BYTES},
     bodies::{Blobs, Bodies},
     waiting::{Effect, EffectQueue},
 };
+use self::{bodies::Unavailable, confirms::Replier};
 use crate::{
     api::{Answer, DeliveredRecord, PeekedRecords, SessionDelivery, Sessions},
     features::Features,
@@ -63,27 +64,25 @@ pub(crate) struct Effects {
 impl Effects {
     /// Runs until the future is dropped.
     pub(crate) async fn run(mut self) {
+        let replier = Replier::of(&self);
         loop {
-            let effects = self.queue.take();
-            if effects.is_empty() {
+            let Some(effect) = self.queue.pop() else {
                 self.bodies.rest();
                 self.queue.woken().await;
                 continue;
-            }
-            for effect in effects {
-                match effect {
-                    Effect::Lead(term) => self.announce(term),
-                    Effect::Outcome(outcome) => self.act(outcome).await,
-                    Effect::Anew(node) => self.behind.forget(node),
-                    Effect::Resume(session, queue) => self.behind.forget_in(session, queue),
-                    Effect::Pause(consumer, queue) => self.behind.insert(consumer, queue),
-                    Effect::More(consumer, queue, part) => self.go_on(consumer, queue, part).await,
-                    Effect::Repaired(letters) => {
-                        self.resume_stalled();
-                        self.resume_letters(letters).await;
-                    }
-                    Effect::Barrier(done) => done.send(()).unwrap_or_default(),
+            };
+            match effect {
+                Effect::Lead(term) => self.announce(term),
+                Effect::Outcome(outcome) | Effect::Confirming(outcome) => self.act(outcome, &replier).await,
+                Effect::Anew(node) => self.behind.forget(node),
+                Effect::Resume(session, queue) => self.behind.forget_in(session, queue),
+                Effect::Pause(consumer, queue) => self.behind.insert(consumer, queue),
+                Effect::More(consumer, queue, part) => replier.confirm_during(self.go_on(consumer, queue, part)).await,
+                Effect::Repaired(letters) => {
+                    self.resume_stalled();
+                    self.resume_letters(letters).await;
                 }
+                Effect::Barrier(done) => done.send(()).unwrap_or_default(),
             }
         }
     }
@@ -97,10 +96,20 @@ impl Effects {
         self.peers.broadcast(&wire::leader(self.group, term));
     }
 
-    async fn act(&mut self, mut outcome: Outcome) {
+    async fn act(&mut self, mut outcome: Outcome, replier: &Replier) {
         outcome.deliveries.retain_mut(|delivery| self.is_due(delivery));
         self.bodies.expect(wanted(&outcome));
-        self.answer(outcome.replies).await;
+        self.answer(std::mem::take(&mut outcome.replies), replier).await;
+        if outcome.cancelled.is_empty() {
+            replier.confirm_during(self.send_out(outcome)).await;
+        } else {
+            // A session has to hear of a consumer timeout before the commit of an ack that came too late.
+            self.send_out(outcome).await;
+        }
+    }
+
+    /// Carries out an outcome whose replies are sent.
+    async fn send_out(&mut self, outcome: Outcome) {
         for delivery in outcome.deliveries {
             self.deliver(delivery, false).await;
         }
@@ -178,7 +187,7 @@ impl Effects {
         }
     }
 
-    async fn answer(&mut self, replies: Vec<ChunkReply>) {
+    async fn answer(&mut self, replies: Vec<ChunkReply>, replier: &Replier) {
         let mut answers: Vec<(NodeId, Vec<Answered>, usize)> = Vec::new();
         for reply in replies {
             let node = reply.producer.node;
@@ -190,7 +199,7 @@ impl Effects {
             match answers.iter_mut().find(|(to, ..)| *to == node) {
                 Some((_, list, size)) => {
                     if bytes > 0 && *size + bytes > PART_BYTES {
-                        self.reply(node, std::mem::take(list));
+                        replier.reply(node, std::mem::take(list));
                         *size = 0;
                     }
                     list.push(answered);
@@ -200,15 +209,7 @@ impl Effects {
             }
         }
         for (node, list, _) in answers {
-            self.reply(node, list);
-        }
-    }
-
-    fn reply(&self, node: NodeId, answers: Vec<Answered>) {
-        if node == self.node {
-            self.client.answered(answers);
-        } else {
-            self.peers.forward(node, wire::replies(self.group, answers));
+            replier.reply(node, list);
         }
     }
 

@@ -21,6 +21,8 @@ pub(crate) struct Origin {
     pub closes: Vec<QueueId>,
     /// `None` when nobody waits for the answers.
     pub waiter: Option<Waiter>,
+    /// Set if the answers are not urgent.
+    pub may_wait: bool,
 }
 
 /// Gets the answers to a request, once. No lock may be held then.
@@ -33,10 +35,29 @@ impl Request {
     /// Returns a request without messages, for whose answers nobody waits.
     pub(crate) fn new(address: GroupId, session: SessionId, commands: Vec<Command>) -> Self {
         Request {
-            origin: Origin { session, address, closes: Vec::new(), waiter: None },
+            origin: Origin { session, address, closes: Vec::new(), waiter: None, may_wait: false },
             commands,
             blob: Blob::default(),
         }
+    }
+
+    /// Returns its queues if it may wait and only has acks and credit for them; otherwise none.
+    pub(crate) fn deferrable_in(&self) -> Vec<QueueId> {
+        if !self.origin.may_wait {
+            return Vec::new();
+        }
+        let mut queues = Vec::new();
+        for command in &self.commands {
+            let (Command::Settle { queue, .. } | Command::Credit { queue, .. } | Command::Reserve { queue, .. }) =
+                command
+            else {
+                return Vec::new();
+            };
+            if queues.last() != Some(queue) {
+                queues.push(*queue);
+            }
+        }
+        queues
     }
 
     /// Has the answers go to the session.

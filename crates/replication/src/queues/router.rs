@@ -128,6 +128,13 @@ impl Router {
         self.accept(Request { blob, ..Request::new(address, session, commands) }.with_token(token));
     }
 
+    /// Submits acks and credit that may wait for the group's next entry.
+    pub(crate) fn submit_acks(&self, address: GroupId, session: SessionId, token: u64, commands: Vec<Command>) {
+        let mut request = Request::new(address, session, commands).with_token(token);
+        request.origin.may_wait = true;
+        self.accept(request);
+    }
+
     /// Submits a command of this node at once. The future returns its reply, or `None` if that is not known.
     pub(crate) fn ask(
         &self,

@@ -12,7 +12,7 @@ use types::{ConsumerKey, GroupId, NodeId, QueueId, Timestamp};
 use crate::{
     api::Pace,
     bodies::BodyStore,
-    machine::{Encoded, EntryAt, Frozen, Machine},
+    machine::{Encoded, EntryAt, Frozen, Machine, Urgency},
     metrics,
     queues::{
         deadlines::{self, Deadlines},
@@ -20,6 +20,7 @@ use crate::{
         effects::{Effect, EffectQueue, MESSAGE_OVERHEAD, PART_BYTES},
         reply_cache::ReplyCache,
         timeout_cache::TimeoutCache,
+        traffic::Traffic,
         trim::Ledger,
     },
     raft::{
@@ -50,6 +51,7 @@ pub(crate) struct ShardMachine {
     timeouts: TimeoutCache,
     /// The number of messages in the entries since the last sample.
     messages: u64,
+    urgency: Urgency,
 }
 
 /// A leader's answer about a stream.
@@ -87,6 +89,7 @@ impl ShardMachine {
             watched: BTreeMap::new(),
             cost: 0,
             messages: 0,
+            urgency: Urgency::default(),
             disconnected: Disconnected::default(),
             replies: ReplyCache::default(),
             timeouts: TimeoutCache::default(),
@@ -256,7 +259,14 @@ impl Machine for ShardMachine {
                     self.effects.push(Effect::Resume(chunk.session, *queue));
                 }
             }
-            self.effects.push(Effect::Outcome(outcome));
+            let traffic = Traffic::of(&chunks, &self.queues);
+            if traffic != Traffic::Queues {
+                self.urgency.raise_to(at.index);
+            }
+            self.effects.push(match traffic {
+                Traffic::Queues | Traffic::Streams => Effect::Confirming(outcome),
+                Traffic::Other => Effect::Outcome(outcome),
+            });
             self.batcher.applied();
             self.deadlines.applied(deadlines::due(&self.queues), chunks.iter().any(deadlines::is_tick));
         } else if !outcome.dead.is_empty() {
@@ -272,6 +282,8 @@ impl Machine for ShardMachine {
             metrics::leadership();
         }
         self.batcher.lead(term, self.queues.time());
+        // The last leader may not have told of its last commits.
+        self.urgency.raise_to(self.queues.next_index());
         let mut outcome = Outcome::default();
         self.queues.reissue(&mut outcome);
         outcome.cancelled.extend(self.timeouts.all());
@@ -325,6 +337,16 @@ impl Machine for ShardMachine {
         (index < self.queues.next_index()).then(|| self.queues.reference_count(index) > 0)
     }
 
+    fn urgency(&self) -> Option<Urgency> {
+        Some(self.urgency.clone())
+    }
+
+    fn may_defer(&self, queue: QueueId, until: Timestamp) -> bool {
+        // The deadline may be the consumer timeout that an ack has just met.
+        let is_due = self.queues.next_deadline().is_some_and(|deadline| deadline <= until);
+        !is_due && self.queues.stats(queue).is_some_and(|stats| stats.ready == 0)
+    }
+
     fn bodies(&self) -> Option<Arc<BodyStore>> {
         Some(Arc::clone(&self.bodies))
     }
@@ -361,4 +383,33 @@ fn decode(batch: &Batch) -> Result<(Timestamp, Vec<Chunk>), proto::DecodeError> 
     let (proposed_at, chunks) = batcher::disassemble(batch.head.clone())?;
     let chunks = chunks.into_iter().map(proto::chunk::decode).collect::<Result<_, _>>()?;
     Ok((proposed_at, chunks))
+}
+
+#[cfg(test)]
+mod tests {
+    use queue::{Enqueue, EnqueueRun, QueueConfig};
+    use storage::sim::{SimStore, SyncMode};
+
+    use super::*;
+
+    #[test]
+    fn acks_do_not_wait_in_a_queue_with_ready_messages_or_past_a_deadline() {
+        let store = Arc::new(SimStore::new(SyncMode::Immediate));
+        let mut shard =
+            ShardMachine::new(GroupId(1), Arc::default(), Arc::default(), Arc::default(), store, Arc::default());
+        let (empty, filled, missing) = (QueueId(1), QueueId(2), QueueId(3));
+        let runs = vec![EnqueueRun { queue: filled, count: 1, ..EnqueueRun::default() }];
+        let commands = vec![
+            Command::CreateQueue {
+                queue: empty,
+                config: QueueConfig { expires_ms: Some(1000), ..QueueConfig::default() },
+            },
+            Command::CreateQueue { queue: filled, config: QueueConfig::default() },
+            Command::Enqueue(Enqueue { sizes: vec![1], runs, ..Enqueue::default() }),
+        ];
+        let chunk = Chunk { commands, slots: 1, ..Chunk::default() };
+        shard.queues.apply_entry(At { index: 1, proposed_at: Timestamp(0) }, &[chunk], &mut Outcome::default());
+        assert_eq!([empty, filled, missing].map(|queue| shard.may_defer(queue, Timestamp(999))), [true, false, false]);
+        assert!(!shard.may_defer(empty, Timestamp(1000)));
+    }
 }

@@ -1,10 +1,11 @@
 //! The batcher of one group. While proposals are in flight it gathers the chunks that arrive, then proposes them as one
 //! entry.
 //!
-//! There is no linger timer: an idle group proposes at once, and a busy one forms batches by itself. The batcher
-//! accepts chunks only while this node leads. What it drops when it stops leading is sent again by the nodes that sent
-//! it.
+//! An idle group proposes at once, and a busy one forms batches by itself. Only acks [wait](deferral) for company. The
+//! batcher accepts chunks only while this node leads. What it drops when it stops leading is sent again by the nodes that
+//! sent it.
 
+mod deferral;
 mod pause;
 
 use std::{collections::VecDeque, sync::atomic::AtomicUsize};
@@ -13,8 +14,9 @@ use bytes::{BufMut, Bytes, BytesMut};
 use parking_lot::Mutex;
 use queue::Command;
 use tokio::sync::{Notify, watch};
-use types::{Blob, GroupId, NodeId, Timestamp};
+use types::{Blob, GroupId, NodeId, QueueId, Timestamp};
 
+use self::deferral::Deferral;
 pub(crate) use self::pause::Pause;
 use crate::{
     raft::{entry_cache::CACHE_BYTES_MAX, group_time::GroupTime},
@@ -23,7 +25,7 @@ use crate::{
 
 /// Most proposals that are in flight, that is not applied yet. More would add latency, not throughput: the disk's queue
 /// is full already.
-const IN_FLIGHT_MAX: usize = 8;
+pub(crate) const IN_FLIGHT_MAX: usize = 8;
 /// Most proposals in flight while they and the chunks that wait have less than [`WORTH_BYTES`] together. An entry costs as much processor
 /// time as dozens of messages in it, so that a third small one delays more than it gains.
 const SMALL_IN_FLIGHT_MAX: usize = 2;
@@ -46,6 +48,8 @@ pub(crate) struct Submission {
     pub chunk: Bytes,
     /// The message records that it names.
     pub blob: Blob,
+    /// The queues of a chunk that may wait for the next entry while they have no ready messages; otherwise empty.
+    pub deferrable_in: Vec<QueueId>,
 }
 
 /// Takes a submission to a node, this one included. Must not block. What is lost on the way is sent again.
@@ -73,9 +77,18 @@ struct State {
     queued_bytes: usize,
     /// The sizes of the proposals that are not applied yet, in order. Unit: bytes.
     in_flight: VecDeque<usize>,
+    /// Set while all chunks in the queue wait for another one.
+    deferral: Option<Deferral>,
+    /// The number of chunks that are still proposed during a pause, because they were deferred when it began.
+    before_pause: usize,
 }
 
 impl Submission {
+    /// Returns a submission that is proposed as soon as possible.
+    pub(crate) fn new(chunk: Bytes, blob: Blob) -> Self {
+        Submission { chunk, blob, deferrable_in: Vec::new() }
+    }
+
     fn bytes(&self) -> usize {
         self.chunk.len() + self.blob.as_bytes().len()
     }
@@ -85,7 +98,13 @@ impl State {
     fn may_propose(&self) -> bool {
         let bytes: usize = self.in_flight.iter().sum();
         let most = if bytes + self.queued_bytes < WORTH_BYTES { SMALL_IN_FLIGHT_MAX } else { IN_FLIGHT_MAX };
-        !self.queue.is_empty() && self.in_flight.len() < most && bytes < IN_FLIGHT_BYTES_MAX
+        let has_room = self.in_flight.len() < most && bytes < IN_FLIGHT_BYTES_MAX;
+        has_room && !self.queue.is_empty() && self.deferral.is_none()
+    }
+
+    /// Returns whether there is something to propose, or a deferral to review.
+    fn needs_proposer(&self) -> bool {
+        self.deferral.is_some() || self.may_propose()
     }
 }
 
@@ -110,9 +129,10 @@ impl Batcher {
         if !state.leading.is_some_and(accepts_term) {
             return;
         }
+        state.update_deferral(&submission);
         state.queued_bytes += submission.bytes();
         state.queue.push_back((submission, cost));
-        let wake = state.may_propose();
+        let wake = state.needs_proposer();
         drop(state);
         if wake {
             self.wake.notify_one();
@@ -144,7 +164,7 @@ impl Batcher {
         if self.is_paused() {
             self.note_change();
         }
-        let wake = state.may_propose();
+        let wake = state.needs_proposer();
         drop(state);
         if wake {
             self.wake.notify_one();
@@ -160,7 +180,8 @@ impl Batcher {
     /// `clock` once per entry.
     pub(crate) fn next(&self, clock: impl FnOnce() -> Timestamp) -> Option<Batch> {
         let mut state = self.state.lock();
-        if !state.may_propose() || self.is_paused() {
+        let chunks_max = if self.is_paused() { state.before_pause } else { CHUNKS_MAX };
+        if !state.may_propose() || chunks_max == 0 {
             return None;
         }
         let (mut bytes, mut cost) = (0, 0_usize);
@@ -169,13 +190,14 @@ impl Batcher {
             let size = next.bytes();
             cost = cost.saturating_add(*next_cost);
             let is_too_much = bytes + size > ENTRY_BYTES_MAX || cost > Command::BATCH_COST_MAX;
-            if chunks.len() >= CHUNKS_MAX || (!chunks.is_empty() && is_too_much) {
+            if chunks.len() >= chunks_max || (!chunks.is_empty() && is_too_much) {
                 break;
             }
             bytes += size;
             chunks.extend(state.queue.pop_front().map(|(submission, _)| submission));
         }
         state.queued_bytes -= bytes;
+        state.before_pause = state.before_pause.saturating_sub(chunks.len());
         state.in_flight.push_back(bytes);
         drop(state);
         Some(assemble(&chunks, self.time(clock())))
@@ -233,7 +255,7 @@ mod tests {
     use super::*;
 
     fn chunk(text: &'static str) -> Submission {
-        Submission { chunk: Bytes::from_static(text.as_bytes()), blob: Blob::default() }
+        Submission::new(Bytes::from_static(text.as_bytes()), Blob::default())
     }
 
     #[test]
@@ -267,7 +289,7 @@ mod tests {
         let in_flight = |bytes: usize| {
             let batcher = Batcher::default();
             batcher.lead(1, Timestamp(0));
-            let submission = Submission { chunk: vec![0; bytes].into(), blob: Blob::default() };
+            let submission = Submission::new(vec![0; bytes].into(), Blob::default());
             let propose = || {
                 batcher.push(submission.clone());
                 batcher.next(|| Timestamp(1))

@@ -17,7 +17,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
+use futures_util::{FutureExt, StreamExt, future::OptionFuture, stream::FuturesUnordered};
 use openraft::{
     Raft,
     errors::{ClientWriteError, Fatal},
@@ -50,7 +50,7 @@ use crate::{
         latency::Latency,
         lease::Lease,
         log_store::GroupLog,
-        network::{Asked, Factory, VoteClient},
+        network::{Asked, Factory, Gathering, VoteClient},
         retained_vote::Promise,
         state_machine::{Panicked, StateMachine},
     },
@@ -138,6 +138,7 @@ impl<M: Machine> Group<M> {
     ) -> Result<Arc<Self>, io::Error> {
         context.health.forget_failure(id);
         let (log, promise) = Self::open_log(context, id, cache).await?;
+        let gathering = machine.urgency().map(|urgency| Arc::new(Gathering::new(urgency)));
         let machine = Arc::new(Mutex::new(machine));
         let bodies = Self::open_bodies(context, id, &machine, &log);
         let log = log.with_bodies(Arc::clone(&bodies));
@@ -159,7 +160,7 @@ impl<M: Machine> Group<M> {
             health: Arc::clone(health),
             votes: Arc::new(VoteClient::new(id, Arc::clone(peers), Arc::clone(asked), Arc::clone(health))),
             lease: state_machine.lease(),
-            spare: Arc::default(),
+            gathering,
             rounds: context.rounds,
             live,
         };
@@ -259,9 +260,12 @@ impl<M: Machine> Group<M> {
     /// Proposes what the batcher gathers, until the node stops or the group fails.
     async fn propose(self: Arc<Self>, shutdown: Shutdown) {
         let mut proposals = FuturesUnordered::new();
+        let mut deferred_until = None;
         loop {
+            let deferral = OptionFuture::from(deferred_until.map(tokio::time::sleep_until));
             tokio::select! {
                 () = self.batcher.woken() => {}
+                Some(()) = deferral => {}
                 Some((term, since, result)) = proposals.next(), if !proposals.is_empty() => {
                     let since: Instant = since;
                     if let Ok(Ok(_)) = result {
@@ -279,6 +283,7 @@ impl<M: Machine> Group<M> {
                 }
                 () = shutdown.triggered() => return,
             }
+            deferred_until = self.review_deferral();
             while let Some(batch) = self.next_batch().await {
                 // Asked after the batch was taken: a later term has dropped it, and everybody sends again.
                 let Some(term) = self.batcher.leading() else { break };
@@ -304,6 +309,16 @@ impl<M: Machine> Group<M> {
         if self.batcher.leading() == Some(term) && self.raft.is_leader() {
             machine.lead(term);
         }
+    }
+
+    /// Releases the deferred acks that must not wait any longer. Otherwise returns until when they wait.
+    fn review_deferral(&self) -> Option<Instant> {
+        if !self.batcher.is_deferring() {
+            return None;
+        }
+        let horizon = self.batcher.deferral_horizon(self.health.time());
+        let machine = self.machine.lock();
+        self.batcher.review_deferral(Instant::now(), |queue| !machine.may_defer(queue, horizon))
     }
 
     /// Returns the next entry to propose. Waits while too many bytes wait for the disk.

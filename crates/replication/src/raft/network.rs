@@ -31,8 +31,8 @@ use proto::generated::peer::{self as p, message::Kind};
 use tokio::sync::{mpsc, oneshot};
 use types::{GroupId, NodeId};
 
-pub(crate) use self::vote::VoteClient;
-use self::{append::AppendStream, gather::Spare};
+use self::append::AppendStream;
+pub(crate) use self::{gather::Gathering, vote::VoteClient};
 use crate::{
     peers::{Peers, health::Health, link::LinkKind, snapshot, wire},
     raft::{follower::Follower, lease::Lease},
@@ -118,7 +118,8 @@ pub(crate) struct Factory {
     pub votes: Arc<VoteClient>,
     /// Learns who has heard this node as the leader.
     pub lease: Arc<Lease>,
-    pub spare: Arc<Spare>,
+    /// `None` in a group whose followers all need everything at once.
+    pub gathering: Option<Arc<Gathering>>,
     pub rounds: Rounds,
     /// Access to the blobs that the machine needs now, for snapshots.
     pub live: snapshot::Live,
@@ -304,7 +305,7 @@ mod tests {
             peers,
             asked: Arc::default(),
             lease: Arc::default(),
-            spare: Arc::default(),
+            gathering: None,
             rounds: Rounds::begin(),
             live,
         };

@@ -14,8 +14,8 @@ use types::NodeId;
 
 use crate::{machine::Machine, peers::liveness::Liveness, raft::group::Group, raft_types::C};
 
-/// Most entries that a replica may be behind to count as caught up.
-const CAUGHT_UP_LAG_MAX: u64 = 64;
+/// Most entries that a replica may be behind to count as caught up. A spare follower lacks up to 64.
+const CAUGHT_UP_LAG_MAX: u64 = 128;
 /// How long one change may take before it is looked at again.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -33,7 +33,9 @@ async fn a_receipt_waits_for_earlier_acknowledgements() {
         assert_eq!(peer.ask(&frames).await, "a");
         fake.hold();
         assert_eq!(peer.ask(&format!("ACK id:{}", peer.ids["a"])).await, "");
+        assert!(fake.is_deferring());
         assert_eq!(peer.ask("BEGIN transaction:t receipt:1").await, "");
+        assert!(!fake.is_deferring());
         if is_committed {
             fake.release()
         } else {

@@ -4,13 +4,13 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use parking_lot::Mutex;
-use queue::{DeadLetters, HeldPart, Outcome};
+use queue::{ChunkReply, DeadLetters, HeldPart, Outcome};
 use tokio::sync::{Notify, oneshot};
 use types::{ConsumerKey, NodeId, QueueId, SessionId};
 
 /// Number of waiting outcomes from which on no more entries are applied. There is one per log entry, so together they
 /// refer to the message bodies of no more entries than that.
-const WAITING_MAX: usize = 64;
+const WAITING_MAX: usize = 128;
 
 /// Something that a leading machine wants to have done.
 #[derive(Debug)]
@@ -19,6 +19,8 @@ pub(crate) enum Effect {
     Lead(u64),
     /// The outcome of a log entry.
     Outcome(Outcome),
+    /// That of an entry with only publishes and acks. Its replies need no message bodies, and may overtake earlier deliveries.
+    Confirming(Outcome),
     /// The next outcome sends everything that the sessions of that node hold again.
     Anew(NodeId),
     /// The next outcome sends everything that a session holds in a queue again.
@@ -44,7 +46,7 @@ pub(crate) struct EffectQueue {
 #[derive(Debug, Default)]
 struct Waiting {
     effects: VecDeque<Effect>,
-    /// Whether the task has taken effects and has not finished them.
+    /// Whether the task has taken an effect and has not finished it.
     busy: bool,
 }
 
@@ -67,17 +69,85 @@ impl EffectQueue {
         (!waiting.effects.is_empty() || waiting.busy).then(|| Arc::clone(&self.drained))
     }
 
-    pub(in crate::queues) fn take(&self) -> VecDeque<Effect> {
+    /// Takes the next effect. The one before it is finished.
+    pub(in crate::queues) fn pop(&self) -> Option<Effect> {
         let mut waiting = self.waiting.lock();
-        waiting.busy = !waiting.effects.is_empty();
-        let effects = std::mem::take(&mut waiting.effects);
+        let effect = waiting.effects.pop_front();
+        waiting.busy = effect.is_some();
         drop(waiting);
         self.drained.notify_one();
-        effects
+        effect
+    }
+
+    /// Passes on the replies that may overtake deliveries as they come, until the future is dropped.
+    pub(super) async fn pass_confirms(&self, mut send: impl FnMut(Vec<ChunkReply>)) {
+        loop {
+            send(self.take_confirms());
+            self.woken().await;
+        }
+    }
+
+    /// Takes those replies, up to the first that may not overtake. So all replies stay in order, and behind the ends of consumers.
+    fn take_confirms(&self) -> Vec<ChunkReply> {
+        let mut replies = Vec::new();
+        let mut may_overtake = true;
+        self.waiting.lock().effects.retain_mut(|effect| match effect {
+            Effect::Confirming(outcome) if may_overtake => {
+                replies.append(&mut outcome.replies);
+                may_overtake = outcome.cancelled.is_empty();
+                *outcome != Outcome::default()
+            }
+            Effect::Pause(..) | Effect::More(..) | Effect::Barrier(_) => true,
+            _ => {
+                may_overtake = false;
+                true
+            }
+        });
+        self.drained.notify_one();
+        replies
     }
 
     /// Waits until there may be effects. Cancel safe.
     pub(super) async fn woken(&self) {
         self.wake.notified().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+    use queue::{ChunkResult, Producer};
+
+    use super::*;
+
+    fn outcome(seq: u64) -> Outcome {
+        let reply = ChunkReply {
+            producer: Producer::default(),
+            seq,
+            session: SessionId::default(),
+            result: ChunkResult::Duplicate,
+        };
+        Outcome { replies: vec![reply], ..Outcome::default() }
+    }
+
+    #[test]
+    fn confirms_overtake_deliveries_but_no_other_replies() {
+        let queue = EffectQueue::default();
+        let mut sent = Vec::new();
+        queue.push(Effect::Confirming(Outcome { dead: vec![9], ..outcome(1) }));
+        {
+            let mut passing = std::pin::pin!(queue.pass_confirms(|replies| sent.extend(replies)));
+            passing.as_mut().now_or_never();
+            queue.push(Effect::Confirming(outcome(2)));
+            queue.push(Effect::Outcome(outcome(3)));
+            queue.push(Effect::Confirming(outcome(4)));
+            passing.as_mut().now_or_never();
+        }
+        assert_eq!(sent.iter().map(|reply| reply.seq).collect::<Vec<_>>(), [1, 2]);
+        let left = std::iter::from_fn(|| match queue.pop()? {
+            Effect::Outcome(outcome) | Effect::Confirming(outcome) => Some(outcome),
+            _ => None,
+        });
+        assert_eq!(left.collect::<Vec<_>>(), [Outcome { dead: vec![9], ..Outcome::default() }, outcome(3), outcome(4)]);
     }
 }

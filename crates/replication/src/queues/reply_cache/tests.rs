@@ -56,7 +56,8 @@ impl Replica {
 
     fn resend(&mut self, chunk: &Chunk) -> ChunkResult {
         self.apply(chunk, true);
-        let Some(Effect::Outcome(mut outcome)) = self.effects.take().pop_back() else { panic!("no outcome") };
+        let last = std::iter::from_fn(|| self.effects.pop()).last();
+        let Some(Effect::Outcome(mut outcome) | Effect::Confirming(mut outcome)) = last else { panic!("no outcome") };
         outcome.replies.remove(0).result
     }
 }

@@ -21,7 +21,7 @@ struct Join {
 
 /// Returns one request for each group. Records keep their slots.
 pub(super) fn by_group(request: Request, places: &Places, sessions: &Arc<dyn Sessions>) -> Vec<(GroupId, Request)> {
-    let Request { origin: Origin { session, address, closes, waiter }, commands, blob } = request;
+    let Request { origin: Origin { session, address, closes, waiter, .. }, commands, blob } = request;
     let group_of = |queue| places.group_of(address, queue);
     let replies = ChunkReplies::Applied(vec![Answer::Reply(Reply::Done); commands.len()]);
     let mut parts = BTreeMap::<GroupId, (Vec<usize>, Vec<Command>)>::new();

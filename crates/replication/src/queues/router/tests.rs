@@ -122,7 +122,7 @@ impl World {
         loop {
             self.router.follow_fences();
             self.router.release();
-            let Some((group, Submission { chunk, blob })) = self.ends.sent.lock().pop_front() else { return };
+            let Some((group, Submission { chunk, blob, .. })) = self.ends.sent.lock().pop_front() else { return };
             let answer = self.apply(group, proto::chunk::decode(chunk).unwrap());
             if matches!(answer.result, AnswerResult::Applied(_)) {
                 self.records.entry(group).or_default().extend(&blob.as_bytes()[..blob.record_bytes()]);

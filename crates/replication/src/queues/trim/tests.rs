@@ -319,10 +319,12 @@ fn a_record_that_is_still_to_be_delivered_is_not_trimmed() {
     let mut shard = Shard::new();
     let index = shard.note_behind_a_job();
     shard.round();
-    shard.trimmer.effects.push(Effect::Outcome(Outcome::default()));
+    let effects = Arc::clone(&shard.trimmer.effects);
+    effects.push(Effect::Outcome(Outcome::default()));
     let mut round = Box::pin(shard.trimmer.round());
     assert_eq!(((&mut round).now_or_never(), shard.store.sim.sync()), (None, 0));
-    let Some(Effect::Barrier(done)) = shard.trimmer.effects.take().pop_back() else { panic!("it does not wait") };
+    let last = std::iter::from_fn(|| effects.pop()).last();
+    let Some(Effect::Barrier(done)) = last else { panic!("it does not wait") };
     assert_eq!(shard.stored(index), [0, 1]);
     done.send(()).unwrap();
     while (&mut round).now_or_never().is_none() {

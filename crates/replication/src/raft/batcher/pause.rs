@@ -13,8 +13,13 @@ pub(crate) struct Pause {
 }
 
 impl Batcher {
+    /// Begins a pause. Deferred acks are proposed first, so that the state does not keep their messages.
     pub(crate) fn pause(self: &Arc<Self>) -> Pause {
-        let _state = self.state.lock();
+        let mut state = self.state.lock();
+        if !self.is_paused() && state.deferral.take().is_some() {
+            state.before_pause = state.queue.len();
+            self.wake.notify_one();
+        }
         self.pauses.fetch_add(1, Ordering::Relaxed);
         Pause { batcher: Arc::clone(self), idle_at: None }
     }
@@ -36,7 +41,8 @@ impl Pause {
             {
                 let state = self.batcher.state.lock();
                 self.idle_at = Some(*changes.borrow_and_update());
-                if state.in_flight.is_empty() || !self.batcher.is_paused() {
+                let is_idle = state.in_flight.is_empty() && state.before_pause == 0;
+                if is_idle || !self.batcher.is_paused() {
                     return state.leading;
                 }
             }
@@ -69,7 +75,7 @@ mod tests {
     fn nothing_is_proposed_until_the_last_pause_ends() {
         let batcher = Arc::new(Batcher::default());
         let proposes = || {
-            batcher.push(Submission { chunk: "c".into(), blob: Blob::default() });
+            batcher.push(Submission::new("c".into(), Blob::default()));
             batcher.next(Timestamp::default).is_some()
         };
         batcher.lead(3, Timestamp::default());

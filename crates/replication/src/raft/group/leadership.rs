@@ -5,7 +5,7 @@ use std::time::Duration;
 use types::NodeId;
 
 use super::Group;
-use crate::machine::Machine;
+use crate::{machine::Machine, raft::batcher};
 
 /// How long nobody else can lead after a follower has heard the leader, with room for clocks that differ in speed: followers vote for
 /// nobody else for `election_max`, which is longer.
@@ -28,6 +28,11 @@ impl<M: Machine> Group<M> {
     /// Asks another voter to take over. Returns whether the group could be told to.
     pub(crate) async fn offer_to(&self, heir: NodeId) -> bool {
         self.leadership.offer(self.term(), heir);
+        // Nothing is proposed until the heir has the whole log, with the proposals that are still on their way into it.
+        let last = self.log.last_log_id().map_or(0, |id| id.index) + u64::try_from(batcher::IN_FLIGHT_MAX).unwrap_or(0);
+        if let Some(urgency) = self.machine.lock().urgency() {
+            urgency.raise_to(last);
+        }
         self.raft.trigger().transfer_leader(heir.0).await.is_ok()
     }
 }

@@ -92,8 +92,6 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
         let stream = shared.asked.number();
         shared.asked.owners.lock().insert(stream, (target, kind));
         shared.asked.streams.lock().insert(stream, sender);
-        // A change of the metadata is answered when all nodes have applied it.
-        let spare = (shared.group != GroupId::META).then(|| Arc::clone(&shared.spare));
         AppendStream {
             input: Some(input),
             group: shared.group,
@@ -109,7 +107,7 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
             outbox,
             replies,
             in_flight: VecDeque::new(),
-            gather: Gather::new(spare, shared.rounds),
+            gather: Gather::new(shared.gathering.clone(), shared.rounds),
             heard: Instant::now(),
             alarm: Box::pin(tokio::time::sleep(ANSWER_TIMEOUT)),
             ended: false,
@@ -143,15 +141,17 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
                     Some(request) => self.gather.offer(request, Instant::now()),
                     None => {
                         self.input = None;
-                        self.gather.take()
+                        self.gather.take(Instant::now())
                     }
                 },
+                () = self.gather.urged() => None,
                 () = self.alarm.as_mut(), if is_alarmed => {
                     self.allowance = self.measured_delay() * 2;
                     if oldest.is_some_and(|at| at.max(self.heard).elapsed() >= self.timeout()) {
                         break;
                     }
-                    self.gather.due().filter(|due| *due <= Instant::now()).and_then(|_| self.gather.take())
+                    let now = Instant::now();
+                    self.gather.due().filter(|due| *due <= now).and_then(|_| self.gather.take(now))
                 }
             };
             if to_send.is_some_and(|request| !self.send(request)) {
@@ -208,9 +208,10 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
 
     fn answered(&mut self, reply: Option<p::AppendReply>) -> Rpc<StreamAppendResult<C>> {
         self.heard = Instant::now();
+        let answer_time = self.in_flight.front().map_or(Duration::ZERO, |sent| self.heard - sent.at);
         let result = self.result(reply);
         match result {
-            Ok(Ok(matched)) => self.gather.matched(matched),
+            Ok(Ok(matched)) => self.gather.matched(matched, answer_time),
             Ok(Err(_)) | Err(_) => self.ended = true,
         }
         result
