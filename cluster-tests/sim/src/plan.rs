@@ -75,6 +75,8 @@ pub(crate) struct QueuePlan {
 impl QueuePlan {
     pub(crate) fn arguments(&self) -> FieldTable {
         let mut arguments = FieldTable::default();
+        // Otherwise the queues that one node declares would share a group.
+        arguments.push(ShortStr::from_static("x-queue-leader-locator"), FieldValue::LongStr("balanced".into()));
         if self.single_active_consumer {
             arguments.push(ShortStr::from_static("x-single-active-consumer"), FieldValue::Bool(true));
         }

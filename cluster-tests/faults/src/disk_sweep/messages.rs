@@ -93,7 +93,9 @@ impl Stock {
         let mut client = Client::open(node, "declarer")?;
         for queue in Queue::ALL {
             let kind = if queue == Queue::Stream { "stream" } else { "classic" };
-            client.declare(queue.name(), table("x-queue-type", FieldValue::LongStr(kind.into())), false)?;
+            let mut arguments = table("x-queue-type", FieldValue::LongStr(kind.into()));
+            arguments.0.extend(table("x-queue-leader-locator", FieldValue::LongStr("balanced".into())).0);
+            client.declare(queue.name(), arguments, false)?;
         }
         client.close()?;
         Ok(Stock::default())

@@ -1,12 +1,16 @@
 //! Where a new queue is to live.
 
-use metadata::{DeclareQueue, LeaderLocator, Machine, QueueSettings, Replicas};
+use metadata::{DeclareQueue, LeaderLocator, Machine, QueueSettings, QueueType, Replicas};
 use rand::Rng;
 use replication::Groups;
 use types::GroupId;
 
 /// The message rate that counts as much towards a group's load as one queue. Unit: messages per second.
 const RATE_OF_A_QUEUE: u64 = 100;
+/// A node fills one of its groups until that has this many queues. Quiet queues of one group share entries and syncs (ADR 0074).
+const FILL_QUEUES: usize = 2000;
+/// Or until it has this rate. Unit: messages per second.
+const FILL_RATE: u64 = 2000;
 
 /// Sets the replica count and the group of a queue that is to be replicated, by its arguments or its policy. While the cluster
 /// has no queue groups, the command keeps its group.
@@ -28,8 +32,29 @@ pub(crate) fn spread_queue(groups: &dyn Groups, machine: &Machine, declare: &mut
 
 /// Without a group of the wanted size, the command gets a usual one, and the metadata machine adds one in its place.
 fn set_group(groups: &dyn Groups, machine: &Machine, locator: LeaderLocator, declare: &mut DeclareQueue) {
+    // Streams share no rounds, and the partitions of one are there to be worked on in parallel.
+    let fills = locator == LeaderLocator::ClientLocal && !is_stream(declare);
+    let choose = |size| {
+        let filled = if fills { group_to_fill(groups, machine, size) } else { None };
+        filled.or_else(|| choose_group(groups, machine, locator, size))
+    };
     let mut sizes = declare.replicas.into_iter().chain([Replicas::USUAL]);
-    declare.group = sizes.find_map(|size| choose_group(groups, machine, locator, size)).unwrap_or(declare.group);
+    declare.group = sizes.find_map(choose).unwrap_or(declare.group);
+}
+
+fn is_stream(declare: &DeclareQueue) -> bool {
+    match declare.arguments.get("x-queue-type") {
+        Some(kind) => kind.as_str() == Some("stream"),
+        None => declare.default_type == Some(QueueType::Stream),
+    }
+}
+
+/// Returns the first group of that size that is this node's own and not full. One that it leads for a node that is down would take
+/// the queues back there.
+fn group_to_fill(groups: &dyn Groups, machine: &Machine, size: Replicas) -> Option<GroupId> {
+    let is_own = |group: &GroupId| groups.is_preferred_leader(*group) && groups.is_available(*group);
+    let own = groups.shards().into_iter().filter(|group| machine.cluster().size_of(*group) == size).filter(is_own);
+    first_with_room(own, |group| machine.queue_count_in_group(group), |group| groups.message_rate(group))
 }
 
 /// Chooses a group of that size: one that this node leads (`client-local`), or any (`balanced`). Of two that are drawn at
@@ -57,6 +82,14 @@ pub(super) fn choose_group(
     less_loaded_of_two(&candidates, |group| machine.queue_count_in_group(group) + traffic(group).unwrap_or(0))
 }
 
+fn first_with_room(
+    groups: impl Iterator<Item = GroupId>,
+    queues: impl Fn(GroupId) -> usize,
+    rate: impl Fn(GroupId) -> Option<u64>,
+) -> Option<GroupId> {
+    groups.filter(|group| queues(*group) < FILL_QUEUES && rate(*group).unwrap_or(0) < FILL_RATE).min()
+}
+
 /// Keeps only the preferred groups, if there are any.
 fn prefer(candidates: &mut Vec<GroupId>, is_preferred: impl Fn(GroupId) -> bool) {
     let preferred: Vec<GroupId> = candidates.iter().copied().filter(|group| is_preferred(*group)).collect();
@@ -79,6 +112,19 @@ fn less_loaded_of_two(candidates: &[GroupId], load: impl Fn(GroupId) -> usize) -
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_first_group_is_filled_until_it_has_many_queues_or_messages() {
+        let first = |queues: [usize; 2], rates: [u64; 2]| {
+            let at = |group| usize::from(group == GroupId(4));
+            let groups = [GroupId(4), GroupId(1)].into_iter();
+            first_with_room(groups, |group| queues[at(group)], |group| Some(rates[at(group)]))
+        };
+        assert_eq!(first([FILL_QUEUES - 1, 0], [FILL_RATE - 1, 0]), Some(GroupId(1)));
+        assert_eq!(first([FILL_QUEUES, 0], [0, 0]), Some(GroupId(4)));
+        assert_eq!(first([1, 0], [FILL_RATE, 0]), Some(GroupId(4)));
+        assert_eq!(first([FILL_QUEUES, 1], [0, FILL_RATE]), None);
+    }
 
     #[test]
     fn of_two_groups_the_emptier_is_always_chosen() {

@@ -72,7 +72,7 @@ async fn add_vhost(agent: &Agent, vhost: &str) -> Result<(), AdminError> {
 async fn declare(agent: &Agent, route: &Route) -> Result<(), Gone> {
     let mut upstream = Client::connect_to(&agent.broker, UPSTREAM).await?;
     let mut downstream = Client::connect_to(&agent.broker, DOWNSTREAM).await?;
-    downstream.declare(route.name, FieldTable::default()).await?;
+    downstream.declare(route.name, table("x-queue-leader-locator", "balanced")).await?;
     match route.source {
         Source::Queue => {
             upstream.declare(route.name, FieldTable::default()).await?;
