@@ -153,6 +153,7 @@ pub(crate) fn config(world: &Arc<World>, plan: &Plan, disk: &Disk, at: usize) ->
         },
         scrub: Scrub { interval: plan.repair.scrub_interval, ..Scrub::default() },
         environment: Environment {
+            threads: replication::GroupThreads::default(),
             network: Arc::new(SimNetwork { world: Arc::clone(world) }),
             clock,
             // A lost node that returns has another history.

@@ -15,8 +15,8 @@ use broker_core::Broker;
 use links::Links;
 use management::{Answers, Definitions, ImportProgress, Informed, Node, Process, ProductView, Server, Statistics};
 use replication::{
-    Checkpoints, Counts, Environment, Founder, Groups, Hints, Joined, Metadata, OwnState, PeerTls, Replication,
-    Resources, Scrub, StartError, Tcp, Timers,
+    Checkpoints, Counts, Environment, Founder, GroupThreads, Groups, Hints, Joined, Metadata, OwnState, PeerTls,
+    Replication, Resources, Scrub, StartError, Tcp, Timers,
 };
 use storage::{LogStore, RocksStore, damage};
 use telemetry::{Cause, Shutdown, task::TaskKind};
@@ -57,11 +57,11 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
     tracing::info!(version = version::NUMBER, commit = version::COMMIT, "starting quorate");
     config.tell_notes();
     memory::return_freed_memory();
-    // The HTTP runtime is dropped first, because its requests use the other one.
-    let messages = threads::for_messages(config.node.threads)?;
+    // The HTTP runtime is dropped first, because its requests use the others.
+    let messages = threads::MessageThreads::start(config.node.threads)?;
     let http = threads::for_http()?;
     let data_dir = config.node.data_dir.clone();
-    let code = messages.block_on(run(config, http.handle()));
+    let code = messages.clients.block_on(run(config, http.handle(), messages.for_groups()));
     drop(http);
     drop(messages);
     if code.is_ok() || recovery::wants_restart() {
@@ -70,7 +70,7 @@ pub(crate) fn main(flags: &Flags) -> anyhow::Result<ExitCode> {
     code
 }
 
-async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCode> {
+async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThreads) -> anyhow::Result<ExitCode> {
     let definitions = config.definitions.to_import().map(Definitions::read).transpose()?;
     let security = config.security()?;
     // An invalid CURVE key must fail the startup before the node joins its cluster.
@@ -99,7 +99,7 @@ async fn run(mut config: Config, http_threads: &Handle) -> anyhow::Result<ExitCo
     let waits_for = |missing: &[String]| report_waiting(&front, why_new, missing);
     front.waits_for("joining the cluster");
     let joined = tokio::select! {
-        joined = join(&config, &certificates, peer, &store, &waits_for, &root) => joined?,
+        joined = join(&config, with_threads(&config, &certificates, group_threads), peer, &store, &waits_for, &root) => joined?,
         () = stop_signal.come(&root) => return Ok(ExitCode::SUCCESS),
     };
     front.waits_for("opening the queues");
@@ -228,16 +228,23 @@ fn wait_for_predecessor(config: &Config, front: &Server) -> anyhow::Result<Socke
     Ok(peer)
 }
 
+/// Returns the settings of replication for a node whose groups run on these threads.
+fn with_threads(config: &Config, certificates: &Certificates, threads: GroupThreads) -> replication::Config {
+    let mut settings = replication_config(config, certificates);
+    settings.environment.threads = threads;
+    settings
+}
+
 /// Founds or joins the cluster. While it waits, it calls `waits_for` with the missing nodes.
 async fn join(
     config: &Config,
-    certificates: &Certificates,
+    settings: replication::Config,
     peer: SocketAddr,
     store: &Arc<RocksStore>,
     waits_for: &(dyn Fn(&[String]) + Send + Sync),
     root: &Shutdown,
 ) -> Result<Joined, StartError> {
-    let (settings, store) = (replication_config(config, certificates), Arc::clone(store));
+    let store = Arc::clone(store);
     let hints = Hints::default().founded(&config.cluster.id).zone(config.node.zone.trim());
     Joined::join_hinted(hints, settings, peer, store, root.clone(), waits_for).await
 }

@@ -1,23 +1,44 @@
-//! The threads of a node: one runtime for clients and replication, and one for HTTP (ADR 0047).
+//! The threads of a node: a pool for clients, single threads for Raft groups, and a pool for HTTP (ADR 0047 and 0074).
 //!
-//! A worker of tokio wakes another whenever it has two tasks, which a message gives it several times. So the runtime leaves one core to
-//! the store, whose threads need it under load; on two cores no worker wakes another. HTTP has threads of its own, so that an export
-//! of 100,000 queues holds up neither messages nor heartbeats.
+//! A worker of tokio wakes another whenever it has two tasks, which a log entry gives it dozens of times. So each group stays on one
+//! thread. One core is left to the store, whose threads need it under load; on two cores, one worker serves clients and groups. HTTP has
+//! threads of its own, so that an export of 100,000 queues holds up neither messages nor heartbeats.
 
 use std::{env, io, thread};
 
+use replication::GroupThreads;
 use tokio::runtime::{Builder, Runtime};
 
-/// With this variable tokio chooses the number of workers itself.
+/// With this variable tokio chooses the number of workers itself, and they serve clients and groups.
 const TOKIO_VARIABLE: &str = "TOKIO_WORKER_THREADS";
+/// One of this many workers is for groups.
+const WORKERS_PER_GROUP_THREAD: usize = 3;
 
-/// Starts the runtime for clients and replication. `threads` is the setting `node.threads`.
-pub(crate) fn for_messages(threads: u8) -> io::Result<Runtime> {
-    let mut builder = Builder::new_multi_thread();
-    if threads > 0 || env::var_os(TOKIO_VARIABLE).is_none() {
-        builder.worker_threads(workers(threads, thread::available_parallelism().map_or(1, usize::from)));
+/// The runtimes for clients and replication.
+pub(crate) struct MessageThreads {
+    pub(crate) clients: Runtime,
+    groups: Vec<Runtime>,
+}
+
+impl MessageThreads {
+    /// Starts them. `threads` is the setting `node.threads`.
+    pub(crate) fn start(threads: u8) -> io::Result<Self> {
+        let mut clients = Builder::new_multi_thread();
+        let mut groups = Vec::new();
+        if threads > 0 || env::var_os(TOKIO_VARIABLE).is_none() {
+            let workers = workers(threads, thread::available_parallelism().map_or(1, usize::from));
+            for _ in 0..group_threads(workers) {
+                groups.push(Builder::new_multi_thread().worker_threads(1).thread_name("raft").enable_all().build()?);
+            }
+            clients.worker_threads(workers - groups.len());
+        }
+        Ok(MessageThreads { clients: clients.enable_all().build()?, groups })
     }
-    builder.enable_all().build()
+
+    /// Returns the threads of the groups.
+    pub(crate) fn for_groups(&self) -> GroupThreads {
+        GroupThreads::new(self.groups.iter().map(|runtime| runtime.handle().clone()).collect())
+    }
 }
 
 /// Starts the runtime for HTTP.
@@ -29,6 +50,10 @@ fn workers(threads: u8, cores: usize) -> usize {
     if threads > 0 { threads.into() } else { cores.saturating_sub(1).max(1) }
 }
 
+fn group_threads(workers: usize) -> usize {
+    if workers == 1 { 0 } else { (workers / WORKERS_PER_GROUP_THREAD).max(1) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -36,6 +61,14 @@ mod tests {
     #[test]
     fn one_core_is_left_to_the_store_unless_the_setting_says_otherwise() {
         assert_eq!([1, 2, 8].map(|cores| workers(0, cores)), [1, 1, 7]);
-        assert_eq!(for_messages(3).unwrap().metrics().num_workers(), 3);
+    }
+
+    #[test]
+    fn clients_and_groups_share_the_workers() {
+        let split = |threads| {
+            let threads = MessageThreads::start(threads).unwrap();
+            (threads.clients.metrics().num_workers(), threads.groups.len())
+        };
+        assert_eq!([1, 2, 3, 7].map(split), [(1, 0), (1, 1), (2, 1), (5, 2)]);
     }
 }

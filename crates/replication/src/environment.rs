@@ -1,4 +1,4 @@
-//! What a node takes from its surroundings: a network, a wall clock, and in tests a witness.
+//! What a node takes from its surroundings: a network, a wall clock, threads, and in tests a witness.
 //!
 //! A running node has TCP and its machine's clock; a simulation brings its own.
 
@@ -6,13 +6,17 @@ mod accept;
 mod certificate;
 mod connect;
 mod tcp;
+mod threads;
 
 use std::{fmt, io, net::SocketAddr, sync::Arc};
 
 use tonic::transport::{Channel, Endpoint, Error, server::Router};
 
 pub(crate) use self::certificate::PeerCertificate;
-pub use self::tcp::{PeerTls, Tcp};
+pub use self::{
+    tcp::{PeerTls, Tcp},
+    threads::GroupThreads,
+};
 use crate::{api::BoxFuture, clock::Clock, witness::Witness};
 
 /// The surroundings of a node. The default is the network and the clock of its machine, without a witness.
@@ -24,11 +28,18 @@ pub struct Environment {
     pub clock: Clock,
     /// Hears of everything that the node's replicas apply. `None` outside of tests.
     pub witness: Option<Arc<dyn Witness>>,
+    /// The threads of its groups.
+    pub threads: GroupThreads,
 }
 
 impl Default for Environment {
     fn default() -> Self {
-        Environment { network: Arc::new(Tcp::default()), clock: Clock::default(), witness: None }
+        Environment {
+            network: Arc::new(Tcp::default()),
+            clock: Clock::default(),
+            witness: None,
+            threads: GroupThreads::default(),
+        }
     }
 }
 

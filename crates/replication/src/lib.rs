@@ -61,7 +61,7 @@ pub use cluster::{
     restore::{self},
 };
 pub use config::{Checkpoints, Config, Founder, Hints, Scrub, Timers};
-pub use environment::{Environment, Listening, Network, PeerTls, Tcp};
+pub use environment::{Environment, GroupThreads, Listening, Network, PeerTls, Tcp};
 #[doc(no_inline)]
 pub use injected_bugs as mutation;
 pub use meta::members::OwnState;

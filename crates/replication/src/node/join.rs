@@ -120,7 +120,9 @@ impl Joined {
         shutdown: Shutdown,
         missing: &(dyn Fn(&[String]) + Send + Sync),
     ) -> BoxFuture<'_, Result<Self, StartError>> {
-        Box::pin(Self::listen_and_join(hints, config, listen, store, shutdown, missing))
+        let threads = config.environment.threads.clone();
+        let joining = Box::pin(Self::listen_and_join(hints, config, listen, store, shutdown, missing));
+        Box::pin(async move { threads.start_on_first(joining).await })
     }
 
     async fn listen_and_join(

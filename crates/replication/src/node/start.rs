@@ -13,6 +13,7 @@ use std::{
 use parking_lot::{Mutex, RwLock};
 use storage::{GroupState, LogStore};
 use telemetry::{BoxFuture, Shutdown, task::TaskKind};
+use tokio::runtime::Handle;
 use types::{GroupId, NodeId};
 
 use super::{
@@ -71,13 +72,17 @@ impl Replication {
         sessions: Arc<dyn Sessions>,
         observer: Arc<dyn MetadataObserver>,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
-        Box::pin(Self::start_groups(joined, sessions, observer))
+        Box::pin(async move {
+            let threads = joined.config.environment.threads.clone();
+            threads.start_on_first(Box::pin(Self::start_groups(joined, sessions, observer, Handle::current()))).await
+        })
     }
 
     async fn start_groups(
         joined: Joined,
         sessions: Arc<dyn Sessions>,
         observer: Arc<dyn MetadataObserver>,
+        clients: Handle,
     ) -> Result<Self, StartError> {
         let inner = Arc::new(Inner::new(&joined, sessions, observer));
         inner.restore_positions()?;
@@ -94,7 +99,7 @@ impl Replication {
             rounds: inner.rounds,
             shutdown: joined.shutdown.clone(),
         };
-        inner.start_local(&context);
+        inner.start_local(&context, &clients);
         let counts = Arc::clone(&inner.counts);
         let telling = until(async move { counts.run().await }, context.shutdown.clone());
         telemetry::task::spawn(TaskKind::Critical(context.shutdown.clone()), "counts", telling);
@@ -270,7 +275,9 @@ impl Inner {
         }
     }
 
-    fn start_local(&self, context: &Context) {
+    /// Starts the memory group. Its messages do not pass through Raft, so it runs beside the `clients`.
+    fn start_local(&self, context: &Context, clients: &Handle) {
+        let _entered = clients.enter();
         let group = GroupId::local(self.identity.node);
         let (bodies, ledger) = (Arc::clone(&self.local_bodies), Arc::<Ledger>::default());
         let effects = Arc::clone(&self.local_effects);
@@ -348,7 +355,18 @@ impl Inner {
         Ok(())
     }
 
+    /// Opens this node's replica of a shard group, on the group's thread.
     pub(super) async fn open_shard(
+        self: &Arc<Self>,
+        context: &Context,
+        id: GroupId,
+        founding: Option<BTreeSet<NodeId>>,
+    ) -> Result<(), io::Error> {
+        let opening = Box::pin(self.open_shard_here(context, id, founding));
+        self.config.environment.threads.start_group(id, self.members.nodes().len(), opening).await
+    }
+
+    async fn open_shard_here(
         self: &Arc<Self>,
         context: &Context,
         id: GroupId,

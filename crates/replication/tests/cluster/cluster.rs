@@ -12,8 +12,8 @@ use metadata::Reply;
 use parking_lot::Mutex;
 use queue::{Command, Enqueue, EnqueueRun, QueueConfig, QueueStats};
 use replication::{
-    Checkpoints, ClusterError, Config, Environment, Founder, Groups, Hints, Joined, Metadata, Recovered, Replication,
-    StartError, Timers,
+    Checkpoints, ClusterError, Config, Environment, Founder, GroupThreads, Groups, Hints, Joined, Metadata, Recovered,
+    Replication, StartError, Timers,
 };
 use storage::{GroupState, LogStore, Options, RocksStore};
 use telemetry::Shutdown;
@@ -86,6 +86,7 @@ pub(crate) struct Node {
     pub(crate) boot: u64,
     first_serial: u64,
     runtime: Runtime,
+    group_thread: Runtime,
     _shutdown: Shutdown,
 }
 
@@ -198,6 +199,8 @@ impl Cluster {
     }
 
     fn boot(&self, at: usize, timers: Timers) -> Node {
+        let group_thread = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+        let threads = GroupThreads::new(vec![group_thread.handle().clone()]);
         let config = Config {
             cluster_name: "test".to_owned(),
             name: self.addresses[at].name.clone(),
@@ -208,7 +211,7 @@ impl Cluster {
             timers,
             scrub: replication::Scrub::default(),
             checkpoints: self.checkpoints,
-            environment: Environment::default(),
+            environment: Environment { threads, ..Environment::default() },
         };
         let listen: SocketAddr = self.addresses[at].address.parse().unwrap();
         let store = self.disks[at].open();
@@ -233,7 +236,7 @@ impl Cluster {
             (replication, id, boot, first_serial)
         };
         let (replication, id, boot, first_serial) = runtime.block_on(starting);
-        Node { replication, recorder, id, boot, first_serial, runtime, _shutdown: shutdown }
+        Node { replication, recorder, id, boot, first_serial, runtime, group_thread, _shutdown: shutdown }
     }
 
     pub(crate) fn node(&self, at: usize) -> &Node {
@@ -278,8 +281,9 @@ impl Cluster {
 
     /// The node's process is gone, with everything that it had not written.
     pub(crate) fn kill(&mut self, at: usize) {
-        let Node { replication, runtime, .. } = self.nodes[at].take().unwrap();
+        let Node { replication, runtime, group_thread, .. } = self.nodes[at].take().unwrap();
         runtime.shutdown_timeout(DEADLINE);
+        group_thread.shutdown_timeout(DEADLINE);
         drop(replication);
     }
 
@@ -294,6 +298,7 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         for node in self.nodes.drain(..).flatten() {
             node.runtime.shutdown_background();
+            node.group_thread.shutdown_background();
         }
     }
 }
