@@ -67,6 +67,8 @@ enum Command {
     Mutations,
     /// Counts how traffic and memory grow with nodes and queues
     Scale(scale::ScaleArgs),
+    /// Checks how many entries, syncs and packets a message takes
+    Costs,
 }
 
 fn main() -> ExitCode {
@@ -74,6 +76,7 @@ fn main() -> ExitCode {
         Command::Run { seed, trace, mutation } => one(seed, trace, mutation),
         Command::Batch(args) => batch::run(&args),
         Command::Scale(args) => scale::run(&args).map(|()| true),
+        Command::Costs => scale::costs::check(),
         Command::Mutations => {
             InjectedBug::value_variants().iter().for_each(|bug| println!("{}", bug.name()));
             Ok(true)

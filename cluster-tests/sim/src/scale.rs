@@ -4,6 +4,7 @@
 //! simulated.
 
 mod cluster;
+pub(crate) mod costs;
 mod heap;
 mod meter;
 mod nodes;

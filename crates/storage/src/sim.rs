@@ -70,6 +70,11 @@ impl SimStore {
         self.disk.lock().pending.len()
     }
 
+    /// Returns whether somebody waits for one of them. Only then does a real store sync.
+    pub fn is_awaited(&self) -> bool {
+        self.disk.lock().pending.iter().any(Op::waits)
+    }
+
     /// Makes everything durable and calls the completions; returns how many operations that were.
     pub fn sync(&self) -> usize {
         self.sync_some(usize::MAX)

@@ -98,8 +98,9 @@ pub fn bounded(root: &Path) -> Result<()> {
     ordinary_seeds().and_then(|()| special_seeds(root))
 }
 
-/// Runs the first part of [`bounded`]: the check of determinism, and one seed of each kind of plan.
+/// Runs the first part of [`bounded`]: the cost of a message, the check of determinism, and one seed of each kind of plan.
 pub(crate) fn ordinary_seeds() -> Result<()> {
+    shell::run(sim()?.arg("costs"))?;
     shell::run(sim()?.args(["batch", "--twice", "--from", TWICE_FROM, "--seeds", TWICE, "--jobs", "1"]))?;
     shell::run(sim()?.args(["batch", "--seeds", TEST_SEEDS, "--jobs", "1"]))
 }

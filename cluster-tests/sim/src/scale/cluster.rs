@@ -1,7 +1,7 @@
 //! A simulated cluster of any size with the default timers, in which every packet and every sync takes one step.
 
 use std::{
-    cell::OnceCell,
+    cell::{Cell, OnceCell},
     rc::Rc,
     sync::Arc,
     time::{Duration, SystemTime},
@@ -10,6 +10,7 @@ use std::{
 use anyhow::{Context, Result, anyhow, ensure};
 use futures_util::future::LocalBoxFuture;
 use parking_lot::Mutex;
+use rand::Rng;
 use replication::{Checkpoints, Clock, Config, Environment, Founder, Timers};
 use storage::sim::{SimStore, SyncMode};
 use telemetry::Shutdown;
@@ -42,6 +43,8 @@ type Job = LocalBoxFuture<'static, ()>;
 /// One node, as it is seen from outside of the simulation.
 struct Host {
     store: Arc<SimStore>,
+    syncs: Cell<u32>,
+    is_disk_uneven: Cell<bool>,
     /// Set when the node serves clients.
     ready: OnceCell<(Running, mpsc::Sender<Job>)>,
 }
@@ -71,7 +74,12 @@ impl Cluster {
         for at in 0..names.len() {
             let network = MeteredNetwork { meter: Arc::clone(&cluster.meter), hosts: Arc::clone(&names), at };
             let config = config(network, nodes * GROUPS_PER_NODE, checkpoints);
-            let host = Rc::new(Host { store: Arc::new(SimStore::new(SyncMode::Manual)), ready: OnceCell::new() });
+            let host = Rc::new(Host {
+                store: Arc::new(SimStore::new(SyncMode::Manual)),
+                syncs: Cell::new(0),
+                is_disk_uneven: Cell::new(false),
+                ready: OnceCell::new(),
+            });
             cluster.hosts.push(Rc::clone(&host));
             cluster.sim.host(name(at), move || serve(Rc::clone(&host), config.clone()));
         }
@@ -101,6 +109,21 @@ impl Cluster {
 
     pub(super) fn connections(&self) -> u32 {
         self.meter.lock().connections
+    }
+
+    /// Lets half of the syncs take two steps, so that followers do not always answer together.
+    pub(super) fn vary_syncs(&self) {
+        self.hosts.iter().for_each(|host| host.is_disk_uneven.set(true));
+    }
+
+    /// Returns the number of syncs of all nodes so far.
+    pub(super) fn syncs(&self) -> u32 {
+        self.hosts.iter().map(|host| host.syncs.get()).sum()
+    }
+
+    /// Returns the number of gRPC messages between the nodes so far. A real node sends at most one packet for each small one.
+    pub(super) fn packets(&self) -> u32 {
+        self.meter.lock().packets
     }
 
     /// Runs `job` on a node, and returns its result.
@@ -168,6 +191,7 @@ fn config(network: MeteredNetwork, shards: u32, checkpoints: Checkpoints) -> Con
         scrub: replication::Scrub::default(),
         checkpoints,
         environment: Environment {
+            threads: replication::GroupThreads::default(),
             network: Arc::new(network),
             clock: Clock::of(|| Timestamp(BEGIN_MS + client::now().0)),
             witness: None,
@@ -177,15 +201,7 @@ fn config(network: MeteredNetwork, shards: u32, checkpoints: Checkpoints) -> Con
 
 /// Runs a node's process, and the jobs that it is given.
 async fn serve(host: Rc<Host>, config: Config) -> turmoil::Result {
-    let store = Arc::clone(&host.store);
-    telemetry::spawn(telemetry::TaskKind::Background, "syncer", async move {
-        loop {
-            tokio::time::sleep(STEP).await;
-            if store.pending() > 0 {
-                store.sync();
-            }
-        }
-    });
+    tokio::task::spawn_local(sync(Rc::clone(&host)));
     let (shutdown, is_first) = (Shutdown::new(), config.name == name(0));
     let running = node::start(config, &host.store, None, &shutdown).await?;
     if is_first {
@@ -198,4 +214,19 @@ async fn serve(host: Rc<Host>, config: Config) -> turmoil::Result {
         job.await;
     }
     Ok(())
+}
+
+/// Syncs a node's disk whenever somebody waits for it.
+async fn sync(host: Rc<Host>) {
+    loop {
+        tokio::time::sleep(STEP).await;
+        if !host.store.is_awaited() {
+            continue;
+        }
+        if host.is_disk_uneven.get() && rand::rng().random() {
+            tokio::time::sleep(STEP).await;
+        }
+        host.store.sync();
+        host.syncs.set(host.syncs.get() + 1);
+    }
 }

@@ -27,6 +27,8 @@ use crate::net;
 pub(super) struct Meter {
     /// The number of open connections.
     pub(super) connections: u32,
+    /// The number of gRPC messages.
+    pub(super) packets: u32,
     pub(super) traffic: Traffic,
 }
 
@@ -87,7 +89,13 @@ struct Direction {
 impl Direction {
     fn count(&mut self, meter: &Mutex<Meter>, bytes: &[u8]) {
         let (from, to) = (self.from, self.to);
-        self.decoder.push(bytes, |kind, size| meter.lock().traffic.add(Flow { from, to, kind }, size));
+        self.decoder.push(bytes, |messages| {
+            let mut meter = meter.lock();
+            meter.packets += 1;
+            for (kind, size) in messages {
+                meter.traffic.add(Flow { from, to, kind }, size);
+            }
+        });
     }
 }
 

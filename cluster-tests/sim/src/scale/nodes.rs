@@ -154,6 +154,6 @@ fn leader_of(cluster: &Cluster, group: GroupId) -> Result<usize> {
     nodes.position(|node| Some(node.replication.node()) == leader).context("the group has no leader")
 }
 
-fn failed(gone: Gone) -> anyhow::Error {
+pub(super) fn failed(gone: Gone) -> anyhow::Error {
     anyhow!("the client failed: {gone:?}")
 }

@@ -83,8 +83,8 @@ pub(super) struct Decoder {
 }
 
 impl Decoder {
-    /// Takes the next bytes, and calls `found` with the kind and size of each message that they complete.
-    pub(super) fn push(&mut self, bytes: &[u8], mut found: impl FnMut(Kind, usize)) {
+    /// Takes the next bytes, and calls `found` for each gRPC message that they complete, with the kinds and sizes of its parts.
+    pub(super) fn push(&mut self, bytes: &[u8], mut found: impl FnMut(Vec<(Kind, usize)>)) {
         let input = [&self.frame, bytes].concat();
         let mut rest = input.strip_prefix(PREFACE).unwrap_or(&input);
         while let Some((header, after)) = rest.split_at_checked(FRAME_HEADER_BYTES)
@@ -98,15 +98,13 @@ impl Decoder {
         self.frame = rest.to_vec();
     }
 
-    fn push_data(&mut self, stream: usize, payload: &[u8], found: &mut impl FnMut(Kind, usize)) {
+    fn push_data(&mut self, stream: usize, payload: &[u8], found: &mut impl FnMut(Vec<(Kind, usize)>)) {
         let input = [&self.streams.remove(&stream).unwrap_or_default(), payload].concat();
         let mut rest = &input[..];
         while let Some((header, after)) = rest.split_at_checked(GRPC_HEADER_BYTES)
             && let Some((body, after)) = after.split_at_checked(big_endian(&header[1..]))
         {
-            for (kind, bytes) in batch(body).unwrap_or_else(|| vec![(Kind::Other, body.len())]) {
-                found(kind, bytes);
-            }
+            found(batch(body).unwrap_or_else(|| vec![(Kind::Other, body.len())]));
             rest = after;
         }
         if !rest.is_empty() {
