@@ -41,7 +41,7 @@ def restore_queue(site, file, *words):
 
 
 def files_of(process, folder):
-    """Returns the content of the files in a folder, and of all that a process has open for writing, even without a name."""
+    """Returns the content of the files in a folder, and of all that a process writes to, even without a name."""
     content = b""
     for path in [*folder.rglob("*"), *Path(f"/proc/{process.pid}/fd").iterdir()]:
         with contextlib.suppress(FileNotFoundError):
