@@ -1,4 +1,4 @@
-//! What a node takes from its surroundings: a network, a wall clock, threads, and in tests a witness.
+//! The environment of a node: its network, wall clock and threads, and in tests a witness.
 //!
 //! A running node has TCP and its machine's clock; a simulation brings its own.
 

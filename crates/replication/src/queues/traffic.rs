@@ -2,7 +2,7 @@
 
 use queue::{Chunk, Command};
 
-/// What an entry has. The last kind that applies counts.
+/// The kind of commands in an entry. An entry with several kinds has the last one in this list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Traffic {
     /// Publishes, acks and credit for queues. Only the leader's state matters to their clients.

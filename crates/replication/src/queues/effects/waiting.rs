@@ -46,7 +46,7 @@ pub(crate) struct EffectQueue {
 #[derive(Debug, Default)]
 struct Waiting {
     effects: VecDeque<Effect>,
-    /// Whether the task has taken an effect and has not finished it.
+    /// Set while the task carries out an effect.
     busy: bool,
 }
 

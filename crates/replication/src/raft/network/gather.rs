@@ -41,7 +41,7 @@ const TURNS_MAX: u32 = 20;
 
 type Request = AppendEntriesRequest<C>;
 
-/// What the append streams of one group share.
+/// The state that the append streams of one group share.
 #[derive(Debug, Default)]
 pub(crate) struct Gathering {
     /// A group has at most one spare follower, so that two never leave the work to each other.
