@@ -15,6 +15,8 @@ pub const SHARED_PIECE_BYTES_MIN: usize = 4096;
 
 /// How much the buffer for small frames grows at once. Unit: bytes.
 const BUFFER_BYTES: usize = 16 * 1024;
+/// A full buffer of this size becomes a segment, since growing it would copy it. Unit: bytes.
+const SEGMENT_BYTES: usize = 32 * 1024;
 
 /// Encoded frames that wait to be written to a socket.
 #[derive(Debug, Default)]
@@ -111,8 +113,14 @@ impl Segments {
 
     /// Grows the buffer in large steps, so that a burst of small messages does not allocate for each.
     fn make_room(&mut self, bytes: usize) {
-        if self.open.capacity() - self.open.len() < bytes {
+        if self.open.capacity() - self.open.len() >= bytes {
+            return;
+        }
+        if self.open.len() < SEGMENT_BYTES {
             self.open.reserve(bytes.max(BUFFER_BYTES));
+        } else {
+            self.close_buffer();
+            self.open = BytesMut::with_capacity(bytes.max(2 * SEGMENT_BYTES));
         }
     }
 }

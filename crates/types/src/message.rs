@@ -160,11 +160,18 @@ fn take_short(record: &mut Bytes) -> Result<ShortStr, RecordError> {
     ShortStr::from_bytes(record.split_to(len)).map_err(|_| RecordError)
 }
 
+/// A builder with this much grows to the size of its last blob at once, instead of copying at each doubling. Unit: bytes.
+const BUSY_BYTES: usize = 16 * 1024;
+/// The largest such step, as a multiple of what the builder has.
+const GROWTH_MAX: usize = 16;
+
 /// Collects records and makes a blob of them.
 #[derive(Debug, Default)]
 pub struct BlobBuilder {
     ends: Vec<u32>,
     records: BytesMut,
+    /// The size of the last blob. A busy publisher's next one is similar. Unit: bytes.
+    last_bytes: usize,
 }
 
 impl BlobBuilder {
@@ -206,7 +213,7 @@ impl BlobBuilder {
         let names_len = parts.exchange.len() + parts.routing_key.len();
         // With room for the table, so that `finish` does not copy a blob of one record into twice its size.
         let table_len = 4 * (self.ends.len() + 2);
-        self.records.reserve(meta_len + names_len + parts.properties.len() + body_len + table_len);
+        self.make_room(meta_len + names_len + parts.properties.len() + body_len + table_len);
         self.put_short(parts.exchange);
         self.put_short(parts.routing_key);
         let properties_len = u32::try_from(parts.properties.len()).ok().filter(|len| *len < HAS_FORMAT);
@@ -283,7 +290,20 @@ impl BlobBuilder {
             self.records.put_u32_le(end);
         }
         self.records.put_u32_le(count);
-        Blob { bytes: std::mem::take(&mut self.records).freeze(), count }
+        self.last_bytes = self.records.len();
+        let records = std::mem::take(&mut self.records);
+        // Limits count a blob by its length, so it must not keep the room for a much larger one.
+        let is_oversized = records.len() >= BUSY_BYTES && records.capacity() / 3 > records.len();
+        Blob { bytes: if is_oversized { Bytes::copy_from_slice(&records) } else { records.freeze() }, count }
+    }
+
+    fn make_room(&mut self, bytes: usize) {
+        let len = self.records.len();
+        if self.records.capacity() - len >= bytes {
+            return;
+        }
+        let expected = if len >= BUSY_BYTES { self.last_bytes.min(len * GROWTH_MAX) } else { 0 };
+        self.records.reserve(bytes.max(expected.saturating_sub(len)));
     }
 
     fn put_short(&mut self, text: &[u8]) {
@@ -389,8 +409,11 @@ impl Blob {
             if is_kept(slot) { &self.bytes[offset(start)..offset(self.end(slot))] } else { &[] }
         };
         let bytes = (0..count).map(|slot| kept(slot).len() + 4).sum::<usize>() + 4;
-        let mut builder =
-            BlobBuilder { ends: Vec::with_capacity(offset(count)), records: BytesMut::with_capacity(bytes) };
+        let mut builder = BlobBuilder {
+            ends: Vec::with_capacity(offset(count)),
+            records: BytesMut::with_capacity(bytes),
+            last_bytes: 0,
+        };
         for slot in 0..count {
             builder.records.put_slice(kept(slot));
             builder.end_slot();

@@ -1,13 +1,17 @@
 //! AMQP's short string: at most 255 bytes, cheap to clone, not necessarily UTF-8.
 
-use std::{borrow::Borrow, fmt};
+use std::{
+    borrow::Borrow,
+    fmt,
+    hash::{Hash, Hasher},
+};
 
 use bytes::Bytes;
 
 /// A short string (AMQP 0-9-1 §4.2.5.3). Holds any bytes: RabbitMQ does not ask for UTF-8 in routing keys.
 ///
 /// A value cut from a receive buffer keeps that whole buffer alive; [`ShortStr::compact`] makes one that does not.
-#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Default, Eq, PartialOrd, Ord)]
 pub struct ShortStr(Bytes);
 
 /// Says that a text is too long for a short string. Holds its length in bytes.
@@ -108,6 +112,21 @@ impl fmt::Display for ShortStr {
 impl fmt::Debug for ShortStr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}", String::from_utf8_lossy(&self.0))
+    }
+}
+
+impl PartialEq for ShortStr {
+    #[inline]
+    fn eq(&self, other: &Self) -> bool {
+        // Each publish compares the name of the default exchange. An empty slice can point to an unmapped page, and
+        // glibc's `memcmp` for AVX-512 is very slow for such an address.
+        if self.0.is_empty() { other.0.is_empty() } else { self.0 == other.0 }
+    }
+}
+
+impl Hash for ShortStr {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.0.hash(state);
     }
 }
 
