@@ -15,8 +15,8 @@ pub mod shim;
 
 use std::{
     fs,
-    io::Write as _,
     net::SocketAddr,
+    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     thread,
     time::{Duration, Instant},
@@ -514,7 +514,7 @@ impl World {
         node::largest(&self.data_dir(number), name)
     }
 
-    /// Adds random bytes to the end of the largest file of a node's data whose name contains `name`.
+    /// Writes random bytes behind the records of the largest file of a node's data whose name contains `name`.
     ///
     /// # Errors
     /// When there is no such file, or the node runs.
@@ -523,8 +523,9 @@ impl World {
         let path = self.file(number, name)?.with_context(|| format!("no file {name}"))?;
         let mut noise = vec![0; bytes];
         StdRng::seed_from_u64(seed).fill(&mut *noise);
-        let mut file = fs::OpenOptions::new().append(true).open(path)?;
-        file.write_all(&noise).context("cannot write to a node's file")
+        let end = without_filler(&fs::read(&path)?).len();
+        let file = fs::OpenOptions::new().write(true).open(path)?;
+        file.write_all_at(&noise, end.try_into()?).context("cannot write to a node's file")
     }
 
     /// Gives each of two nodes the other's data.
@@ -544,6 +545,11 @@ impl World {
     pub fn log_tail(&self, number: usize) -> String {
         self.node(number).log_tail()
     }
+}
+
+/// Returns a write-ahead log without the bytes by which the store has extended it ahead of its records.
+pub(crate) fn without_filler(log: &[u8]) -> &[u8] {
+    &log[..log.iter().rposition(|byte| *byte != 5).map_or(0, |last| last + 1)]
 }
 
 /// Finds out what nodes can have of their own on this machine. File systems are tried in the folder.

@@ -8,6 +8,7 @@ mod collector;
 mod compactor;
 mod disk;
 mod flush_size;
+mod log_file;
 mod mark;
 mod open;
 mod reads;
@@ -36,6 +37,7 @@ pub(crate) use self::{
     compactor::folder_bytes,
     disk::{Disk, Families},
     flush_size::FlushSize,
+    log_file::LogFile,
     open::check_key,
 };
 pub use self::{space::Space, statistics::StorageStatistics};

@@ -18,7 +18,7 @@ use crate::{
     handoff::{Nothing, Receiver, Sender},
     op::{Op, Queued},
     options::{KIB, MIB},
-    rocks::{Disk, FlushSize},
+    rocks::{Disk, FlushSize, LogFile},
     syncer::{Syncer, Written},
     watch::Watch,
 };
@@ -38,6 +38,7 @@ const PART_POLL: Duration = Duration::from_millis(1);
 pub(crate) struct Writer {
     disk: Arc<Disk>,
     flush_size: FlushSize,
+    log_file: LogFile,
     watch: Arc<Watch>,
     operations: Receiver<Queued>,
     written: Sender<Written>,
@@ -58,6 +59,7 @@ impl Writer {
         Writer {
             disk,
             flush_size,
+            log_file: LogFile::default(),
             watch,
             operations,
             written,
@@ -150,6 +152,12 @@ impl Writer {
             return Written { completions, sync: false, part: false };
         }
         self.flush_size.wrote(&self.disk, batch_bytes);
+        if !self.watch.is_short_of_space()
+            && let Err(error) = self.log_file.wrote(&self.disk, batch_bytes)
+        {
+            // No record depends on it. If the disk has failed, the sync of this batch stops the store.
+            tracing::warn!(%error, "cannot extend the store's log in advance, syncs will be slower");
+        }
         self.watch.bodies_freed(freed_bytes);
         let sync = part || completions.iter().any(|done| !matches!(done, Done::Refused(..)));
         Written { completions, sync, part }

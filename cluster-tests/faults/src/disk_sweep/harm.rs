@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use rand::{Rng, rngs::StdRng};
 
 use super::files::{Family, File, Files, Kind};
-use crate::world::World;
+use crate::world::{World, without_filler};
 
 /// The size of a block of the file system. Unit: bytes.
 const BLOCK_BYTES: usize = 4096;
@@ -52,7 +52,8 @@ impl Harm {
     ) -> Result<Done> {
         let files = Files::read(&world.data_dir(node))?;
         let file = self.target(&files, kind, history).with_context(|| format!("no {kind} file suits {self}"))?;
-        let (path, size) = (world.data_dir(node).join(file.path), file.content.len());
+        let path = world.data_dir(node).join(file.path);
+        let size = if kind == Kind::Wal { without_filler(file.content).len() } else { file.content.len() };
         ensure!(size > 0 || !self.changes_content(), "{} is empty", file.path);
         let detail = match self {
             Harm::Flip => {

@@ -6,9 +6,9 @@ use types::GroupId;
 use super::*;
 use crate::{Checkpoint, Completion, InstalledSnapshot, LogRecord, LogStore, keys};
 
-const GROUP: GroupId = GroupId(1);
+pub(super) const GROUP: GroupId = GroupId(1);
 
-fn open(path: &Path) -> Result<Arc<RocksStore>, Error> {
+pub(super) fn open(path: &Path) -> Result<Arc<RocksStore>, Error> {
     let mut options = Options::new(Arc::new(|_| {}));
     options.memory_bytes = Options::MEMORY_BYTES_MIN;
     RocksStore::open(path, options)
@@ -20,7 +20,7 @@ fn wait(call: impl FnOnce(Completion)) {
     result.recv().unwrap().unwrap();
 }
 
-fn append(store: &RocksStore, indexes: std::ops::Range<u64>, blob_bytes: usize) {
+pub(super) fn append(store: &RocksStore, indexes: std::ops::Range<u64>, blob_bytes: usize) {
     append_to(store, GROUP, indexes, blob_bytes);
 }
 
