@@ -29,6 +29,7 @@ const STUCK: &str = "quorate_replication_groups_stuck";
 const WITHOUT_MAJORITY: &str = "quorate_replication_groups_without_majority";
 const NODE_UP: &str = "quorate_replication_node_up";
 const CLOCK_OFF: &str = "quorate_replication_clock_off_ms";
+const CPU_ALLOWANCE: &str = "quorate_replication_timeout_extension_ms";
 const CACHE: &str = "quorate_replication_cache_bytes";
 const CACHE_BUDGET: &str = "quorate_replication_cache_budget_bytes";
 
@@ -109,6 +110,11 @@ pub const METRICS: &[Metric] = &[
         Unit::Milliseconds,
         "Milliseconds by which this node's clock is off, beyond the one second that the nodes tolerate",
     ),
+    Metric::gauge(
+        CPU_ALLOWANCE,
+        Unit::Milliseconds,
+        "Milliseconds by which election timeouts are extended because this node lacks CPU time",
+    ),
 ];
 
 /// Registers names, units and help texts of this crate's metrics with the metrics recorder.
@@ -163,6 +169,10 @@ pub(crate) fn snapshot_installed() {
 #[expect(clippy::as_conversions, clippy::cast_precision_loss, reason = "a gauge is a float")]
 pub(crate) fn clock_off(ms: u64) {
     gauge!(CLOCK_OFF).set(ms as f64);
+}
+
+pub(crate) fn cpu_allowance(ms: u64) {
+    gauge!(CPU_ALLOWANCE).set(u32::try_from(ms).unwrap_or(u32::MAX));
 }
 
 #[cfg(feature = "rocks")]

@@ -18,6 +18,7 @@ pub(crate) mod liveness;
 pub(crate) mod outbox;
 pub(crate) mod server;
 pub(crate) mod snapshot;
+pub(crate) mod starvation;
 pub(crate) mod wire;
 
 pub(crate) use link::{

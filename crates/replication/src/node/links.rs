@@ -126,6 +126,9 @@ impl LinkEvents for Inner {
         if why == Down::Expelled {
             self.expelled(peer);
         }
+        if why == Down::Refused {
+            self.health.forget_starvation(peer);
+        }
         if kind != LinkKind::Forward {
             return;
         }

@@ -35,7 +35,7 @@ use crate::{
     },
     peers::{
         LinkEvents, Local, PeerAddress, Peers, alarms::Alarms, ask::Asking, counts::Counts, health::Health,
-        liveness::Liveness,
+        liveness::Liveness, starvation,
     },
     queues::{
         client,
@@ -76,6 +76,16 @@ impl Replication {
             let threads = joined.config.environment.threads.clone();
             threads.start_on_first(Box::pin(Self::start_groups(joined, sessions, observer, Handle::current()))).await
         })
+    }
+
+    /// Starts to measure whether this node lacks CPU time, and to extend its groups' timeouts while it does.
+    pub async fn watch_cpu(&self, shutdown: &Shutdown) {
+        let inner = Arc::clone(&self.0);
+        let watching = async move { starvation::watch(&inner.health, &inner.peers, inner.rounds).await };
+        let start = async {
+            telemetry::task::spawn(TaskKind::Background, "lack of CPU time", until(watching, shutdown.clone()));
+        };
+        self.0.config.environment.threads.start_on_first(start).await;
     }
 
     async fn start_groups(

@@ -29,6 +29,7 @@ use crate::{
         Peers,
         delays::{self, Delays, SYNC_MAX},
         history::Position,
+        starvation::{ALLOWANCE_MAX, Starvation},
         wire,
     },
     raft_types::LogId,
@@ -89,6 +90,7 @@ pub(crate) enum Lag {
 pub(crate) struct Health {
     clock: Clock,
     pub delays: Delays,
+    pub starvation: Starvation,
     /// How far this node's replicas were at the last look.
     reports: Mutex<BTreeMap<GroupId, ReplicaReport>>,
     /// This node's replicas that are behind and make no progress.
@@ -120,6 +122,7 @@ struct Heard {
     failed: Vec<GroupId>,
     may_have_clients: bool,
     sync: Duration,
+    starvation: Duration,
     replicas: BTreeMap<GroupId, ReplicaReport>,
     stuck: Vec<GroupId>,
     incomplete: Vec<GroupId>,
@@ -129,6 +132,11 @@ struct Heard {
 impl Heard {
     fn is_fresh(&self) -> bool {
         self.at.elapsed() < FRESH_FOR
+    }
+
+    /// Returns the reported allowance while it counts. The next report may be late by as much.
+    fn starvation(&self) -> Duration {
+        if self.at.elapsed() < FRESH_FOR + self.starvation { self.starvation } else { Duration::ZERO }
     }
 }
 
@@ -144,10 +152,26 @@ impl Health {
         delays::of_majority(voters.len(), voters.iter().filter_map(|voter| self.working_sync(own, *voter)))
     }
 
+    /// Returns the round trip to a peer, with the allowance for the lack of CPU time at either end.
+    pub(crate) fn round_trip(&self, peer: NodeId) -> Duration {
+        let reported = self.heard.lock().get(&peer).map(Heard::starvation).unwrap_or_default();
+        self.delays.round_trip(peer) + reported.max(self.starvation.allowance())
+    }
+
+    /// Notes that a peer's process has ended: nothing more will come from it, however long others wait.
+    pub(crate) fn forget_starvation(&self, peer: NodeId) {
+        if let Some(heard) = self.heard.lock().get_mut(&peer) {
+            heard.starvation = Duration::ZERO;
+        }
+    }
+
     /// Returns the round trip to the nearest majority of the voters.
     pub(crate) fn round_trip_to_majority(&self, own: NodeId, voters: &BTreeSet<NodeId>) -> Duration {
         let reachable = voters.iter().filter(|voter| **voter == own || self.silent_for(**voter) < FRESH_FOR);
-        delays::of_majority(voters.len(), reachable.map(|voter| self.delays.round_trip(*voter)))
+        delays::of_majority(
+            voters.len(),
+            reachable.map(|voter| if *voter == own { Duration::ZERO } else { self.round_trip(*voter) }),
+        )
     }
 
     fn working_sync(&self, own: NodeId, node: NodeId) -> Option<Duration> {
@@ -245,6 +269,7 @@ impl Health {
             failed,
             may_have_clients: told.may_have_clients,
             sync: Duration::from_millis(told.sync_ms).min(SYNC_MAX),
+            starvation: Duration::from_millis(told.starvation_ms).min(ALLOWANCE_MAX),
             replicas: told.replicas.iter().filter_map(ReplicaReport::from_wire).collect(),
             stuck: told.stuck_groups.iter().map(|group| GroupId(*group)).collect(),
             disk_room: told.disk_room_bytes,
@@ -359,6 +384,7 @@ impl Health {
             failed_groups,
             may_have_clients: !self.has_no_clients.load(Ordering::Relaxed),
             sync_ms: millis(self.delays.sync.read()),
+            starvation_ms: millis(self.starvation.allowance()),
             replicas,
             stuck_groups: self.stuck().into_keys().map(|group| group.0).collect(),
             disk_room_bytes: *self.disk_room.lock(),
@@ -459,6 +485,23 @@ mod tests {
         assert_eq!(health.time().0, NOW + HOUR + 1000);
         health.set_needs_peers(false);
         assert_eq!(health.time().0, NOW + 24 * HOUR);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_peer_that_lacks_cpu_time_has_a_longer_round_trip_until_its_report_expires() {
+        let health = Health::default();
+        health.heard(NodeId(2), &p::Health { starvation_ms: u64::MAX, ..p::Health::default() });
+        health.heard(NodeId(3), &p::Health::default());
+        assert_eq!([2, 3].map(|peer| health.round_trip(NodeId(peer))), [ALLOWANCE_MAX, Duration::ZERO]);
+        let of_majority =
+            |voters: &[u64]| health.round_trip_to_majority(NodeId(1), &voters.iter().copied().map(NodeId).collect());
+        assert_eq!(of_majority(&[1, 2]), ALLOWANCE_MAX);
+        assert_eq!(of_majority(&[1, 2, 3]), Duration::ZERO);
+        tokio::time::advance(FRESH_FOR + ALLOWANCE_MAX).await;
+        assert_eq!(health.round_trip(NodeId(2)), Duration::ZERO);
+        health.heard(NodeId(2), &p::Health { starvation_ms: 900, ..p::Health::default() });
+        health.forget_starvation(NodeId(2));
+        assert_eq!(health.round_trip(NodeId(2)), Duration::ZERO);
     }
 
     #[test]

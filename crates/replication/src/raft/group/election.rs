@@ -78,7 +78,7 @@ impl<M: Machine> Group<M> {
             None => None,
         };
         let heard = self.contact().map(|contact| {
-            let round_trip = self.health.delays.round_trip(NodeId(contact.leader.leader_id.node_id));
+            let round_trip = self.health.round_trip(NodeId(contact.leader.leader_id.node_id));
             contact.at + if contact.has_resigned { self.vote_delay() } else { lease + round_trip }
         });
         Some(tried_at.max(voted).max(heard).map_or_else(|| self.opened_at, |since| since + timeout))

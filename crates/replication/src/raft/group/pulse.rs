@@ -43,7 +43,8 @@ impl<M: Machine> Group<M> {
             let is_idle = std::mem::replace(&mut last, self.log.last_log_id()) == last;
             is_quiet = is_idle && unanswered < heartbeat * MISSED_BEATS;
             let overdue = self.overdue(unanswered);
-            if !self.is_silent.load(Ordering::Relaxed) && may_send(overdue, self.timers.election_max) {
+            let silence = self.timers.election_max * 2 + self.health.starvation.allowance();
+            if !self.is_silent.load(Ordering::Relaxed) && may_send(overdue, silence) {
                 self.raft.trigger().heartbeat().await?;
             }
         }
@@ -75,10 +76,10 @@ impl<M: Machine> Group<M> {
     }
 }
 
-/// Returns whether a leader sends heartbeats. Once the majority's answer is overdue, it is silent for as long as the others
+/// Returns whether a leader sends heartbeats. Once the majority's answer is overdue, it keeps the `silence` that the others
 /// need to elect another leader, then tries again for as long, and so on (ADR 0035).
-fn may_send(overdue: Option<Duration>, election_max: Duration) -> bool {
-    overdue.is_none_or(|overdue| overdue.as_nanos() / (election_max * 2).as_nanos().max(1) % 2 == 1)
+fn may_send(overdue: Option<Duration>, silence: Duration) -> bool {
+    overdue.is_none_or(|overdue| overdue.as_nanos() / silence.as_nanos().max(1) % 2 == 1)
 }
 
 #[cfg(test)]
@@ -87,7 +88,7 @@ mod tests {
 
     #[test]
     fn a_leader_without_answers_alternates_between_silence_and_heartbeats() {
-        let sends = |ms: Option<u64>| may_send(ms.map(Duration::from_millis), Duration::from_millis(500));
+        let sends = |ms: Option<u64>| may_send(ms.map(Duration::from_millis), Duration::from_secs(1));
         let overdue = [None, Some(0), Some(999), Some(1000), Some(1999), Some(2000)];
         assert_eq!(overdue.map(sends), [true, false, false, true, true, false]);
     }

@@ -164,7 +164,7 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
 
     /// Returns how long the follower has recently taken to answer.
     fn measured_delay(&self) -> Duration {
-        let round_trip = self.health.delays.round_trip(self.target);
+        let round_trip = self.health.round_trip(self.target);
         if self.kind == LinkKind::Control {
             round_trip
         } else {
