@@ -105,8 +105,7 @@ async fn run(mut config: Config, http_threads: &Handle, group_threads: GroupThre
     front.waits_for("opening the queues");
     let broker = Broker::with_security(broker_config(&config, &joined)?, security);
     let cluster_id = joined.identity().cluster_id.clone();
-    let replication = Replication::start(joined, broker.clone(), broker.clone()).await?;
-    attach(&broker, &replication);
+    let replication = start_replication(joined, &broker, &root).await?;
 
     let resources = Arc::new(memory::resources(config.resource_limits()));
     watch(&config, &broker, &store, &replication, &resources, &root)?;
@@ -202,6 +201,13 @@ fn prepare_rejoin(config: &Config, replication: &Replication) -> anyhow::Result<
 
 fn links(config: &Config, broker: &Arc<Broker>, peers: &Replication, cluster_id: &[u8]) -> anyhow::Result<Arc<Links>> {
     Ok(Links::new(Arc::clone(broker), Arc::new(peers.clone()), config.for_links(release::hex(cluster_id))?))
+}
+
+async fn start_replication(joined: Joined, broker: &Arc<Broker>, root: &Shutdown) -> anyhow::Result<Replication> {
+    let replication = Replication::start(joined, broker.clone(), broker.clone()).await?;
+    attach(broker, &replication);
+    replication.watch_cpu(root).await;
+    Ok(replication)
 }
 
 /// Connects the broker to the Raft groups, the metadata and the cluster-wide counts.
@@ -483,6 +489,7 @@ impl StopSignal {
 
 /// Flushes the queued writes, then stops the remaining tasks.
 async fn stop(store: &Arc<RocksStore>, replication: &Replication, root: &Shutdown) {
+    replication.finish_held_requests().await;
     replication.cancel_silent_subscribers().await;
     let (sender, done) = tokio::sync::oneshot::channel();
     store.barrier(Box::new(move |result| drop(sender.send(result))));

@@ -13,6 +13,16 @@ use types::{Blob, ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SeqRange, S
 /// A boxed future, so that the traits here can be objects.
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
+/// The order of acks and the messages of other sessions that this node holds back for a busy group.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum AckOrder {
+    /// The acks are applied after all messages that were submitted before them.
+    #[default]
+    AfterMessages,
+    /// They may be applied first.
+    MayOvertake,
+}
+
 /// Takes commands for the queues of a group, on whichever node the group's leader is.
 pub trait Groups: Send + Sync + 'static {
     /// Sends a session's commands to a group, with the message records that they name by slot.
@@ -31,7 +41,7 @@ pub trait Groups: Send + Sync + 'static {
 
     /// Does as [`Groups::submit`] for acks and credit whose answers are not urgent. While their queues have no ready messages,
     /// they wait up to 50 ms for other commands, with which they share a log entry.
-    fn submit_acks(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>) {
+    fn submit_acks(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>, _order: AckOrder) {
         self.submit(group, session, token, commands, Blob::default());
     }
 

@@ -48,9 +48,9 @@ mod rounds;
 mod witness;
 
 pub use api::{
-    ASK_BYTES_MAX, AlarmKind, Answer, AppliedChange, AskError, BoxFuture, ChunkReplies, Counts, DeadLetterBatch,
-    DeliveredRecord, Groups, Metadata, MetadataObserver, MetadataUnavailable, Pace, PeekedRecords, PeerAnswer, PeerAsk,
-    SessionDelivery, Sessions, StoredEntries, StreamBatches, StreamPage,
+    ASK_BYTES_MAX, AckOrder, AlarmKind, Answer, AppliedChange, AskError, BoxFuture, ChunkReplies, Counts,
+    DeadLetterBatch, DeliveredRecord, Groups, Metadata, MetadataObserver, MetadataUnavailable, Pace, PeekedRecords,
+    PeerAnswer, PeerAsk, SessionDelivery, Sessions, StoredEntries, StreamBatches, StreamPage,
 };
 pub use clock::Clock;
 pub use cluster::{

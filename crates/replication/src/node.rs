@@ -167,6 +167,13 @@ impl Replication {
         }
     }
 
+    /// Waits up to five seconds for the groups that have not been sent all messages yet. To be called when the clients are gone.
+    pub async fn finish_held_requests(&self) {
+        let mut clients = self.0.router.clients();
+        clients.retain(|_, client| client.holds_requests());
+        self.0.until(|_| !clients.values().any(|client| client.is_waiting())).await;
+    }
+
     /// Returns the name of a member.
     pub fn name_of(&self, node: NodeId) -> Option<String> {
         self.0.members.get(node).map(|member| member.name.to_string())
@@ -289,11 +296,18 @@ impl Groups for Replication {
         }
     }
 
-    fn submit_acks(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>) {
+    fn submit_acks(
+        &self,
+        group: GroupId,
+        session: SessionId,
+        token: u64,
+        commands: Vec<Command>,
+        order: api::AckOrder,
+    ) {
         if group.local_node().is_some() {
             self.submit(group, session, token, commands, Blob::default());
         } else {
-            self.0.router.submit_acks(group, session, token, commands);
+            self.0.router.submit_acks(group, session, token, commands, order);
         }
     }
 

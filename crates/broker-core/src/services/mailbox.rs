@@ -14,7 +14,7 @@ use metadata::Reply;
 use parking_lot::Mutex;
 use queue::CancelReason;
 use replication::{ChunkReplies, MetadataUnavailable, SessionDelivery, StreamPage};
-use tokio::sync::Notify;
+use tokio::{sync::Notify, time::Instant};
 use types::{GroupId, SessionId};
 
 use super::{external::News, logins::Verdict};
@@ -59,6 +59,8 @@ pub(crate) enum Mail {
         token: u64,
         /// The answers.
         replies: ChunkReplies,
+        /// When they came.
+        at: Instant,
     },
     /// Messages for a consumer.
     Delivery {
@@ -165,9 +167,27 @@ impl From<News> for Mail {
 /// The mailbox of one connection.
 #[derive(Debug, Default)]
 pub struct Mailbox {
-    mails: Mutex<Vec<Mail>>,
+    state: Mutex<State>,
     wake: Notify,
     sender: OnceLock<Arc<dyn Any + Send + Sync>>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    mails: Vec<Mail>,
+    /// Set if the task was woken for these mails.
+    is_announced: bool,
+    /// The session and the token of the last chunk, if nobody waits for its success.
+    unawaited: Option<(SessionId, u64)>,
+    /// Set while the task has a timer at which it takes its mail.
+    has_timer: bool,
+}
+
+impl State {
+    fn may_wait(&self, mail: &Mail) -> bool {
+        let Mail::Replied { to, token, replies: ChunkReplies::Applied(_), .. } = mail else { return false };
+        self.has_timer && self.unawaited == Some((to.session, *token))
+    }
 }
 
 impl Mailbox {
@@ -176,16 +196,27 @@ impl Mailbox {
         self.sender.set(sender).ok();
     }
 
-    /// Adds a mail; wakes the task when the box was empty.
+    /// Adds a mail, and wakes the task unless it is woken already or the mail can wait.
     pub(crate) fn push(&self, mail: Mail) {
-        let was_empty = {
-            let mut mails = self.mails.lock();
-            mails.push(mail);
-            mails.len() == 1
-        };
-        if was_empty {
+        let mut state = self.state.lock();
+        let wakes = !state.is_announced && !state.may_wait(&mail);
+        state.is_announced |= wakes;
+        state.mails.push(mail);
+        drop(state);
+        if wakes {
             self.wake.notify_one();
         }
+    }
+
+    /// Notes the chunk that is about to be submitted, if nobody waits for its success; otherwise `None`.
+    pub(crate) fn set_unawaited(&self, chunk: Option<(SessionId, u64)>) {
+        self.state.lock().unawaited = chunk;
+    }
+
+    /// Returns whether there is mail for which the task was not woken.
+    pub fn has_quiet_mail(&self) -> bool {
+        let state = self.state.lock();
+        !state.is_announced && !state.mails.is_empty()
     }
 
     /// Wakes the connection's task as if mail had come.
@@ -196,15 +227,74 @@ impl Mailbox {
     /// Takes everything. `into` must be empty; its memory is used for what comes next.
     pub(crate) fn take(&self, into: &mut Vec<Mail>) {
         debug_assert!(into.is_empty(), "mail that was not read would be lost");
-        std::mem::swap(&mut *self.mails.lock(), into);
+        let mut state = self.state.lock();
+        state.is_announced = false;
+        std::mem::swap(&mut state.mails, into);
     }
 
     /// Waits until there may be mail. May return without mail.
     ///
     /// Cancel safety: may be dropped and called again; no wake-up is lost.
     pub async fn arrived(&self) {
-        if self.mails.lock().is_empty() {
+        self.arrived_with_timer(false).await;
+    }
+
+    /// Does as [`Mailbox::arrived`]. With `has_timer`, the caller will soon take its mail anyway, and is not woken for the
+    /// success of acks that nobody waits for.
+    pub async fn arrived_with_timer(&self, has_timer: bool) {
+        let is_empty = {
+            let mut state = self.state.lock();
+            state.has_timer = has_timer;
+            state.mails.is_empty()
+        };
+        if is_empty {
             self.wake.notified().await;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        pin::pin,
+        task::{Context, Waker},
+    };
+
+    use types::NodeId;
+
+    use super::*;
+
+    const SESSION: SessionId = SessionId { node: NodeId(1), serial: 1 };
+
+    fn replied(token: u64, replies: ChunkReplies) -> Mail {
+        Mail::Replied { to: Address { channel: 1, session: SESSION }, token, replies, at: Instant::now() }
+    }
+
+    fn success(token: u64) -> Mail {
+        replied(token, ChunkReplies::Applied(Vec::new()))
+    }
+
+    /// Returns whether these mails wake a task whose chunk 7 is unawaited.
+    fn wakes<const N: usize>(has_timer: bool, mails: [Mail; N]) -> bool {
+        let mailbox = Mailbox::default();
+        mailbox.set_unawaited(Some((SESSION, 7)));
+        let mut cx = Context::from_waker(Waker::noop());
+        let mut arrived = pin!(mailbox.arrived_with_timer(has_timer));
+        assert!(arrived.as_mut().poll(&mut cx).is_pending());
+        for mail in mails {
+            mailbox.push(mail);
+        }
+        let is_woken = arrived.poll(&mut cx).is_ready();
+        assert!(pin!(mailbox.arrived_with_timer(true)).poll(&mut cx).is_ready(), "the next wait finds the mail");
+        is_woken
+    }
+
+    #[test]
+    fn only_the_success_of_unawaited_acks_waits_for_the_timer() {
+        assert!(!wakes(true, [success(7)]));
+        assert!(wakes(false, [success(7)]));
+        assert!(wakes(true, [success(6)]));
+        assert!(wakes(true, [replied(7, ChunkReplies::Unavailable)]));
+        assert!(wakes(true, [success(7), Mail::Wake]));
     }
 }

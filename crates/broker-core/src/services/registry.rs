@@ -151,7 +151,7 @@ impl Registry {
             Some(Recipient::Channel(mailbox, channel)) => {
                 let (mailbox, to) = (Arc::clone(mailbox), Address { channel: *channel, session });
                 drop(shard);
-                mailbox.push(Mail::Replied { to, token, replies });
+                mailbox.push(Mail::Replied { to, token, replies, at: tokio::time::Instant::now() });
             }
             Some(Recipient::Listener(listener)) => {
                 let listener = Arc::clone(listener);

@@ -2,6 +2,7 @@
 
 use queue::{Overflow, Refusal, Reply, SlotRange};
 use replication::{Answer, ChunkReplies, queue_config};
+use tokio::time::Instant;
 
 use super::{
     Protocol,
@@ -18,10 +19,16 @@ const LOST_ACKS: &str =
 
 impl Session {
     /// Takes the answers to a chunk: publishes are confirmed, the channel's operations go on.
-    pub(crate) fn replied(&mut self, cx: &mut Context<'_, impl Protocol>, token: u64, replies: ChunkReplies) {
+    pub(crate) fn replied(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        token: u64,
+        replies: ChunkReplies,
+        answered_at: Instant,
+    ) {
         let Some(mut chunk) = self.endpoint.pending.remove(&token) else { return };
         if let Some(submitted_at) = chunk.submitted_at {
-            self.endpoint.commit_time = submitted_at.elapsed();
+            self.endpoint.commit_time = answered_at - submitted_at;
         }
         let expected = std::mem::take(&mut chunk.expected);
         for (at, number) in std::mem::take(&mut chunk.stops) {

@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use replication::AckOrder;
 use tokio::time::Instant;
 use types::{Blob, ConsumerKey, GroupId, SessionId, ShortStr};
 
@@ -174,6 +175,7 @@ impl Endpoint {
         shared.flow.gathered_cost -= chunk.publish_cost;
         if blob.slot_count() > 0 {
             self.last_publishes = token;
+            shared.flow.has_published = true;
             if chunk.pending.is_told() {
                 chunk.pending.blob = blob.clone();
             }
@@ -183,11 +185,18 @@ impl Endpoint {
         }
         let may_wait = chunk.only_has_acks();
         chunk.pending.may_wait = may_wait;
+        let is_alone = shared.client.in_flight_bytes == chunk.pending.bytes;
+        let blocks_input = chunk.pending.bytes >= shared.client.in_flight_max();
+        // A protocol pauses deliveries to wait until nothing is in flight.
+        let is_unawaited = may_wait && is_alone && !blocks_input && !self.pauses_deliveries;
+        shared.client.mailbox.set_unawaited(is_unawaited.then_some((self.session, token)));
         self.pending.insert(token, chunk.pending);
         self.outbox.recycle(chunk.blob);
         let groups = shared.client.services.groups();
         if may_wait {
-            groups.submit_acks(chunk.group, self.session, token, chunk.commands);
+            // An ack may stand for a result that the client has published on any of its sessions.
+            let order = if shared.flow.has_published { AckOrder::AfterMessages } else { AckOrder::MayOvertake };
+            groups.submit_acks(chunk.group, self.session, token, chunk.commands, order);
         } else {
             groups.submit(chunk.group, self.session, token, chunk.commands, blob);
         }

@@ -16,6 +16,8 @@ pub(crate) struct Flow {
     pub(super) gathered_cost: usize,
     /// The channels that wait for room, each at most once, in the order in which they go on.
     pub(super) waiting: VecDeque<Address>,
+    /// Set once the connection has submitted a message.
+    pub(super) has_published: bool,
 }
 
 impl Shared {

@@ -84,8 +84,8 @@ impl Connection {
 
     fn on_one_mail(&mut self, protocol: &mut impl Protocol, mail: Mail) {
         match mail {
-            Mail::Replied { to, token, replies } => {
-                self.with_channel(protocol, to, |channel, cx| channel.replied(cx, token, replies));
+            Mail::Replied { to, token, replies, at } => {
+                self.with_channel(protocol, to, |channel, cx| channel.replied(cx, token, replies, at));
             }
             Mail::Delivery { to, delivery } => {
                 self.with_channel(protocol, to, |channel, cx| channel.deliver(cx, delivery));

@@ -50,6 +50,8 @@ struct State {
     log: Vec<Submitted>,
     /// Set if the last chunk may wait for another.
     is_deferring: bool,
+    /// The order of the last acks that may wait.
+    ack_order: replication::AckOrder,
     metadata_is_down: bool,
     old_member: Option<String>,
     is_holding_metadata: bool,
@@ -214,6 +216,10 @@ impl Fake {
     /// They do.
     pub(crate) fn release_spread(&self) {
         self.state.lock().unspread = None;
+    }
+
+    pub(crate) fn ack_order(&self) -> replication::AckOrder {
+        self.state.lock().ack_order
     }
 
     /// Returns whether a real group would now wait for another chunk.
@@ -521,9 +527,18 @@ impl Groups for Fake {
         }
     }
 
-    fn submit_acks(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>) {
+    fn submit_acks(
+        &self,
+        group: GroupId,
+        session: SessionId,
+        token: u64,
+        commands: Vec<Command>,
+        order: replication::AckOrder,
+    ) {
         self.submit(group, session, token, commands, Blob::default());
-        self.state.lock().is_deferring = true;
+        let mut state = self.state.lock();
+        state.is_deferring = true;
+        state.ack_order = order;
     }
 
     fn stored_bytes(&self, group: GroupId, after: Option<QueueId>) -> Vec<(QueueId, u64)> {

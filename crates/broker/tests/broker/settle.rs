@@ -5,6 +5,7 @@ use amqp_codec::{
     methods::{basic, tx},
 };
 use queue::Command;
+use replication::AckOrder;
 
 use crate::{
     client::{Client, consume, short},
@@ -57,6 +58,23 @@ async fn acks_may_wait_for_the_next_entry_but_a_requeue_or_a_commit_may_not() {
     client.send(1, tx::Commit {});
     assert!(matches!(fake.log()[0].commands[0], Command::Settle { .. }));
     assert!(!fake.is_deferring());
+}
+
+#[tokio::test]
+async fn acks_may_overtake_messages_only_until_their_connection_publishes() {
+    let (fake, broker) = Fake::start();
+    let mut publisher = Client::connect(&broker).await;
+    let mut worker = Client::connect(&broker).await;
+    worker.declare("q").await;
+    worker.consume("q", "c").await;
+    publisher.publish("", "q", "task");
+    worker.expect_delivery().await;
+    worker.ack(1, false);
+    assert_eq!(fake.ack_order(), AckOrder::MayOvertake);
+    worker.publish("", "q", "result");
+    worker.expect_delivery().await;
+    worker.ack(2, false);
+    assert_eq!(fake.ack_order(), AckOrder::AfterMessages);
 }
 
 #[tokio::test]

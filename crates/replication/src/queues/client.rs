@@ -8,6 +8,7 @@
 //! those who wait are told that the outcome is unknown. The chunks are kept, since later ones depend on them. When they
 //! take up too many bytes, new messages are refused at once until the group answers again ([`GroupClient::tick`]).
 
+mod admission;
 mod epoch;
 mod silence;
 
@@ -80,6 +81,9 @@ struct Inner {
     seq_at_tick: u64,
     /// Bytes of messages that are kept though nobody waits for them.
     kept_bytes: usize,
+    /// Bytes of all messages in flight.
+    unanswered_bytes: usize,
+    held: admission::Held,
     /// The first number that was not sent, while the link to the leader is down.
     unsent_from: Option<u64>,
     epoch: epoch::Epoch,
@@ -130,6 +134,8 @@ impl GroupClient {
             is_given_up: false,
             seq_at_tick: 1,
             kept_bytes: 0,
+            unanswered_bytes: 0,
+            held: admission::Held::default(),
             unsent_from: None,
             epoch: epoch::Epoch::default(),
             silence: None,
@@ -160,7 +166,15 @@ impl GroupClient {
             // More would fill the memory. Commands alone are small, and some must not be lost: that a session is over.
             return request.origin.waiter;
         }
-        match (self.enqueue(&mut inner, encoding, request), inner.leader) {
+        if self.must_hold(&inner, &request) {
+            inner.held.push(encoding, request);
+            return None;
+        }
+        self.number_and_send(&mut inner, encoding, request)
+    }
+
+    fn number_and_send(&self, inner: &mut Inner, encoding: Encoding, request: Request) -> Option<Waiter> {
+        match (self.enqueue(inner, encoding, request), inner.leader) {
             (Ok(submission), Some((leader, _))) => self.route.submit(leader, self.group, submission),
             (Ok(_), None) => {}
             (Err(Origin { session, waiter, .. }), _) => {
@@ -194,6 +208,7 @@ impl GroupClient {
             return Err(origin);
         }
         inner.next_seq += 1;
+        inner.unanswered_bytes += blob.as_bytes().len();
         if origin.waiter.is_none() {
             inner.kept_bytes += blob.as_bytes().len();
         }
@@ -295,7 +310,9 @@ impl GroupClient {
             }
             inner.silent_ticks = inner.silent_ticks.saturating_add(1);
             if inner.silent_ticks <= TICKS_MAX {
-                return;
+                let refused = self.admit(&mut inner);
+                drop(inner);
+                return Waiter::fail_all(refused, &*self.sessions);
             }
             let was_given_up = inner.is_given_up;
             (inner.give_up(came_before), !was_given_up)
@@ -309,7 +326,7 @@ impl GroupClient {
     pub(crate) fn answered(&self, answers: Vec<Answered>) {
         let mut done = Vec::with_capacity(answers.len());
         let mut fenced = None;
-        {
+        let refused = {
             let mut inner = self.inner.lock();
             for answer in answers {
                 if answer.boot != inner.boot {
@@ -347,12 +364,14 @@ impl GroupClient {
             if inner.epoch.is_ending || fenced.is_some() {
                 self.wake.notify_one();
             }
-        }
+            self.admit(&mut inner)
+        };
         for (pending, replies) in done {
             if let Some(waiter) = pending.origin.waiter {
                 waiter.answer(&*self.sessions, replies);
             }
         }
+        Waiter::fail_all(refused, &*self.sessions);
         if let Some(fenced) = fenced {
             tracing::warn!(group_id = %self.group, chunks = fenced.len(), "the group considered this node down and ended its sessions");
             let holders = self.holders.as_ref().and_then(|find| find(self.group));
@@ -379,6 +398,7 @@ impl Inner {
     fn take(&mut self, seq: u64) -> Option<Pending> {
         let at = usize::try_from(seq.checked_sub(self.base_seq)?).ok()?;
         let pending = self.in_flight.get_mut(at)?.take();
+        self.unanswered_bytes -= pending.as_ref().map_or(0, |pending| pending.blob.as_bytes().len());
         if let Some(pending) = pending.as_ref().filter(|pending| pending.origin.waiter.is_none()) {
             self.kept_bytes -= pending.blob.as_bytes().len();
         }
@@ -411,7 +431,10 @@ impl Inner {
         self.is_given_up = false;
         self.seq_at_tick = 1;
         self.kept_bytes = 0;
-        std::mem::take(&mut self.in_flight).into_iter().flatten().collect()
+        self.unanswered_bytes = 0;
+        let held =
+            self.held.take_all().map(|Request { origin, blob, .. }| Pending { origin, chunk: Bytes::new(), blob });
+        std::mem::take(&mut self.in_flight).into_iter().flatten().chain(held).collect()
     }
 }
 

@@ -3,7 +3,7 @@
 use queue::Command;
 use types::{Blob, GroupId, QueueId, SessionId};
 
-use crate::api::{ChunkReplies, Sessions};
+use crate::api::{AckOrder, ChunkReplies, Sessions};
 
 /// A chunk that has no number yet.
 pub(crate) struct Request {
@@ -23,6 +23,8 @@ pub(crate) struct Origin {
     pub waiter: Option<Waiter>,
     /// Set if the answers are not urgent.
     pub may_wait: bool,
+    /// Counts only if it has nothing but acks and credit.
+    pub ack_order: AckOrder,
 }
 
 /// Gets the answers to a request, once. No lock may be held then.
@@ -35,7 +37,14 @@ impl Request {
     /// Returns a request without messages, for whose answers nobody waits.
     pub(crate) fn new(address: GroupId, session: SessionId, commands: Vec<Command>) -> Self {
         Request {
-            origin: Origin { session, address, closes: Vec::new(), waiter: None, may_wait: false },
+            origin: Origin {
+                session,
+                address,
+                closes: Vec::new(),
+                waiter: None,
+                may_wait: false,
+                ack_order: AckOrder::default(),
+            },
             commands,
             blob: Blob::default(),
         }

@@ -30,7 +30,7 @@ use super::{
     request::{Request, Waiter},
 };
 use crate::{
-    api::{Answer, ChunkReplies, MetadataObserver, Sessions},
+    api::{AckOrder, Answer, ChunkReplies, MetadataObserver, Sessions},
     raft::batcher::Route,
 };
 
@@ -129,9 +129,17 @@ impl Router {
     }
 
     /// Submits acks and credit that may wait for the group's next entry.
-    pub(crate) fn submit_acks(&self, address: GroupId, session: SessionId, token: u64, commands: Vec<Command>) {
+    pub(crate) fn submit_acks(
+        &self,
+        address: GroupId,
+        session: SessionId,
+        token: u64,
+        commands: Vec<Command>,
+        order: AckOrder,
+    ) {
         let mut request = Request::new(address, session, commands).with_token(token);
         request.origin.may_wait = true;
+        request.origin.ack_order = order;
         self.accept(request);
     }
 

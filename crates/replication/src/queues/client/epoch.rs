@@ -61,11 +61,13 @@ impl GroupClient {
         inner.epoch = Epoch { current: epoch, ..Epoch::default() };
         (inner.next_seq, inner.seq_at_tick) = (inner.base_seq, inner.base_seq);
         (inner.gap_resent, inner.silent_ticks, inner.kept_bytes, inner.is_given_up) = (0, 0, 0, false);
+        inner.unanswered_bytes = 0;
+        let held = inner.held.take_all();
         let refused = inner.in_flight.drain(..).flatten().map(|Pending { origin, chunk, blob }| {
             let commands = proto::chunk::decode(chunk).expect("this node has encoded the chunk").commands;
             Request { origin, commands, blob }
         });
-        Some(refused.collect())
+        Some(refused.chain(held).collect())
     }
 
     /// If the group has fenced this node since the last call, returns the ends of sessions that were dropped. Their queues may

@@ -5,7 +5,7 @@ use queue::{Cancelled, QueueEnded};
 use types::{BlobBuilder, QueueId, RecordParts};
 
 use super::*;
-use crate::api::{AlarmKind, Answer, DeadLetterBatch, SessionDelivery};
+use crate::api::{AckOrder, AlarmKind, Answer, DeadLetterBatch, SessionDelivery};
 
 const GROUP: GroupId = GroupId(1);
 const NODE: NodeId = NodeId(1);
@@ -603,4 +603,95 @@ async fn a_silent_group_releases_chosen_waiters_once_and_keeps_their_chunks() {
     (1..=4).for_each(|seq| bench.answer(seq, AnswerResult::Duplicate));
     assert_eq!(*bench.ends.told.lock(), [Told::Replied(2, ChunkReplies::AppliedUnanswered)]);
     assert!(!bench.client.is_silent());
+}
+
+/// Publishes of 8 MiB and acks, beside a group that has two such publishes unanswered.
+mod large_messages {
+    use super::{
+        super::admission::{SILENT_TICKS_MAX, UNANSWERED_BYTES_MAX},
+        *,
+    };
+
+    const CONSUMER: SessionId = NOBODY;
+
+    fn publish(bench: &Bench, token: u64) {
+        let mut blob = BlobBuilder::default();
+        let body = [Bytes::from(vec![0; UNANSWERED_BYTES_MAX / 2])];
+        blob.push(&RecordParts { exchange: b"", routing_key: b"", properties: b"", body: &body });
+        let commands = vec![Command::Purge { queue: QueueId(token) }];
+        bench.client.submit(Encoding::Plain, SESSION, token, commands, blob.finish());
+    }
+
+    fn ack(bench: &Bench, session: SessionId, token: u64) {
+        ack_in_order(bench, session, token, AckOrder::MayOvertake);
+    }
+
+    fn ack_in_order(bench: &Bench, session: SessionId, token: u64, order: AckOrder) {
+        let settle = Command::Settle { queue: QueueId(token), number: 1, ranges: vec![types::SeqRange::one(1)] };
+        let mut request = Request::new(GROUP, session, vec![settle]).with_token(token);
+        request.origin.may_wait = true;
+        request.origin.ack_order = order;
+        assert!(bench.client.send(Encoding::Plain, request).is_none());
+    }
+
+    fn tokens(commands: impl Iterator<Item = Vec<Command>>) -> Vec<u64> {
+        commands.map(|commands| commands[0].queues().next().unwrap().0).collect()
+    }
+
+    fn sent(bench: &Bench) -> Vec<u64> {
+        tokens(std::mem::take(&mut *bench.ends.sent.lock()).into_iter().map(|(_, chunk)| chunk.commands))
+    }
+
+    fn with_two_held() -> Bench {
+        let bench = Bench::led_by(2);
+        (1..=4).for_each(|token| publish(&bench, token));
+        assert_eq!(sent(&bench), [1, 2]);
+        bench
+    }
+
+    #[test]
+    fn only_the_acks_of_other_sessions_overtake() {
+        let bench = with_two_held();
+        ack(&bench, SESSION, 5);
+        ack(&bench, CONSUMER, 6);
+        bench.client.submit(Encoding::Plain, CONSUMER, 7, vec![Command::Purge { queue: QueueId(7) }], Blob::default());
+        ack(&bench, CONSUMER, 8);
+        assert_eq!(sent(&bench), [6]);
+        bench.answer(1, done());
+        assert_eq!(sent(&bench), [3]);
+        bench.answer(2, done());
+        assert_eq!(sent(&bench), [4, 5, 7, 8]);
+        publish(&bench, 9);
+        ack(&bench, CONSUMER, 10);
+        ack_in_order(&bench, CONSUMER, 11, AckOrder::AfterMessages);
+        assert_eq!(sent(&bench), [10]);
+    }
+
+    #[test]
+    fn held_messages_time_out_with_the_others() {
+        let bench = with_two_held();
+        (0..SILENT_TICKS_MAX).for_each(|_| bench.client.tick());
+        assert_eq!(sent(&bench), [3, 4]);
+        (SILENT_TICKS_MAX..=TICKS_MAX).for_each(|_| bench.client.tick());
+        assert_eq!(bench.told(), [1, 2, 3, 4].map(|token| Told::Replied(token, ChunkReplies::Unavailable)));
+    }
+
+    #[test]
+    fn a_fence_drops_held_messages_too() {
+        let bench = with_two_held();
+        bench.answer(1, AnswerResult::Fenced);
+        assert_eq!(bench.told()[..4], [1, 2, 3, 4].map(|token| Told::Replied(token, ChunkReplies::Unavailable)));
+        publish(&bench, 5);
+        assert_eq!(sent(&bench), [5]);
+    }
+
+    #[test]
+    fn a_new_epoch_takes_held_messages_back_in_order() {
+        let bench = with_two_held();
+        bench.answer(1, AnswerResult::Outdated { expected: 1, epoch: 1 });
+        let refused = bench.client.enter_epoch(1).unwrap();
+        assert_eq!(tokens(refused.into_iter().map(|request| request.commands)), [1, 2, 3, 4]);
+        publish(&bench, 5);
+        assert_eq!(sent(&bench), [5]);
+    }
 }
