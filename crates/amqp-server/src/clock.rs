@@ -20,3 +20,8 @@ pub(crate) fn now() -> Timestamp {
 pub(crate) fn instant(at: Timestamp) -> Instant {
     origin() + Duration::from_millis(at.0)
 }
+
+/// Returns the first whole second of this clock after an instant.
+pub(crate) fn whole_second_after(at: Instant) -> Instant {
+    origin() + Duration::from_secs(at.saturating_duration_since(origin()).as_secs() + 1)
+}

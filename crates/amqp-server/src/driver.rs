@@ -23,6 +23,7 @@ use tokio::{
 
 use crate::{
     Config, clock,
+    doorbell::{self, Relay},
     input::Input,
     lingering_close, metrics,
     opening::Opening,
@@ -56,6 +57,7 @@ pub(crate) struct Driver {
 struct Wire {
     connection: Box<dyn ProtocolConnection>,
     mailbox: Arc<Mailbox>,
+    relay: Option<Arc<Relay>>,
     input: Input,
     output: Output,
     /// Takes what the connection wants written, on its way to `output`.
@@ -98,6 +100,7 @@ impl Driver {
     ) -> Self {
         let wire = Wire {
             mailbox: Arc::clone(connection.client().mailbox()),
+            relay: None,
             connection,
             input: opening.input,
             output: Output::default(),
@@ -112,9 +115,10 @@ impl Driver {
         Driver { socket, last_read: opening.last_read, shutdown, shutdown_timeout: config.shutdown_patience, wire }
     }
 
-    /// Serves the client until its connection is over.
-    pub(crate) async fn run(self) {
+    /// Serves the client until its connection is over. Mail wakes it through the relay.
+    pub(crate) async fn run(self, relay: Option<Arc<Relay>>) {
         let Driver { mut socket, last_read, shutdown, shutdown_timeout, mut wire } = self;
+        wire.relay = relay;
         let outcome = match last_read.and_then(|read| wire.begin(&mut socket, read)) {
             Ok(()) => wire.converse(&mut socket, &shutdown, shutdown_timeout).await,
             Err(error) => Err(error),
@@ -179,7 +183,7 @@ impl Wire {
                 // All branches are cancel-safe: nothing is taken before a branch is chosen.
                 ready = ready(socket, interest) => Wake::Socket(ready),
                 () = socket.ended(), if !self.is_reading && self.gone_at.is_none() => Wake::Gone,
-                () = self.mailbox.arrived() => Wake::Mail,
+                () = mail_arrived(&self.mailbox, self.relay.as_ref(), !self.is_trimmed) => Wake::Mail,
                 () = timer.as_mut() => Wake::Timer,
                 () = yield_now(), if self.connection.is_behind() => Wake::Resume,
                 () = stopping.as_mut(), if !is_stopping => Wake::Shutdown,
@@ -266,6 +270,10 @@ impl Wire {
         self.connection.on_timeout(clock::now());
         if !self.is_trimmed && self.active_at.elapsed() >= IDLE {
             self.is_trimmed = true;
+            // Mail that has waited for this timer is no activity.
+            if self.mailbox.has_quiet_mail() {
+                self.connection.on_mail();
+            }
             self.input.trim();
             self.output.trim();
             self.pieces = Vec::new();
@@ -326,7 +334,8 @@ impl Wire {
     /// wake-up, which is less than setting it anew for each batch.
     fn arm(&self, timer: std::pin::Pin<&mut Sleep>, deadline: Option<Instant>) {
         let protocol = self.connection.next_timeout().map(clock::instant);
-        let idle = (!self.is_trimmed).then(|| self.active_at + IDLE);
+        // One wake-up serves all connections that have fallen silent.
+        let idle = (!self.is_trimmed).then(|| clock::whole_second_after(self.active_at + IDLE));
         let due = [protocol, idle, deadline].into_iter().flatten().min();
         match due {
             Some(due) if due < timer.deadline() || timer.is_elapsed() => timer.reset(due),
@@ -339,6 +348,10 @@ impl Wire {
         self.active_at = Instant::now();
         self.is_trimmed = false;
     }
+}
+
+async fn mail_arrived(mailbox: &Mailbox, relay: Option<&Arc<Relay>>, has_timer: bool) {
+    doorbell::through(relay, mailbox.arrived_with_timer(has_timer)).await;
 }
 
 /// Waits until the socket is ready for what `interest` names; waits for ever when that is nothing.

@@ -10,6 +10,7 @@
 mod amqp10;
 mod clock;
 mod config;
+mod doorbell;
 mod driver;
 #[cfg(feature = "fuzzing")]
 pub mod fuzzing;

@@ -18,6 +18,7 @@ use tracing::{debug, info, warn};
 
 use crate::{
     Config, MqttClients, StompClients, StreamClients,
+    doorbell::{Doorbell, Relay},
     driver::Driver,
     metrics,
     protocols::Protocol,
@@ -42,6 +43,8 @@ pub struct Listener {
     broker: Arc<Broker>,
     /// How clients of the sockets with TLS are served, if there are such sockets.
     secure: Option<Arc<SecureClients>>,
+    /// Present while clients are served by more than one worker.
+    doorbell: Option<Arc<Doorbell>>,
 }
 
 impl Listener {
@@ -61,7 +64,7 @@ impl Listener {
     pub fn over(sockets: Vec<TcpListener>, config: Config, broker: Arc<Broker>) -> Self {
         let mut all = Sockets::default();
         all.add(sockets, &Entrance { is_secure: false, protocol: Protocol::Amqp(Arc::clone(&config.connection)) });
-        Listener { sockets: all, config: Arc::new(config), broker, secure: None }
+        Listener { sockets: all, config: Arc::new(config), broker, secure: None, doorbell: None }
     }
 
     /// Also listens on sockets whose clients connect with TLS. All settings but those of the protocol hold for both kinds
@@ -122,7 +125,13 @@ impl Listener {
         Box::pin(self.accept(shutdown))
     }
 
-    async fn accept(self, shutdown: Shutdown) {
+    async fn accept(mut self, shutdown: Shutdown) {
+        match Doorbell::start() {
+            Ok(doorbell) => self.doorbell = doorbell,
+            Err(error) => {
+                warn!(%error, "cannot create a socket pair, waking client connections will cost more CPU time")
+            }
+        }
         let places = Arc::new(Semaphore::new(self.config.connections_max));
         let (mut turned_away, mut not_accepted) = (Seldom::default(), Seldom::default());
         loop {
@@ -183,16 +192,22 @@ impl Listener {
         }
         let (config, broker, shutdown) = (Arc::clone(&self.config), Arc::clone(&self.broker), shutdown.clone());
         let (secure, protocol) = (self.secure.clone().filter(|_| entrance.is_secure), entrance.protocol.clone());
+        let relay = self.doorbell.clone().map(Relay::new);
         telemetry::spawn(TaskKind::Connection, "amqp-connection", async move {
             let mut stream = stream;
             if let Some(client) = client_behind(&mut stream, peer, &config, &shutdown).await {
                 match secure {
-                    Some(secure) => secure.serve((stream, &protocol), client, &config, &broker, shutdown).await,
+                    Some(secure) => {
+                        let driver = secure.open((stream, &protocol), client, &config, &broker, shutdown).await;
+                        if let Some(driver) = driver {
+                            driver.run(relay).await;
+                        }
+                    }
                     None => {
                         let mut socket = Socket::plain(stream);
                         let opening = protocol.open(&mut socket, &config, &shutdown).await;
                         let connection = protocol.connect(&broker, &socket, client, &opening, &config);
-                        Driver::new(socket, opening, connection, &config, shutdown).run().await;
+                        Driver::new(socket, opening, connection, &config, shutdown).run(relay).await;
                     }
                 }
             }

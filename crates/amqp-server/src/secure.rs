@@ -22,23 +22,26 @@ pub struct SecureClients {
 }
 
 impl SecureClients {
-    /// Waits for the handshake, then serves the client until its connection is over.
-    pub(crate) async fn serve(
+    /// Waits for the handshake, and returns the driver of the connection if it succeeds.
+    pub(crate) async fn open(
         &self,
         (stream, protocol): (TcpStream, &Protocol),
         client: SocketAddr,
         config: &Config,
         broker: &Arc<Broker>,
         shutdown: Shutdown,
-    ) {
+    ) -> Option<Box<Driver>> {
         let socket = tokio::select! {
-            () = shutdown.triggered() => return,
+            () = shutdown.triggered() => return None,
             // Cancel safety: the connection is dropped when the other branch is taken.
             accepted = Socket::accept(stream, self.identity.server()) => accepted,
         };
         let mut socket = match socket {
             Ok(socket) => socket,
-            Err(error) => return refused(client, &error),
+            Err(error) => {
+                refused(client, &error);
+                return None;
+            }
         };
         let opening = protocol.open(&mut socket, config, &shutdown).await;
         let mut connection = protocol.connect(broker, &socket, client, &opening, config);
@@ -48,7 +51,7 @@ impl SecureClients {
             }
             connection.client_mut().secured(for_broker(secured, self.login_from));
         }
-        Driver::new(socket, opening, connection, config, shutdown).run().await;
+        Some(Box::new(Driver::new(socket, opening, connection, config, shutdown)))
     }
 }
 

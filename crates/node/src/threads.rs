@@ -12,7 +12,7 @@ use tokio::runtime::{Builder, Runtime};
 /// With this variable tokio chooses the number of workers itself, and they serve clients and groups.
 const TOKIO_VARIABLE: &str = "TOKIO_WORKER_THREADS";
 /// One of this many workers is for groups.
-const WORKERS_PER_GROUP_THREAD: usize = 3;
+const WORKERS_PER_GROUP_THREAD: usize = 4;
 
 /// The runtimes for clients and replication.
 pub(crate) struct MessageThreads {
@@ -69,6 +69,6 @@ mod tests {
             let threads = MessageThreads::start(threads).unwrap();
             (threads.clients.metrics().num_workers(), threads.groups.len())
         };
-        assert_eq!([1, 2, 3, 7].map(split), [(1, 0), (1, 1), (2, 1), (5, 2)]);
+        assert_eq!([1, 2, 7, 8].map(split), [(1, 0), (1, 1), (6, 1), (6, 2)]);
     }
 }
