@@ -3,6 +3,7 @@
 import pytest
 
 from brokers import until
+from sites import Site
 
 
 def test_the_bindings_of_a_missing_object_are_an_empty_list(far):
@@ -24,7 +25,15 @@ def test_idle_since_has_a_numeric_offset(near):
     assert until(lambda: near.get("queues")[0].get("idle_since")).endswith("+00:00")
 
 
-def test_a_federation_link_counts_its_messages(near, other):
+@pytest.fixture
+def single_node(new_cluster):
+    with new_cluster(1) as cluster:
+        yield Site(cluster)
+
+
+def test_a_federation_link_counts_its_messages(single_node, other):
+    # Among several nodes, the link follows its queue's leader, and counts from zero there.
+    near = single_node
     other.queue("q")
     other.send("q", range(3))
     near.queue("q")
