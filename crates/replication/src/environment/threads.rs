@@ -18,6 +18,11 @@ impl GroupThreads {
         GroupThreads(runtimes)
     }
 
+    /// Returns whether groups run on the runtime of the clients.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Runs `start` so that its tasks, sockets and timers belong to the first thread.
     pub(crate) async fn start_on_first<F: Future>(&self, start: F) -> F::Output {
         within(self.0.first(), start).await

@@ -5,6 +5,7 @@
 //! batcher accepts chunks only while this node leads. What it drops when it stops leading is sent again by the nodes that
 //! sent it.
 
+mod ack_timer;
 mod deferral;
 mod pause;
 
@@ -16,8 +17,11 @@ use queue::Command;
 use tokio::sync::{Notify, watch};
 use types::{Blob, GroupId, NodeId, QueueId, Timestamp};
 
-use self::deferral::Deferral;
 pub(crate) use self::pause::Pause;
+use self::{
+    ack_timer::{AckTimer, Check},
+    deferral::Deferral,
+};
 use crate::{
     raft::{entry_cache::CACHE_BYTES_MAX, group_time::GroupTime},
     raft_types::Batch,
@@ -62,6 +66,7 @@ pub(crate) struct Batcher {
     state: Mutex<State>,
     wake: Notify,
     time: GroupTime,
+    check: Check,
     /// The number of pauses that are in force. It changes under the lock of the state.
     pauses: AtomicUsize,
     /// Counts the entries that were applied during pauses, and the changes of leadership.
@@ -79,6 +84,7 @@ struct State {
     in_flight: VecDeque<usize>,
     /// Set while all chunks in the queue wait for another one.
     deferral: Option<Deferral>,
+    ack_timer: AckTimer,
     /// The number of chunks that are still proposed during a pause, because they were deferred when it began.
     before_pause: usize,
 }
@@ -130,11 +136,14 @@ impl Batcher {
             return;
         }
         state.update_deferral(&submission);
+        let has_timer = state.deferral.is_some() && state.ack_timer.due.is_some();
+        let waiting_in = has_timer.then(|| submission.deferrable_in.clone());
         state.queued_bytes += submission.bytes();
         state.queue.push_back((submission, cost));
         let wake = state.needs_proposer();
         drop(state);
-        if wake {
+        // Checked after the push: an entry that is applied later wakes the proposer itself.
+        if wake && !waiting_in.is_some_and(|queues| self.check.passes(&queues)) {
             self.wake.notify_one();
         }
     }

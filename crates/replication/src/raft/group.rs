@@ -31,7 +31,7 @@ use tokio::{
     sync::{oneshot, watch},
     time::Instant,
 };
-use types::{GroupId, NodeId};
+use types::{GroupId, NodeId, QueueId};
 
 use self::{progress::SnapshotProgress, voter::Voter};
 use crate::{
@@ -207,6 +207,11 @@ impl<M: Machine> Group<M> {
 
     fn start(self: &Arc<Self>, context: &Context) {
         let (id, shutdown) = (self.id, || context.shutdown.clone());
+        if !context.config.environment.threads.is_empty() {
+            let group = Arc::downgrade(self);
+            self.batcher
+                .check_acks_with(Box::new(move |queues| group.upgrade().is_some_and(|group| group.may_defer(queues))));
+        }
         let proposing = Arc::clone(self).propose(shutdown());
         telemetry::task::spawn(TaskKind::Critical(shutdown()), format!("batcher of group {id}"), proposing);
         let pulse = Arc::clone(self).pulse(context.rounds);
@@ -260,13 +265,15 @@ impl<M: Machine> Group<M> {
     /// Proposes what the batcher gathers, until the node stops or the group fails.
     async fn propose(self: Arc<Self>, shutdown: Shutdown) {
         let mut proposals = FuturesUnordered::new();
-        let mut deferred_until = None;
+        let mut has_delivered = false;
         loop {
-            let deferral = OptionFuture::from(deferred_until.map(tokio::time::sleep_until));
+            let due = self.batcher.set_timer(Instant::now(), std::mem::take(&mut has_delivered));
+            let deferral = OptionFuture::from(due.map(tokio::time::sleep_until));
             tokio::select! {
                 () = self.batcher.woken() => {}
                 Some(()) = deferral => {}
-                Some((term, since, result)) = proposals.next(), if !proposals.is_empty() => {
+                Some((term, since, has_messages, result)) = proposals.next(), if !proposals.is_empty() => {
+                    has_delivered = has_messages;
                     let since: Instant = since;
                     if let Ok(Ok(_)) = result {
                         self.latency.note(since.elapsed());
@@ -283,13 +290,14 @@ impl<M: Machine> Group<M> {
                 }
                 () = shutdown.triggered() => return,
             }
-            deferred_until = self.review_deferral();
+            self.review_deferral();
             while let Some(batch) = self.next_batch().await {
                 // Asked after the batch was taken: a later term has dropped it, and everybody sends again.
                 let Some(term) = self.batcher.leading() else { break };
                 let (responder, result) = ProgressResponder::complete_only();
                 let since = Instant::now();
-                proposals.push(async move { (term, since, result.await) });
+                let has_messages = batch.blob.slot_count() > 0;
+                proposals.push(async move { (term, since, has_messages, result.await) });
                 if let Err(error) = self.raft.client_write_ff(batch, Some(responder)).await {
                     tracing::error!(group_id = %self.id, %error, "the group's replica on this node stopped accepting writes");
                     self.batcher.follow();
@@ -311,14 +319,20 @@ impl<M: Machine> Group<M> {
         }
     }
 
-    /// Releases the deferred acks that must not wait any longer. Otherwise returns until when they wait.
-    fn review_deferral(&self) -> Option<Instant> {
+    /// Releases the deferred acks that must not wait any longer.
+    fn review_deferral(&self) {
         if !self.batcher.is_deferring() {
-            return None;
+            return;
         }
         let horizon = self.batcher.deferral_horizon(self.health.time());
         let machine = self.machine.lock();
-        self.batcher.review_deferral(Instant::now(), |queue| !machine.may_defer(queue, horizon))
+        self.batcher.review_deferral(Instant::now(), |queue| !machine.may_defer(queue, horizon));
+    }
+
+    /// Returns whether acks for these queues may wait; `false` while the machine is in use.
+    fn may_defer(&self, queues: &[QueueId]) -> bool {
+        let horizon = self.batcher.deferral_horizon(self.health.time());
+        self.machine.try_lock().is_some_and(|machine| queues.iter().all(|queue| machine.may_defer(*queue, horizon)))
     }
 
     /// Returns the next entry to propose. Waits while too many bytes wait for the disk.

@@ -11,14 +11,14 @@ use super::{Batcher, State, Submission};
 use crate::clock::millis;
 
 /// The longest wait. If the consumer's node dies meanwhile and also leads, these messages are redelivered.
-const WAIT_MAX: Duration = Duration::from_millis(50);
+pub(super) const WAIT_MAX: Duration = Duration::from_millis(50);
 /// Acks for more queues than this are worth an entry. It bounds the work of a review.
 const QUEUES_MAX: usize = 64;
 
 /// The wait of the chunks in a batcher.
 #[derive(Debug)]
 pub(super) struct Deferral {
-    until: Instant,
+    pub(super) until: Instant,
     /// The queues of each chunk.
     queues: Vec<QueueId>,
 }
@@ -28,7 +28,7 @@ impl State {
     pub(super) fn update_deferral(&mut self, submission: &Submission) {
         let queues = &submission.deferrable_in;
         if self.queue.is_empty() && !queues.is_empty() {
-            self.deferral = Some(Deferral { until: Instant::now() + WAIT_MAX, queues: Vec::new() });
+            self.deferral = Some(Deferral { until: self.ack_timer.defer(Instant::now()), queues: Vec::new() });
         }
         let Some(deferral) = &mut self.deferral else { return };
         if queues.is_empty() || deferral.queues.len() + queues.len() > QUEUES_MAX {
@@ -50,11 +50,10 @@ impl Batcher {
         Timestamp(self.time(clock).0 + millis(WAIT_MAX * 4))
     }
 
-    /// Ends the deferral if its time is over, or one of its queues needs the acks. Otherwise returns when it ends.
-    pub(crate) fn review_deferral(&self, now: Instant, needs_acks: impl Fn(QueueId) -> bool) -> Option<Instant> {
+    /// Ends the deferral if its time is over, or one of its queues needs the acks.
+    pub(crate) fn review_deferral(&self, now: Instant, needs_acks: impl Fn(QueueId) -> bool) {
         let mut state = self.state.lock();
         state.deferral.take_if(|deferral| deferral.until <= now || deferral.queues.iter().copied().any(needs_acks));
-        state.deferral.as_ref().map(|deferral| deferral.until)
     }
 }
 
@@ -102,22 +101,24 @@ mod tests {
     fn later_acks_do_not_extend_the_wait() {
         let start = Instant::now();
         let batcher = with_an_ack();
-        let until = batcher.review_deferral(start, |_| false).unwrap();
+        let until = batcher.set_timer(start, false).unwrap();
         batcher.push(ack());
-        assert_eq!(batcher.review_deferral(start, |_| false), Some(until));
-        assert_eq!(batcher.review_deferral(until, |_| false), None);
+        batcher.review_deferral(start, |_| false);
+        assert_eq!(batcher.set_timer(start, false), Some(until));
+        batcher.review_deferral(until, |_| false);
         assert_eq!(proposed(&batcher), ["ack", "ack"]);
     }
 
     #[test]
-    fn an_ack_waits_only_until_its_queue_needs_acks_messages() {
+    fn an_ack_waits_only_until_its_queue_needs_it() {
         let start = Instant::now();
         let batcher = with_an_ack();
         assert!(batcher.woken().now_or_never().is_some());
-        assert!(batcher.review_deferral(start, |queue| queue != QUEUE).is_some());
+        batcher.review_deferral(start, |queue| queue != QUEUE);
+        assert!(batcher.is_deferring());
         batcher.applied();
         assert!(batcher.woken().now_or_never().is_some(), "each entry may bring messages");
-        assert_eq!(batcher.review_deferral(start, |queue| queue == QUEUE), None);
+        batcher.review_deferral(start, |queue| queue == QUEUE);
         assert_eq!(proposed(&batcher), ["ack"]);
     }
 
