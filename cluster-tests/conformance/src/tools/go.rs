@@ -52,6 +52,7 @@ pub(super) fn streams(place: &Place, package: &str) -> Result<Prepared> {
     let folder = go::copy_module(&go::download(&place.cache, STREAM_CLIENT)?, &place.cache)?.join("pkg").join(package);
     if package == "ha" {
         limit_backoff(&folder.join("reliable_common.go"))?;
+        wait_for_resubscription(&folder.join("ha_consumer_test.go"))?;
     }
     go::compile_tests(&folder, &[])?;
     let skipped = parse_skipped(&fs::read_to_string(place.suites.join("skipped.txt"))?, &format!("go-{package}"));
@@ -61,10 +62,20 @@ pub(super) fn streams(place: &Place, package: &str) -> Result<Prepared> {
 /// Limits the client's random backoff to 9 s. It sleeps twice for 3 to 11 s before it asks the broker about a deleted
 /// stream, which exceeds its own test's timeout of 20 s in about one run of thirty.
 fn limit_backoff(file: &Path) -> Result<()> {
-    const BACKOFF: &str = "3_000 + r.Intn(8_000)";
+    patch(file, "3_000 + r.Intn(8_000)", "3_000 + r.Intn(6_000)")
+}
+
+/// Makes a test wait until its consumer has subscribed again. It waits only until the new connection is listed, and until the
+/// subscription is answered the client writes queries to its closed socket, where they time out.
+fn wait_for_resubscription(file: &Path) -> Result<()> {
+    const QUERY: &str = "Eventually(func() (int64, error) { return consumer.QueryOffset() }, 10*time.Second)";
+    patch(file, QUERY, &format!("Eventually(consumer.GetStatus, 10*time.Second).Should(Equal(StatusOpen)); {QUERY}"))
+}
+
+fn patch(file: &Path, old: &str, new: &str) -> Result<()> {
     let source = fs::read_to_string(file)?;
-    ensure!(source.contains(BACKOFF), "{} has changed; update or remove this patch", file.display());
-    Ok(fs::write(file, source.replace(BACKOFF, "3_000 + r.Intn(6_000)"))?)
+    ensure!(source.contains(old), "{} has changed; update or remove this patch", file.display());
+    Ok(fs::write(file, source.replace(old, new))?)
 }
 
 /// Runs the specifications of a suite; returns a line for each.
