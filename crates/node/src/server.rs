@@ -489,7 +489,11 @@ impl StopSignal {
 
 /// Flushes the queued writes, then stops the remaining tasks.
 async fn stop(store: &Arc<RocksStore>, replication: &Replication, root: &Shutdown) {
-    replication.finish_held_requests().await;
+    tokio::select! {
+        () = replication.finish_held_requests() => {}
+        // After a failure the groups may never answer, and it is the end of the process that starts their elections.
+        () = root.triggered() => {}
+    }
     replication.cancel_silent_subscribers().await;
     let (sender, done) = tokio::sync::oneshot::channel();
     store.barrier(Box::new(move |result| drop(sender.send(result))));

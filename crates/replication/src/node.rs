@@ -172,6 +172,9 @@ impl Replication {
         let mut clients = self.0.router.clients();
         clients.retain(|_, client| client.holds_requests());
         self.0.until(|_| !clients.values().any(|client| client.is_waiting())).await;
+        for (group_id, _) in clients.iter().filter(|(_, client)| client.is_waiting()) {
+            tracing::warn!(%group_id, "stopping before the group has answered, unconfirmed messages may be lost");
+        }
     }
 
     /// Returns the name of a member.
