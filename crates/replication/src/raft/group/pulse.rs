@@ -34,6 +34,7 @@ impl<M: Machine> Group<M> {
     async fn send_heartbeats(&self, rounds: Rounds) -> Result<(), Fatal<C>> {
         let heartbeat = self.timers.heartbeat;
         let (mut last, mut is_quiet) = (None, true);
+        let mut lateness = Lateness::default();
         loop {
             rounds.next(if is_quiet { heartbeat * QUIET_BEATS } else { heartbeat }).await;
             let Some(unanswered) = self.unanswered_for() else {
@@ -42,7 +43,7 @@ impl<M: Machine> Group<M> {
             };
             let is_idle = std::mem::replace(&mut last, self.log.last_log_id()) == last;
             is_quiet = is_idle && unanswered < heartbeat * MISSED_BEATS;
-            let overdue = self.overdue(unanswered);
+            let overdue = lateness.observe(unanswered, self.overdue(unanswered));
             let silence = self.timers.election_max * 2 + self.health.starvation.allowance();
             if !self.is_silent.load(Ordering::Relaxed) && may_send(overdue, silence) {
                 self.raft.trigger().heartbeat().await?;
@@ -76,6 +77,23 @@ impl<M: Machine> Group<M> {
     }
 }
 
+/// Counts an answer as overdue only from the last heartbeat at which it was not. The round trip to a silent peer is forgotten after
+/// a while, which would otherwise backdate the leader's silence and make it too short for an election.
+#[derive(Default)]
+struct Lateness {
+    /// The age of the last answered request at that heartbeat.
+    in_time: Duration,
+}
+
+impl Lateness {
+    fn observe(&mut self, unanswered: Duration, overdue: Option<Duration>) -> Option<Duration> {
+        if overdue.is_none() || unanswered < self.in_time {
+            self.in_time = unanswered;
+        }
+        overdue.map(|overdue| overdue.min(unanswered - self.in_time))
+    }
+}
+
 /// Returns whether a leader sends heartbeats. Once the majority's answer is overdue, it keeps the `silence` that the others
 /// need to elect another leader, then tries again for as long, and so on (ADR 0035).
 fn may_send(overdue: Option<Duration>, silence: Duration) -> bool {
@@ -85,6 +103,17 @@ fn may_send(overdue: Option<Duration>, silence: Duration) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_forgotten_round_trip_does_not_shorten_the_silence() {
+        let ms = Duration::from_millis;
+        let mut lateness = Lateness::default();
+        assert_eq!(lateness.observe(ms(2950), None), None);
+        assert_eq!(lateness.observe(ms(3000), Some(ms(2500))), Some(ms(50)));
+        assert_eq!(lateness.observe(ms(6500), Some(ms(6000))), Some(ms(3550)));
+        assert_eq!(lateness.observe(ms(480), None), None);
+        assert_eq!(lateness.observe(ms(530), Some(ms(30))), Some(ms(30)));
+    }
 
     #[test]
     fn a_leader_without_answers_alternates_between_silence_and_heartbeats() {
