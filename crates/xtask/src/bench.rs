@@ -171,7 +171,7 @@ fn ratios(dividends: &[Outcome], divisors: &[Outcome], figure: Figure) -> Option
 /// Builds the broker, starts a cluster, runs the loads and prints the comparison.
 ///
 /// # Errors
-/// When a run fails or loses a message, or the machine does not show how much CPU time and disk processes use.
+/// When a run fails or loses a message, or the machine does not show how much CPU time processes use.
 pub fn run(args: &BenchArgs) -> Result<()> {
     let root = paths::root()?;
     let binary = match &args.binary {

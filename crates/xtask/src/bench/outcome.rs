@@ -29,8 +29,6 @@ pub(super) struct Outcome {
     pub(super) cpu_us: Option<f64>,
     /// Cores that all nodes kept busy.
     pub(super) cores: Option<f64>,
-    /// Bytes that the kernel wrote for the busiest node per byte published.
-    pub(super) kernel_factor: Option<f64>,
     /// Bytes that RocksDB wrote on the busiest node per byte published.
     pub(super) store_factor: Option<f64>,
 }
@@ -96,7 +94,6 @@ impl Outcome {
             cpu_us: stage.brokers.as_ref().map(|cpu| cpu.us_per_message),
             cores: stage.brokers.as_ref().map(|cpu| cpu.cores),
             memory_mib: stage.brokers.as_ref().map(|cpu| cpu.rss_bytes / f64::from(1 << 20)),
-            kernel_factor: factor(&used.kernel, published),
             store_factor: factor(&used.store, published),
             ..Outcome::timed(confirmed.min(stage.consumed_per_second), stage.confirm_latency.as_ref())
         })
@@ -176,10 +173,10 @@ mod tests {
 
     #[test]
     fn a_report_becomes_figures() {
-        let used = Usage { kernel: vec![1_024_000, 2_048_000], store: Vec::new() };
+        let used = Usage { store: vec![1_024_000, 2_048_000] };
         let outcome = Outcome::read(REPORT.as_bytes(), &used).unwrap();
         assert_eq!((outcome.rate, outcome.p99_ms, outcome.cpu_us), (Some(400.0), Some(2.0), Some(12.5)));
-        assert_eq!((outcome.kernel_factor, outcome.store_factor), (Some(2.0), None));
+        assert_eq!(outcome.store_factor, Some(2.0));
     }
 
     #[test]

@@ -18,7 +18,6 @@ pub(super) const TABLES: [&[Column]; 3] = [
     &[("per second", |o| o.rate, 0), ("CPU us/message", |o| o.cpu_us, 1), ("cores", |o| o.cores, 3)],
     &[("p50 ms", |o| o.p50_ms, 2), ("p99 ms", |o| o.p99_ms, 2), ("p99.9 ms", |o| o.p999_ms, 1)],
     &[
-        ("disk bytes/byte", |o| o.kernel_factor, 2),
         ("RocksDB bytes/byte", |o| o.store_factor, 2),
         ("memory MiB", |o| o.memory_mib, 0),
         ("wake-ups/s", |o| o.wakes, 0),

@@ -1,6 +1,6 @@
-//! The bytes that the nodes of a broker have written to disk so far, as the kernel and as RocksDB count them.
-
-use std::fs;
+//! The bytes that the nodes of a broker have written to disk so far, as RocksDB counts them.
+//!
+//! The kernel's count for a process is of no use: it includes a whole folio for each small write.
 
 use anyhow::{Context, Result, ensure};
 
@@ -18,31 +18,20 @@ const WRITTEN: [&str; 3] = [
 /// Bytes written, one number per node; empty where it is not known.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Usage {
-    /// Bytes that the processes wrote, from `/proc/PID/io`.
-    pub(super) kernel: Vec<u64>,
     /// Bytes that RocksDB wrote, from the nodes' metrics.
     pub(super) store: Vec<u64>,
 }
 
 impl Usage {
     pub(super) fn of(broker: &Broker) -> Result<Self> {
-        let kernel = broker.pids.iter().map(|pid| written_by(*pid)).collect::<Result<_>>()?;
         let store = broker.http.iter().map(|address| written_by_store(address)).collect::<Result<_>>()?;
-        Ok(Usage { kernel, store })
+        Ok(Usage { store })
     }
 
     /// The bytes written since an earlier reading.
     pub(super) fn since(&self, before: &Usage) -> Usage {
-        let difference = |now: &[u64], then: &[u64]| now.iter().zip(then).map(|(n, t)| n.saturating_sub(*t)).collect();
-        Usage { kernel: difference(&self.kernel, &before.kernel), store: difference(&self.store, &before.store) }
+        Usage { store: self.store.iter().zip(&before.store).map(|(now, then)| now.saturating_sub(*then)).collect() }
     }
-}
-
-fn written_by(pid: u32) -> Result<u64> {
-    let path = format!("/proc/{pid}/io");
-    let text = fs::read_to_string(&path).with_context(|| format!("cannot read {path}"))?;
-    let value = text.lines().find_map(|line| line.strip_prefix("write_bytes: "));
-    value.and_then(|value| value.trim().parse().ok()).with_context(|| format!("{path} does not tell bytes written"))
 }
 
 fn written_by_store(address: &str) -> Result<u64> {
@@ -70,7 +59,7 @@ mod tests {
 
     #[test]
     fn a_difference_is_taken_node_by_node() {
-        let usage = |kernel: &[u64]| Usage { kernel: kernel.to_vec(), store: Vec::new() };
+        let usage = |store: &[u64]| Usage { store: store.to_vec() };
         assert_eq!(usage(&[10, 20]).since(&usage(&[4, 5])), usage(&[6, 15]));
     }
 }
