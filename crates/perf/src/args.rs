@@ -64,6 +64,9 @@ pub struct RunArgs {
     /// Publish transient instead of persistent messages.
     #[arg(long)]
     pub transient: bool,
+    /// Give each message an id, and declare queues that drop duplicates among this many ids.
+    #[arg(long, value_name = "KEYS", value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
+    pub deduplicate: Option<u32>,
     /// Unconfirmed publishes per publisher; 0 publishes without confirms, 1 waits for each.
     #[arg(long, default_value_t = 1000, value_name = "N")]
     pub confirm_window: u32,

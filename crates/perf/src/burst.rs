@@ -15,6 +15,7 @@ use amqp_codec::{
 use amqp10_client::Header;
 use bytes::BytesMut;
 use mqtt_codec::Version;
+use types::ShortStr;
 
 use crate::{
     identity::{STAMP_BYTES, Stamp},
@@ -23,6 +24,9 @@ use crate::{
 
 /// Most bytes of one burst, unless one publish is larger.
 const BURST_BYTES_MAX: usize = 256 * 1024;
+
+/// A message id until it is filled in.
+const BLANK_ID: &str = "0000000000000000";
 
 /// The delivery mode of a message that need not survive a restart.
 const TRANSIENT: u8 = 1;
@@ -48,6 +52,8 @@ pub(crate) struct Burst {
     publish_len: usize,
     /// Where in a publish its body starts.
     body_at: usize,
+    /// Where its message id starts, if it has one.
+    id_at: Option<usize>,
     /// How much of the body the stamp takes: the smallest frame holds a whole one.
     stamp_len: usize,
     copies: usize,
@@ -59,8 +65,19 @@ pub(crate) struct Burst {
 impl Burst {
     /// Encodes the copies for a channel.
     pub(crate) fn new(template: &Template<'_>, channel: u16) -> Self {
-        let encode = |body: &[u8]| encode_publish(template, channel, body);
+        let encode = |body: &[u8]| encode_publish(template, channel, None, body);
         Burst::of(template, encode(&[]).len() + FRAME_HEADER_BYTES, encode)
+    }
+
+    /// Does as [`Burst::new`], with each message's identity as its id.
+    pub(crate) fn with_ids(template: &Template<'_>, channel: u16) -> Self {
+        let encode = |body: &[u8]| encode_publish(template, channel, Some(ShortStr::from_static(BLANK_ID)), body);
+        let head_len = encode(&[]).len();
+        // The id is the last property, before the end of its frame.
+        Burst {
+            id_at: Some(head_len - 1 - BLANK_ID.len()),
+            ..Burst::of(template, head_len + FRAME_HEADER_BYTES, encode)
+        }
     }
 
     /// Encodes the copies as messages of AMQP 1.0. They are not launched, but sent one by one.
@@ -88,7 +105,16 @@ impl Burst {
             let body = noise.bytes(template.size);
             bytes.extend_from_slice(&encode(&body));
         }
-        Burst { bytes, publish_len, body_at, stamp_len: template.size.min(STAMP_BYTES), copies, from: 0, to: 0 }
+        Burst {
+            bytes,
+            publish_len,
+            body_at,
+            id_at: None,
+            stamp_len: template.size.min(STAMP_BYTES),
+            copies,
+            from: 0,
+            to: 0,
+        }
     }
 
     /// The number of publishes that fit in the buffer.
@@ -106,6 +132,12 @@ impl Burst {
         }
         let at = place * self.publish_len + self.body_at;
         stamp.write(&mut self.bytes[at..at + self.stamp_len]);
+        if let Some(id_at) = self.id_at
+            && let Some(identity) = stamp.identity
+        {
+            let id = format!("{:016x}", identity.pack());
+            self.bytes[place * self.publish_len + id_at..][..id.len()].copy_from_slice(id.as_bytes());
+        }
     }
 
     /// Writes the packet id of the MQTT packet at `place`. One byte for its empty properties lies between id and body.
@@ -150,11 +182,11 @@ impl Burst {
     }
 }
 
-fn encode_publish(template: &Template<'_>, channel: u16, body: &[u8]) -> BytesMut {
+fn encode_publish(template: &Template<'_>, channel: u16, message_id: Option<ShortStr>, body: &[u8]) -> BytesMut {
     let method =
         basic::PublishRef { exchange: b"", routing_key: template.queue.as_bytes(), mandatory: false, immediate: false };
     let delivery_mode = Some(if template.persistent { PERSISTENT } else { TRANSIENT });
-    let properties = BasicProperties { delivery_mode, ..BasicProperties::default() }.to_bytes();
+    let properties = BasicProperties { delivery_mode, message_id, ..BasicProperties::default() }.to_bytes();
     let mut bytes = BytesMut::new();
     let content = Content { properties: &properties, body: &[body] };
     encode_message(&mut bytes, channel, template.frame_max, &method, &content);

@@ -31,6 +31,10 @@ impl RunArgs {
             check_uris(uris)?;
             uris.check_scheme(self.protocol == Protocol::Mqtt)?;
         }
+        let can_deduplicate = self.protocol == Protocol::Amqp091 && self.size >= crate::identity::STAMP_BYTES;
+        if self.deduplicate.is_some() && !can_deduplicate {
+            anyhow::bail!("--deduplicate needs AMQP 0-9-1, and a --size of at least 16");
+        }
         if self.protocol == Protocol::Mqtt {
             self.check_mqtt()?;
         }

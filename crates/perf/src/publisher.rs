@@ -132,6 +132,7 @@ impl Flow {
             copies_max: if window_max == 0 { usize::MAX } else { window_max },
         };
         let burst = match args.protocol {
+            Protocol::Amqp091 if args.deduplicate.is_some() => Burst::with_ids(&template, CHANNEL),
             Protocol::Amqp091 => Burst::new(&template, CHANNEL),
             Protocol::Amqp10 => Burst::for_amqp10(&template),
             Protocol::Mqtt => Burst::for_mqtt(&template),

@@ -100,7 +100,10 @@ async fn declare_queues(args: &RunArgs) -> Result<()> {
     for (first, uris) in brokers.iter().enumerate() {
         let mut client = topology::connect(uris).await?;
         for name in queue_names(args).skip(first).step_by(brokers.len()) {
-            topology::declare(&mut client, &name, args.queue_type).await?;
+            match args.deduplicate {
+                Some(keys) => topology::declare_deduplicating(&mut client, &name, args.queue_type, keys).await?,
+                None => topology::declare(&mut client, &name, args.queue_type).await?,
+            }
         }
         client.close().await;
     }

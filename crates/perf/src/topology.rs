@@ -61,6 +61,24 @@ pub(crate) async fn declare(client: &mut Client, name: &str, queue_type: QueueTy
     declare_ok(client, name, &durable(name, queue_type)?).await.map(drop)
 }
 
+/// Does as [`declare`], for a queue that remembers this many message ids.
+pub(crate) async fn declare_deduplicating(
+    client: &mut Client,
+    name: &str,
+    queue_type: QueueType,
+    keys: u32,
+) -> Result<()> {
+    let mut declare = durable(name, queue_type)?;
+    for (argument, value) in [
+        ("x-message-deduplication", FieldValue::Bool(true)),
+        ("x-deduplication-key", FieldValue::LongStr(Bytes::from_static(b"message_id"))),
+        ("x-cache-size", FieldValue::I64(keys.into())),
+    ] {
+        declare.arguments.push(ShortStr::from_static(argument), value);
+    }
+    declare_ok(client, name, &declare).await.map(drop)
+}
+
 /// The method that declares a durable queue of a type.
 ///
 /// # Errors
