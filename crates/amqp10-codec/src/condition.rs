@@ -41,6 +41,8 @@ pub const HANDLE_IN_USE: Symbol = Symbol::from_static("amqp:session:handle-in-us
 pub const UNATTACHED_HANDLE: Symbol = Symbol::from_static("amqp:session:unattached-handle");
 /// An operator or the broker has detached the link.
 pub const DETACH_FORCED: Symbol = Symbol::from_static("amqp:link:detach-forced");
+/// The link has been attached elsewhere.
+pub const STOLEN: Symbol = Symbol::from_static("amqp:link:stolen");
 /// A message is sent without credit.
 pub const TRANSFER_LIMIT_EXCEEDED: Symbol = Symbol::from_static("amqp:link:transfer-limit-exceeded");
 /// A message is larger than the link allows.

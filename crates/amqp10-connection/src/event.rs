@@ -48,6 +48,8 @@ pub enum Event {
     WindowOpened,
     /// The client has given deliveries an outcome.
     Settled(Settlement),
+    /// A message or an outcome of the transaction with this id was dropped with its link.
+    TransactionBroken(Bytes),
     /// A link has ended. The answer is [`release_link`](crate::Connection::release_link).
     Detached(Detached),
     /// The connection ends, after all its links. This is the last event, and comes even if the client never logged in.
@@ -170,6 +172,7 @@ impl std::fmt::Debug for Event {
             }
             Event::WindowOpened => f.write_str("WindowOpened"),
             Event::Settled(settlement) => settlement.fmt(f),
+            Event::TransactionBroken(txn_id) => write!(f, "TransactionBroken({txn_id:?})"),
             Event::Detached(detached) => detached.fmt(f),
             Event::Closed => f.write_str("Closed"),
         }

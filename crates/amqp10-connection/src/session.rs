@@ -52,6 +52,8 @@ pub(crate) struct Session {
     next_delivery: u64,
     /// The deliveries that the client has not settled: the link's serial and the broker's number, by delivery number.
     unsettled: Runs<u64>,
+    /// The ids of deliveries whose links have ended before their outcomes.
+    taken_back: Vec<types::SeqRange>,
     /// Deliveries that wait for the client's window.
     backlog: VecDeque<Queued>,
     links: BTreeMap<u64, Link>,
@@ -93,6 +95,7 @@ impl Session {
             remote_window: begin.incoming_window,
             next_delivery: 0,
             unsettled: Runs::default(),
+            taken_back: Vec::new(),
             backlog: VecDeque::new(),
             links: BTreeMap::new(),
             next_link: 0,

@@ -270,6 +270,8 @@ impl Sessions for Broker {
 impl MetadataObserver for Broker {
     fn changed(&self, machine: &Machine, events: &[Event]) {
         self.follow_senders(machine, events);
+        // Before a message can be routed to a new queue.
+        self.services.deduplicating().follow(machine, events);
         self.services.tables().apply(events);
         self.services.deleted_queues().apply(events);
         if events.iter().any(concerns_access) {
@@ -293,6 +295,7 @@ impl MetadataObserver for Broker {
     fn replaced(&self, machine: &Machine) {
         self.services.senders().follow_keys(machine);
         self.services.senders().follow_policies(machine);
+        self.services.deduplicating().rebuild(machine);
         self.services.tables().rebuild(machine);
         self.services.access().changed();
         self.create_local_queues(machine);

@@ -18,6 +18,8 @@ pub struct Failure {
     pub(crate) is_denial: bool,
     /// Set if a connection is refused because there are too many.
     is_overload: bool,
+    /// Set if a commit has changed nothing.
+    is_rollback: bool,
 }
 
 /// The kinds of [`Failure`].
@@ -82,7 +84,7 @@ pub(crate) fn exchange(name: &ShortStr, vhost: &ShortStr) -> String {
 
 impl Failure {
     fn new(kind: FailureKind, text: impl Into<String>) -> Self {
-        Failure { kind, text: text.into(), is_denial: false, is_overload: false }
+        Failure { kind, text: text.into(), is_denial: false, is_overload: false, is_rollback: false }
     }
 
     /// Returns whether the client lacks a right, whatever the kind.
@@ -93,6 +95,16 @@ impl Failure {
     /// Returns whether a connection was refused because there are too many, so that it may try again.
     pub fn is_overload(&self) -> bool {
         self.is_overload
+    }
+
+    /// Returns whether a commit is known to have changed nothing.
+    pub fn is_rollback(&self) -> bool {
+        self.is_rollback
+    }
+
+    /// Makes the failure of a commit that has changed nothing.
+    pub(crate) fn rolled_back(kind: FailureKind, reason: &str) -> Self {
+        Failure { is_rollback: true, ..Self::new(kind, format!("the transaction was rolled back: {reason}")) }
     }
 
     /// Makes a 530 for a connection beyond a limit.

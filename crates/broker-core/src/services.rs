@@ -9,6 +9,7 @@ mod admission;
 pub(crate) mod announcer;
 pub(crate) mod attempts;
 pub(crate) mod backend;
+mod deduplicating;
 mod deleted_queues;
 pub(crate) mod external;
 mod login_error;
@@ -43,6 +44,7 @@ pub(crate) use self::{
     announcer::Announcer,
     attempts::Attempts,
     backend::Backend,
+    deduplicating::DeduplicatingQueues,
     deleted_queues::DeletedQueues,
     login_error::LoginError,
     logins::Logins,
@@ -79,6 +81,7 @@ pub(crate) struct Services {
     ahead: Arc<Semaphore>,
     metadata_barrier: Arc<MetadataBarrier>,
     deleted_queues: DeletedQueues,
+    deduplicating: DeduplicatingQueues,
     logins: Arc<Logins>,
     attempts: Attempts,
     pressure: pressure::Pressure,
@@ -113,6 +116,7 @@ impl Services {
             ahead: Arc::new(Semaphore::new(DECLARATIONS_AHEAD_MAX)),
             metadata_barrier: Arc::default(),
             deleted_queues: DeletedQueues::default(),
+            deduplicating: DeduplicatingQueues::default(),
             logins: Arc::default(),
             attempts: Attempts::default(),
             pressure: pressure::Pressure::default(),
@@ -184,6 +188,11 @@ impl Services {
     /// Returns the broker's own publisher.
     pub(crate) fn announcer(&self) -> &Announcer {
         &self.announcer
+    }
+
+    /// Returns the queues that drop duplicates.
+    pub(crate) fn deduplicating(&self) -> &DeduplicatingQueues {
+        &self.deduplicating
     }
 
     /// Returns which virtual hosts are traced.

@@ -65,10 +65,11 @@ use crate::{
 #[derive(Debug)]
 pub struct Connection {
     shared: Shared,
-    /// The open sessions, by their channels.
-    channels: BTreeMap<u16, Session>,
+    /// The open sessions, by their channels. Boxed, because a node of the map has room for eleven and most clients have one.
+    channels: BTreeMap<u16, Box<Session>>,
     /// Sessions that were closed while they still had requests to act on.
-    lingering: Vec<Session>,
+    #[expect(clippy::vec_box, reason = "they come from `channels`, and are walked together with those")]
+    lingering: Vec<Box<Session>>,
     mails: Vec<Mail>,
     /// A mail whose selection takes several time slices, and those behind it.
     held_mails: VecDeque<(Mail, crate::Charge)>,
@@ -131,7 +132,7 @@ impl Connection {
         client.services.channel_opened(client.id, &client.user_name());
         let mut session = Session::new(channel, client.services.registry().open(Arc::clone(&client.mailbox), channel));
         session.touch(&mut self.shared.touched);
-        self.channels.insert(channel, session);
+        self.channels.insert(channel, Box::new(session));
         client.tell_channel_created(channel);
         metrics::channel_opened();
         client.services.activities().turn_over(Turnover::ChannelCreated);

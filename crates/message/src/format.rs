@@ -26,6 +26,12 @@ pub enum Format {
 }
 
 impl Format {
+    /// Returns the priority of a message that has none, if the format defines that (AMQP 1.0 part 3, section 3.2.1).
+    #[inline]
+    pub fn default_priority(self) -> Option<u8> {
+        (self == Format::Amqp10).then_some(4)
+    }
+
     /// Returns the format of a record, without decoding the record.
     ///
     /// # Errors

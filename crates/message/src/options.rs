@@ -6,7 +6,7 @@ use bytes::Bytes;
 use types::{FieldValue, ShortStr, Timestamp, limits::NAME_BYTES_MAX};
 
 use crate::{
-    InvalidExpiration,
+    Format, InvalidExpiration,
     amqp10::{Section, Value},
     convert::{self, CC_ANNOTATION},
     encoded::Encoded,
@@ -98,7 +98,7 @@ impl Options {
         let keys = cc.and_then(Value::as_sequence).into_iter().flatten();
         Some(Options {
             ttl_ms: ttl.as_integer::<u32>().map(u64::from),
-            priority: priority.as_integer(),
+            priority: priority.as_integer().or_else(|| Format::Amqp10.default_priority()),
             delivery_time: delivery_time.and_then(|time| match time {
                 Value::Timestamp(ms) => u64::try_from(ms).ok().map(Timestamp),
                 other => other.as_integer().map(Timestamp),

@@ -4,6 +4,7 @@
 //! Of numeric limits the smallest is in force. Where a policy and an argument have different values for another
 //! setting, RabbitMQ's rules decide: the argument wins, except where a policy must be able to change a declared queue.
 
+pub(crate) mod deduplication;
 mod queue;
 mod sources;
 
@@ -11,6 +12,7 @@ use types::{FieldValue, ShortStr};
 
 use crate::{AppliedPolicies, Exchange, exchange::ALTERNATE};
 
+pub use deduplication::{Deduplication, KeySource};
 pub(crate) use queue::settings as queue_settings;
 
 /// The settings that are in force for a queue.
@@ -46,6 +48,8 @@ pub struct QueueSettings {
     pub delivery_limit: Option<u32>,
     /// How long returned messages wait before they are delivered again; `None`: not at all.
     pub delayed_retry: Option<DelayedRetry>,
+    /// How duplicates are recognised. It takes effect with data format 4.
+    pub deduplication: Option<Deduplication>,
     /// How long a consumer may hold a message. Unit: milliseconds. `None`: this queue sets no limit (0 is taken as
     /// `None`).
     pub consumer_timeout_ms: Option<u64>,

@@ -1,6 +1,9 @@
 //! The switch to data format 4 (ADR 0012).
 
-use crate::{ClusterCommand, Command, Machine, Quota, SetUserLimit, SetVhostLimit, UserLimit, VhostLimit};
+use crate::{
+    ClusterCommand, Command, Machine, Quota, SetUserLimit, SetVhostLimit, UserLimit, VhostLimit,
+    effective::deduplication,
+};
 
 /// The feature level of data format 4.
 pub const FORMAT_4_LEVEL: u32 = 10;
@@ -21,6 +24,10 @@ impl Command {
             Command::SetQueueType(_) => Some("changing the type of a queue"),
             Command::PutPolicy(policy) if policy.definition.get("max-priority").is_some() => {
                 Some("the policy key max-priority")
+            }
+            Command::PutPolicy(policy) => {
+                let mut keys = deduplication::SETTINGS.into_iter().flat_map(deduplication::Setting::keys);
+                keys.any(|key| policy.definition.get(key).is_some()).then_some("deduplication")
             }
             _ => None,
         }

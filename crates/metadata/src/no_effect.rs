@@ -1,6 +1,6 @@
 //! The policy keys and queue arguments that are accepted but have no effect, with the reasons for warnings.
 
-use crate::{Queue, stream};
+use crate::{Queue, effective::deduplication, stream};
 
 const EXACT_FILTERS: &str = "stream filters are exact";
 const NOT_REPLICATED: &str = "the queue is not replicated";
@@ -38,7 +38,14 @@ impl Queue {
         let of_queues = stream::ARGUMENTS.into_iter().filter(move |_| !self.is_stream());
         let of_queues = of_queues.map(|name| (name, "the queue is not a stream"));
         let in_memory = IN_MEMORY.into_iter().filter(move |_| self.is_local());
-        of_streams.chain(of_queues).chain(in_memory).filter(move |(name, _)| {
+        let of_deduplication = deduplication::SETTINGS.into_iter().filter_map(move |setting| {
+            if self.is_stream() {
+                return Some((setting.name, "a stream deduplicates by publishing ids"));
+            }
+            let is_invalid = !(setting.is_valid)(self.arguments.get(setting.name)?);
+            is_invalid.then_some((setting.name, setting.problem))
+        });
+        of_streams.chain(of_queues).chain(in_memory).chain(of_deduplication).filter(move |(name, _)| {
             self.arguments.get(name).is_some_and(|value| *name != LOCATOR || value.as_str() != Some("client-local"))
         })
     }

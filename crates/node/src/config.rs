@@ -462,6 +462,7 @@ impl Config {
         self.check_stream()?;
         self.check_mqtt()?;
         self.check_stomp()?;
+        self.check_amqp10()?;
         self.check_websocket()?;
         self.links.hosts()?;
         self.proxy_protocol.networks()?;

@@ -232,6 +232,14 @@ pub(crate) const KEYS: &[Key] = &[
     ),
     key("amqp10.enabled", "Whether listen.amqp and listen.amqps also serve AMQP 1.0"),
     key(
+        "amqp10.delivery_limit",
+        "How often the durable queues that links declare redeliver a failed message before they dead-letter it; 0 sets no limit",
+    ),
+    key(
+        "amqp10.dead_letter_queue",
+        "The queue for the messages beyond that limit; {queue} stands for the name of their queue",
+    ),
+    key(
         "mqtt.vhost",
         "Virtual host of MQTT clients, unless the user name or a global parameter names one; empty: defaults.vhost",
     ),

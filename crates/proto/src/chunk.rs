@@ -5,11 +5,13 @@ mod fan_out;
 mod keyed;
 mod moves;
 mod restart;
+mod transactions;
 
 use bytes::Bytes;
 use prost::Message;
 use queue::{
-    Chunk, Command, ConsumerOptions, DeadLetterSource, Delay, Enqueue, EnqueueOptions, EnqueueRun, Producer, Provenance,
+    Chunk, Command, ConsumerOptions, DeadLetterSource, DeduplicationKey, Delay, Enqueue, EnqueueOptions, EnqueueRun,
+    Producer, Provenance,
 };
 use types::{NodeId, QueueId, SeqRange, SessionId, Timestamp};
 
@@ -78,6 +80,7 @@ pub fn decode(bytes: Bytes) -> Result<Chunk, DecodeError> {
     })
 }
 
+#[expect(clippy::too_many_lines, reason = "one arm for each command")]
 fn command_to_wire(command: &Command) -> wire::Command {
     use wire::command::Command as W;
     let command = match command {
@@ -98,7 +101,7 @@ fn command_to_wire(command: &Command) -> wire::Command {
         }
         Command::Settle { queue, number, ranges } => W::Settle(held_to_wire(*queue, *number, ranges)),
         Command::Return { queue, number, ranges, failed } => {
-            W::Return(wire::Return { held: Some(held_to_wire(*queue, *number, ranges)), failed: *failed })
+            W::Return(return_to_wire(*queue, *number, ranges, *failed))
         }
         Command::Discard { queue, number, ranges } => W::Discard(held_to_wire(*queue, *number, ranges)),
         Command::Get { queue, no_ack } => W::Get(wire::Get { queue: queue.0, no_ack: *no_ack }),
@@ -121,6 +124,11 @@ fn command_to_wire(command: &Command) -> wire::Command {
         Command::Restart(command) => W::Restart(restart::to_wire(command)),
         Command::AdoptFormat4 => W::AdoptFormat4(wire::Nothing {}),
         Command::NodeLoss => W::NodeLoss(wire::Nothing {}),
+        Command::Transaction(step) => W::Transaction(Box::new(transactions::to_wire(step))),
+        Command::Decline { queue, number, ranges, failed } => {
+            W::Decline(return_to_wire(*queue, *number, ranges, *failed))
+        }
+        Command::Evict { queue } => W::Evict(wire::Queue { queue: queue.0 }),
         Command::Tick => W::Tick(wire::Nothing {}),
         Command::Touch { queue } => W::Touch(wire::Queue { queue: queue.0 }),
         Command::SettleDead { queue, ranges } => W::SettleDead(held_to_wire(*queue, 0, ranges)),
@@ -176,7 +184,8 @@ fn once_to_wire(enqueue: &Enqueue, Provenance { source, tenant, positions }: &Pr
 }
 
 fn run_to_wire(run: &EnqueueRun) -> wire::EnqueueRun {
-    let EnqueueOptions { ttl_ms, priority, delay } = run.options;
+    let EnqueueOptions { ttl_ms, priority, delay, key } = run.options;
+    let [key_high, key_low] = key.map_or([0, 0], DeduplicationKey::halves);
     let (delay_ms, not_before) = match delay {
         Delay::None => (None, None),
         Delay::For(ms) => (Some(ms), None),
@@ -190,6 +199,8 @@ fn run_to_wire(run: &EnqueueRun) -> wire::EnqueueRun {
         priority: priority.map(u32::from),
         delay_ms,
         not_before,
+        key_high,
+        key_low,
     }
 }
 
@@ -208,6 +219,10 @@ fn held_to_wire(queue: QueueId, number: u32, ranges: &[SeqRange]) -> wire::Held 
     wire::Held { queue: queue.0, number, ranges: ranges_to_wire(ranges) }
 }
 
+fn return_to_wire(queue: QueueId, number: u32, ranges: &[SeqRange], failed: bool) -> wire::Return {
+    wire::Return { held: Some(held_to_wire(queue, number, ranges)), failed }
+}
+
 fn ranges_to_wire(ranges: &[SeqRange]) -> Vec<u64> {
     ranges.iter().flat_map(|range| [range.first, range.last]).collect()
 }
@@ -217,6 +232,7 @@ fn ranges_from_wire(numbers: &[u64]) -> Option<Vec<SeqRange>> {
     Some(pairs.iter().map(|&[first, last]| SeqRange { first, last }).collect())
 }
 
+#[expect(clippy::too_many_lines, reason = "one arm for each command")]
 fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
     use wire::command::Command as W;
     let missing = DecodeError::new("queue command");
@@ -280,6 +296,12 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
         W::Restart(c) => Command::Restart(restart::from_wire(c)),
         W::AdoptFormat4(_) => Command::AdoptFormat4,
         W::NodeLoss(_) => Command::NodeLoss,
+        W::Transaction(c) => transactions::from_wire(*c)?.into(),
+        W::Decline(c) => {
+            let (queue, number, ranges) = held_from_wire(&c.held.ok_or(missing)?)?;
+            Command::Decline { queue, number, ranges, failed: c.failed }
+        }
+        W::Evict(c) => Command::Evict { queue: QueueId(c.queue) },
         W::Tick(_) => Command::Tick,
         W::Touch(c) => Command::Touch { queue: QueueId(c.queue) },
         W::SettleDead(c) => held_from_wire(&c).map(|(queue, _, ranges)| Command::SettleDead { queue, ranges })?,
@@ -319,6 +341,10 @@ fn enqueue_count(command: &wire::Command) -> u64 {
         Some(wire::command::Command::Enqueue(enqueue)) => u64::from(enqueue.count),
         Some(wire::command::Command::FanOut(fan_out)) => fan_out.messages.as_ref().map_or(0, |all| all.count.into()),
         Some(wire::command::Command::EnqueueOnce(once)) => once.messages.as_ref().map_or(0, |all| all.count.into()),
+        Some(wire::command::Command::Transaction(step)) => {
+            let with_sets = step.fan_out.iter().flat_map(|fan_out| &fan_out.messages);
+            with_sets.chain(&step.enqueue).map(|all| u64::from(all.count)).sum()
+        }
         _ => 0,
     }
 }
@@ -362,7 +388,8 @@ fn run_from_wire(run: wire::EnqueueRun) -> Result<EnqueueRun, DecodeError> {
         (None, Some(at)) => Delay::Until(Timestamp(at)),
         (Some(_), Some(_)) => return Err(DecodeError::new("delay")),
     };
-    let options = EnqueueOptions { ttl_ms: run.ttl_ms, priority, delay };
+    let key = DeduplicationKey::from_halves([run.key_high, run.key_low]);
+    let options = EnqueueOptions { ttl_ms: run.ttl_ms, priority, delay, key };
     Ok(EnqueueRun { queue: QueueId(run.queue), first_slot: run.first_slot, count: run.count, options })
 }
 

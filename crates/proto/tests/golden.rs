@@ -14,6 +14,8 @@ mod quotas;
 mod recovery;
 #[path = "golden/streams.rs"]
 mod streams;
+#[path = "golden/transactions.rs"]
+mod transactions;
 
 use std::{fs, path::PathBuf};
 
@@ -246,7 +248,8 @@ fn zones_of_members_are_written_and_read_as_ever() {
 #[test]
 fn target_sets_and_the_feature_level_that_allows_them_are_written_and_read_as_ever() {
     let run = |queue: u64, first_slot: u32| {
-        let options = EnqueueOptions { priority: Some(3), ttl_ms: Some(u64::from(first_slot)), delay: Delay::For(9) };
+        let options =
+            EnqueueOptions { priority: Some(3), ttl_ms: Some(u64::from(first_slot)), delay: Delay::For(9), key: None };
         EnqueueRun { queue: QueueId(queue * 5), first_slot, count: 1, options }
     };
     // The first 300 queues get both messages, the others the second.

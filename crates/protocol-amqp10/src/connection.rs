@@ -102,6 +102,7 @@ impl Amqp10Connection {
             Event::Message(message) => self.on_message(message),
             Event::Settled(settlement) => self.on_settled(settlement),
             Event::Credit { link, credit, drain, echo } => self.on_credit(link, credit, drain, echo),
+            Event::TransactionBroken(txn_id) => self.on_transaction_broken(&txn_id),
             Event::Attach(link, attach) => self.on_attach(link, attach),
             Event::Detached(detached) => self.on_detached(detached),
             Event::Login { mechanism, response } => self.on_login(&mechanism, &response),
@@ -121,8 +122,18 @@ impl Amqp10Connection {
             Notice::Ended(link, error) => self.proceed(link, Err(error)),
             Notice::TimedOut(link, timeout_ms) => self.on_timed_out(link, timeout_ms),
             Notice::NotSent(link, seq) => self.on_not_sent(link, seq),
+            Notice::ConsumerEnded(link) => self.on_consumer_ended(link),
+            Notice::TransactionResponse(id, response) => self.on_transaction_response(id, &response),
+            Notice::TransactionFailed(id, failed) => self.on_transaction_failed(id, failed),
+            Notice::Discharged(link) => self.resume_controls(link),
             Notice::Confirmed(link) => self.proceed(link, Ok(())),
         }
+    }
+
+    /// Closes the connection after a fault of the cluster. Clients restore their links when a connection ends, but not when
+    /// only a link does.
+    pub(crate) fn force_reconnect(&mut self, reason: &str) {
+        self.wire.conn.close(Error::new(condition::CONNECTION_FORCED, reason));
     }
 
     /// Withholds credit from publishers while an alarm or the client's own bytes in flight call for that.

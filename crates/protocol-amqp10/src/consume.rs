@@ -76,6 +76,14 @@ impl Amqp10Connection {
         }
     }
 
+    pub(crate) fn on_consumer_ended(&mut self, id: LinkId) {
+        if self.links.get(&id).is_some_and(|link| link.is_volatile && link.ending.is_none()) {
+            return self.force_reconnect("a shared subscription has lost its queue or its rights: subscribe again");
+        }
+        let description = "the queue has been deleted, or the user may not read it any more";
+        self.proceed(id, Err(Error::new(condition::RESOURCE_DELETED, description)));
+    }
+
     pub(crate) fn on_timed_out(&mut self, id: LinkId, timeout_ms: u64) {
         self.consumer(id).into_iter().for_each(|consumer| consumer.has_lost_deliveries = true);
         let description = format!("a delivery was not settled within the consumer timeout of {timeout_ms} ms");
@@ -103,21 +111,31 @@ impl Amqp10Connection {
 
     /// Passes an outcome to the core. With `transactional`, it takes effect with the session's next commit.
     pub(crate) fn apply_outcome(&mut self, id: LinkId, seqs: SeqRange, outcome: &Outcome, transactional: bool) -> Step {
-        let disposition = match outcome {
-            Outcome::Accepted(_) => Disposition::Ack,
-            Outcome::Rejected(_) | Outcome::Modified(Modified { undeliverable_here: true, .. }) => Disposition::Discard,
-            Outcome::Modified(modified) => Disposition::Requeue { failed: modified.delivery_failed },
-            Outcome::Released(_) | Outcome::Declared(_) => Disposition::Requeue { failed: false },
-        };
-        if let Outcome::Modified(Modified { message_annotations: map, .. }) = outcome
-            && !map.is_empty()
-            && let Err(error) = self.annotate(id, seqs, map)
-        {
+        if let Err(error) = self.annotate(id, seqs, outcome) {
             self.settle(id, [seqs], Disposition::Requeue { failed: false }, false);
             return Err(error);
         }
-        self.settle(id, [seqs], disposition, transactional);
+        self.settle(id, [seqs], self.disposition_of(outcome), transactional);
         Ok(())
+    }
+
+    #[inline]
+    pub(crate) fn disposition_of(&self, outcome: &Outcome) -> Disposition {
+        let modified = match outcome {
+            Outcome::Accepted(_) => return Disposition::Ack,
+            Outcome::Rejected(_) => return Disposition::Discard,
+            Outcome::Released(_) | Outcome::Declared(_) => return Disposition::Requeue { failed: false },
+            Outcome::Modified(modified) => modified,
+        };
+        let failed = modified.delivery_failed;
+        if !modified.undeliverable_here {
+            Disposition::Requeue { failed }
+        } else if modified.message_annotations.is_empty() && self.broker.read_metadata().has_format_4() {
+            Disposition::Decline { failed }
+        } else {
+            // RabbitMQ's clients send this to discard a message with annotations.
+            Disposition::Discard
+        }
     }
 
     /// Settles deliveries of a link. Without a session there is nothing to do: its end has returned them.
@@ -159,7 +177,13 @@ impl Amqp10Connection {
         })
     }
 
-    fn annotate(&mut self, id: LinkId, seqs: SeqRange, map: &Map) -> Step {
+    /// Merges the annotations of an outcome into its messages, if it has any.
+    #[inline]
+    pub(crate) fn annotate(&mut self, id: LinkId, seqs: SeqRange, outcome: &Outcome) -> Step {
+        let Outcome::Modified(Modified { message_annotations: map, .. }) = outcome else { return Ok(()) };
+        if map.is_empty() {
+            return Ok(());
+        }
         let annotations = Annotations::new(map.entries()).map_err(errors::invalid)?;
         let channel = self.links.get(&id).and_then(|link| self.wire.channel(link.channel?));
         let Some((consumer, _)) = channel.map(|channel| channel.origin) else { return Ok(()) };

@@ -71,6 +71,7 @@ impl Amqp10Connection {
         for id in self.links.keys().copied().collect::<Vec<_>>() {
             self.close_session(id);
         }
+        self.end_transactions();
         self.links.clear();
         self.core.close(&mut self.wire);
     }

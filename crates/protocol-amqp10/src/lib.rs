@@ -19,6 +19,7 @@ mod handshake;
 mod link;
 mod listing;
 mod management;
+mod names;
 mod publish;
 mod source;
 mod subscription;
@@ -26,5 +27,5 @@ mod target;
 mod transaction;
 mod wire;
 
-pub use config::{Config, capabilities};
+pub use config::{Config, DeliveryLimit, capabilities};
 pub use connection::Amqp10Connection;

@@ -5,7 +5,7 @@ use std::{collections::VecDeque, fmt};
 use amqp10_codec::{Attach, Error, condition};
 use amqp10_connection::LinkId;
 use broker_core::{
-    FlowResponse, Response,
+    FailureKind, FlowResponse, Response,
     request::{Call, Request},
 };
 use message::Layout;
@@ -34,6 +34,8 @@ pub(crate) struct Link {
     pub(crate) owned_queue: Option<ShortStr>,
     /// The queue that is deleted if the client closes the link for good.
     pub(crate) subscription: Option<ShortStr>,
+    /// Set if it reads a shared subscription in one node's memory.
+    pub(crate) is_volatile: bool,
     pub(crate) ending: Option<Ending>,
     pub(crate) description: Description,
     /// For its compiled filters.
@@ -85,18 +87,29 @@ impl Amqp10Connection {
         if let Some(channel) = link.channel {
             return Ok(channel);
         }
+        let channel = self.open_channel(id)?;
+        self.change(id, |link| link.channel = Some(channel));
+        Ok(channel)
+    }
+
+    /// Opens a session of the core for a link.
+    pub(crate) fn open_channel(&mut self, id: LinkId) -> Result<u16, Error> {
         let channel =
             self.wire.add_channel(id).ok_or_else(|| errors::over_limit("the connection has too many links"))?;
         if let Err(failure) = self.core.open_link_session(channel) {
             self.wire.remove_channel(channel);
             return Err(errors::over_limit(failure.text));
         }
-        link.channel = Some(channel);
         Ok(channel)
     }
 
     pub(crate) fn close_session(&mut self, id: LinkId) {
-        if let Some(channel) = self.links.get_mut(&id).and_then(|link| link.channel.take()) {
+        let channel = self.links.get_mut(&id).and_then(|link| link.channel.take());
+        self.close_channel(channel);
+    }
+
+    pub(crate) fn close_channel(&mut self, channel: Option<u16>) {
+        if let Some(channel) = channel {
             self.core.close_session(channel);
             self.wire.remove_channel(channel);
         }
@@ -145,18 +158,18 @@ impl Amqp10Connection {
         self.close_session(id);
         let Some(link) = self.links.get_mut(&id) else { return };
         let mut step = match &mut link.role {
-            Role::Coordinator(coordinator) => {
-                coordinator.fail_open_transaction(failed.clone().into());
-                Ok(())
-            }
             Role::Requests(_) => Ok(()),
             Role::Consumer(consumer) => {
                 consumer.has_lost_deliveries = true;
                 Err(failed.clone().into())
             }
-            Role::Attaching | Role::Publisher(_) | Role::Direct(_) => Err(failed.clone().into()),
+            Role::Attaching | Role::Coordinator(_) | Role::Publisher(_) | Role::Direct(_) => Err(failed.clone().into()),
         };
-        for then in std::mem::take(&mut link.waiting) {
+        let waiting = std::mem::take(&mut link.waiting);
+        if step.is_err() && link.ending.is_none() && failed.failure.kind == FailureKind::Internal {
+            self.force_reconnect(&failed.failure.text);
+        }
+        for then in waiting {
             step = step.and(then(self, Err(failed.clone())));
         }
         self.proceed(id, step);

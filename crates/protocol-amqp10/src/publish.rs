@@ -18,6 +18,7 @@ use crate::{
     anonymous::with_tag,
     errors,
     link::{Role, Step},
+    names::Node,
     target::TOPICS,
 };
 
@@ -92,16 +93,25 @@ impl Destination {
     }
 
     /// Returns the destination in `to`, and what to do if it is missing.
-    fn named_by(message: &Parts<'_>) -> Result<(Self, IfMissing), Error> {
+    fn named_by(connection: &Amqp10Connection, message: &Parts<'_>) -> Result<(Self, IfMissing), Error> {
         let refused = |why: &str| Error::new(condition::PRECONDITION_FAILED, format!("invalid field 'to': {why}"));
         let to = message.to.as_bytes().and_then(|to| str::from_utf8(to).ok());
         let to = to.ok_or_else(|| refused("a message to the anonymous terminus needs an address"))?;
-        let address = Address::parse(to).map_err(|invalid| refused(&invalid.to_string()))?;
         // Qpid JMS writes 0 for a queue, 1 for a topic, and 3 for a temporary topic.
         let [kind] = Section::items(message.annotations).lookup(["x-opt-jms-dest"]).unwrap_or_default();
         let kind = kind.and_then(Value::as_integer::<u8>);
+        let node = connection.node(to, matches!(kind, Some(1 | 3)));
+        let Node { address, mut is_topic, .. } = node.map_err(|invalid| refused(&invalid.to_string()))?;
+        // Quarkus and SmallRye send a bare name without saying what it is.
+        if let Address::Name(name) = &address
+            && kind.is_none()
+            && !is_topic
+            && *name == to
+        {
+            is_topic = connection.is_only_topic(name);
+        }
         let if_missing = match address {
-            Address::Name(_) | Address::DeclaredQueue(_) if kind == Some(0) => IfMissing::Declare,
+            Address::Name(_) | Address::DeclaredQueue(_) if kind == Some(0) && !is_topic => IfMissing::Declare,
             // RabbitMQ's clients expect `released`.
             Address::Queue(_) | Address::DeclaredQueue(_) => IfMissing::Route,
             Address::Exchange { ref exchange, .. } | Address::BySubject(ref exchange) if exchange.is_empty() => {
@@ -109,7 +119,7 @@ impl Destination {
             }
             _ => IfMissing::Report,
         };
-        let destination = Destination::of(address, matches!(kind, Some(1 | 3)));
+        let destination = Destination::of(address, is_topic);
         Ok((destination.ok_or_else(|| refused("/management needs a link pair"))?, if_missing))
     }
 }
@@ -163,11 +173,11 @@ fn may_follow(last: Option<SectionKind>, next: SectionKind) -> bool {
 impl Publisher {
     /// Returns the request for a message, and what to do if its destination is missing.
     #[inline]
-    fn publish(&self, message: &Message) -> Result<(Publish, IfMissing), Error> {
+    fn publish(&self, connection: &Amqp10Connection, message: &Message) -> Result<(Publish, IfMissing), Error> {
         let parts = Parts::read(&message.payload)?;
         let (Destination { exchange, routing_key, is_topic }, if_missing) = match &self.destination {
             Some(destination) => (destination.clone(), IfMissing::Route),
-            None => Destination::named_by(&parts).map_err(|error| with_tag(error, &message.tag))?,
+            None => Destination::named_by(connection, &parts).map_err(|error| with_tag(error, &message.tag))?,
         };
         let routing_key = match routing_key {
             Some(key) => key,
@@ -197,9 +207,9 @@ impl Amqp10Connection {
         let Some(link) = self.links.get(&id) else { return };
         let step = match (&link.role, link.channel) {
             (Role::Publisher(publisher), channel) => {
-                let publish = publisher.publish(&message);
+                let publish = publisher.publish(self, &message);
                 match (self.check_alarm(&message).and(publish), &message.txn_id, channel) {
-                    (publish, Some(txn_id), _) => self.publish_in_transaction(id, message.seq, txn_id, publish),
+                    (publish, Some(txn_id), _) => self.publish_in_transaction(&message, txn_id, publish),
                     (Ok(publish), None, Some(number)) => {
                         if let Some(channel) = self.wire.channel_mut(number) {
                             channel.unconfirmed += u64::from(message.seq.is_some());
@@ -207,7 +217,7 @@ impl Amqp10Connection {
                         if publish.1 == IfMissing::Report {
                             self.note_unknown_target(number, &message, &publish.0);
                         }
-                        match self.publish(id, number, publish) {
+                        match self.publish(number, publish) {
                             Ok(()) => return,
                             failed => failed,
                         }
@@ -229,12 +239,13 @@ impl Amqp10Connection {
 
     /// Passes a message to the session of a link, behind the declaration of its queue if that is wanted and missing.
     #[inline]
-    pub(crate) fn publish(&mut self, id: LinkId, channel: u16, (publish, if_missing): (Publish, IfMissing)) -> Step {
-        let (vhost, queue) = (self.core.client().vhost().as_bytes(), &publish.routing_key);
-        if if_missing == IfMissing::Declare && self.broker.read_metadata().queue(vhost, queue.as_bytes()).is_none() {
-            let declare = DeclareQueue { queue: queue.clone(), durable: true, ..DeclareQueue::default() };
+    pub(crate) fn publish(&mut self, channel: u16, (publish, if_missing): (Publish, IfMissing)) -> Step {
+        if if_missing == IfMissing::Declare && !self.has_queue(&publish.routing_key) {
+            let queue = publish.routing_key.clone();
+            let mut declare = DeclareQueue { queue, durable: true, no_wait: true, ..DeclareQueue::default() };
+            self.limit_deliveries(channel, &mut declare)?;
             // A failure ends the session, and with it the link or the transaction.
-            self.try_call(id, Call::DeclareQueue(declare), |_, _| Ok(()))?;
+            self.core.request(&mut self.wire, channel, Request::Call(Call::DeclareQueue(declare)));
         }
         self.core.request(&mut self.wire, channel, Request::Publish(publish));
         Ok(())

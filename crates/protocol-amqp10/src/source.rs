@@ -19,6 +19,7 @@ use crate::{
     filters::Filters,
     handshake::table_of,
     link::{Role, Step},
+    subscription::bind,
     target::{REPLY_TO, TOPICS, has, is_topic},
 };
 
@@ -44,6 +45,8 @@ pub(crate) struct Receiving {
     pub(crate) filters: Filters,
     /// Set if it has to be its queue's only consumer.
     pub(crate) is_exclusive: bool,
+    /// Set if it ends the queue's exclusive consumer.
+    pub(crate) takes_over: bool,
     /// The extensions that the answer offers.
     pub(crate) offers: Vec<Symbol>,
 }
@@ -60,7 +63,7 @@ impl Receiving {
         client.check_holdings().map_err(|failure| errors::of_failure(&failure))?;
         connection.links.entry(id).and_modify(|link| link.charge = Some(charge));
         let filters = Filters::read(&source.filter)?;
-        Ok(Receiving { id, attach, source, filters, is_exclusive: false, offers: Vec::new() })
+        Ok(Receiving { id, attach, source, filters, is_exclusive: false, takes_over: false, offers: Vec::new() })
     }
 
     /// Refuses the filters that only a stream has, and a binding key that no exchange has taken.
@@ -93,9 +96,10 @@ impl Amqp10Connection {
             return self.attach_dynamic_source(link);
         }
         let address = link.source.address.as_deref().ok_or_else(|| errors::invalid("a source needs an address"))?;
-        let (queue, may_declare) = match Address::parse(address).map_err(errors::invalid)? {
+        let node = self.node(address, is_topic(&link.source.capabilities)).map_err(errors::invalid)?;
+        let (queue, may_declare) = match node.address {
             Address::Management => return self.attach_replies(link),
-            Address::Name(topic) if is_topic(&link.source.capabilities) => return self.subscribe(link, TOPICS, topic),
+            Address::Name(topic) if node.is_topic => return self.subscribe(link, TOPICS, topic),
             Address::Exchange { exchange, routing_key } => {
                 let key = link.filters.binding_key.take().unwrap_or(routing_key);
                 if exchange == TOPICS && key.as_bytes().starts_with(TEMPORARY_PREFIX) {
@@ -113,7 +117,11 @@ impl Amqp10Connection {
             Address::DeclaredQueue(queue) | Address::Name(queue) => (queue, true),
         };
         let find = FindQueue { queue, purpose: Purpose::Consume };
-        self.find_queue(id, find, may_declare, |this, queue| this.attach_to_queue(link, *queue))
+        self.find_queue(id, find, may_declare, move |this, queue| {
+            let Some(topic) = node.topic_of_queue else { return this.attach_to_queue(link, *queue) };
+            let bind = bind(TOPICS, topic, queue.name.clone());
+            this.call(id, bind, |this, _| this.attach_to_queue(link, *queue))
+        })
     }
 
     fn attach_to_queue(&mut self, mut link: Receiving, queue: QueueDescription) -> Step {
@@ -163,6 +171,7 @@ impl Amqp10Connection {
             consumer_tag: ShortStr::truncated(&link.attach.name),
             no_ack: link.attach.snd_settle_mode == SenderSettleMode::Settled,
             exclusive: link.is_exclusive,
+            takes_over: link.takes_over,
             arguments,
             no_wait: false,
             explicit_credit: true,

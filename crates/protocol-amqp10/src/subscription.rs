@@ -123,12 +123,14 @@ impl Amqp10Connection {
         let queue = self.subscription_queue(&link.attach.name, is_shared, is_global, is_durable)?;
         let (id, definition) = (link.id, Definition { exchange, key, selector, no_local, is_shared });
         link.is_exclusive = !is_shared;
+        self.change(id, |link| link.is_volatile = !is_durable);
         let find = FindQueue { queue: queue.clone(), purpose: Purpose::Consume };
         self.call(id, Call::FindQueue(find), move |this, response| {
             let Response::Queue(found) = response else { return Err(errors::unexpected_response()) };
             match found.map(|found| Definition::of(&found.arguments)) {
                 None => this.create_subscription(link, definition, queue, is_durable),
                 Some(Some(old)) if old == definition => {
+                    link.takes_over = !is_shared && !is_global && this.may_take_over(&queue);
                     this.change(id, |link| link.subscription = is_durable.then(|| queue.clone()));
                     this.bind_and_consume(link, definition.exchange, definition.key, queue)
                 }
@@ -201,7 +203,10 @@ impl Amqp10Connection {
             arguments.push(ShortStr::from_static("x-expires"), FieldValue::I64(UNUSED_MS));
         }
         let (durable, auto_delete) = (is_durable, !is_durable);
-        let declare = DeclareQueue { queue: queue.clone(), durable, auto_delete, arguments, ..DeclareQueue::default() };
+        let mut declare =
+            DeclareQueue { queue: queue.clone(), durable, auto_delete, arguments, ..DeclareQueue::default() };
+        let channel = self.session(link.id)?;
+        self.limit_deliveries(channel, &mut declare)?;
         self.call(link.id, Call::DeclareQueue(declare), move |this, _| {
             // Until the link is accepted, a refusal deletes the new queue again.
             let kept = is_durable.then(|| queue.clone());
@@ -211,8 +216,18 @@ impl Amqp10Connection {
     }
 
     fn bind_and_consume(&mut self, link: Receiving, source: ShortStr, routing_key: ShortStr, queue: ShortStr) -> Step {
-        let (destination, arguments) = (Destination::Queue(queue.clone()), FieldTable::default());
-        let binding = Binding { source, destination, routing_key, arguments, no_wait: false };
-        self.call(link.id, Call::Bind(binding), |this, _| this.consume(link, queue))
+        self.call(link.id, bind(source, routing_key, queue.clone()), |this, _| this.consume(link, queue))
     }
+
+    /// Returns whether a durable subscriber may end its predecessor, whose connection may be dead (part 2, section 2.6.1).
+    fn may_take_over(&self, queue: &ShortStr) -> bool {
+        let is_own = self.links.values().any(|link| link.subscription.as_ref() == Some(queue));
+        !is_own && self.broker.read_metadata().has_format_4()
+    }
+}
+
+/// Returns the call that binds a queue to an exchange.
+pub(crate) fn bind(source: ShortStr, routing_key: ShortStr, queue: ShortStr) -> Call {
+    let destination = Destination::Queue(queue);
+    Call::Bind(Binding { source, destination, routing_key, arguments: FieldTable::default(), no_wait: false })
 }

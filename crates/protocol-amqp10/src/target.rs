@@ -15,6 +15,7 @@ use types::{FieldValue, ShortStr};
 use crate::{
     Amqp10Connection, dynamic, errors,
     link::{Role, Step},
+    names::Node,
     publish::{Destination, Publisher},
 };
 
@@ -60,7 +61,7 @@ impl Amqp10Connection {
         let Some(address) = target.address.as_deref().filter(|address| !address.is_empty()) else {
             return self.accept_publisher(id, &attach, target, None);
         };
-        let address = Address::parse(address).map_err(errors::invalid)?;
+        let Node { address, is_topic, .. } = self.node(address, is_topic).map_err(errors::invalid)?;
         let may_declare = matches!(address, Address::DeclaredQueue(_) | Address::Name(_));
         let Some(destination) = Destination::of(address, is_topic) else { return self.attach_requests(id, &attach) };
         let is_temporary = destination.exchange == TOPICS && has(&target.capabilities, "temporary-topic");
@@ -86,7 +87,9 @@ impl Amqp10Connection {
         self.call(id, Call::FindQueue(find.clone()), move |this, response| match response {
             Response::Queue(Some(queue)) => then(this, queue),
             Response::Queue(None) if may_declare => {
-                let declare = DeclareQueue { queue: find.queue.clone(), durable: true, ..DeclareQueue::default() };
+                let mut declare = DeclareQueue { queue: find.queue.clone(), durable: true, ..DeclareQueue::default() };
+                let channel = this.session(id)?;
+                this.limit_deliveries(channel, &mut declare)?;
                 this.call(id, Call::DeclareQueue(declare), move |this, _| {
                     this.call(id, Call::FindQueue(find.clone()), move |this, response| match response {
                         Response::Queue(Some(queue)) => then(this, queue),

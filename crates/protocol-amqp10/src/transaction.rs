@@ -1,79 +1,84 @@
-//! Local transactions (part 4). A coordinator's link has one at a time.
+//! Local transactions (part 4). The messages of each wait in a session of the core, and its outcomes wait here.
 //!
-//! A transaction's messages wait in the coordinator's session of the core, and its outcomes wait here. A commit stores
-//! the messages first and settles afterwards, so that a failure in between repeats work and loses none.
+//! A coordinator's link may have many open, and acts on its declares and discharges in order.
+
+mod discharge;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use amqp10_codec::{Attach, Control, Declared, Error, Outcome, Symbol, TransactionalState, condition};
-use amqp10_connection::{LinkId, LinkOptions, Message, Receipt, Settlement};
-use broker_core::request::{Call, Disposition, Publish, RequestKind};
+use amqp10_codec::{Attach, Control, Declared, DeliveryTag, Error, Outcome, Symbol, TransactionalState, condition};
+use amqp10_connection::{LinkId, LinkOptions, Message, Settlement};
+use broker_core::{
+    Response,
+    request::{Call, Disposition, Publish, Request, RequestKind},
+};
 use bytes::Bytes;
 use types::SeqRange;
 
+use self::discharge::Discharge;
 use crate::{
-    Amqp10Connection, errors,
+    Amqp10Connection,
+    anonymous::with_tag,
+    errors,
     link::{Role, Step},
     publish::IfMissing,
+    wire::Failed,
 };
 
+/// The most open transactions of a connection. It may have as many coordinators.
+const OPEN_MAX: usize = 8192;
 /// The most declares and discharges that may wait behind a commit.
-const CONTROLS_MAX: usize = 64;
+const CONTROLS_MAX: usize = 256;
 /// The largest such message. Unit: bytes.
 const CONTROL_BYTES_MAX: usize = 4096;
 /// The most outcomes with an error or annotations in one transaction. Each may have the size of a frame.
 const DETAILED_OUTCOMES_MAX: usize = 1024;
 
-/// The open transactions of a connection.
+/// The transactions of a connection that are open or being discharged.
 #[derive(Debug, Default)]
 pub(crate) struct Transactions {
     last_id: u64,
-    /// The coordinator of each.
-    coordinators: BTreeMap<Bytes, LinkId>,
+    all: BTreeMap<u64, Transaction>,
 }
 
 /// The state of a coordinator's link.
 #[derive(Debug, Default)]
 pub(crate) struct Coordinator {
-    /// The requests that wait for the commit in flight, each with the number of its message.
+    /// The requests that wait for a discharge, each with the number of its message.
     controls: VecDeque<(u64, Control)>,
-    open: Option<Transaction>,
-    commit: Option<Commit>,
+    is_discharging: bool,
+    /// The session for the next transaction.
+    spare: Option<u16>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Transaction {
-    id: Bytes,
+    coordinator: LinkId,
+    /// `None` once its session has failed.
+    channel: Option<u16>,
+    /// The messages that get their outcomes when the core has routed them.
+    transfers: VecDeque<Transfer>,
     settlements: Vec<Settlement>,
     detailed_outcomes: usize,
     /// The reason why it can only be rolled back.
     error: Option<Error>,
+    discharge: Option<Discharge>,
 }
 
-/// A commit in flight.
 #[derive(Debug)]
-struct Commit {
-    /// The number of the discharge.
+struct Transfer {
+    link: LinkId,
     seq: u64,
-    /// The number of steps that are not done.
-    due: usize,
-    error: Option<Error>,
-}
-
-impl Coordinator {
-    pub(crate) fn fail_open_transaction(&mut self, error: Error) {
-        if let Some(transaction) = &mut self.open {
-            transaction.error.get_or_insert(error);
-        }
-    }
+    tag: DeliveryTag,
 }
 
 impl Amqp10Connection {
     pub(crate) fn attach_coordinator(&mut self, id: LinkId, attach: &Attach) -> Step {
-        let number = self.session(id)?;
-        self.wire.channel_mut(number).into_iter().for_each(|channel| channel.is_transactional = true);
-        self.change(id, |link| link.role = Role::Coordinator(Coordinator::default()));
-        let capabilities = ["amqp:local-transactions", "amqp:multi-ssns-per-txn"].map(Symbol::from_static).into();
+        let spare = Some(self.open_channel(id)?);
+        self.change(id, |link| link.role = Role::Coordinator(Coordinator { spare, ..Coordinator::default() }));
+        let capabilities = ["amqp:local-transactions", "amqp:multi-txns-per-ssn", "amqp:multi-ssns-per-txn"]
+            .map(Symbol::from_static)
+            .into();
         let options = LinkOptions {
             source: Some(attach.source.clone().unwrap_or_default()),
             target: Some(amqp10_codec::Coordinator { capabilities }.into()),
@@ -103,35 +108,36 @@ impl Amqp10Connection {
 
     pub(crate) fn publish_in_transaction(
         &mut self,
-        link: LinkId,
-        seq: Option<u64>,
-        txn_id: &Bytes,
+        message: &Message,
+        txn_id: &[u8],
         publish: Result<(Publish, IfMissing), Error>,
     ) -> Step {
-        let Some(&id) = self.transactions.coordinators.get(txn_id) else { return Err(unknown()) };
-        let earlier = self.open_transaction(id).and_then(|transaction| transaction.error.clone());
-        let kept = earlier.map_or(publish, Err).and_then(|publish| {
-            let channel = self.session(id)?;
-            self.publish(id, channel, publish)
-        });
-        if let (Err(error), Some(coordinator)) = (&kept, self.coordinator(id)) {
-            coordinator.fail_open_transaction(error.clone());
+        let id = number_of(txn_id).ok_or_else(unknown)?;
+        let transaction = self.open_transaction(id).ok_or_else(unknown)?;
+        let channel = match &transaction.error {
+            Some(error) => Err(error.clone()),
+            None => transaction.channel.ok_or_else(errors::unexpected_response),
+        };
+        let kept = channel.and_then(|channel| self.publish(channel, publish?).map(|()| channel));
+        let transaction = self.open_transaction(id).ok_or_else(unknown)?;
+        if let Err(error) = &kept {
+            transaction.error.get_or_insert_with(|| error.clone());
         }
-        if let Some(seq) = seq {
-            // If the core refuses the message, the commit says so.
-            let outcome = Some(kept.map_or_else(Outcome::rejected, |()| Outcome::ACCEPTED));
-            self.wire.conn.confirm(
-                link,
-                SeqRange::one(seq),
-                TransactionalState { txn_id: txn_id.clone(), outcome }.into(),
-            );
+        let Some(seq) = message.seq else { return Ok(()) };
+        let transfer = Transfer { link: message.link, seq, tag: message.tag };
+        match kept {
+            Ok(channel) => {
+                transaction.transfers.push_back(transfer);
+                self.core.request(&mut self.wire, channel, Request::Call(Call::Barrier));
+            }
+            Err(error) => self.answer_transfer(id, &transfer, Outcome::rejected(error)),
         }
         Ok(())
     }
 
     pub(crate) fn settle_in_transaction(&mut self, settlement: Settlement) -> Step {
         let (link, seqs) = (settlement.link, settlement.seqs);
-        let id = settlement.txn_id.as_ref().and_then(|txn_id| self.transactions.coordinators.get(txn_id)).copied();
+        let id = settlement.txn_id.as_ref().and_then(|txn_id| number_of(txn_id));
         let error = match id.and_then(|id| self.open_transaction(id)) {
             None => unknown(),
             Some(transaction) => {
@@ -149,13 +155,63 @@ impl Amqp10Connection {
         Err(error)
     }
 
-    /// Rolls back the open transaction of a coordinator whose link has ended. Its messages end with its session.
-    pub(crate) fn end_coordinator(&mut self, id: LinkId) {
-        let Some(coordinator) = self.coordinator(id) else { return };
-        coordinator.controls.clear();
-        if let Some(transaction) = coordinator.open.take() {
-            self.transactions.coordinators.remove(&transaction.id);
+    /// Lets a transaction only roll back, since a part of it has not arrived.
+    pub(crate) fn on_transaction_broken(&mut self, txn_id: &[u8]) {
+        if let Some(transaction) = number_of(txn_id).and_then(|id| self.open_transaction(id)) {
+            let description = "a link has ended with one of its messages or deliveries";
+            transaction.error.get_or_insert_with(|| Error::new(condition::DETACH_FORCED, description));
+        }
+    }
+
+    /// Acts on a response of a transaction's session.
+    pub(crate) fn on_transaction_response(&mut self, id: u64, response: &Response) {
+        if !matches!(response, Response::Done(RequestKind::Barrier)) {
+            return self.on_discharged(id, Ok(()));
+        }
+        if let Some(transfer) = self.transactions.all.get_mut(&id).and_then(|one| one.transfers.pop_front()) {
+            self.answer_transfer(id, &transfer, Outcome::ACCEPTED);
+        }
+    }
+
+    /// Acts on the end of a transaction's session, with which its messages end.
+    pub(crate) fn on_transaction_failed(&mut self, id: u64, failed: Failed) {
+        let Some(transaction) = self.transactions.all.get_mut(&id) else { return };
+        let error = Error::from(failed.clone());
+        transaction.error.get_or_insert_with(|| error.clone());
+        let transfers = std::mem::take(&mut transaction.transfers);
+        let channel = transaction.channel.take();
+        self.close_channel(channel);
+        self.reject_transfers(id, transfers, &error);
+        self.on_discharged(id, Err(failed));
+    }
+
+    /// Goes on with the requests behind a discharge.
+    pub(crate) fn resume_controls(&mut self, link: LinkId) {
+        let Some(coordinator) = self.coordinator(link) else { return };
+        coordinator.is_discharging = false;
+        let step = self.run_controls(link);
+        self.proceed(link, step);
+    }
+
+    /// Rolls back the open transactions of a coordinator whose link has ended.
+    pub(crate) fn end_coordinator(&mut self, link: LinkId) {
+        let Some(coordinator) = self.coordinator(link) else { return };
+        let spare = std::mem::take(coordinator).spare;
+        self.close_channel(spare);
+        let open = self.transactions.all.iter().filter(|(_, one)| one.coordinator == link && one.discharge.is_none());
+        let open: Vec<u64> = open.map(|(id, _)| *id).collect();
+        for id in open {
+            let Some(transaction) = self.transactions.all.remove(&id) else { continue };
+            self.close_channel(transaction.channel);
+            self.reject_transfers(id, transaction.transfers, &unknown());
             self.undo(transaction.settlements);
+        }
+    }
+
+    /// Closes the sessions of the commits in progress, which the core takes to their ends.
+    pub(crate) fn end_transactions(&mut self) {
+        for transaction in std::mem::take(&mut self.transactions.all).into_values() {
+            self.close_channel(transaction.channel);
         }
     }
 
@@ -163,138 +219,89 @@ impl Amqp10Connection {
         if let Role::Coordinator(coordinator) = &mut self.links.get_mut(&id)?.role { Some(coordinator) } else { None }
     }
 
-    fn open_transaction(&mut self, id: LinkId) -> Option<&mut Transaction> {
-        self.coordinator(id)?.open.as_mut()
+    fn open_transaction(&mut self, id: u64) -> Option<&mut Transaction> {
+        self.transactions.all.get_mut(&id).filter(|transaction| transaction.discharge.is_none())
     }
 
-    fn run_controls(&mut self, id: LinkId) -> Step {
-        while let Some(coordinator) = self.coordinator(id).filter(|coordinator| coordinator.commit.is_none())
+    fn answer_transfer(&mut self, id: u64, transfer: &Transfer, outcome: Outcome) {
+        let state = TransactionalState { txn_id: txn_id_of(id), outcome: Some(outcome) };
+        self.wire.conn.confirm(transfer.link, SeqRange::one(transfer.seq), state.into());
+    }
+
+    fn reject_transfers(&mut self, id: u64, transfers: VecDeque<Transfer>, error: &Error) {
+        for transfer in transfers {
+            self.answer_transfer(id, &transfer, Outcome::rejected(with_tag(error.clone(), &transfer.tag)));
+        }
+    }
+
+    fn run_controls(&mut self, link: LinkId) -> Step {
+        while let Some(coordinator) = self.coordinator(link).filter(|coordinator| !coordinator.is_discharging)
             && let Some((seq, control)) = coordinator.controls.pop_front()
         {
-            match control {
+            let step = match control {
                 Control::Declare(declare) if declare.global_id.is_some() => {
-                    self.reject(
-                        id,
-                        Some(seq),
-                        errors::not_implemented("distributed (XA) transactions are not supported"),
-                    )?;
+                    Err(errors::not_implemented("distributed (XA) transactions are not supported"))
                 }
-                Control::Declare(_) if coordinator.open.is_some() => {
-                    let description = "a coordinator has one transaction at a time; attach another for the next";
-                    self.reject(id, Some(seq), errors::not_implemented(description))?;
-                }
-                Control::Declare(_) => self.declare(id, seq),
-                Control::Discharge(discharge) => match coordinator.open.take_if(|open| open.id == discharge.txn_id) {
-                    Some(transaction) => self.discharge(id, seq, transaction, discharge.fail)?,
-                    None => self.reject(id, Some(seq), unknown())?,
-                },
-            }
+                Control::Declare(_) => self.declare(link, seq),
+                Control::Discharge(discharge) => self.begin_discharge(link, seq, &discharge.txn_id, discharge.fail),
+            };
+            step.or_else(|error| self.reject(link, Some(seq), error))?;
         }
         Ok(())
     }
 
-    fn declare(&mut self, id: LinkId, seq: u64) {
+    fn declare(&mut self, link: LinkId, seq: u64) -> Step {
+        if self.transactions.all.len() >= OPEN_MAX {
+            return Err(errors::over_limit(format!("a connection has at most {OPEN_MAX} open transactions")));
+        }
+        let number = match self.coordinator(link).and_then(|coordinator| coordinator.spare.take()) {
+            Some(spare) => spare,
+            None => self.open_channel(link)?,
+        };
         self.transactions.last_id += 1;
-        let txn_id = Bytes::copy_from_slice(&self.transactions.last_id.to_be_bytes());
-        self.transactions.coordinators.insert(txn_id.clone(), id);
-        if let Some(coordinator) = self.coordinator(id) {
-            coordinator.open = Some(Transaction { id: txn_id.clone(), ..Transaction::default() });
+        let id = self.transactions.last_id;
+        if let Some(channel) = self.wire.channel_mut(number) {
+            channel.transaction = Some(id);
         }
-        self.wire.conn.confirm(id, SeqRange::one(seq), Outcome::from(Declared { txn_id }).into());
+        let transaction = Transaction {
+            coordinator: link,
+            channel: Some(number),
+            transfers: VecDeque::new(),
+            settlements: Vec::new(),
+            detailed_outcomes: 0,
+            error: None,
+            discharge: None,
+        };
+        self.transactions.all.insert(id, transaction);
+        self.wire.conn.confirm(link, SeqRange::one(seq), Outcome::from(Declared { txn_id: txn_id_of(id) }).into());
+        Ok(())
     }
 
-    fn discharge(&mut self, id: LinkId, seq: u64, transaction: Transaction, is_rollback: bool) -> Step {
-        let Transaction { id: txn_id, settlements, error, .. } = transaction;
-        self.transactions.coordinators.remove(&txn_id);
-        let has_lost = settlements.iter().any(|one| self.consumer(one.link).is_none_or(|it| it.has_lost_deliveries));
-        let lost = || Error::new(condition::DETACH_FORCED, "a link has lost deliveries that the transaction settles");
-        let error = error.or_else(|| has_lost.then(lost)).filter(|_| !is_rollback).map(rolled_back);
-        let commits = !is_rollback && error.is_none();
-        if let Err(error) = self.session(id) {
-            self.undo(settlements);
-            return Err(error);
+    fn begin_discharge(&mut self, link: LinkId, seq: u64, txn_id: &[u8], is_rollback: bool) -> Step {
+        let id = number_of(txn_id).ok_or_else(unknown)?;
+        self.open_transaction(id).filter(|transaction| transaction.coordinator == link).ok_or_else(unknown)?;
+        if let Some(coordinator) = self.coordinator(link) {
+            coordinator.is_discharging = true;
         }
-        self.coordinator(id).into_iter().for_each(|it| it.commit = Some(Commit { seq, due: 1, error: error.clone() }));
-        self.try_call(id, if commits { Call::Commit } else { Call::Rollback }, move |this, result| {
-            let error = result.err().filter(|_| commits).map(|failed| match failed.request {
-                // The session has failed before it came to the commit.
-                Some(RequestKind::Publish | RequestKind::DeclareQueue) => rolled_back(failed.into()),
-                _ => in_doubt(&failed.into()),
-            });
-            if commits && error.is_none() {
-                this.commit_settlements(id, settlements);
-            } else {
-                this.undo(settlements);
-            }
-            this.commit_step_done(id, error)
-        })
+        self.discharge(id, seq, is_rollback);
+        Ok(())
     }
 
-    /// Passes the outcomes of a transaction to the sessions of their links, and commits each of those.
-    fn commit_settlements(&mut self, id: LinkId, settlements: Vec<Settlement>) {
-        let mut by_link: BTreeMap<LinkId, Vec<Settlement>> = BTreeMap::new();
-        settlements.into_iter().for_each(|one| by_link.entry(one.link).or_default().push(one));
-        for (link, settlements) in by_link {
-            let mut step = match self.consumer(link) {
-                Some(consumer) if !consumer.has_lost_deliveries => Ok(()),
-                _ => {
-                    Err(Error::new(condition::DETACH_FORCED, "a link has lost deliveries that the transaction settles"))
-                }
-            };
-            self.consumer(link).into_iter().for_each(|consumer| consumer.in_transactions -= settlements.len());
-            step = step.and_then(|()| {
-                settlements.iter().try_for_each(|one| self.apply_outcome(link, one.seqs, &one.outcome, true))
-            });
-            let receipts: Vec<Receipt> = settlements.into_iter().filter_map(|one| one.receipt).collect();
-            step = step.and_then(|()| {
-                self.try_call(link, Call::Commit, move |this, result| {
-                    let error = result.err().map(|failed| in_doubt(&failed.into()));
-                    receipts.into_iter().filter(|_| error.is_none()).for_each(|receipt| this.wire.conn.settle(receipt));
-                    let step = this.commit_step_done(id, error);
-                    this.proceed(id, step);
-                    Ok(())
-                })
-            });
-            if let Some(commit) = self.coordinator(id).and_then(|coordinator| coordinator.commit.as_mut()) {
-                match &step {
-                    Ok(()) => commit.due += 1,
-                    Err(error) => commit.error = Some(in_doubt(error)),
-                }
-            }
-            self.proceed(link, step);
+    /// Keeps the session of a transaction that has ended for its coordinator's next, or closes it.
+    fn keep_or_close(&mut self, link: LinkId, channel: Option<u16>) {
+        match self.coordinator(link).filter(|coordinator| coordinator.is_discharging && coordinator.spare.is_none()) {
+            Some(coordinator) => coordinator.spare = channel,
+            None => self.close_channel(channel),
         }
     }
+}
 
-    /// Answers the discharge when its last step is done, and goes on with the requests behind it.
-    fn commit_step_done(&mut self, id: LinkId, error: Option<Error>) -> Step {
-        let Some(coordinator) = self.coordinator(id) else { return Ok(()) };
-        let done = coordinator.commit.take_if(|commit| {
-            (commit.due, commit.error) = (commit.due - 1, commit.error.take().or(error));
-            commit.due == 0
-        });
-        let Some(Commit { seq, error, .. }) = done else { return Ok(()) };
-        // Qpid JMS reports any rejected commit as rolled back, and an application would repeat it.
-        if let Some(error) = error.as_ref().filter(|error| error.condition != condition::TRANSACTION_ROLLBACK) {
-            return Err(error.clone());
-        }
-        self.wire.conn.confirm(id, SeqRange::one(seq), error.map_or(Outcome::ACCEPTED, Outcome::rejected).into());
-        self.run_controls(id)
-    }
+fn txn_id_of(id: u64) -> Bytes {
+    Bytes::copy_from_slice(&id.to_be_bytes())
+}
 
-    /// Drops the outcomes of a transaction. The client holds the deliveries again, unless it has settled them: those go
-    /// back to their queue as failed.
-    fn undo(&mut self, settlements: Vec<Settlement>) {
-        for Settlement { link, seqs, receipt, .. } in settlements {
-            let has_lost = self.consumer(link).is_none_or(|consumer| {
-                consumer.in_transactions -= 1;
-                consumer.has_lost_deliveries
-            });
-            if !receipt.is_some_and(|receipt| self.wire.conn.reopen(receipt)) && !has_lost {
-                self.settle(link, [seqs], Disposition::Requeue { failed: true }, false);
-            }
-            self.proceed(link, Ok(()));
-        }
-    }
+fn number_of(txn_id: &[u8]) -> Option<u64> {
+    txn_id.try_into().ok().map(u64::from_be_bytes)
 }
 
 fn has_details(outcome: &Outcome) -> bool {
@@ -307,12 +314,4 @@ fn has_details(outcome: &Outcome) -> bool {
 
 fn unknown() -> Error {
     Error::new(condition::UNKNOWN_TRANSACTION, "no transaction with this id is open")
-}
-
-fn rolled_back(cause: Error) -> Error {
-    Error::new(condition::TRANSACTION_ROLLBACK, format!("the transaction was rolled back: {cause}"))
-}
-
-fn in_doubt(cause: &Error) -> Error {
-    Error::new(condition::INTERNAL_ERROR, format!("the transaction may have been committed in part: {cause}"))
 }

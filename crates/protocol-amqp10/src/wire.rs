@@ -46,7 +46,8 @@ pub(crate) struct Channel {
     /// Set to get [`Notice::Confirmed`].
     pub(crate) awaits_confirms: bool,
     pub(crate) confirms: bool,
-    pub(crate) is_transactional: bool,
+    /// In a coordinator's session, the transaction that uses it or has used it last.
+    pub(crate) transaction: Option<u64>,
     pub(crate) unknown_targets: UnknownTargets,
 }
 
@@ -65,6 +66,13 @@ pub(crate) enum Notice {
     NotSent(LinkId, u64),
     /// All of the link's messages have an outcome.
     Confirmed(LinkId),
+    /// The link's queue is gone, or its user may not read it any more.
+    ConsumerEnded(LinkId),
+    TransactionResponse(u64, Response),
+    /// The transaction's session has ended.
+    TransactionFailed(u64, Failed),
+    /// The coordinator has answered a discharge.
+    Discharged(LinkId),
 }
 
 /// A failure, with the request that has caused it.
@@ -98,7 +106,7 @@ impl Wire {
             has_queue_target: false,
             awaits_confirms: false,
             confirms: false,
-            is_transactional: false,
+            transaction: None,
             unknown_targets: UnknownTargets::default(),
         });
         Some(number)
@@ -129,6 +137,13 @@ impl Wire {
         self.notices.extend(is_awaited.then_some(Notice::Confirmed(link)));
     }
 
+    /// Counts deliveries that the client does not hold any more.
+    pub(crate) fn note_settled(&mut self, number: u16, count: u64) {
+        if let Some(channel) = self.channel_mut(number) {
+            channel.unsettled = channel.unsettled.saturating_sub(count);
+        }
+    }
+
     fn note(&mut self, number: u16, notice: impl FnOnce(LinkId) -> Notice) {
         let notice = self.channel(number).map(|channel| notice(channel.link));
         self.notices.extend(notice);
@@ -143,7 +158,10 @@ impl Protocol for Wire {
     }
 
     fn respond(&mut self, channel: u16, response: Response) {
-        self.note(channel, |link| Notice::Response(link, response));
+        match self.channel(channel).and_then(|channel| channel.transaction) {
+            Some(id) => self.notices.push_back(Notice::TransactionResponse(id, response)),
+            None => self.note(channel, |link| Notice::Response(link, response)),
+        }
     }
 
     #[inline]
@@ -197,8 +215,17 @@ impl Protocol for Wire {
     }
 
     fn consumer_ended(&mut self, channel: u16, _: &ShortStr) {
-        let description = "the queue has been deleted, or the user may not read it any more";
-        self.note(channel, |link| Notice::Ended(link, Error::new(condition::RESOURCE_DELETED, description)));
+        self.note(channel, Notice::ConsumerEnded);
+    }
+
+    fn queue_lost(&mut self, _: u16) {
+        let description = "a queue that this connection consumes from was lost with its node: declare it again";
+        self.conn.close(Error::new(condition::CONNECTION_FORCED, description));
+    }
+
+    fn taken_over(&mut self, channel: u16) {
+        let description = "another connection with the same client id has taken the subscription over";
+        self.note(channel, |link| Notice::Ended(link, Error::new(condition::STOLEN, description)));
     }
 
     fn consumer_timed_out(&mut self, channel: u16, _: &ShortStr, timeout_ms: u64) {
@@ -206,7 +233,11 @@ impl Protocol for Wire {
     }
 
     fn fail(&mut self, channel: u16, failure: &Failure, request: Option<RequestKind>) {
-        self.note(channel, |link| Notice::Failed(link, Failed { failure: failure.clone(), request }));
+        let failed = Failed { failure: failure.clone(), request };
+        match self.channel(channel).and_then(|channel| channel.transaction) {
+            Some(id) => self.notices.push_back(Notice::TransactionFailed(id, failed)),
+            None => self.note(channel, |link| Notice::Failed(link, failed)),
+        }
     }
 
     fn drained(&mut self, channel: u16) {
@@ -231,7 +262,7 @@ impl Protocol for Wire {
             unacknowledged: channel.unsettled,
             unconfirmed: channel.unconfirmed,
             confirm: channel.confirms,
-            transactional: channel.is_transactional,
+            transactional: channel.transaction.is_some(),
             uncommitted_acks: 0,
         })
     }

@@ -94,12 +94,9 @@ impl Transactions {
 
 impl StompConnection {
     pub(crate) fn on_commit(&mut self, frame: &Frame) -> Result<(), Error> {
-        let has_receipt = frame.header("receipt").is_some();
         for action in self.transactions.end(frame)? {
             self.requests.extend(match action {
-                Action::Publish(publish) => {
-                    Some(Request::Publish(Publish { mandatory: publish.mandatory && has_receipt, ..*publish }))
-                }
+                Action::Publish(publish) => Some(Request::Publish(*publish)),
                 Action::Settle(number, disposition) => self.wire.deliveries.settle(number, disposition, true),
             });
         }

@@ -6,7 +6,7 @@ use std::{
     collections::{BTreeMap, BinaryHeap, binary_heap::PeekMut},
 };
 
-use crate::{Machine, Overflow, queue::Queue, sessions::Sessions};
+use crate::{Machine, Overflow, lanes::Lanes, queue::Queue, sessions::Sessions};
 
 impl Machine {
     /// Checks all invariants; for tests and sampled checks, as it walks the whole state.
@@ -48,6 +48,9 @@ impl Machine {
         }
         if let Some(id) = self.ended.iter().find(|id| self.queues.contains_key(id) || self.is_stream(**id)) {
             return Err(format!("queue {id} is over, but here"));
+        }
+        if let Some((id, _)) = self.parts.keys().find(|(id, _)| !self.has_queue(*id)) {
+            return Err(format!("queue {id} has prepared changes, but is not here"));
         }
         if sessions == self.sessions { Ok(()) } else { Err("sessions are not those of the consumers".to_owned()) }
     }
@@ -107,7 +110,7 @@ fn check_queue(queue: &Queue) -> Result<(), String> {
 fn check_conservation(queue: &Queue) -> Result<(), String> {
     let stats = queue.stats();
     let (mut unacked, mut unacked_bytes) = (0, 0);
-    for (_, message) in queue.consumers.iter().flat_map(|consumer| consumer.held.iter()) {
+    for message in queue.unacked_messages() {
         unacked += 1;
         unacked_bytes += u64::from(message.size);
     }
@@ -125,14 +128,14 @@ fn check_conservation(queue: &Queue) -> Result<(), String> {
 
 /// Checks that no two messages have the same position, and that new messages get later ones.
 fn check_positions(queue: &Queue) -> Result<(), String> {
-    let held = queue.consumers.iter().flat_map(|consumer| consumer.held.iter()).map(|(_, message)| message.position);
+    let held = queue.unacked_messages().map(|message| message.position);
     let mut positions: Vec<(u64, u64)> = held.map(|position| (position, 1)).collect();
     let delayed = queue.delayed.iter().flat_map(|delayed| delayed.iter()).filter(|(_, _, is_new)| !is_new);
     positions.extend(delayed.map(|(_, message, _)| (message.position, 1)));
     positions.sort_unstable();
     // The lanes are in order already, and may be long: they are merged, not copied.
     let mut sources: Vec<Box<dyn Iterator<Item = (u64, u64)>>> = vec![Box::new(positions.into_iter())];
-    for lane in queue.lanes.descending() {
+    for lane in queue.all_lanes().flat_map(Lanes::descending) {
         sources.push(Box::new(lane.loose.iter().map(|message| (message.position, 1))));
         sources.push(Box::new(lane.backlog.runs().map(|piece| (piece.position, u64::from(piece.count)))));
     }

@@ -3,6 +3,8 @@
 //! A command names consumers and delivery numbers, never AMQP delivery tags; it names messages by slot of the chunk
 //! that carries it, never by bytes.
 
+use std::num::NonZeroU64;
+
 use types::{ConsumerKey, NodeId, QueueId, SeqRange, SessionId, Timestamp};
 
 use crate::QueueConfig;
@@ -333,6 +335,25 @@ pub enum Command {
         /// The highest delivery number that the consumer keeps.
         keep_up_to: u64,
     },
+    /// A step of an atomic commit. From data format 4 on.
+    Transaction(Box<crate::TransactionStep>),
+    /// Does as `Return`, but the messages wait for other consumers. In a queue with a dead letter exchange it does as
+    /// `Discard`. From data format 4 on. Reply: `Done`.
+    Decline {
+        /// The queue.
+        queue: QueueId,
+        /// The consumer's number in the session.
+        number: u32,
+        /// Delivery numbers of the messages.
+        ranges: Vec<SeqRange>,
+        /// Whether the delivery counts as failed.
+        failed: bool,
+    },
+    /// Cancels the exclusive consumer of another session, and returns its messages. From data format 4 on. Reply: `Done`.
+    Evict {
+        /// The queue.
+        queue: QueueId,
+    },
 }
 
 /// Identifies the messages of a [`Command::EnqueueOnce`].
@@ -385,6 +406,24 @@ pub struct EnqueueOptions {
     pub priority: Option<u8>,
     /// How long the queue holds the message back before it may deliver it.
     pub delay: Delay,
+    /// The key by which a queue that deduplicates recognises the message. From data format 4 on.
+    pub key: Option<DeduplicationKey>,
+}
+
+/// A hash of 128 bits that is equal for a message and its duplicates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct DeduplicationKey(NonZeroU64, u64);
+
+impl DeduplicationKey {
+    /// Returns the key with these bits. A first half of zero stands for no key.
+    pub fn from_halves([high, low]: [u64; 2]) -> Option<Self> {
+        NonZeroU64::new(high).map(|high| DeduplicationKey(high, low))
+    }
+
+    /// Returns its bits.
+    pub fn halves(self) -> [u64; 2] {
+        [self.0.get(), self.1]
+    }
 }
 
 /// When a message may be delivered at the earliest.
@@ -397,6 +436,17 @@ pub enum Delay {
     For(u64),
     /// The message may be delivered from this time on (`x-opt-delivery-time`).
     Until(Timestamp),
+}
+
+impl Delay {
+    /// Returns when a message that comes now may be delivered.
+    pub(crate) fn due(self, now: Timestamp) -> Timestamp {
+        match self {
+            Delay::None => now,
+            Delay::For(delay_ms) => now.plus_ms(delay_ms),
+            Delay::Until(due) => due,
+        }
+    }
 }
 
 /// The queue whose dead letters an [`Enqueue`] brings, and their numbers. A new leader may send them again, so a group
@@ -461,6 +511,8 @@ impl Command {
             | Command::WithholdEntries { queue, .. }
             | Command::ReleaseWithheld { queue, .. }
             | Command::DropLost { queue, .. }
+            | Command::Decline { queue, .. }
+            | Command::Evict { queue }
             | Command::Purge { queue }
             | Command::Inspect { queue }
             | Command::Touch { queue } => (Some(*queue), &[]),
@@ -472,10 +524,12 @@ impl Command {
             | Command::AdoptFormat4
             | Command::Restart(_)
             | Command::Tick
+            | Command::Transaction(_)
             | Command::Forget { .. }
             | Command::AdoptStreamFormat => (None, &[]),
         };
-        one.into_iter().chain(runs.iter().map(|run| run.queue))
+        let of_step = if let Command::Transaction(step) = self { step.queues().collect() } else { Vec::new() };
+        one.into_iter().chain(runs.iter().map(|run| run.queue)).chain(of_step)
     }
 }
 

@@ -8,9 +8,10 @@ mod credit;
 mod delete_queue;
 mod detach;
 mod discard;
-mod enqueue;
+pub(crate) mod enqueue;
 mod enqueue_dead;
 mod enqueue_once;
+mod evict;
 mod forget;
 mod get;
 mod inspect;
@@ -35,7 +36,7 @@ mod touch;
 
 use types::{ConsumerKey, QueueId, SeqRange, SessionId};
 
-use crate::{Command, Enqueue, Machine, Outcome, Reply, moves, queue::Verdict, streams};
+use crate::{Command, Enqueue, Machine, Outcome, Reply, moves, queue::Verdict, streams, transactions};
 
 /// The chunk that a command is in.
 #[derive(Clone, Copy, Debug, Default)]
@@ -57,6 +58,7 @@ impl Scope {
 }
 
 /// Applies one command. A command that is refused changes nothing.
+#[expect(clippy::too_many_lines, reason = "one arm for each command")]
 pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out: &mut Outcome) -> Reply {
     if machine.has_stream_format
         && let Some(reply) = streams::apply_shared(machine, scope, command, out)
@@ -126,6 +128,11 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         Command::ReleaseWithheld { queue, entries } => lost::release(machine, *queue, entries, out),
         Command::DropLost { queue, entries } => lost::drop(machine, scope, *queue, entries, out),
         Command::Restart(restart) => restart::apply(machine, restart, out),
+        Command::Transaction(step) => transactions::apply(machine, scope, step, out),
+        Command::Decline { queue, number, ranges, failed } => {
+            give_up(machine, &scope.consumer(*number), *queue, ranges, Verdict::Decline { failed: *failed }, out)
+        }
+        Command::Evict { queue } => evict::apply(machine, scope, *queue, out),
         Command::NodeLoss => node_down::note_loss(machine),
     }
 }

@@ -33,6 +33,29 @@ pub struct QueueConfig {
     pub delivery_limit: Option<u32>,
     /// How long returned messages wait before they are delivered again; `None`: not at all.
     pub delayed_retry: Option<DelayedRetry>,
+    /// How long the queue remembers the keys of messages; `None` ignores them. From data format 4 on.
+    pub deduplication: Option<Deduplication>,
+}
+
+/// How long a queue drops further messages with the [key](crate::DeduplicationKey) of one that it has taken.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Deduplication {
+    /// While that message is ready, delayed or unacknowledged.
+    WhileQueued,
+    /// Until the key is too old, or too many have come since.
+    Window {
+        /// The most keys.
+        keys_max: u64,
+        /// The age at which a key is forgotten. Unit: milliseconds.
+        ttl_ms: Option<u64>,
+    },
+}
+
+impl Deduplication {
+    /// Returns a window if there is a size for it.
+    pub fn new(keys_max: Option<u64>, ttl_ms: Option<u64>) -> Self {
+        keys_max.map_or(Deduplication::WhileQueued, |keys_max| Deduplication::Window { keys_max, ttl_ms })
+    }
 }
 
 /// What happens when a queue is full.

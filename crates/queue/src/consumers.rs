@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use types::{ConsumerKey, SessionId, Timestamp};
 
-use crate::{ConsumerOptions, held::HeldMessages, machine::NEVER, number, steps::step};
+use crate::{CancelReason, ConsumerOptions, held::HeldMessages, machine::NEVER, number, steps::step};
 use active::Rank;
 use ring::{Links, OtherRings, Ring};
 use times::Times;
@@ -38,6 +38,8 @@ pub(crate) struct Consumer {
     pub(crate) halted: bool,
     /// When the consumer was given the messages that it holds; `None` if it may hold them for ever.
     pub(crate) times: Option<Box<Times>>,
+    /// The reason why the queue has ended it, until its session detaches it and so shows that it has heard.
+    pub(crate) notice: Option<CancelReason>,
     ring: Option<Links>,
 }
 
@@ -87,6 +89,7 @@ impl Consumer {
             order: 0,
             halted: false,
             times: options.timeout_ms.map(|_| Box::default()),
+            notice: None,
             ring: None,
         }
     }
@@ -112,7 +115,7 @@ impl Consumer {
     /// Whether the consumer's record can be removed, as nothing depends on it any more. That of `basic.get` stays as
     /// long as its session lives, so that no delivery number is used twice.
     fn is_over(&self) -> bool {
-        !self.attached && self.held.count() == 0 && self.key.number != ConsumerKey::GET
+        !self.attached && self.held.count() == 0 && self.key.number != ConsumerKey::GET && self.notice.is_none()
     }
 }
 

@@ -4,7 +4,7 @@
 //! control and batching therefore count this cost beside the bytes of messages. Its unit is bytes, since it is about the
 //! memory that the machine takes for the command, and CPU time grows in step with that.
 
-use crate::{Command, Delay, EnqueueOptions, EnqueueRun, KeyedCommand, number};
+use crate::{Command, Delay, Enqueue, EnqueueOptions, EnqueueRun, KeyedCommand, TransactionStep, number};
 
 /// The cost of any command. Unit: bytes.
 const COMMAND_COST: usize = 64;
@@ -14,9 +14,9 @@ const RANGE_COST: usize = 16;
 const MESSAGE_COST: usize = 4;
 /// The cost of a message with a TTL or a delay in one queue, which may have to keep it apart from its run. Unit: bytes.
 const TIMED_MESSAGE_COST: usize = 32;
-/// The cost of changing one key of keyed state. Unit: bytes.
+/// The cost of changing one key of keyed state or of deduplication. Unit: bytes.
 const KEY_COST: usize = 256;
-/// The cost of a scan of retained messages. Unit: bytes.
+/// The cost of a scan of retained messages or of recent commits. Unit: bytes.
 const SCAN_COST: usize = 32 * 1024;
 
 impl Command {
@@ -27,11 +27,11 @@ impl Command {
     /// Returns what the command costs, beside the records of its messages. Unit: bytes.
     pub fn cost(&self) -> usize {
         let variable = match self {
-            Command::Enqueue(enqueue) | Command::EnqueueOnce(enqueue, _) => {
-                enqueue.runs.iter().map(EnqueueRun::cost).fold(0, usize::saturating_add)
-            }
+            Command::Enqueue(enqueue) | Command::EnqueueOnce(enqueue, _) => enqueue.cost(),
+            Command::Transaction(step) => step.cost(),
             Command::Settle { ranges, .. }
             | Command::Return { ranges, .. }
+            | Command::Decline { ranges, .. }
             | Command::Discard { ranges, .. }
             | Command::Withhold { ranges, .. }
             | Command::SettleDead { ranges, .. }
@@ -51,6 +51,26 @@ impl Command {
     }
 }
 
+impl TransactionStep {
+    fn cost(&self) -> usize {
+        match self {
+            Self::Commit(changes) | Self::Prepare(_, changes) => {
+                let ranges: usize = changes.settlements.iter().map(|settlement| settlement.ranges.len()).sum();
+                changes.enqueue.cost().saturating_add(ranges * RANGE_COST)
+            }
+            Self::Finish(finish) => finish.budget,
+            Self::Resolve(_) => SCAN_COST,
+            Self::Decide(_) | Self::Forget(_) => 0,
+        }
+    }
+}
+
+impl Enqueue {
+    fn cost(&self) -> usize {
+        self.runs.iter().map(EnqueueRun::cost).fold(0, usize::saturating_add)
+    }
+}
+
 impl EnqueueRun {
     /// The cost of a run, without that of its messages. Unit: bytes.
     pub const COST: usize = 32;
@@ -64,6 +84,9 @@ impl EnqueueOptions {
     /// Returns what a message with these options costs in each of its queues. Unit: bytes.
     #[inline]
     pub fn message_cost(&self) -> usize {
+        if self.key.is_some() {
+            return KEY_COST;
+        }
         if self.ttl_ms.is_none() && self.delay == Delay::None { MESSAGE_COST } else { TIMED_MESSAGE_COST }
     }
 }

@@ -67,19 +67,11 @@ impl Portion<'_> {
         }
     }
 
-    /// Index of the messages' log entry.
-    pub(crate) fn index(&self) -> u64 {
+    /// The records of the messages.
+    pub(crate) fn reference(&self) -> Reference {
         match self {
-            Portion::Piece(piece) => piece.index,
-            Portion::One(message) => message.index,
-        }
-    }
-
-    /// Number of messages, as a number of references to their log entry.
-    pub(crate) fn references(&self) -> u32 {
-        match self {
-            Portion::Piece(piece) => piece.count,
-            Portion::One(_) => 1,
+            Portion::Piece(piece) => Reference::of_piece(piece),
+            Portion::One(message) => Reference::of_message(message),
         }
     }
 }

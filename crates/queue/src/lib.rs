@@ -41,12 +41,14 @@ mod sources;
 mod stats;
 mod steps;
 mod streams;
+mod transactions;
 
 pub use command::{
-    Chunk, Command, ConsumerOptions, DeadLetterSource, Delay, Enqueue, EnqueueOptions, EnqueueRun, Producer, Provenance,
+    Chunk, Command, ConsumerOptions, DeadLetterSource, DeduplicationKey, Delay, Enqueue, EnqueueOptions, EnqueueRun,
+    Producer, Provenance,
 };
 pub use commands::restart::Restart;
-pub use config::{DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, RetryKind};
+pub use config::{DeadLetterStrategy, Deduplication, DelayedRetry, Overflow, QueueConfig, RetryKind};
 pub use keyed::{
     Claim, DISCARDED_NOTE, Earlier, Handover, INHERITED_NOTE, KeyedCommand, NewRetained, NewWill, Quota, SessionUser,
 };
@@ -62,3 +64,7 @@ pub use references::{Reference, ReferenceCounts};
 pub use snapshot::RestoreError;
 pub use stats::{ConsumerInfo, DeadLetterStats, NodePresence, QueueStats, STORED_OVERHEAD};
 pub use stream::{Retention, StreamPart, StreamStart};
+pub use transactions::{
+    Changes, Decision, Finish, PreparedTransaction, RollbackCause, Settlement, SettlementKind, TransactionHeader,
+    TransactionId, TransactionStep,
+};

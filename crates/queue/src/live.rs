@@ -6,6 +6,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use crate::Reference;
+
 /// Number of entries in a block. Small enough that a lonely live entry costs half a kilobyte, large enough that the
 /// tree of blocks weighs little beside the counts.
 const BLOCK_ENTRIES: u64 = 128;
@@ -158,12 +160,40 @@ pub(crate) struct Releaser<'a> {
     dead: &'a mut Vec<u64>,
     index: u64,
     count: u32,
+    /// The messages that have left a queue which has to know that.
+    departed: Option<Vec<Reference>>,
 }
 
 impl<'a> Releaser<'a> {
     /// Creates a releaser that takes references from `live`, and adds to `dead` the entries that have none left.
     pub(crate) fn new(live: &'a mut LiveCounts, dead: &'a mut Vec<u64>) -> Self {
-        Releaser { live, dead, index: 0, count: 0 }
+        Releaser { live, dead, index: 0, count: 0, departed: None }
+    }
+
+    /// Sets whether the messages that leave the queue are noted.
+    pub(crate) fn watch_departures(&mut self, is_watched: bool) {
+        self.departed = is_watched.then(Vec::new);
+    }
+
+    /// Returns the messages that have left since the last call, if they are noted.
+    #[inline]
+    pub(crate) fn take_departed(&mut self) -> Option<Vec<Reference>> {
+        self.departed.as_mut().map(std::mem::take)
+    }
+
+    /// Notes that messages leave the queue.
+    #[inline]
+    pub(crate) fn depart(&mut self, messages: Reference) {
+        if let Some(departed) = &mut self.departed {
+            departed.push(messages);
+        }
+    }
+
+    /// Releases the references of messages that leave the queue.
+    #[inline]
+    pub(crate) fn remove(&mut self, messages: Reference) {
+        self.depart(messages);
+        self.release(messages.index, messages.count);
     }
 
     /// Releases `count` references to an entry.

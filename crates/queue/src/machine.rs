@@ -25,6 +25,7 @@ use crate::{
     sessions::Sessions,
     sources::Sources,
     streams,
+    transactions::{Decisions, Parts},
 };
 use deadlines::Deadlines;
 pub use reissue::HeldPart;
@@ -67,6 +68,8 @@ pub struct Machine {
     pub(crate) sources: Sources,
     pub(crate) receipts: Receipts,
     pub(crate) moves: Moves,
+    pub(crate) parts: Parts,
+    pub(crate) decisions: Decisions,
     pub(crate) deadlines: Deadlines,
     /// Queues with pending work, such as deliveries, which is done at the end of the current entry.
     pub(crate) waiting: Vec<QueueId>,
@@ -237,6 +240,7 @@ impl Machine {
         out: &mut Outcome,
         work: impl FnOnce(&mut Queue, &mut Work<'_>) -> R,
     ) -> Option<R> {
+        let has_format_4 = self.has_format_4();
         let queue = Arc::make_mut(self.queues.get_mut(&id)?);
         let mut context = Work {
             id,
@@ -248,13 +252,18 @@ impl Machine {
             dead_letters: &mut out.dead_letters,
             dropped: &mut out.dropped,
             is_node_loss: self.is_node_loss,
+            has_format_4,
+            duplicates: &mut out.duplicates,
         };
+        context.releaser.watch_departures(queue.has_keys_of_messages());
         if queue.due_at <= self.time {
             queue.due(&mut context, budget);
             queue.drop_overflow(&mut context);
+            queue.drop_departed_keys(&mut context);
         }
         let result = queue.end.is_none().then(|| work(queue, &mut context));
         queue.drop_overflow(&mut context);
+        queue.drop_departed_keys(&mut context);
         context.releaser.finish();
         if !queue.marked && queue.wants_attention() {
             queue.marked = true;
@@ -284,6 +293,7 @@ impl Machine {
         self.deadlines.change(id, queue.registered, NEVER);
         self.ended.insert(id);
         self.moves.forget(id);
+        self.drop_parts(id, out);
         queue.depth()
     }
 

@@ -24,6 +24,8 @@ pub struct Outcome {
     pub dead_letters: Vec<DeadLetters>,
     /// The numbers of messages that died in queues without a dead letter exchange, and so are gone.
     pub dropped: BTreeMap<(QueueId, DeathReason), u64>,
+    /// The number of messages that queues have dropped as duplicates.
+    pub duplicates: u64,
     /// Queues that the machine has ended by itself; they have to be removed from metadata.
     pub ended: Vec<QueueEnded>,
     /// Indexes of log entries whose blob no queue needs any more.
@@ -136,6 +138,15 @@ pub enum Reply {
         /// The notes of the session, by name.
         notes: Vec<(ShortStr, bytes::Bytes)>,
     },
+    /// The answer to a step of a commit in which a queue cannot take part.
+    RolledBack {
+        /// The queue.
+        queue: QueueId,
+        /// The reason.
+        cause: crate::RollbackCause,
+    },
+    /// The answer to [`TransactionStep::Finish`](crate::TransactionStep::Finish) when it has used up its budget.
+    Unfinished,
     /// The command was refused and changed nothing.
     Refused(Refusal),
 }
@@ -209,6 +220,10 @@ pub enum Refusal {
     TimesDiffer,
     /// The queue has no such consumer.
     NoSuchConsumer,
+    /// The transaction has not committed, and never will.
+    Aborted,
+    /// The queues of a commit with one phase are not in one group any more.
+    SeveralGroups,
 }
 
 /// Consecutive slots of a chunk.

@@ -3,15 +3,21 @@
 //! Each message that comes in gets the next position, and returns to that position when a consumer gives it back.
 
 mod death;
+mod declined;
+mod deduplication;
 mod delayed;
 mod due;
 mod enqueue;
 mod legacy_stream;
 mod limits;
 mod lost;
+mod prepared;
 mod serve;
+mod settle;
 
-pub(crate) use enqueue::PRIORITY_DEFAULT;
+pub(crate) use enqueue::{Admission, PRIORITY_DEFAULT};
+pub(crate) use prepared::{Lock, LockKey};
+pub(crate) use settle::Verdict;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,18 +31,15 @@ use crate::{
     CancelReason, Cancelled, ConsumerOptions, DeadLetterStats, DeadLetters, DeathReason, Delivery, EndReason,
     QueueConfig, QueueStats, Reference,
     consumers::{Consumer, Consumers},
-    held::Taken,
     keyed::Keyed,
-    lanes::{Lanes, Portion},
+    lanes::Lanes,
     leases::Leases,
     letters::{Letters, reason_index},
     live::Releaser,
     machine::NEVER,
     sessions::Sessions,
 };
-use death::bury;
 pub(crate) use delayed::Delayed;
-use delayed::retry_at;
 
 /// The state of one queue.
 #[derive(Clone, Debug)]
@@ -57,6 +60,12 @@ pub(crate) struct Queue {
     pub(crate) keyed: Option<Box<Keyed>>,
     /// `None` before the first lease.
     pub(crate) leases: Option<Box<Leases>>,
+    /// `None` while no transaction holds room or deliveries.
+    pub(crate) prepared: Option<Box<prepared::Prepared>>,
+    /// `None` before the first deduplication key.
+    pub(crate) keys: Option<Box<deduplication::Keys>>,
+    /// `None` while no attached consumer has declined a message.
+    pub(crate) declined: Option<Box<declined::Declined>>,
     /// The consumers, with the messages that they hold.
     pub(crate) consumers: Consumers,
     /// How often each thing has happened to the queue's messages.
@@ -79,7 +88,7 @@ pub(crate) struct Queue {
 }
 
 // A hundred thousand idle queues are some fifty megabytes.
-const _: () = assert!(size_of::<Queue>() <= 424);
+const _: () = assert!(size_of::<Queue>() <= 448);
 
 /// How often each thing has happened to a queue's messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -127,27 +136,9 @@ pub(crate) struct Work<'a> {
     pub(crate) dropped: &'a mut BTreeMap<(QueueId, DeathReason), u64>,
     /// Set after [`Command::NodeLoss`](crate::Command::NodeLoss).
     pub(crate) is_node_loss: bool,
-}
-
-/// Tells a queue what to do with messages that a consumer has given up.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
-    /// The messages are done with.
-    Settle,
-    /// The messages return to their positions.
-    Return {
-        /// Whether their deliveries count as failed.
-        failed: bool,
-    },
-    /// The messages die.
-    Discard,
-    /// The messages return to their positions without a retry delay, since no client has seen them. They are still marked
-    /// redelivered: another consumer may have got later ones.
-    Withdraw,
-    /// The messages wait without a due time, since their bodies are lost. They are marked redelivered for the same reason.
-    Withhold,
-    /// The messages return to their positions as they were, since no client has seen them or later ones.
-    Recall,
+    pub(crate) has_format_4: bool,
+    /// Counts messages that are dropped as duplicates.
+    pub(crate) duplicates: &'a mut u64,
 }
 
 impl Queue {
@@ -162,6 +153,9 @@ impl Queue {
             letters: None,
             keyed: None,
             leases: None,
+            prepared: None,
+            keys: None,
+            declined: None,
             consumers: Consumers::default(),
             counters: Counters::default(),
             marked: false,
@@ -186,6 +180,11 @@ impl Queue {
         let before = std::mem::replace(&mut self.config, Arc::new(config.clone()));
         self.elect();
         self.retain(&mut 0, work);
+        let kind = |config: &QueueConfig| config.deduplication.as_ref().map(std::mem::discriminant);
+        if kind(&before) != kind(config) {
+            self.keys = None;
+        }
+        self.lower_due(self.keys_due());
         if before.expires_ms != config.expires_ms {
             self.touch(work.now);
         }
@@ -229,13 +228,14 @@ impl Queue {
 
     /// Whether there are both ready messages and consumers that may have them.
     pub(crate) fn wants_service(&self) -> bool {
-        self.ready() > 0 && !self.consumers.is_ring_empty()
+        (self.ready() > 0 && !self.consumers.is_ring_empty()) || self.next_declined().is_some()
     }
 
     /// Drops all ready and withheld messages and returns how many there were; drops waiting dead letters too.
     pub(crate) fn purge(&mut self, releaser: &mut Releaser<'_>) -> u64 {
+        self.forget_refusals(|_| true);
         let purged = self.ready() + self.purge_withheld(releaser);
-        self.lanes.clear(|slots| releaser.release(slots.index, slots.count));
+        self.lanes.clear(|slots| releaser.remove(slots));
         // The dead letters of keyed state are wills.
         if self.keyed.is_none()
             && let Some(letters) = &mut self.letters
@@ -244,21 +244,6 @@ impl Queue {
         }
         self.counters.purged += purged;
         purged
-    }
-
-    /// Takes from a consumer the messages in the ranges, and deals with them as the verdict says. The consumer's record
-    /// is removed if nothing depends on it any more.
-    pub(crate) fn give_up(&mut self, key: &ConsumerKey, ranges: &[SeqRange], verdict: Verdict, work: &mut Work<'_>) {
-        let Some(slot) = self.consumers.find(key) else { return };
-        for range in ranges {
-            self.give_up_range(slot, *range, verdict, work);
-        }
-        self.consumers.settle_ring(slot);
-        self.remove_if_over(slot, work);
-        if self.config.single_active_consumer && self.consumers.active() == Some(*key) {
-            // One of higher priority may wait for the active one to hold nothing.
-            self.elect();
-        }
     }
 
     /// Adds a consumer. There must be none with that key.
@@ -287,20 +272,34 @@ impl Queue {
     /// Cancels the consumers that have held a message for too long, and returns all messages that they hold.
     fn time_out(&mut self, work: &mut Work<'_>) {
         for slot in self.consumers.timed_out(work.now) {
-            let consumer = self.consumers.get(slot);
-            let (key, after_ms) = (consumer.key, consumer.options.timeout_ms.unwrap_or_default());
-            self.detach_slot(slot, work.now);
-            let all = SeqRange { first: 0, last: u64::MAX };
-            self.give_up_range(slot, all, Verdict::Return { failed: false }, work);
-            self.remove_if_over(slot, work);
-            let reason = CancelReason::Timeout { after_ms };
-            work.cancelled.push(Cancelled { consumer: key, queue: work.id, reason });
+            let after_ms = self.consumers.get(slot).options.timeout_ms.unwrap_or_default();
+            self.expel(slot, CancelReason::Timeout { after_ms }, work);
+        }
+    }
+
+    /// Cancels a consumer, and returns all messages that it holds.
+    pub(crate) fn expel(&mut self, slot: u32, reason: CancelReason, work: &mut Work<'_>) {
+        let consumer = self.consumers.get_mut(slot);
+        consumer.notice = work.has_format_4.then_some(reason);
+        work.cancelled.push(Cancelled { consumer: consumer.key, queue: work.id, reason });
+        self.detach_slot(slot, work.now);
+        let all = SeqRange { first: 0, last: u64::MAX };
+        self.give_up_range(slot, all, Verdict::Return { failed: false }, work);
+        self.remove_if_over(slot, work);
+    }
+
+    /// Returns the cancellation that a consumer's session may not have heard of.
+    pub(crate) fn notice_for(&self, queue: QueueId, consumer: &Consumer) -> Option<Cancelled> {
+        match consumer.notice {
+            Some(reason) => Some(Cancelled { consumer: consumer.key, queue, reason }),
+            None => self.displaced(queue, consumer.key),
         }
     }
 
     /// Stops deliveries to a consumer; it keeps the messages that it holds.
     pub(crate) fn detach(&mut self, key: &ConsumerKey, work: &mut Work<'_>) {
         let Some(slot) = self.consumers.find(key) else { return };
+        self.consumers.get_mut(slot).notice = None;
         self.detach_slot(slot, work.now);
         self.remove_if_over(slot, work);
     }
@@ -326,6 +325,7 @@ impl Queue {
             self.due_at = self.due_at.min(keyed.next_due());
         }
         self.consumers.detach(slot);
+        self.forget_refusals(|consumer| consumer == key);
         if self.config.single_active_consumer {
             self.elect();
         }
@@ -352,15 +352,13 @@ impl Queue {
 
     /// Calls `on_reference` with the slots that messages refer to.
     pub(crate) fn for_each_reference(&self, mut on_reference: impl FnMut(Reference)) {
-        self.lanes.for_each_reference(&mut on_reference);
+        self.all_lanes().for_each(|lanes| lanes.for_each_reference(&mut on_reference));
         self.stream.iter().flat_map(|stream| stream.runs()).map(Reference::of_run).for_each(&mut on_reference);
         self.letters.iter().for_each(|letters| letters.for_each_reference(&mut on_reference));
         self.keyed.iter().for_each(|keyed| keyed.for_each_reference(&mut on_reference));
         let delayed = self.delayed.iter().flat_map(|delayed| delayed.iter());
         delayed.for_each(|(_, message, _)| on_reference(Reference::of_message(&message)));
-        for consumer in self.consumers.iter() {
-            consumer.held.iter().for_each(|(_, message)| on_reference(Reference::of_message(message)));
-        }
+        self.unacked_messages().map(Reference::of_message).for_each(on_reference);
     }
 
     /// A cancellation for each attached consumer, for when the queue is gone.
@@ -381,7 +379,7 @@ impl Queue {
     pub(crate) fn stats(&self) -> QueueStats {
         QueueStats {
             ready: self.depth(),
-            ready_bytes: self.lanes.bytes()
+            ready_bytes: self.all_lanes().map(Lanes::bytes).sum::<u64>()
                 + self.stream.as_deref().map_or(0, Index::bytes)
                 + self.keyed.as_ref().map_or(0, |keyed| keyed.retention.bytes()),
             unacked: self.unacked,
@@ -399,6 +397,8 @@ impl Queue {
             dropped: self.counters.dropped,
             given_up: self.counters.given_up,
             rejected: self.counters.rejected,
+            duplicates: self.keys.as_ref().map_or(0, |keys| keys.duplicates),
+            deduplication_keys: self.keys.as_ref().map_or(0, |keys| keys.len()),
             dead_letters: self.letters.as_ref().map(|letters| letter_stats(letters)).unwrap_or_default(),
         }
     }
@@ -408,72 +408,6 @@ impl Queue {
         self.unacked += consumer.held.count();
         self.unacked_bytes += consumer.held.iter().map(|(_, message)| u64::from(message.size)).sum::<u64>();
         self.consumers.insert(consumer);
-    }
-
-    /// Settles the messages that a consumer holds in the range. Separate from the other verdicts, as each message costs
-    /// only a few instructions here.
-    fn settle_range(&mut self, slot: u32, range: SeqRange, work: &mut Work<'_>) {
-        let (mut messages, mut bytes) = (0, 0);
-        self.consumers.get_mut(slot).held.release(range, |message| {
-            messages += 1;
-            bytes += u64::from(message.size);
-            work.releaser.release(message.index, 1);
-        });
-        self.unacked -= messages;
-        self.unacked_bytes -= bytes;
-        self.counters.settled += messages;
-    }
-
-    fn give_up_range(&mut self, slot: u32, range: SeqRange, verdict: Verdict, work: &mut Work<'_>) {
-        if verdict == Verdict::Settle {
-            self.settle_range(slot, range, work);
-            return;
-        }
-        let Queue { consumers, lanes, delayed, letters, config, counters, .. } = self;
-        let (mut messages, mut bytes, mut next_due) = (0, 0, NEVER);
-        consumers.get_mut(slot).held.release(range, |message| {
-            messages += 1;
-            bytes += u64::from(message.size);
-            let failed = match verdict {
-                Verdict::Settle | Verdict::Discard => {
-                    bury(letters, config, &Portion::One(message), DeathReason::Rejected, work);
-                    return;
-                }
-                Verdict::Return { failed } => failed,
-                Verdict::Withdraw | Verdict::Withhold | Verdict::Recall => false,
-            };
-            let delivery_count = message.delivery_count.saturating_add(u32::from(failed));
-            let redelivered = message.redelivered || verdict != Verdict::Recall;
-            let message = Taken { redelivered, delivery_count, ..*message };
-            let is_over_limit = config.delivery_limit.is_some_and(|limit| delivery_count > limit);
-            if verdict == Verdict::Withhold {
-                delayed.get_or_insert_default().park(NEVER, message, false);
-            } else if failed && is_over_limit && !work.is_node_loss {
-                counters.given_up += 1;
-                bury(letters, config, &Portion::One(&message), DeathReason::DeliveryLimit, work);
-            } else if message.expires_at <= work.now {
-                counters.expired += 1;
-                bury(letters, config, &Portion::One(&message), DeathReason::Expired, work);
-            } else if matches!(verdict, Verdict::Return { .. })
-                && let Some(due) = retry_at(config.delayed_retry, &message, failed, work.now)
-            {
-                next_due = next_due.min(due);
-                delayed.get_or_insert_default().park(due, message, false);
-            } else {
-                next_due = next_due.min(message.expires_at);
-                lanes.insert(message);
-            }
-        });
-        self.unacked -= messages;
-        self.unacked_bytes -= bytes;
-        match verdict {
-            Verdict::Settle => self.counters.settled += messages,
-            Verdict::Discard => self.counters.discarded += messages,
-            Verdict::Return { .. } | Verdict::Withdraw | Verdict::Withhold | Verdict::Recall => {
-                self.counters.returned += messages
-            }
-        }
-        self.lower_due(next_due);
     }
 }
 

@@ -67,7 +67,7 @@ impl Machine {
         ReferenceCounts { live: self.live.clone(), next_index: self.next_index }
     }
 
-    /// Calls `on_reference` for all messages of all queues: ready, held, delayed, waiting dead letters, and those of
+    /// Calls `on_reference` for all messages of all queues: ready, held, delayed, prepared, waiting dead letters, and those of
     /// streams. No later state refers to a record of an applied entry that this one does not refer to.
     ///
     /// It walks the whole state; called on a clone of the machine, it holds up nothing.
@@ -80,6 +80,9 @@ impl Machine {
     pub fn for_each_reference_by_queue(&self, mut on_reference: impl FnMut(QueueId, Reference)) {
         for (id, queue) in &self.queues {
             queue.for_each_reference(|reference| on_reference(*id, reference));
+        }
+        for ((id, _), part) in &self.parts {
+            part.runs().for_each(|run| on_reference(*id, run.reference()));
         }
         for (id, stream) in self.streams.iter() {
             stream.index().runs().for_each(|run| on_reference(id, Reference::of_run(run)));

@@ -74,6 +74,12 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
             .flat_map(move |(_, block)| block.rows_from(block.search(key).unwrap_or_else(|at| at)))
     }
 
+    /// The row with that key.
+    pub(crate) fn get(&self, key: Key) -> Option<[u64; N]> {
+        let (_, block) = self.blocks.range(..=key).next_back()?;
+        block.rows_from(block.search(key).ok()?).next()
+    }
+
     /// Adds a row. Returns false, and changes nothing, when there is one with its key.
     pub(crate) fn insert(&mut self, row: [u64; N]) -> bool {
         let key = (row[0], row[1]);

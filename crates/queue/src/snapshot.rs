@@ -40,13 +40,26 @@
 //!                  | how many | name and value as keys, for each note; in data format 4 also tag 30 | key | user and
 //!                  key of the will, as keys | the same
 //! will     = record | delay | 0, or 1 | key | 1 or 0 | time to live | 1 and record, or 0
+//! keys     = tag 37 | duplicates (4), if it has had deduplication keys, then each
+//! key      = tag 38 | time or index - that of the key before | number or slot | 16 bytes
+//! refusal  = tag 39 | position | node | serial | number (4)
+//! excluded = tag 40 | list of node, serial and number (4), then the messages that these consumers do not get
+//! declined = tag 41 | message
 //! consumer = tag 4 | place in the ring + 1 or 0 | node | serial | number | flags | prefetch | initial credit | credit
 //!                  | next seq | order (2) | priority, zigzag (2) | 1 or 0 | timeout (2), then its
 //! mark     = tag 13 | seq | since when it and those after it are held (2)
 //! held     = tag 5 | seq - seq before | message
+//! part     = tag 31 | queue | node | serial | prepared at | generation | timeout | list of groups (4), after all queues
+//! batch    = tag 32 | list of: index | first slot | reserved | time to live | priority | delay | key | list of sizes
+//! lock     = tag 33 | first | last | kind | node | serial | number | list of messages
+//! decision = tag 34 | node | serial | list of: group | list of queues (4)
+//! fence    = tag 35 | node | serial (4)
+//! commits  = tag 36 | group | list of node and serial (4)
+//! list     = how many | items
 //! message  = position | index | slot | size | delivery count * 2 + redelivered | priority (2) | expiry (2)
 //! expiry   = time + 1, or 0 for never
 //! ```
+//! A (4) marks items that only data format 4 has.
 //! A (2) marks what version 2 has added; version 1 is still read. Version 3 is that of a group that has adopted data
 //! format 3. The segments of its [stream machine](stream::Machine::snapshot) follow those that the header counts first.
 //!
@@ -54,13 +67,16 @@
 //! equal bytes, whatever entries made them so.
 
 mod config;
+mod declined;
 mod decode;
+mod deduplication;
 mod encode;
 mod keyed;
 mod legacy_runs;
 mod letters;
 mod moves;
 mod receipts;
+mod transactions;
 mod values;
 mod varint;
 
@@ -106,11 +122,24 @@ const TAG_OFFERS: u8 = 27;
 const TAG_OFFERED: u8 = 28;
 const TAG_TENANT_RECEIPT: u8 = 29;
 const TAG_USER_CLIENT: u8 = 30;
+const TAG_PART: u8 = 31;
+const TAG_BATCH: u8 = 32;
+const TAG_LOCK: u8 = 33;
+const TAG_DECISION: u8 = 34;
+const TAG_FENCE: u8 = 35;
+const TAG_COMMITS: u8 = 36;
+const TAG_KEYS: u8 = 37;
+const TAG_KEY: u8 = 38;
+const TAG_REFUSAL: u8 = 39;
+const TAG_EXCLUDED: u8 = 40;
+const TAG_DECLINED: u8 = 41;
 
 const FLAG_ATTACHED: u64 = 1;
 const FLAG_NO_ACK: u64 = 2;
 const FLAG_EXCLUSIVE: u64 = 4;
 const FLAG_ACTIVE: u64 = 8;
+const FLAG_TIMED_OUT: u64 = 16;
+const FLAG_TAKEN_OVER: u64 = 32;
 
 /// Why a machine could not be restored from a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -48,6 +48,10 @@ pub struct QueueStats {
     pub given_up: u64,
     /// Messages that the full queue did not take.
     pub rejected: u64,
+    /// Messages that were dropped as duplicates, since the queue's kind of deduplication was set.
+    pub duplicates: u64,
+    /// Number of keys that the queue remembers.
+    pub deduplication_keys: u64,
     /// The queue's dead letters.
     pub dead_letters: DeadLetterStats,
 }
@@ -111,14 +115,15 @@ impl Machine {
     }
 
     /// The size that counts against quotas: the bodies of a queue's messages in all states, [`STORED_OVERHEAD`] for each
-    /// of them, and the sessions of client ids. Unit: bytes.
+    /// of them and for each deduplication key, and the sessions of client ids. Unit: bytes.
     pub fn stored_bytes(&self, queue: QueueId) -> u64 {
         let stats = self.stats(queue).unwrap_or_default();
         let messages = stats.ready + stats.unacked + stats.delayed + stats.dead_letters.waiting;
         let bodies = stats.ready_bytes + stats.unacked_bytes + stats.delayed_bytes + stats.dead_letters.waiting_bytes;
         let keyed = self.queues.get(&queue).and_then(|state| state.keyed.as_ref());
         let sessions = keyed.map_or(0, |keyed| keyed.clients.weight());
-        bodies + messages * STORED_OVERHEAD + crate::number::count(sessions)
+        let overhead = (messages + stats.deduplication_keys) * STORED_OVERHEAD;
+        bodies + overhead + self.prepared_bytes(queue) + crate::number::count(sessions)
     }
 
     /// The oldest message of a queue that is ready or unacknowledged. Only each consumer's earliest delivery is looked at.
@@ -126,7 +131,9 @@ impl Machine {
         let state = self.queues.get(&queue)?;
         let held =
             state.consumers.iter().filter_map(|consumer| consumer.held.iter().next()).map(|(_, message)| *message);
-        let oldest = held.chain(state.lanes.oldest()).min_by_key(|message| message.position)?;
+        let oldest = held
+            .chain(state.all_lanes().filter_map(crate::lanes::Lanes::oldest))
+            .min_by_key(|message| message.position)?;
         Some(oldest.message())
     }
 

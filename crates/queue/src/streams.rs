@@ -162,4 +162,5 @@ fn delete(machine: &mut Machine, id: QueueId, out: &mut Outcome) {
     }
     machine.ended.insert(id);
     machine.moves.forget(id);
+    machine.drop_parts(id, out);
 }

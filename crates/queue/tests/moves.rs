@@ -10,14 +10,20 @@ use queue::{
 };
 use types::{MessageRef, QueueId};
 
+#[path = "moves/deduplication.rs"]
+mod deduplication;
 #[path = "support/group.rs"]
 #[allow(dead_code, unreachable_pub, clippy::wildcard_enum_match_arm, reason = "shared by tests only")]
 mod group;
+#[path = "moves/notices.rs"]
+mod notices;
 #[path = "support/plans.rs"]
 #[allow(dead_code, unreachable_pub, reason = "shared by tests only")]
 mod plans;
 #[path = "moves/positions.rs"]
 mod positions;
+#[path = "moves/transactions.rs"]
+mod transactions;
 
 use group::*;
 
@@ -25,12 +31,23 @@ fn empty(now: u64) -> Group {
     Group { machine: Machine::new(), index: 5000, now }
 }
 
-/// Applies a step, and restarts the machine from a snapshot.
-fn step(group: &mut Group, step: Move, slots: u32) -> Reply {
-    let mut out = group.entry(&[Chunk { slots, ..chunk(me(), vec![Command::Move(step)]) }]);
+fn restart(group: &mut Group) {
     let snapshot = group.machine.snapshot();
     group.machine = Machine::restore(snapshot.clone()).unwrap();
     assert_eq!((group.machine.check(), group.machine.snapshot()), (Ok(()), snapshot));
+}
+
+/// Applies a command, and restarts the machine from a snapshot.
+fn restarting(group: &mut Group, command: Command) -> (Reply, Outcome) {
+    let result = group.act(command);
+    restart(group);
+    result
+}
+
+/// Applies a step, and restarts the machine from a snapshot.
+fn step(group: &mut Group, step: Move, slots: u32) -> Reply {
+    let mut out = group.entry(&[Chunk { slots, ..chunk(me(), vec![Command::Move(step)]) }]);
+    restart(group);
     let ChunkResult::Applied(mut replies) = out.replies.remove(0).result else { panic!("not applied") };
     replies.remove(0)
 }

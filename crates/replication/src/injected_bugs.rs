@@ -66,3 +66,19 @@ pub(crate) fn missing_is_consumed() -> bool {
 pub(crate) const fn missing_is_consumed() -> bool {
     false
 }
+
+/// Switches on a bug for the whole process: a leader aborts an abandoned transaction without asking for its decision.
+#[cfg(feature = "injected-bugs")]
+pub static ABORT_WITHOUT_ASKING: std::sync::atomic::AtomicBool = std::sync::atomic::AtomicBool::new(false);
+
+/// Returns whether [`ABORT_WITHOUT_ASKING`] is switched on.
+#[cfg(feature = "injected-bugs")]
+pub(crate) fn abort_without_asking() -> bool {
+    ABORT_WITHOUT_ASKING.load(std::sync::atomic::Ordering::Relaxed)
+}
+
+/// Returns `false`: this build does not contain the bug.
+#[cfg(not(feature = "injected-bugs"))]
+pub(crate) const fn abort_without_asking() -> bool {
+    false
+}

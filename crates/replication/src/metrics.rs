@@ -23,6 +23,10 @@ const REPLAY_PAUSED: &str = "quorate_replication_replay_paused_ms_total";
 const MOVED: &str = "quorate_replication_queues_moved_total";
 const MOVES_ABORTED: &str = "quorate_replication_moves_aborted_total";
 const MOVE_COPIED: &str = "quorate_replication_move_copied_bytes_total";
+const DUPLICATES: &str = "quorate_replication_duplicate_messages_total";
+const UNFINISHED: &str = "quorate_replication_unfinished_transactions";
+const UNFINISHED_AGE: &str = "quorate_replication_unfinished_transaction_age_seconds";
+const RESOLVED: &str = "quorate_replication_resolved_transactions_total";
 const LED: &str = "quorate_replication_groups_led";
 const FAILED: &str = "quorate_replication_groups_failed";
 const STUCK: &str = "quorate_replication_groups_stuck";
@@ -85,6 +89,18 @@ pub const METRICS: &[Metric] = &[
         "Attempts to move a queue that this node aborted; the queue stays in use",
     ),
     Metric::counter(MOVE_COPIED, Unit::Bytes, "Bytes of messages that this node copied to move their queues"),
+    Metric::counter(DUPLICATES, Unit::Count, "Messages that the queues which this node leads dropped as duplicates"),
+    Metric::gauge(
+        UNFINISHED,
+        Unit::Count,
+        "Prepared or decided transactions, counted in each group that this node leads",
+    ),
+    Metric::gauge(UNFINISHED_AGE, Unit::Seconds, "Time for which this node has seen the oldest unfinished transaction"),
+    Metric::counter(
+        RESOLVED,
+        Unit::Count,
+        "Prepared transactions that this node ended in place of their client's node",
+    ),
     Metric::gauge(CACHE, Unit::Bytes, "Memory used by the caches of log entries and of table file blocks"),
     Metric::gauge(
         CACHE_BUDGET,
@@ -144,6 +160,21 @@ pub(crate) fn replay_paused(time: Duration) {
 
 pub(crate) fn trimmed(bytes: u64) {
     counter!(TRIMMED).increment(bytes);
+}
+
+pub(crate) fn duplicates(count: u64) {
+    if count > 0 {
+        counter!(DUPLICATES).increment(count);
+    }
+}
+
+pub(crate) fn unfinished_transactions(count: usize, oldest: Duration) {
+    gauge!(UNFINISHED).set(u32::try_from(count).unwrap_or(u32::MAX));
+    gauge!(UNFINISHED_AGE).set(oldest);
+}
+
+pub(crate) fn transaction_resolved() {
+    counter!(RESOLVED).increment(1);
 }
 
 pub(crate) fn queue_moved() {

@@ -23,6 +23,7 @@ mod reconciler;
 mod recovery;
 mod replaceable;
 mod replicas;
+mod resolver;
 mod resources;
 mod routes;
 mod scrub;

@@ -58,7 +58,8 @@ impl Run {
     }
 }
 
-/// The messages that a stream keeps. Offsets, indexes and times ascend; no block is empty.
+/// The messages that a stream keeps. Offsets and times ascend, and so do indexes except for messages of transactions. No
+/// block is empty.
 #[derive(Clone, Debug, Default)]
 pub struct Index {
     blocks: VecDeque<Arc<VecDeque<Run>>>,

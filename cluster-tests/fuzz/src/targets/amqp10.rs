@@ -106,7 +106,7 @@ impl Broker {
                 }
                 server.drained(link);
             }
-            Event::WindowOpened => {}
+            Event::TransactionBroken(_) | Event::WindowOpened => {}
             Event::Settled(settlement) => settlement.receipt.into_iter().for_each(|receipt| server.settle(receipt)),
             Event::Detached(detached) => {
                 assert!(self.links.remove(&detached.link), "a link ends twice");

@@ -61,7 +61,9 @@ impl Incoming {
     }
 
     pub(super) fn drop_partial(&mut self, shared: &mut Shared) {
-        self.take_partial(shared);
+        if let Some(txn_id) = self.take_partial(shared).and_then(|partial| partial.0.txn_id) {
+            shared.emit(Event::TransactionBroken(txn_id));
+        }
     }
 
     fn take_partial(&mut self, shared: &mut Shared) -> Option<Box<(Delivery, BytesMut)>> {
@@ -158,11 +160,27 @@ impl Session {
     ) -> Result<(), Fault> {
         self.count_received_frame(shared);
         let serial = self.serial_of(transfer.handle)?;
+        let txn_id = self.transaction_of(serial, transfer);
         match self.receive(shared, serial, transfer, payload) {
             Ok(()) => self.grant_credit(shared, serial),
             Err(error) => self.fail_link(shared, serial, error),
         }
+        if let Some(txn_id) = txn_id
+            && !self.links.get(&serial).is_some_and(Link::takes_frames)
+        {
+            shared.emit(Event::TransactionBroken(txn_id));
+        }
         Ok(())
+    }
+
+    /// Returns the transaction that a transfer names, or an earlier one of its message.
+    #[inline]
+    fn transaction_of(&self, serial: u64, transfer: &Transfer) -> Option<Bytes> {
+        if let Some(DeliveryState::Transactional(state)) = &transfer.state {
+            return Some(state.txn_id.clone());
+        }
+        let Side::Incoming(incoming) = &self.links.get(&serial)?.side else { return None };
+        incoming.partial.as_ref()?.0.txn_id.clone()
     }
 
     /// # Errors

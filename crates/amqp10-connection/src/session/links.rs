@@ -124,6 +124,7 @@ impl Session {
         let mut unsettled = Vec::new();
         if self.links.get(&serial).is_some_and(has_unsettled) {
             let runs = self.unsettled.take_of(|owner| owner == serial);
+            runs.iter().for_each(|run| self.note_taken_back(run));
             unsettled.extend(runs.iter().map(|run| SeqRange { first: run.value, last: run.last_value() }));
         }
         self.report_end(shared, serial, cause, unsettled);

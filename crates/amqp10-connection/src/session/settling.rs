@@ -33,10 +33,30 @@ impl Session {
         // The ids count back from the next delivery; some of them may lie before the session's first.
         let back = u64::from(wrapped(self.next_delivery).wrapping_sub(first));
         let Some(last) = (self.next_delivery + u64::from(more)).checked_sub(back) else { return Ok(()) };
-        while let Some(run) = self.unsettled.take_within(self.next_delivery.saturating_sub(back), last) {
+        let first = self.next_delivery.saturating_sub(back);
+        let mut unknown = u64::from(more) + 1;
+        while let Some(run) = self.unsettled.take_within(first, last) {
+            unknown -= run.count;
             self.on_outcome(shared, run, settled, outcome.as_ref(), txn_id.as_ref());
         }
+        // A client may also repeat an outcome, which does no harm.
+        let is_late = || unknown > 0 && self.taken_back.iter().any(|ids| ids.first <= last && first <= ids.last);
+        if let Some(txn_id) = txn_id.filter(|_| is_late()) {
+            shared.emit(Event::TransactionBroken(txn_id));
+        }
         Ok(())
+    }
+
+    /// Notes unsettled deliveries that have ended with their link.
+    pub(super) fn note_taken_back(&mut self, run: &Run<u64>) {
+        /// Beyond this number the oldest ranges are joined, with the ids between them.
+        const RANGES_MAX: usize = 64;
+        self.taken_back.push(SeqRange { first: run.key, last: run.key + run.count - 1 });
+        if self.taken_back.len() > RANGES_MAX {
+            let oldest = self.taken_back.remove(0);
+            let next = &mut self.taken_back[0];
+            *next = SeqRange { first: next.first.min(oldest.first), last: next.last.max(oldest.last) };
+        }
     }
 
     fn on_outcome(

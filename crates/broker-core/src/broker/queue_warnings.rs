@@ -27,7 +27,7 @@ impl QueueWarnings {
         });
         for queue in created.filter(|queue| queue.home == services.config().home()) {
             let settings = machine.effective_queue(queue);
-            self.check_arguments(queue);
+            self.check_arguments(queue, settings.deduplication.is_some() && !machine.has_format_4());
             self.check_dead_letters(queue, &settings);
             // Replication has yet to hear of a group that was added for this queue.
             let placed = machine.cluster().placements.get(&queue.group).map(|placement| placement.wanted.len());
@@ -58,8 +58,9 @@ impl QueueWarnings {
         }
     }
 
-    fn check_arguments(&self, queue: &Queue) {
-        for (argument, reason) in queue.arguments_without_effect() {
+    fn check_arguments(&self, queue: &Queue, lacks_format: bool) {
+        let too_early = lacks_format.then_some(("x-message-deduplication", "it needs the feature flag data_format_4"));
+        for (argument, reason) in queue.arguments_without_effect().chain(too_early) {
             if let Some(times) = self.happened(argument) {
                 let (vhost, queue) = (queue.vhost.to_string_lossy(), queue.name.to_string_lossy());
                 warn!(?vhost, ?queue, argument, reason, times, "an argument of a new queue has no effect");

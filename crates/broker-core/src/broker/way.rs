@@ -6,13 +6,23 @@ use std::{
 };
 
 use metadata::Queue;
-use routing::QueueRef;
-use types::{GroupId, QueueId};
+use routing::{Message, QueueRef, RouteOutcome, Routes};
+use types::{GroupId, QueueId, ShortStr};
 
 use super::Broker;
 use crate::message::way::{self, Fullness, Here, Inquiry, Way};
 
 impl Broker {
+    /// Returns the queues to which an exchange routes a key at once, as far as this node knows.
+    pub fn queues_for_key(&self, vhost: &ShortStr, exchange: &ShortStr, key: &[u8]) -> BTreeSet<QueueId> {
+        let mut routes = Routes::new();
+        let table = self.services.tables().read();
+        match table.route(vhost.as_bytes(), exchange.as_bytes(), &Message::with_key(key), &mut routes) {
+            RouteOutcome::Routed(_) => routes.queues().iter().map(|target| target.queue).collect(),
+            RouteOutcome::NoSuchExchange => BTreeSet::new(),
+        }
+    }
+
     /// Finds the way that a message would take if a client of this node published it; `None` when there is no such virtual
     /// host. Nothing is published. `fullness` says how full a queue is, if that is known.
     ///

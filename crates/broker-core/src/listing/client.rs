@@ -50,7 +50,7 @@ pub struct Client {
     received: Direction,
     sent: Direction,
     unsent_bytes: AtomicU64,
-    channels: Mutex<BTreeMap<u16, LiveChannel>>,
+    channels: Mutex<BTreeMap<u16, Box<LiveChannel>>>,
     past: Mutex<Past<[u64; 2]>>,
     past_of_channels: Mutex<BTreeMap<u16, Past<Activity>>>,
 }
@@ -369,7 +369,7 @@ impl Client {
 
     /// Notes how a channel stands; makes it if it is new.
     pub(crate) fn note_channel(&self, number: u16, note: impl FnOnce(&mut LiveChannel)) {
-        note(self.channels.lock().entry(number).or_insert_with(|| LiveChannel::new(number)));
+        note(self.channels.lock().entry(number).or_insert_with(|| Box::new(LiveChannel::new(number))));
     }
 
     /// Replaces the sessions of an AMQP 1.0 connection.

@@ -54,7 +54,7 @@ impl Batch {
     pub(crate) fn push(&mut self, part: &RoutePart, parts: &RecordParts<'_>, meta: &RecordMeta<&[u8]>, asks: Asks) {
         let slot = self.blob.push_with_meta(parts, meta);
         self.enqueue.sizes.push(body_size(parts.body));
-        self.cost += self.open_runs.add(&mut self.enqueue.runs, slot, part, asks);
+        self.cost += self.open_runs.add(&mut self.enqueue.runs, slot, part.runs(asks));
     }
 
     /// Returns what is to be submitted.

@@ -61,12 +61,16 @@ impl Route {
         for (target, is_delayed, is_history) in delayed.chain(histories) {
             route.part(target.group).special.push(Special { queue: target.queue, is_delayed, is_history });
         }
-        for part in &mut route.parts {
+        route.sorted()
+    }
+
+    fn sorted(mut self) -> Self {
+        for part in &mut self.parts {
             // In this order the queues of consecutive messages are matched in one pass, to extend their runs.
             part.queues.sort_unstable();
             part.special.sort_unstable_by_key(|special| special.queue);
         }
-        route
+        self
     }
 
     /// Makes a route to these queues.
@@ -108,6 +112,24 @@ impl Route {
         parts.retain_mut(|part| part.retain(|queue| queue != gone));
         let is_routed = parts.iter().any(|part| part.destinations().next().is_some());
         Route { parts, is_routed }
+    }
+
+    /// Returns the route to those queues for which `group_of` names a group, given their present one.
+    pub(crate) fn regrouped(&self, mut group_of: impl FnMut(GroupId, QueueId) -> Option<GroupId>) -> Route {
+        let mut route = Route { parts: Vec::new(), is_routed: self.is_routed };
+        for part in &self.parts {
+            for &queue in &part.queues {
+                if let Some(group) = group_of(part.group, queue) {
+                    route.part(group).queues.push(queue);
+                }
+            }
+            for &special in &part.special {
+                if let Some(group) = group_of(part.group, special.queue) {
+                    route.part(group).special.push(special);
+                }
+            }
+        }
+        route.sorted()
     }
 
     /// Returns whether any of its queues is to get the message with a delay.

@@ -1,8 +1,7 @@
 //! Turns messages and their routes into the runs of an `Enqueue`, and counts what these cost.
 
-use queue::EnqueueRun;
-
-use super::route::{Asks, RoutePart};
+use queue::{EnqueueOptions, EnqueueRun};
+use types::QueueId;
 
 /// The runs that the next message can extend: those of the message before it.
 ///
@@ -19,11 +18,16 @@ pub(crate) struct OpenRuns {
 impl OpenRuns {
     /// Adds the message in `slot`, which follows the message that was added last. Returns by how much that raises the
     /// [cost](queue::Command::cost) of the command. Unit: bytes.
-    pub(crate) fn add(&mut self, runs: &mut Vec<EnqueueRun>, slot: u32, part: &RoutePart, asks: Asks) -> usize {
+    pub(crate) fn add(
+        &mut self,
+        runs: &mut Vec<EnqueueRun>,
+        slot: u32,
+        targets: impl Iterator<Item = (QueueId, EnqueueOptions)>,
+    ) -> usize {
         let mut cost = 0;
         let mut before = self.open.iter().copied().peekable();
         self.spare.clear();
-        for (queue, options) in part.runs(asks) {
+        for (queue, options) in targets {
             // Routes name their queues by ascending id. Where one does not, a run ends earlier than it had to.
             while before.next_if(|at| runs[*at].queue < queue).is_some() {}
             match before.next_if(|at| runs[*at].queue == queue).filter(|at| runs[*at].options == options) {
@@ -51,10 +55,11 @@ impl OpenRuns {
 
 #[cfg(test)]
 mod tests {
-    use queue::{Command, Enqueue, EnqueueOptions};
-    use types::{GroupId, QueueId};
+    use queue::{Command, Enqueue};
+    use types::GroupId;
 
     use super::*;
+    use crate::message::route::{Asks, RoutePart};
 
     /// The runs of these messages, each given by its queues and its priority: queue, first slot, count.
     fn runs(messages: &[(&[u64], u8)]) -> Vec<(u64, u32, u32)> {
@@ -64,7 +69,7 @@ mod tests {
             let queues = queues.iter().copied().map(QueueId).collect();
             let part = RoutePart { group: GroupId(1), queues, special: Vec::new() };
             let options = EnqueueOptions { priority: Some(*priority), ..EnqueueOptions::default() };
-            cost += open.add(&mut enqueue.runs, slot, &part, Asks { options, ..Asks::default() });
+            cost += open.add(&mut enqueue.runs, slot, part.runs(Asks { options, ..Asks::default() }));
         }
         assert_eq!(cost, Command::Enqueue(enqueue.clone()).cost());
         enqueue.runs.iter().map(|run| (run.queue.0, run.first_slot, run.count)).collect()

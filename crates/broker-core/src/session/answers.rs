@@ -27,6 +27,10 @@ impl Session {
         answered_at: Instant,
     ) {
         let Some(mut chunk) = self.endpoint.pending.remove(&token) else { return };
+        if chunk.is_step {
+            cx.shared.client.in_flight_bytes -= chunk.bytes;
+            return self.step_answered(cx, chunk.group, replies);
+        }
         if let Some(submitted_at) = chunk.submitted_at {
             self.endpoint.commit_time = answered_at - submitted_at;
         }
@@ -60,7 +64,6 @@ impl Session {
             // Deliveries will not come, and what was settled may come again: the client must know.
             let text = "a queue that this channel uses does not answer: no majority of its replicas can be reached";
             self.fail(cx, &Failure::internal(text), Caller::default());
-            return;
         }
         if has_lost_acks && !self.endpoint.has_failed {
             self.fail(cx, &Failure::internal(LOST_ACKS), Caller::default());

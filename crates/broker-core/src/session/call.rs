@@ -1,9 +1,13 @@
 //! Passes each call to its handler.
 
+use queue::Command;
+
 use super::{
     Protocol, Response,
     caller::Caller,
-    consuming, look_up,
+    consuming,
+    declaring::Step,
+    look_up,
     order::Session,
     request::{Call, RequestKind},
     shared::Context,
@@ -62,6 +66,11 @@ impl Session {
             }
         };
         if let Some(step) = step {
+            if let Step::Attach { place, consume, .. } = &step
+                && consume.takes_over
+            {
+                endpoint.chunk(cx.shared, place.group).push(Command::Evict { queue: place.queue });
+            }
             let lease = step.lease();
             declaring.begin(cx, endpoint, caller, step);
             // In one entry with the consumer's start, so that the messages of evicted consumers come first.

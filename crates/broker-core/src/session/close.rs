@@ -30,7 +30,7 @@ impl Session {
         }
         let may_return = |chunk: &PendingChunk| chunk.mandatory().next().is_some() && !chunk.has_confirms();
         let missing = self.publishing.missing_queues.values().map(|missing| &missing.chunk);
-        if !self.endpoint.pending.values().chain(missing).any(may_return) {
+        if !self.endpoint.pending.values().chain(missing).any(|chunk| may_return(chunk)) {
             cx.protocol.drained(self.endpoint.number);
         }
     }
@@ -51,7 +51,7 @@ impl Session {
     /// Ends the session in all its groups, with the last chunk of each.
     pub(crate) fn end(&mut self, shared: &mut Shared) {
         self.forget_backlog(shared);
-        self.publishing.transaction.forget(shared);
+        self.abandon_commit(shared);
         self.consuming.abandon_get(shared, &mut self.endpoint, self.declaring.operations.first());
         self.declaring.operations.clear();
         self.leave_groups(shared);
@@ -99,7 +99,7 @@ impl Connection {
             return;
         }
         self.shared.client.close();
-        self.was_busy_at_close = !self.channels.values().chain(&self.lingering).all(Session::is_idle);
+        self.was_busy_at_close = !self.channels.values().chain(&self.lingering).all(|session| session.is_idle());
         if !self.has_exclusive_queues() && !self.is_declaring() {
             protocol.released();
             return;

@@ -41,7 +41,7 @@ impl Session {
             live.unconfirmed = stats.unconfirmed;
             live.confirm = stats.confirm;
             live.transactional = stats.transactional;
-            live.uncommitted_publishes = self.publishing.transaction.len();
+            live.uncommitted_publishes = self.publishing.uncommitted();
             live.uncommitted_acks = stats.uncommitted_acks;
             live.pending_batches = self.endpoint.pending.len();
             live.activity = self.activity;

@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use queue::{Command, Enqueue};
 use replication::AckOrder;
 use tokio::time::Instant;
 use types::{Blob, ConsumerKey, GroupId, SessionId, ShortStr};
@@ -42,7 +43,7 @@ pub(crate) struct Endpoint {
     /// What the next flush submits.
     pub(crate) outbox: Outbox,
     /// Chunks that were submitted and are not answered, by their tokens.
-    pub(crate) pending: BTreeMap<u64, PendingChunk>,
+    pub(crate) pending: BTreeMap<u64, Box<PendingChunk>>,
     /// The groups in which the session has consumers or holds messages.
     pub(crate) holding: Vec<GroupId>,
     /// How long a group took for its last answer while the session held something.
@@ -163,6 +164,42 @@ impl Endpoint {
         for chunk in self.outbox.take() {
             self.submit_one(shared, chunk);
         }
+    }
+
+    /// Empties an outbox that only has publishes without confirms.
+    pub(crate) fn take_messages(&mut self, shared: &mut Shared) -> Vec<(GroupId, Enqueue, Blob)> {
+        let mut messages = Vec::new();
+        for mut chunk in self.outbox.take() {
+            shared.flow.gathered_cost -= chunk.publish_cost;
+            let Ok([Command::Enqueue(enqueue)]) = <[Command; 1]>::try_from(chunk.commands) else {
+                unreachable!("the outbox was empty before the publishes");
+            };
+            messages.push((chunk.group, enqueue, chunk.blob.finish()));
+            self.outbox.recycle(chunk.blob);
+        }
+        messages
+    }
+
+    /// Submits an atomic step of a commit, in a chunk of its own.
+    pub(crate) fn submit_step(&mut self, shared: &mut Shared, group: GroupId, step: Command, blob: Blob) {
+        let token = self.next_token;
+        self.next_token += 1;
+        let mut pending = Box::new(PendingChunk::new(group));
+        pending.is_step = true;
+        pending.bytes = blob.as_bytes().len() + step.cost();
+        shared.client.in_flight_bytes += pending.bytes;
+        if blob.slot_count() > 0 {
+            self.last_publishes = token;
+            shared.flow.has_published = true;
+        }
+        shared.client.mailbox.set_unawaited(None);
+        self.pending.insert(token, pending);
+        shared.client.services.groups().submit(group, self.session, token, vec![step], blob);
+    }
+
+    /// Submits a command under a token that no chunk has, so that its answer is dropped.
+    pub(crate) fn tell(&self, shared: &Shared, group: GroupId, command: Command) {
+        shared.client.services.groups().submit(group, self.session, u64::MAX, vec![command], Blob::default());
     }
 
     fn submit_one(&mut self, shared: &mut Shared, mut chunk: ChunkDraft) {

@@ -66,6 +66,9 @@ impl Connection {
             Mail::Delivery { to, delivery } => self.session_at(*to)?.consuming.selection_of_delivery(delivery),
             Mail::Page { to, number, page } => self.session_at(*to)?.consuming.selection_of_page(*number, page),
             Mail::Replied { to, replies: ChunkReplies::Applied(answers), .. } => {
+                if !answers.iter().any(|answer| matches!(answer, Answer::Peeked(_))) {
+                    return None;
+                }
                 let Step::Browse(_, browse) = self.session_at(*to)?.declaring.operations.first()? else { return None };
                 let pages = answers.iter().filter_map(|answer| match answer {
                     Answer::Peeked(page) => Some(&page.records),
@@ -79,7 +82,7 @@ impl Connection {
 
     fn session_at(&self, to: Address) -> Option<&Session> {
         let mut candidates = self.channels.get(&to.channel).into_iter().chain(&self.lingering);
-        candidates.find(|channel| channel.endpoint.session == to.session)
+        candidates.find(|channel| channel.endpoint.session == to.session).map(|channel| &**channel)
     }
 
     fn on_one_mail(&mut self, protocol: &mut impl Protocol, mail: Mail) {

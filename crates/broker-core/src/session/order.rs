@@ -41,6 +41,8 @@ pub(crate) struct Session {
     pub(crate) endpoint: Endpoint,
     /// Publishes in flight, confirms and the open transaction.
     pub(crate) publishing: Publishing,
+    /// The commit in progress.
+    pub(super) committing: Option<Box<super::commit::Commit>>,
     /// Consumers and their deliveries.
     pub(crate) consuming: Consuming,
     /// Declarations and other operations in flight.
@@ -69,6 +71,7 @@ impl Session {
             publishing: Publishing::default(),
             consuming: Consuming::default(),
             declaring: Declaring::default(),
+            committing: None,
             state_queue: None,
             activity: Activity::default(),
             is_touched: false,
@@ -155,7 +158,10 @@ impl Session {
 
     /// Returns whether the session has no operation in flight, and no request waits.
     pub(crate) fn is_idle(&self) -> bool {
-        self.declaring.operations.is_empty() && self.backlog.is_empty() && self.gate.is_empty()
+        self.declaring.operations.is_empty()
+            && self.backlog.is_empty()
+            && self.gate.is_empty()
+            && self.committing.is_none()
     }
 
     /// Replies to completed operations in order, then continues with the backlog.
@@ -218,7 +224,7 @@ impl Session {
         match request {
             Request::Publish(publish) => self.publish(cx, publish),
             Request::Settle { disposition, deliveries, transactional: true } => {
-                self.publishing.transaction.keep_settlement(cx.shared, disposition, deliveries);
+                self.publishing.transaction.get_or_insert_default().keep_settlement(cx.shared, disposition, deliveries);
             }
             Request::Settle { disposition, deliveries, .. } => {
                 self.consuming.settle(cx, &mut self.endpoint, disposition, &deliveries);

@@ -6,19 +6,14 @@
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
-use queue::{Command, Enqueue, Provenance};
+use queue::{Command, Enqueue, EnqueueOptions, Provenance};
 use types::{BlobBuilder, ConsumerKey, GroupId, QueueId, RecordMeta, RecordParts, SeqRange};
 
 use super::{
     pending::PendingChunk,
     request::{Disposition, ForwardId},
 };
-use crate::message::{
-    batch::body_size,
-    ranges,
-    route::{Asks, RoutePart},
-    runs::OpenRuns,
-};
+use crate::message::{batch::body_size, ranges, route::RoutePart, runs::OpenRuns};
 
 /// How many of the latest commands are searched for one that an acknowledgement can join. Without a limit, a batch of
 /// acknowledgements for many consumers would cost the square of their number.
@@ -43,7 +38,7 @@ pub(crate) struct ChunkDraft {
     /// The messages that go with the commands.
     pub(crate) blob: BlobBuilder,
     /// What is to happen when the answers come.
-    pub(crate) pending: PendingChunk,
+    pub(crate) pending: Box<PendingChunk>,
     /// Commands before this one are complete: nothing is added to them.
     complete: usize,
     /// Where the `Enqueue` after those is.
@@ -128,7 +123,7 @@ impl ChunkDraft {
             group,
             commands: Vec::new(),
             blob,
-            pending: PendingChunk::new(group),
+            pending: Box::new(PendingChunk::new(group)),
             complete: 0,
             enqueue_at: None,
             open_runs: OpenRuns::default(),
@@ -154,7 +149,7 @@ impl ChunkDraft {
         part: &RoutePart,
         record: &RecordParts<'_>,
         meta: &RecordMeta<&[u8]>,
-        asks: Asks,
+        targets: impl Iterator<Item = (QueueId, EnqueueOptions)>,
         id: Option<ForwardId>,
     ) -> (u32, u32) {
         let slot = self.blob.push_with_meta(record, meta);
@@ -170,7 +165,7 @@ impl ChunkDraft {
         };
         enqueue.sizes.push(body_size(record.body));
         let runs_before = enqueue.runs.len();
-        self.publish_cost += self.open_runs.add(&mut enqueue.runs, slot, part, asks);
+        self.publish_cost += self.open_runs.add(&mut enqueue.runs, slot, targets);
         if enqueue.runs.len() > runs_before {
             self.pending.note_queues(part.destinations());
         }
@@ -196,6 +191,11 @@ impl ChunkDraft {
             None => Command::Enqueue(enqueue),
         });
         *self.enqueue_at.insert(self.commands.len() - 1)
+    }
+
+    /// Keeps the next message behind the settlements so far, which may end the life of its deduplication key.
+    pub(crate) fn order_next_message(&mut self) {
+        self.enqueue_at.take_if(|at| *at + 1 < self.commands.len());
     }
 
     /// Adds to the size with which the last message counts in its queues. Unit: bytes.
@@ -257,6 +257,7 @@ fn settle_command(disposition: Disposition, queue: QueueId, number: u32, ranges:
     match disposition {
         Disposition::Ack => Command::Settle { queue, number, ranges },
         Disposition::Discard => Command::Discard { queue, number, ranges },
+        Disposition::Decline { failed } => Command::Decline { queue, number, ranges, failed },
         Disposition::Requeue { failed } => Command::Return { queue, number, ranges, failed },
     }
 }

@@ -34,8 +34,10 @@ pub(crate) struct PendingChunk {
     pub(crate) blob: Blob,
     /// Some cannot be routed anew: other queues have them, too, or they are stored otherwise than they came.
     pub(crate) is_final: bool,
-    /// It is part of a transaction's commit.
+    /// It has plain changes of a transaction's commit.
     pub(crate) is_commit: bool,
+    /// It is an atomic step of a commit.
+    pub(crate) is_step: bool,
     /// The positions, ascending, of the commands whose answers operations of the channel wait for, and which
     /// operations.
     pub(crate) expected: Vec<(usize, u64)>,
@@ -90,6 +92,7 @@ impl PendingChunk {
             blob: Blob::default(),
             is_final: false,
             is_commit: false,
+            is_step: false,
             expected: Vec::new(),
             stops: Vec::new(),
             may_wait: false,

@@ -48,6 +48,9 @@ pub trait Protocol {
     /// failure or the consumer's end follows.
     fn taken_over(&mut self, _channel: u16) {}
 
+    /// Reports that a consumer is about to end because the node with its queue in memory is down.
+    fn queue_lost(&mut self, _channel: u16) {}
+
     /// Reports a failure, with the request that has caused it, if one has. The session takes no further requests, and
     /// has to be closed.
     fn fail(&mut self, channel: u16, failure: &Failure, request: Option<RequestKind>);

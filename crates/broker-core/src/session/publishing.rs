@@ -5,6 +5,7 @@
 
 mod confirms;
 mod find_route;
+mod keys;
 mod missing_queue;
 mod publish;
 mod route_cache;
@@ -19,7 +20,7 @@ pub(crate) use self::{
     missing_queue::{CommitAnswer, Found, MissingQueue},
     publish::{Taken, Until},
     route_cache::RouteCache,
-    transaction::Transaction,
+    transaction::{Part, Transaction},
 };
 use crate::message::route::Route;
 
@@ -35,7 +36,9 @@ pub(crate) struct Publishing {
     was_wide: bool,
     confirms: SharedConfirms,
     /// What the open transaction has gathered.
-    pub(crate) transaction: Transaction,
+    pub(crate) transaction: Option<Box<Transaction>>,
+    /// `None` until any queue drops duplicates.
+    keys: Option<Box<keys::KeyFinder>>,
     /// Messages whose queue was not there, by the operation that finds out what became of it.
     pub(crate) missing_queues: BTreeMap<u64, MissingQueue>,
 }

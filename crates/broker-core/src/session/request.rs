@@ -16,6 +16,7 @@ use bytes::Bytes;
 use filter::Filter;
 use message::{Annotations, Format, View};
 pub use metadata::Target as Destination;
+use queue::SettlementKind;
 use smallvec::SmallVec;
 use types::{FieldTable, QueueId, SeqRange, ShortStr};
 
@@ -188,6 +189,22 @@ pub enum Disposition {
         /// Set if the delivery counts as failed.
         failed: bool,
     },
+    /// They go back for other consumers, unless their queue dead-letters them. Needs data format 4.
+    Decline {
+        /// Set if the delivery counts as failed.
+        failed: bool,
+    },
+}
+
+impl From<Disposition> for SettlementKind {
+    fn from(disposition: Disposition) -> Self {
+        match disposition {
+            Disposition::Ack => SettlementKind::Settle,
+            Disposition::Discard => SettlementKind::Discard,
+            Disposition::Requeue { failed } => SettlementKind::Return { failed },
+            Disposition::Decline { failed } => SettlementKind::Decline { failed },
+        }
+    }
 }
 
 /// Consecutive deliveries of one consumer from one queue; see [`Delivery`](super::Delivery).
@@ -303,6 +320,8 @@ pub struct Subscribe {
     pub no_ack: bool,
     /// Set to be the queue's only consumer.
     pub exclusive: bool,
+    /// Set to end the exclusive consumer of another session first. Needs data format 4.
+    pub takes_over: bool,
     /// The consumer's arguments, such as `x-priority` and `x-stream-offset`.
     pub arguments: FieldTable,
     /// Set for no response.

@@ -3,6 +3,7 @@
 mod consume;
 mod credit;
 mod management;
+mod names;
 mod peer;
 mod publish;
 mod subscriptions;

@@ -16,6 +16,7 @@ mod dead_letter_retries;
 mod declare;
 mod ended_queues;
 mod events;
+mod exactly_once;
 mod failover;
 mod fake;
 mod fan_out;

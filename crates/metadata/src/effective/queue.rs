@@ -58,6 +58,7 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
         single_active_consumer: matches!(sources.argument("x-single-active-consumer"), Some(FieldValue::Bool(true))),
         delivery_limit: delivery_limit(&sources, queue.declared_type),
         delayed_retry: delayed_retry(&sources),
+        deduplication: super::deduplication::of(&sources),
         consumer_timeout_ms: milliseconds(&sources, CONSUMER_TIMEOUT, the_arguments).filter(|ms| *ms > 0),
         consumer_disconnected_timeout_ms: milliseconds(&shared, DISCONNECTED_TIMEOUT, the_arguments),
         auto_delete: queue.auto_delete,

@@ -49,6 +49,12 @@ impl<'a> Sources<'a> {
         }
     }
 
+    /// Returns an argument, or else the policy key of the same name, with or without its `x-`.
+    pub(super) fn either(&self, name: &str) -> Option<&'a FieldValue> {
+        let by_policies = |key| self.policies?.value(key);
+        self.arguments.get(name).or_else(|| by_policies(name)).or_else(|| by_policies(name.trim_start_matches("x-")))
+    }
+
     /// Returns the value of a setting that only an argument can have.
     pub(super) fn argument(&self, name: &str) -> Option<&'a FieldValue> {
         self.arguments.get(name)

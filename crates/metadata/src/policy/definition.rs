@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use types::{FieldTable, FieldValue};
 
-use crate::senders;
+use crate::{effective::deduplication, senders};
 
 type Check = fn(&FieldValue) -> bool;
 
@@ -75,7 +75,13 @@ const KEYS: [Key; 40] = [
 
 /// Returns the keys that a policy may have.
 pub fn policy_keys() -> impl Iterator<Item = &'static str> {
-    KEYS.into_iter().map(|key| key.0)
+    all_keys().map(|key| key.0)
+}
+
+fn all_keys() -> impl Iterator<Item = Key> {
+    let keys_of =
+        |setting: deduplication::Setting| setting.keys().map(|key| Key(key, None, setting.is_valid, setting.problem));
+    KEYS.into_iter().chain(deduplication::SETTINGS.into_iter().flat_map(keys_of))
 }
 
 /// Checks a definition.
@@ -92,7 +98,7 @@ pub(crate) fn check(definition: &FieldTable, operator: bool) -> Result<(), Strin
         if !seen.insert(name) {
             return Err(format!("[<<\"{name}\">>] duplicate keys not allowed"));
         }
-        let known = KEYS.iter().find(|key| name == key.0 && (key.1.is_some() || !operator));
+        let known = all_keys().find(|key| name == key.0 && (key.1.is_some() || !operator));
         match known {
             None => unknown.push(format!("{{<<\"{name}\">>,{}}}", term(value))),
             Some(Key(_, _, is_valid, _)) if is_valid(value) => {}

@@ -84,6 +84,7 @@ fn a_plain_queue_has_no_limits_but_a_quorum_queues_delivery_limit() {
         single_active_consumer: false,
         delivery_limit: None,
         delayed_retry: None,
+        deduplication: None,
         consumer_timeout_ms: None,
         consumer_disconnected_timeout_ms: None,
         auto_delete: false,

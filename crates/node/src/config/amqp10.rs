@@ -18,11 +18,13 @@ const FRAME_OVERHEAD_BYTES: u64 = 64 * 1024;
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Amqp10Section {
     pub enabled: bool,
+    pub delivery_limit: u32,
+    pub dead_letter_queue: String,
 }
 
 impl Default for Amqp10Section {
     fn default() -> Self {
-        Amqp10Section { enabled: true }
+        Amqp10Section { enabled: true, delivery_limit: 0, dead_letter_queue: "{queue}.dlq".to_owned() }
     }
 }
 
@@ -69,6 +71,16 @@ impl Config {
         }
     }
 
+    pub(super) fn check_amqp10(&self) -> anyhow::Result<()> {
+        let name = &self.amqp10.dead_letter_queue;
+        let fixed = name.replacen("{queue}", "", 1);
+        ensure!(
+            (1..=128).contains(&fixed.len()) && !fixed.contains(['{', '}']) && !name.starts_with("amq."),
+            "amqp10.dead_letter_queue: '{name}' is not valid; write up to 128 bytes such as DLQ or {{queue}}.dlq, without amq. in front"
+        );
+        Ok(())
+    }
+
     pub(super) fn check_websocket(&self) -> anyhow::Result<()> {
         for origin in &self.websocket.origins {
             let is_host = |host: &str| !host.is_empty() && !host.contains(['/', '*', '?', '#', '@']);
@@ -100,6 +112,10 @@ impl Config {
         protocol_amqp10::Config {
             connection: Arc::new(connection),
             default_vhost: ShortStr::truncated(&self.defaults.vhost),
+            delivery_limit: (self.amqp10.delivery_limit > 0).then(|| protocol_amqp10::DeliveryLimit {
+                redeliveries_max: self.amqp10.delivery_limit,
+                dead_letter_queue: self.amqp10.dead_letter_queue.clone(),
+            }),
         }
     }
 

@@ -1,12 +1,12 @@
 //! Encodes and decodes the settings of queues.
 
-use queue::{DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, RetryKind};
+use queue::{DeadLetterStrategy, Deduplication, DelayedRetry, Overflow, QueueConfig, RetryKind};
 
 use crate::{
     DecodeError,
     generated::shard::{
         self as wire,
-        queue_config::{DeadLetter, Overflow as WireOverflow, Retry},
+        queue_config::{DeadLetter, Deduplication as WireDeduplication, Overflow as WireOverflow, Retry},
     },
 };
 
@@ -42,6 +42,10 @@ pub(super) fn config_to_wire(config: &QueueConfig) -> wire::QueueConfig {
         retry: retry.into(),
         retry_min_ms: config.delayed_retry.map_or(0, |retry| retry.min_ms),
         retry_max_ms: config.delayed_retry.and_then(|retry| retry.max_ms),
+        deduplication: config.deduplication.map(|deduplication| match deduplication {
+            Deduplication::WhileQueued => WireDeduplication::default(),
+            Deduplication::Window { keys_max, ttl_ms } => WireDeduplication { keys_max: Some(keys_max), ttl_ms },
+        }),
     }
 }
 
@@ -77,5 +81,8 @@ pub(super) fn config_from_wire(config: wire::QueueConfig) -> Result<QueueConfig,
         auto_delete: config.auto_delete,
         delivery_limit: config.delivery_limit,
         delayed_retry: kind.map(|kind| DelayedRetry { kind, min_ms: config.retry_min_ms, max_ms: config.retry_max_ms }),
+        deduplication: config
+            .deduplication
+            .map(|WireDeduplication { keys_max, ttl_ms }| Deduplication::new(keys_max, ttl_ms)),
     })
 }

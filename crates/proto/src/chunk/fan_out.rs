@@ -33,12 +33,23 @@ pub fn has_fan_out(commands: &[Command]) -> bool {
 
 fn wide(command: &Command) -> Option<&Enqueue> {
     let Command::Enqueue(enqueue) = command else { return None };
-    (enqueue.runs.len() >= RUNS_MIN.max(WIDTH_MIN * enqueue.sizes.len())).then_some(enqueue)
+    is_wide(enqueue).then_some(enqueue)
+}
+
+fn is_wide(enqueue: &Enqueue) -> bool {
+    enqueue.runs.len() >= RUNS_MIN.max(WIDTH_MIN * enqueue.sizes.len())
 }
 
 /// Returns the command with target sets, or `None` when it gains too little from them.
 pub(super) fn to_wire(command: &Command) -> Option<wire::Command> {
-    let enqueue = wide(command)?;
+    Some(wire::Command { command: Some(W::FanOut(with_target_sets(wide(command)?)?)) })
+}
+
+/// Does as [`to_wire`] for the only messages of a chunk.
+pub(super) fn with_target_sets(enqueue: &Enqueue) -> Option<wire::FanOut> {
+    if !is_wide(enqueue) || enqueue.runs.len() > RUNS_MAX {
+        return None;
+    }
     let mut order: Vec<(QueueId, usize)> = enqueue.runs.iter().map(|run| run.queue).zip(0..).collect();
     // A stable sort makes use of the ascending ids with which each message names its queues.
     order.sort_by_key(|(queue, _)| *queue);
@@ -59,8 +70,7 @@ pub(super) fn to_wire(command: &Command) -> Option<wire::Command> {
         sets[at].1.push(of_queue[0].0);
     }
     let targets = sets.iter().map(|(spans, queues)| set_to_wire(spans, queues)).collect();
-    let fan_out = wire::FanOut { messages: Some(enqueue_to_wire(enqueue, &[])), targets };
-    Some(wire::Command { command: Some(W::FanOut(fan_out)) })
+    Some(wire::FanOut { messages: Some(enqueue_to_wire(enqueue, &[])), targets })
 }
 
 fn set_to_wire(spans: &[Span], queues: &[QueueId]) -> wire::TargetSet {
@@ -78,6 +88,7 @@ fn set_to_wire(spans: &[Span], queues: &[QueueId]) -> wire::TargetSet {
 pub(super) fn check_size(commands: &[wire::Command]) -> Result<(), DecodeError> {
     let runs = commands.iter().map(|command| match &command.command {
         Some(W::FanOut(fan_out)) => run_count(fan_out),
+        Some(W::Transaction(step)) => step.fan_out.as_ref().map_or(0, run_count),
         _ => 0,
     });
     if runs.fold(0, usize::saturating_add) > RUNS_MAX { Err(DecodeError::new("target sets")) } else { Ok(()) }

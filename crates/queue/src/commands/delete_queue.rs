@@ -13,7 +13,8 @@ pub(super) fn apply(machine: &mut Machine, id: QueueId, if_unused: bool, if_empt
     if if_unused && (queue.consumers.attached() > 0 || queue.keyed.is_some()) {
         return Reply::Refused(Refusal::InUse);
     }
-    if if_empty && (queue.depth() > 0 || queue.delayed.is_some() || queue.keyed.is_some()) {
+    let has_prepared = machine.prepared_bytes(id) > 0;
+    if if_empty && (queue.depth() > 0 || has_prepared || queue.delayed.is_some() || queue.keyed.is_some()) {
         return Reply::Refused(Refusal::NotEmpty);
     }
     Reply::Deleted { messages: machine.remove_queue(id, out) }

@@ -10,6 +10,7 @@ use crate::{
     backlog::{Piece, SIZE_MAX, Sizes},
     machine::NEVER,
     number,
+    queue::Admission,
 };
 
 use super::Scope;
@@ -57,7 +58,7 @@ pub(super) fn apply_run(
         let before = rejected.len();
         let sizes = sizes_of(enqueue, run);
         let pieces = pieces(scope.index, first_slot, run.count, &sizes);
-        queue.enqueue(pieces, &run.options, work, rejected);
+        queue.enqueue(pieces, &run.options, Admission::Checked(rejected), work);
         for slots in rejected.iter_mut().skip(before) {
             slots.first -= first_slot - run.first_slot;
         }
@@ -72,7 +73,7 @@ pub(super) fn apply_run(
 }
 
 /// The run's first slot in the entry's blob, or `None` when the run does not lie within its chunk.
-pub(super) fn slot_in_entry(scope: &Scope, run: &EnqueueRun) -> Option<u32> {
+pub(crate) fn slot_in_entry(scope: &Scope, run: &EnqueueRun) -> Option<u32> {
     let end = run.first_slot.checked_add(run.count)?;
     if run.count == 0 || end > scope.slots {
         return None;
@@ -82,7 +83,7 @@ pub(super) fn slot_in_entry(scope: &Scope, run: &EnqueueRun) -> Option<u32> {
 }
 
 /// The known sizes of the run's messages, from the first on. Messages without a known size count as zero bytes.
-fn sizes_of<'a>(enqueue: &'a Enqueue, run: &EnqueueRun) -> Cow<'a, [u32]> {
+pub(crate) fn sizes_of<'a>(enqueue: &'a Enqueue, run: &EnqueueRun) -> Cow<'a, [u32]> {
     let Some(offset) = run.first_slot.checked_sub(enqueue.first_slot) else { return Cow::default() };
     let known = enqueue.sizes.get(number::index(offset)..).unwrap_or_default();
     let known = known.get(..number::index(run.count)).unwrap_or(known);
@@ -95,7 +96,7 @@ fn sizes_of<'a>(enqueue: &'a Enqueue, run: &EnqueueRun) -> Cow<'a, [u32]> {
 
 /// The run as one piece, or as two when the sizes of its last messages are not known, so that memory is never used for
 /// more sizes than were sent.
-fn pieces(index: u64, first_slot: u32, count: u32, sizes: &[u32]) -> impl Iterator<Item = Piece<'_>> {
+pub(crate) fn pieces(index: u64, first_slot: u32, count: u32, sizes: &[u32]) -> impl Iterator<Item = Piece<'_>> {
     let known = u32::try_from(sizes.len()).expect("no more sizes than messages");
     let (position, expires_at, priority) = (0, NEVER, 0);
     let piece = |first_slot, count, sizes| Piece { index, first_slot, count, sizes, position, expires_at, priority };

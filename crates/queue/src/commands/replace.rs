@@ -1,6 +1,6 @@
 //! `Replace` lets a held message refer to a new record. Other queues that have the message keep the old one.
 
-use types::QueueId;
+use types::{MessageRef, QueueId};
 
 use super::Scope;
 use crate::{Machine, Outcome, Reply};
@@ -28,10 +28,12 @@ pub(super) fn apply(
             && work.releaser.add(1).is_ok()
         {
             work.releaser.release(message.index, 1);
+            let before = message.message();
             (message.index, message.slot) = (scope.index, slot);
             let added_bytes = added_bytes.min(u32::MAX - message.size);
             message.size += added_bytes;
             state.add_unacked_bytes(added_bytes);
+            state.move_key(before, MessageRef { index: scope.index, slot });
         }
     });
     Reply::Done

@@ -18,8 +18,8 @@ impl Lanes {
     }
 
     /// Finds the messages from a position on, as many as [`PEEKED_MAX`] and `bytes_max` allow, but at least one.
-    pub(crate) fn peek(&self, from: u64, bytes_max: u64) -> Peeked {
-        let mut found: Vec<Taken> = self.descending().flat_map(|lane| lane.first(from)).collect();
+    pub(crate) fn peek<'a>(all: impl Iterator<Item = &'a Lanes>, from: u64, bytes_max: u64) -> Peeked {
+        let mut found: Vec<Taken> = all.flat_map(Lanes::descending).flat_map(|lane| lane.first(from)).collect();
         found.sort_unstable_by_key(|message| message.position);
         let mut peeked = Peeked::default();
         let mut bytes = 0;

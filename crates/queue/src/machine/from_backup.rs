@@ -5,9 +5,10 @@ use std::sync::Arc;
 use types::{MessageRef, QueueId, SeqRange, Timestamp};
 
 use crate::{
-    At, Chunk, Command, Machine, Outcome,
+    At, Chunk, Command, Finish, Machine, Outcome, TransactionId, TransactionStep,
     commands::{self, Scope},
     producers::Producers,
+    transactions::Decisions,
 };
 
 impl Machine {
@@ -20,6 +21,7 @@ impl Machine {
         self.resume_without_sessions(now, out);
         self.live.close(false, &mut out.dead);
         self.producers = Producers::default();
+        self.decisions = Decisions::default();
     }
 
     /// Does as [`Machine::leave_cluster`] within an entry, and keeps the nodes.
@@ -66,6 +68,20 @@ impl Machine {
         if let Some((attempt, queue)) = self.transit() {
             let end = Command::Move(crate::Move::End { attempt, keep: queue.is_some_and(is_here) });
             self.apply_own(self.time, &[Chunk { commands: vec![end], ..Chunk::default() }]);
+        }
+    }
+
+    /// Ends the prepared transactions, in an entry of its own. `is_committed` says whether any group of the same backup
+    /// [knows](Machine::known_commits) of a commit.
+    pub fn end_transactions(&mut self, is_committed: impl Fn(TransactionId) -> bool) {
+        let mut commands = Vec::new();
+        for prepared in self.prepared() {
+            let id = prepared.header.id;
+            let finish = Finish { id, is_commit: is_committed(id), queues: prepared.queues, budget: usize::MAX };
+            commands.push(TransactionStep::Finish(finish).into());
+        }
+        if !commands.is_empty() {
+            self.apply_own(self.time, &[Chunk { commands, ..Chunk::default() }]);
         }
     }
 

@@ -25,7 +25,7 @@ impl Machine {
         for (queue, state) in &self.queues {
             for consumer in state.consumers.iter() {
                 reissue_consumer(*queue, consumer, &mut out.deliveries);
-                out.cancelled.extend(state.displaced(*queue, consumer.key));
+                out.cancelled.extend(state.notice_for(*queue, consumer));
             }
         }
         out.dead_letters.extend(self.letters_in_flight());
@@ -41,7 +41,7 @@ impl Machine {
         for (queue, state) in &self.queues {
             for consumer in state.consumers.iter().filter(|consumer| consumer.key.session.node == node) {
                 reissue_consumer(*queue, consumer, &mut out.deliveries);
-                out.cancelled.extend(state.displaced(*queue, consumer.key));
+                out.cancelled.extend(state.notice_for(*queue, consumer));
             }
         }
     }
@@ -52,7 +52,7 @@ impl Machine {
         for slot in state.consumers.of_session(session) {
             let consumer = state.consumers.get(slot);
             reissue_consumer(queue, consumer, &mut out.deliveries);
-            out.cancelled.extend(state.displaced(queue, consumer.key));
+            out.cancelled.extend(state.notice_for(queue, consumer));
         }
     }
 

@@ -25,6 +25,7 @@ impl Machine {
                 next_index: self.next_index,
                 queues: self.queues.get(&id).map(|queue| (id, Arc::clone(queue))).into_iter().collect(),
                 streams: self.streams.only(id),
+                parts: self.parts_of(id).map(|(transaction, part)| ((id, transaction), Arc::clone(part))).collect(),
                 has_stream_format: true,
                 sources,
                 receipts,

@@ -78,6 +78,7 @@ impl Machine {
             self.deadlines.change(id, queue.registered, NEVER);
         }
         self.streams.remove(id);
+        self.parts.retain(|(queue, _), _| *queue != id);
         self.moves.forget(id);
         self.hold(inactive, out);
         Ok(())
@@ -132,9 +133,10 @@ impl Machine {
         self.ended.remove(&id);
 
         inactive.sessions_in(id).for_each(|session| self.sessions.insert(session, id));
-        let Machine { time, queues, streams, sources, receipts, .. } = inactive;
+        let Machine { time, queues, streams, sources, receipts, parts, .. } = inactive;
         self.time = self.time.max(time);
         self.streams.merge(streams);
+        self.parts.extend(parts);
         self.moves.tables.insert(id, Arc::new(Tables { sources, receipts }));
         for queue in queues.into_values() {
             out.dead_letters.extend(queue.letters.as_ref().and_then(|letters| letters.told(id, &queue.config)));

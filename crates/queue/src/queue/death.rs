@@ -14,10 +14,13 @@ pub(super) fn bury(
     work: &mut Work<'_>,
 ) {
     match config.dead_letter {
-        Some(_) => letters.get_or_insert_default().add(messages, reason, work.now),
+        Some(_) => {
+            work.releaser.depart(messages.reference());
+            letters.get_or_insert_default().add(messages, reason, work.now);
+        }
         None => {
             *work.dropped.entry((work.id, reason)).or_default() += messages.count();
-            work.releaser.release(messages.index(), messages.references());
+            work.releaser.remove(messages.reference());
         }
     }
 }
@@ -25,15 +28,18 @@ pub(super) fn bury(
 impl Queue {
     /// Lets ready messages die whose time to live is over, at most `budget` of them.
     pub(super) fn expire(&mut self, budget: &mut u64, work: &mut Work<'_>) {
-        let Queue { lanes, counters, letters, config, .. } = self;
-        while *budget > 0 {
-            let expired = lanes.take_expired(work.now, *budget, |portion| {
-                counters.expired += portion.count();
-                bury(letters, config, &portion, DeathReason::Expired, work);
-                portion.count()
-            });
-            let Some(count) = expired else { break };
-            *budget -= count;
+        let Queue { lanes, counters, letters, config, declined, .. } = self;
+        let declined = declined.iter_mut().flat_map(|declined| declined.waiting.values_mut());
+        for lanes in declined.chain([lanes]) {
+            while *budget > 0 {
+                let expired = lanes.take_expired(work.now, *budget, |portion| {
+                    counters.expired += portion.count();
+                    bury(letters, config, &portion, DeathReason::Expired, work);
+                    portion.count()
+                });
+                let Some(count) = expired else { break };
+                *budget -= count;
+            }
         }
     }
 

@@ -138,7 +138,7 @@ impl Queue {
                 self.counters.expired += 1;
                 bury(&mut self.letters, &self.config, &Portion::One(&message), DeathReason::Expired, work);
             } else {
-                self.lanes.insert(message);
+                self.make_ready(message);
             }
         }
         if self.delayed.as_ref().is_some_and(|delayed| delayed.count() == 0) {

@@ -3,7 +3,7 @@
 use types::Timestamp;
 
 use super::{Queue, Work};
-use crate::{EndReason, machine::NEVER};
+use crate::{EndReason, lanes::Lanes, machine::NEVER};
 
 impl Queue {
     /// Does what is due, as far as the budget goes, and notes when something is due next.
@@ -13,6 +13,7 @@ impl Queue {
         self.expire(budget, work);
         self.retain(budget, work);
         self.keyed_due(budget, work);
+        self.drop_old_keys(budget, work.now);
         if let Some(letters) = &mut self.letters {
             letters.due(work.now, budget);
         }
@@ -27,7 +28,8 @@ impl Queue {
     pub(crate) fn next_due(&self) -> Timestamp {
         let delayed = self.delayed.as_ref().map_or(NEVER, |delayed| delayed.next_due());
         let retries = self.letters.as_ref().map_or(NEVER, |letters| letters.next_due());
-        let expiry = self.lanes.next_expiry().min(self.retention_due());
+        let expiry = self.all_lanes().map(Lanes::next_expiry).fold(self.retention_due(), Timestamp::min);
+        let expiry = expiry.min(self.keys_due());
         let keyed = self.keyed.as_ref().map_or(NEVER, |keyed| keyed.next_due());
         self.lease_end().min(expiry).min(keyed).min(delayed).min(retries).min(self.consumers.next_timeout())
     }

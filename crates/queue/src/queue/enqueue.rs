@@ -1,7 +1,9 @@
 //! How published messages come into a queue.
 
+use types::MessageRef;
+
 use super::{Queue, Work};
-use crate::{Delay, EnqueueOptions, Overflow, QueueConfig, SlotRange, backlog::Piece, machine::NEVER};
+use crate::{EnqueueOptions, Overflow, QueueConfig, SlotRange, backlog::Piece, machine::NEVER};
 
 /// The highest priority in a queue without `max_priority`, as in RabbitMQ's quorum queues.
 const PRIORITY_MAX: u8 = 31;
@@ -19,15 +21,50 @@ impl QueueConfig {
     }
 }
 
+/// How messages get room in a queue that rejects those beyond its limit.
+pub(crate) enum Admission<'a> {
+    /// The slots of those without room are added here.
+    Checked(&'a mut Vec<SlotRange>),
+    /// Their transaction has kept room.
+    Reserved,
+}
+
 impl Queue {
-    /// Adds the messages of one run, and gives them their positions, time of expiry and priority. Adds to `rejected`
-    /// the slots of the messages for which there is no room.
+    /// Adds the messages of one run, without duplicates.
     pub(crate) fn enqueue<'p>(
         &mut self,
         pieces: impl Iterator<Item = Piece<'p>>,
         options: &EnqueueOptions,
+        mut admission: Admission<'_>,
         work: &mut Work<'_>,
-        rejected: &mut Vec<SlotRange>,
+    ) {
+        let Some(key) = options.key.filter(|_| self.config.deduplication.is_some()) else {
+            return self.add(pieces, options, &mut admission, work);
+        };
+        for message in pieces.flat_map(|piece| (0..piece.count).map(move |at| piece.part(at, 1))) {
+            if self.has_key(key, work.now) {
+                self.keys.get_or_insert_default().duplicates += 1;
+                *work.duplicates += 1;
+                work.releaser.release(message.index, 1);
+                continue;
+            }
+            let enqueued = self.counters.enqueued;
+            self.add(std::iter::once(message), options, &mut admission, work);
+            // A rejected message leaves no key, or its retry would be confirmed and dropped.
+            if self.counters.enqueued > enqueued {
+                self.add_key(key, MessageRef { index: message.index, slot: message.first_slot }, work.now);
+            }
+            self.drop_departed_keys(work);
+        }
+    }
+
+    /// Gives messages their positions, time of expiry and priority.
+    fn add<'p>(
+        &mut self,
+        pieces: impl Iterator<Item = Piece<'p>>,
+        options: &EnqueueOptions,
+        admission: &mut Admission<'_>,
+        work: &mut Work<'_>,
     ) {
         if let Some(retention) = self.config.retention() {
             return pieces.for_each(|piece| self.append_to_stream(&piece, &retention, work));
@@ -36,11 +73,7 @@ impl Queue {
         let expires_at = ttl_ms.map_or(NEVER, |ttl_ms| work.now.plus_ms(ttl_ms));
         let priority = self.config.effective_priority(options.priority);
         let pieces = pieces.map(|piece| Piece { expires_at, priority, ..piece });
-        let due = match options.delay {
-            Delay::None => work.now,
-            Delay::For(delay_ms) => work.now.plus_ms(delay_ms),
-            Delay::Until(due) => due,
-        };
+        let due = options.delay.due(work.now);
         if due > work.now {
             pieces.for_each(|piece| self.park(&piece, due, options.ttl_ms));
             return;
@@ -59,7 +92,10 @@ impl Queue {
             self.serve(work);
         }
         for piece in pieces {
-            if is_limited && self.config.overflow != Overflow::DropHead {
+            if is_limited
+                && self.config.overflow != Overflow::DropHead
+                && let Admission::Checked(rejected) = admission
+            {
                 self.admit(&piece, work, rejected);
             } else {
                 self.counters.enqueued += u64::from(piece.count);

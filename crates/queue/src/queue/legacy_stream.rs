@@ -46,6 +46,7 @@ impl Queue {
 
     /// Returns the number of messages that clients are told: the ready or retained ones, or all that a stream keeps.
     pub(crate) fn depth(&self) -> u64 {
-        self.ready() + self.retained() + self.stream.as_deref().map_or(0, Index::messages)
+        let ready: u64 = self.all_lanes().map(crate::lanes::Lanes::messages).sum();
+        ready + self.retained() + self.stream.as_deref().map_or(0, Index::messages)
     }
 }

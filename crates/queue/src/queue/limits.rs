@@ -24,7 +24,8 @@ impl Queue {
         }
         self.serve(work);
         while self.is_over() {
-            let Queue { lanes, letters, counters, config, .. } = self;
+            let Queue { lanes, declined, letters, counters, config, .. } = self;
+            let lanes = declined.as_mut().and_then(|declined| declined.first_lanes()).unwrap_or(lanes);
             let excess = config.max_length.map_or(0, |max| lanes.messages().saturating_sub(max));
             lanes.take(Side::Lowest, excess.max(1), |portion| {
                 counters.dropped += portion.count();
@@ -70,15 +71,41 @@ impl Queue {
 
     /// The length that counts against the limits: messages, and the bytes of their bodies.
     fn length(&self) -> (u64, u64) {
-        let (ready, bytes) = (self.lanes.messages(), self.lanes.bytes());
-        // What drops make into dead letters must not make for more drops.
-        if self.config.dead_letter != Some(DeadLetterStrategy::AtLeastOnce)
-            || self.config.overflow == Overflow::DropHead
-        {
-            return (ready, bytes);
+        let (mut messages, mut bytes) = (self.lanes.messages(), self.lanes.bytes());
+        for lanes in self.declined_lanes() {
+            messages += lanes.messages();
+            bytes += lanes.bytes();
         }
-        let (letters, letters_bytes) = self.dead_waiting();
-        (ready + letters, bytes + letters_bytes)
+        // Only what can be dropped may make for drops.
+        if self.config.overflow == Overflow::DropHead {
+            return (messages, bytes);
+        }
+        if let Some(prepared) = &self.prepared {
+            messages += prepared.reserved_messages;
+            bytes += prepared.reserved_bytes;
+        }
+        if self.config.dead_letter == Some(DeadLetterStrategy::AtLeastOnce) {
+            let (letters, letters_bytes) = self.dead_waiting();
+            messages += letters;
+            bytes += letters_bytes;
+        }
+        (messages, bytes)
+    }
+
+    /// Whether the messages of prepared transactions fit, without those that consumers could take at once.
+    pub(super) fn has_room_for_reserved(&self) -> bool {
+        let Some(prepared) = self.prepared.as_ref().filter(|_| self.is_over()) else { return true };
+        let mut taken = 0_u64;
+        for consumer in self.consumers.ring() {
+            taken = taken.saturating_add(consumer.capacity());
+            if taken >= prepared.reserved_messages {
+                return true;
+            }
+        }
+        let taken_bytes = prepared.reserved_bytes / prepared.reserved_messages.max(1) * taken;
+        let (length, bytes) = self.length();
+        self.config.max_length.is_none_or(|max| length - taken <= max)
+            && self.config.max_length_bytes.is_none_or(|max| bytes - taken_bytes <= max)
     }
 
     pub(crate) fn is_over(&self) -> bool {

@@ -1,7 +1,7 @@
 //! Messages whose bodies no replica has: they are withheld until a copy turns up, or an operator drops them.
 
 use super::{Queue, Work};
-use crate::{held::Taken, lanes::Portion, live::Releaser, machine::NEVER};
+use crate::{Reference, held::Taken, lanes::Portion, live::Releaser, machine::NEVER};
 
 impl Queue {
     /// Returns the log index of each withheld message and dead letter.
@@ -57,7 +57,7 @@ impl Queue {
         let mut purged = 0;
         for (due, message, is_new) in self.delayed.take().iter().flat_map(|delayed| delayed.iter()) {
             if due == NEVER && !is_new {
-                releaser.release(message.index, 1);
+                releaser.remove(Reference::of_message(&message));
                 purged += 1;
             } else {
                 self.delayed.get_or_insert_default().park(due, message, is_new);
@@ -68,11 +68,11 @@ impl Queue {
 
     /// Drops the messages of the log entries for which `is_lost` holds, except those that consumers hold. Returns their number.
     pub(crate) fn drop_lost(&mut self, is_lost: impl Fn(u64) -> bool, work: &mut Work<'_>) -> u64 {
-        let mut queued =
-            self.lanes.take_entries(&is_lost, |portion| work.releaser.release(portion.index(), portion.references()));
+        self.forget_refusals(|_| true);
+        let mut queued = self.lanes.take_entries(&is_lost, |portion| work.releaser.remove(portion.reference()));
         for (due, message, is_new) in self.delayed.take().iter().flat_map(|delayed| delayed.iter()) {
             if is_lost(message.index) {
-                work.releaser.release(message.index, 1);
+                work.releaser.remove(Reference::of_message(&message));
                 queued += 1;
             } else {
                 self.delayed.get_or_insert_default().park(due, message, is_new);

@@ -4,11 +4,11 @@ use types::{ConsumerKey, SessionId};
 
 use super::{Queue, Work};
 use crate::{
-    Delivered, Delivery, Got,
+    Delivered, Delivery, Got, Reference,
     backlog::Piece,
     consumers::{Consumer, Consumers},
     held::{HeldMessages, Taken},
-    lanes::{Portion, Side},
+    lanes::{Lanes, Portion, Side},
     live::Releaser,
     number,
 };
@@ -17,6 +17,7 @@ impl Queue {
     /// Gives ready messages to the consumers that may have them: one to each in turn, or as many as it can take to a
     /// consumer that is alone. Each consumer gets at most one delivery.
     pub(crate) fn serve(&mut self, work: &mut Work<'_>) {
+        self.serve_declined(work);
         let Work { id, now, deliveries, releaser, .. } = work;
         let mut served = Vec::new();
         while self.ready() > 0
@@ -59,7 +60,7 @@ impl Queue {
         self.touch(work.now);
         self.polled_at = work.now;
         let message = self.take_one()?;
-        let remaining = self.ready();
+        let remaining = self.all_lanes().map(Lanes::messages).sum();
         let key = ConsumerKey { session, number: ConsumerKey::GET };
         let slot = self.consumers.find(&key).unwrap_or_else(|| self.consumers.insert_next(Consumer::getter(session)));
         let held = &mut self.consumers.get_mut(slot).held;
@@ -68,7 +69,7 @@ impl Queue {
         self.counters.delivered += 1;
         if no_ack {
             held.skip(1);
-            work.releaser.release(message.index, 1);
+            work.releaser.remove(Reference::of_message(&message));
             self.counters.settled += 1;
         } else {
             held.push(message);
@@ -80,14 +81,15 @@ impl Queue {
     }
 
     fn take_one(&mut self) -> Option<Taken> {
-        self.lanes.take(Side::Highest, 1, |portion| match portion {
+        let lanes = self.declined.as_mut().and_then(|declined| declined.first_lanes()).unwrap_or(&mut self.lanes);
+        lanes.take(Side::Highest, 1, |portion| match portion {
             Portion::Piece(piece) => Taken::of_piece(piece, 0),
             Portion::One(message) => *message,
         })
     }
 
     /// Gives up to `most` messages to one consumer.
-    fn give(&mut self, slot: u32, most: u64, messages: &mut Vec<Delivered>, releaser: &mut Releaser<'_>) {
+    pub(super) fn give(&mut self, slot: u32, most: u64, messages: &mut Vec<Delivered>, releaser: &mut Releaser<'_>) {
         let mut gift = Gift::new(&mut self.consumers, slot, messages, releaser);
         let mut left = most;
         while left > 0 {
@@ -136,7 +138,7 @@ impl<'a, 'b> Gift<'a, 'b> {
         self.messages.push(message.delivered());
         if self.no_ack {
             self.held.skip(1);
-            self.releaser.release(message.index, 1);
+            self.releaser.remove(Reference::of_message(message));
         } else {
             self.held.push(*message);
         }
@@ -152,7 +154,7 @@ impl<'a, 'b> Gift<'a, 'b> {
         if self.no_ack {
             self.messages.extend(fresh.map(|message| message.delivered()));
             self.held.skip(u64::from(piece.count));
-            self.releaser.release(piece.index, piece.count);
+            self.releaser.remove(Reference::of_piece(piece));
         } else {
             self.held.reserve(number::index(piece.count));
             for message in fresh {

@@ -1,11 +1,13 @@
 //! A queue's settings as numbers in a snapshot. An optional setting is two numbers: 1 or 0, and the value.
 
 use super::values::{Parsed, Values};
-use crate::{DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, RetryKind};
+use crate::{DeadLetterStrategy, Deduplication, DelayedRetry, Overflow, QueueConfig, RetryKind};
 
 const FLAG_SINGLE_ACTIVE_CONSUMER: u64 = 1;
 const FLAG_AUTO_DELETE: u64 = 2;
 const FLAG_PRIORITY_BY_POLICY: u64 = 4;
+/// The size and the time of the window follow the other settings. There is no size if keys last as long as their messages.
+const FLAG_DEDUPLICATION: u64 = 8;
 
 /// Writes the settings as numbers.
 pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
@@ -29,11 +31,12 @@ pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
         (config.single_active_consumer, FLAG_SINGLE_ACTIVE_CONSUMER),
         (config.auto_delete, FLAG_AUTO_DELETE),
         (config.is_priority_by_policy, FLAG_PRIORITY_BY_POLICY),
+        (config.deduplication.is_some(), FLAG_DEDUPLICATION),
     ];
     let flags = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).sum();
     let retry = config.delayed_retry.unwrap_or_default();
     let mut values = vec![flags, overflow, dead_letter, retry_kind, retry.min_ms];
-    let options = [
+    let mut options = vec![
         retry.max_ms,
         config.message_ttl_ms,
         config.expires_ms,
@@ -42,6 +45,11 @@ pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
         config.max_priority.map(u64::from),
         config.delivery_limit.map(u64::from),
     ];
+    match config.deduplication {
+        Some(Deduplication::WhileQueued) => options.extend([None, None]),
+        Some(Deduplication::Window { keys_max, ttl_ms }) => options.extend([Some(keys_max), ttl_ms]),
+        None => {}
+    }
     values.extend(options.into_iter().flat_map(|option| option.map_or([0, 0], |value| [1, value])));
     values
 }
@@ -49,7 +57,7 @@ pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
 /// Reads settings that [`to_values`] has written.
 pub(super) fn from_values(values: &mut Values<'_>) -> Parsed<QueueConfig> {
     let flags = values.value()?;
-    if flags > FLAG_SINGLE_ACTIVE_CONSUMER | FLAG_AUTO_DELETE | FLAG_PRIORITY_BY_POLICY {
+    if flags > FLAG_SINGLE_ACTIVE_CONSUMER | FLAG_AUTO_DELETE | FLAG_PRIORITY_BY_POLICY | FLAG_DEDUPLICATION {
         return Err("settings with an unknown flag");
     }
     let overflow = match values.value()? {
@@ -85,6 +93,11 @@ pub(super) fn from_values(values: &mut Values<'_>) -> Parsed<QueueConfig> {
         auto_delete: flags & FLAG_AUTO_DELETE != 0,
         delivery_limit: narrow(values.option()?)?,
         delayed_retry: retry_kind.map(|kind| DelayedRetry { kind, min_ms, max_ms }),
+        deduplication: if flags & FLAG_DEDUPLICATION == 0 {
+            None
+        } else {
+            Some(Deduplication::new(values.option()?, values.option()?))
+        },
     })
 }
 

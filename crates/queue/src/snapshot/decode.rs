@@ -4,19 +4,20 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use types::{ConsumerKey, NodeId, QueueId, SessionId, Timestamp};
+use types::{ConsumerKey, NodeId, QueueId, Timestamp};
 
 use super::{
-    FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, RestoreError, TAG_CLIENT, TAG_CONFIG, TAG_CONSUMER,
-    TAG_ENDED, TAG_HELD, TAG_LEASES, TAG_LETTER, TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_MOVES, TAG_OFFERED, TAG_OFFERS,
-    TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RECEIPT, TAG_RETRY, TAG_RUN, TAG_SOURCE, TAG_TABLES,
-    TAG_TENANT_RECEIPT, TAG_USER_CLIENT, TAG_WITHHELD, VERSION, VERSION_BEFORE_STREAM_FORMAT, VERSION_MIN, config,
-    keyed, legacy_runs, letters, moves, receipts,
+    FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, FLAG_TAKEN_OVER, FLAG_TIMED_OUT, RestoreError, TAG_CLIENT,
+    TAG_COMMITS, TAG_CONFIG, TAG_CONSUMER, TAG_DECLINED, TAG_ENDED, TAG_HELD, TAG_KEY, TAG_KEYS, TAG_LEASES,
+    TAG_LETTER, TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_MOVES, TAG_OFFERED, TAG_OFFERS, TAG_PARKED, TAG_PART, TAG_PIECE,
+    TAG_PLACE, TAG_QUEUE, TAG_RECEIPT, TAG_REFUSAL, TAG_RETRY, TAG_RUN, TAG_SOURCE, TAG_TABLES, TAG_TENANT_RECEIPT,
+    TAG_USER_CLIENT, TAG_WITHHELD, VERSION, VERSION_BEFORE_STREAM_FORMAT, VERSION_MIN, config, declined, deduplication,
+    keyed, legacy_runs, letters, moves, receipts, transactions,
     values::{COUNTER_MAX, Parsed, Values},
     varint,
 };
 use crate::{
-    ConsumerOptions, Machine, QueueConfig,
+    CancelReason, ConsumerOptions, Machine, QueueConfig,
     backlog::{Piece, SIZE_MAX, Sizes},
     consumers::Consumer,
     held::{HeldMessages, Taken},
@@ -108,7 +109,15 @@ fn read_header(version: u64, mut header: Values<'_>) -> Parsed<(Reader, Counts)>
     let stream_segments = if machine.has_stream_format { header.value()? } else { 0 };
     header.end()?;
     Ok((
-        Reader { version, machine, queue: None, consumer: None, may_have_moves: false, inactive: Vec::new() },
+        Reader {
+            version,
+            machine,
+            queue: None,
+            consumer: None,
+            may_have_moves: false,
+            inactive: Vec::new(),
+            batches: BTreeMap::new(),
+        },
         Counts { queues, segments, stream_segments },
     ))
 }
@@ -122,6 +131,7 @@ struct Reader {
     may_have_moves: bool,
     /// The segments of a queue that moves.
     inactive: Vec<Bytes>,
+    batches: transactions::Batches,
 }
 
 /// A queue whose items are being read.
@@ -188,6 +198,18 @@ impl Reader {
                     let partial = self.queue.as_mut().ok_or("keyed state without a queue")?;
                     keyed::read(tag, &mut values, &mut partial.queue, &mut self.machine)?;
                 }
+                TAG_PART..=TAG_COMMITS => {
+                    self.end_queue()?;
+                    transactions::read(tag, &mut values, &mut self.machine, &mut self.batches)?;
+                }
+                TAG_KEYS | TAG_KEY => {
+                    let partial = self.queue.as_mut().ok_or("deduplication keys without a queue")?;
+                    deduplication::read(tag, &mut values, &mut partial.queue)?;
+                }
+                TAG_REFUSAL..=TAG_DECLINED => {
+                    let partial = self.queue.as_mut().ok_or("messages without a queue")?;
+                    declined::read(tag, &mut values, &mut partial.queue, &mut self.machine)?;
+                }
                 TAG_LETTERS => self.letters(&mut values)?,
                 TAG_LETTER => self.letter(&mut values)?,
                 TAG_RETRY => self.retry(&mut values)?,
@@ -202,7 +224,7 @@ impl Reader {
     fn queue(&mut self, values: &mut Values<'_>) -> Parsed<()> {
         self.end_queue()?;
         let id = QueueId(values.value()?);
-        if self.machine.queues.last_key_value().is_some_and(|(last, _)| *last >= id) {
+        if self.machine.queues.last_key_value().is_some_and(|(last, _)| *last >= id) || !self.machine.parts.is_empty() {
             return Err("queues are out of order");
         }
         let mut queue = Queue::new(QueueConfig::default(), Timestamp(0));
@@ -363,8 +385,7 @@ impl Reader {
         self.end_consumer()?;
         let partial = self.queue.as_mut().ok_or("a consumer without a queue")?;
         let ring_place = values.value()?;
-        let session = SessionId { node: NodeId(values.value()?), serial: values.value()? };
-        let key = ConsumerKey { session, number: values.small()? };
+        let key = values.consumer()?;
         let flags = values.value()?;
         let mut options = ConsumerOptions {
             no_ack: flags & FLAG_NO_ACK != 0,
@@ -381,11 +402,16 @@ impl Reader {
             options.priority = varint::unzigzag(values.value()?);
             options.timeout_ms = values.option()?;
         }
-        if next_seq == 0 || flags > FLAG_ATTACHED | FLAG_NO_ACK | FLAG_EXCLUSIVE | FLAG_ACTIVE {
+        if next_seq == 0 || flags > FLAG_ATTACHED | FLAG_NO_ACK | FLAG_EXCLUSIVE | FLAG_ACTIVE | FLAG_TAKEN_OVER {
             return Err("a consumer has a value out of its range");
         }
         let mut consumer = Consumer::attached(key, options);
         (consumer.attached, consumer.credit, consumer.order) = (flags & FLAG_ATTACHED != 0, credit, order);
+        if flags & FLAG_TIMED_OUT != 0 {
+            consumer.notice = Some(CancelReason::Timeout { after_ms: options.timeout_ms.unwrap_or_default() });
+        } else if flags & FLAG_TAKEN_OVER != 0 {
+            consumer.notice = Some(CancelReason::TakenOver);
+        }
         // Until all are there.
         consumer.halted = true;
         if flags & FLAG_ACTIVE != 0 && partial.active.replace(key).is_some() {
@@ -441,6 +467,9 @@ impl Reader {
             let first = partial.queue.next_position - partial.queue.lanes.backlog_messages();
             partial.queue.lanes.shift_backlogs(first);
         }
+        if partial.queue.keys.as_mut().is_some_and(|keys| !keys.restore_index()) {
+            return Err("a deduplication key is there twice");
+        }
         restore_consumers(&mut partial)?;
         self.machine.restore_queue(partial.id, partial.queue);
         Ok(())
@@ -474,7 +503,7 @@ fn restore_consumers(partial: &mut PartialQueue) -> Parsed<()> {
     Ok(())
 }
 
-fn message(values: &mut Values<'_>, version: u64) -> Parsed<Taken> {
+pub(super) fn message(values: &mut Values<'_>, version: u64) -> Parsed<Taken> {
     let (position, index) = (values.counter()?, values.value()?);
     let (slot, size, count_and_flag) = (values.small()?, values.small()?, values.value()?);
     let delivery_count = u32::try_from(count_and_flag / 2).map_err(|_| "a delivery count is too large")?;

@@ -6,14 +6,14 @@ use bytes::Bytes;
 use types::{ConsumerKey, MessageRef, QueueId, Timestamp};
 
 use super::{
-    FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, TAG_CONFIG, TAG_CONSUMER, TAG_ENDED, TAG_HELD, TAG_LETTER,
-    TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RECEIPT, TAG_RETRY, TAG_RUN,
-    TAG_SOURCE, TAG_TENANT_RECEIPT, TAG_WITHHELD, VERSION, VERSION_BEFORE_STREAM_FORMAT, config, legacy_runs, letters,
-    moves, receipts, varint,
+    FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, FLAG_TAKEN_OVER, FLAG_TIMED_OUT, TAG_CONFIG, TAG_CONSUMER,
+    TAG_ENDED, TAG_HELD, TAG_LETTER, TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_PARKED, TAG_PIECE, TAG_PLACE, TAG_QUEUE,
+    TAG_RECEIPT, TAG_RETRY, TAG_RUN, TAG_SOURCE, TAG_TENANT_RECEIPT, TAG_WITHHELD, VERSION,
+    VERSION_BEFORE_STREAM_FORMAT, config, legacy_runs, letters, moves, receipts, varint,
 };
 use crate::{
-    Machine, QueueConfig, consumers::Consumer, held::Taken, letters::Letter, number, queue::Queue, receipts::Receipts,
-    sources::Sources,
+    CancelReason, Machine, QueueConfig, consumers::Consumer, held::Taken, letters::Letter, number, queue::Queue,
+    receipts::Receipts, sources::Sources,
 };
 
 /// The size at which a segment is ended. Large enough that a hundred thousand idle queues are a few dozen values in the
@@ -41,6 +41,7 @@ pub(crate) fn relocated(machine: &Machine, relocate: Relocate<'_>) -> Vec<(u64, 
     for (id, queue) in &machine.queues {
         write_queue(&mut segments, *id, queue);
     }
+    super::transactions::write(&mut segments, machine);
     segments.end();
     let streams = machine.streams.snapshot();
     let header = header(machine, number::count(segments.done.len()) + 1, number::count(streams.len()));
@@ -75,8 +76,34 @@ impl Segments<'_> {
         self.current.extend_from_slice(bytes);
     }
 
+    /// Returns the reference that is written for the first record of a run.
+    pub(super) fn relocated(&self, first: MessageRef, count: u32) -> MessageRef {
+        (self.relocate)(first, count)
+    }
+
+    /// Adds a number of exactly eight bytes to the last item.
+    pub(super) fn word(&mut self, word: u64) {
+        self.current.extend_from_slice(&word.to_le_bytes());
+    }
+
+    /// Adds a consumer's session and number to the last item.
+    pub(super) fn consumer(&mut self, key: ConsumerKey) {
+        self.values(&[key.session.node.0, key.session.serial, key.number.into()]);
+    }
+
+    /// Adds a count and that many things to the last item.
+    pub(super) fn list<L: IntoIterator<IntoIter: ExactSizeIterator>>(
+        &mut self,
+        list: L,
+        write: impl Fn(&mut Self, L::Item),
+    ) {
+        let list = list.into_iter();
+        self.values(&[number::count(list.len())]);
+        list.for_each(|one| write(self, one));
+    }
+
     /// Adds a message to the last item.
-    fn message(&mut self, message: &Taken) {
+    pub(super) fn message(&mut self, message: &Taken) {
         let MessageRef { index, slot } = (self.relocate)(MessageRef { index: message.index, slot: message.slot }, 1);
         self.values(&message_values(&Taken { index, slot, ..*message }));
     }
@@ -180,6 +207,8 @@ fn write_queue(segments: &mut Segments<'_>, id: QueueId, queue: &Queue) {
         }
     }
     super::keyed::write(segments, queue);
+    super::deduplication::write(segments, queue);
+    super::declined::write(segments, queue);
     let ring: BTreeMap<ConsumerKey, u64> = queue.consumers.ring().map(|consumer| consumer.key).zip(1..).collect();
     for consumer in queue.consumers.iter() {
         let is_active = queue.consumers.active() == Some(consumer.key);
@@ -231,6 +260,8 @@ fn write_consumer(segments: &mut Segments<'_>, consumer: &Consumer, ring_place: 
         (options.no_ack, FLAG_NO_ACK),
         (options.exclusive, FLAG_EXCLUSIVE),
         (is_active, FLAG_ACTIVE),
+        (matches!(consumer.notice, Some(CancelReason::Timeout { .. })), FLAG_TIMED_OUT),
+        (consumer.notice == Some(CancelReason::TakenOver), FLAG_TAKEN_OVER),
     ];
     let [has_timeout, timeout_ms] = options.timeout_ms.map_or([0, 0], |ms| [1, ms]);
     let flags = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).sum();

@@ -1,6 +1,6 @@
 //! Reads a segment value by value, and checks that each is within its range.
 
-use types::Timestamp;
+use types::{ConsumerKey, NodeId, SessionId, Timestamp};
 
 use super::varint;
 
@@ -57,6 +57,28 @@ impl Values<'_> {
     pub(super) fn bytes(&mut self) -> Parsed<&[u8]> {
         let len = usize::try_from(self.value()?).unwrap_or(usize::MAX);
         self.0.split_off(..len).ok_or("bytes are cut short")
+    }
+
+    /// Reads a number of exactly eight bytes.
+    pub(super) fn word(&mut self) -> Parsed<u64> {
+        let (word, rest) = self.0.split_first_chunk().ok_or("a number is cut short")?;
+        self.0 = rest;
+        Ok(u64::from_le_bytes(*word))
+    }
+
+    /// Reads a consumer's session and number.
+    pub(super) fn consumer(&mut self) -> Parsed<ConsumerKey> {
+        let session = SessionId { node: NodeId(self.value()?), serial: self.value()? };
+        Ok(ConsumerKey { session, number: self.small()? })
+    }
+
+    /// Reads a count and that many items.
+    pub(super) fn list<T>(&mut self, read: impl Fn(&mut Self) -> Parsed<T>) -> Parsed<Vec<T>> {
+        let mut items = Vec::new();
+        for _ in 0..self.value()? {
+            items.push(read(self)?);
+        }
+        Ok(items)
     }
 
     /// Checks that no bytes are left.

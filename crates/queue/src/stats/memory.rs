@@ -2,7 +2,7 @@
 
 use types::QueueId;
 
-use crate::{Machine, consumers::Consumer, number, queue::Queue};
+use crate::{Machine, consumers::Consumer, lanes::Lanes, number, queue::Queue};
 
 /// Most parts of one collection that are measured. The machine is locked meanwhile.
 const MEASURED_MAX: usize = 64;
@@ -18,13 +18,18 @@ impl Machine {
             return Some(number::count(stream.allocated()));
         }
         let queue = self.queues.get(&queue)?;
-        let ready: usize = queue.lanes.descending().map(|lane| lane.backlog.allocated() + lane.loose.allocated()).sum();
+        let ready: usize = queue
+            .all_lanes()
+            .flat_map(Lanes::descending)
+            .map(|lane| lane.backlog.allocated() + lane.loose.allocated())
+            .sum();
         let consumers = sum(queue.consumers.iter(), |consumer| size_of::<Consumer>() + consumer.held.allocated());
         let stream = queue.stream.as_ref().map_or(0, |stream| stream.allocated());
         let delayed = queue.delayed.as_ref().map_or(0, |delayed| delayed.allocated());
         let letters = queue.letters.as_ref().map_or(0, |letters| letters.allocated());
         let keyed = queue.keyed.as_ref().map_or(0, |keyed| keyed.retention.allocated() + keyed.clients.weight());
-        Some(number::count(Self::EMPTY_QUEUE_BYTES + ready + consumers + stream + delayed + letters + keyed))
+        let keys = queue.keys.as_ref().map_or(0, |keys| keys.allocated());
+        Some(number::count(Self::EMPTY_QUEUE_BYTES + ready + consumers + stream + delayed + letters + keyed + keys))
     }
 }
 

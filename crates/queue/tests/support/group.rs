@@ -136,6 +136,7 @@ impl Group {
 pub fn chunk(session: SessionId, commands: Vec<Command>) -> Chunk {
     let slots = |command: &Command| match command {
         Command::Enqueue(enqueue) => enqueue.first_slot + enqueue.sizes.len() as u32,
+        Command::Transaction(step) => step.changes().map_or(0, |changes| changes.enqueue.sizes.len() as u32),
         _ => 0,
     };
     let slots = commands.iter().map(slots).max().unwrap_or(0);

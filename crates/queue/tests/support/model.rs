@@ -805,6 +805,9 @@ impl Model {
             | Command::NodeLoss => {
                 unreachable!("tests/lost.rs tests these")
             }
+            Command::Transaction(_) | Command::Decline { .. } | Command::Evict { .. } => {
+                unreachable!("tests/moves/ tests these")
+            }
             Command::Locate { .. } | Command::EnqueueOnce(..) => unreachable!("tests/receipts.rs tests these"),
             Command::CloseSession => {
                 self.close(|session| session == chunk.session, effects);

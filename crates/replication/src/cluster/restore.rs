@@ -3,7 +3,7 @@
 mod contents;
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     io::Read,
     sync::{Arc, mpsc},
 };
@@ -82,17 +82,19 @@ pub fn into_store(
         metadata.apply(&Command::adopt_format_4(), now);
     }
     install(store, (GroupId::META, node), 0, proto::metadata::encode_snapshot(&metadata), Vec::new())?;
-    let (mut batch, mut bytes) = (Vec::new(), 0);
+    let (mut batch, mut bytes) = (BTreeMap::<GroupId, Vec<_>>::new(), 0);
     contents.read_shards(now, &mut |group, part| {
         if let Part::Blob { index, blob, .. } = &part {
             bytes += blob.as_bytes().len();
-            batch.push((*index, blob.as_bytes().clone()));
+            batch.entry(group).or_default().push((*index, blob.as_bytes().clone()));
             if bytes < BATCH_BYTES {
                 return Ok(());
             }
         }
         wait(|done| store.barrier(done)).map_err(RecoverError::from)?;
-        store.put_blobs(group, std::mem::take(&mut batch));
+        for (group, blobs) in std::mem::take(&mut batch) {
+            store.put_blobs(group, blobs);
+        }
         bytes = 0;
         if let Part::State(queues) = part {
             install(store, (group, node), queues.next_index() - 1, queues.snapshot(), queues.live_indexes())?;

@@ -256,6 +256,7 @@ impl Inner {
         let kind = || TaskKind::Critical(shutdown.clone());
         telemetry::task::spawn(kind(), "router", until(Arc::clone(&self.router).run(), shutdown.clone()));
         telemetry::task::spawn(kind(), "scrubber", until(Arc::clone(self).scrub(), shutdown.clone()));
+        telemetry::task::spawn(kind(), "resolver", until(Arc::clone(self).resolve_transactions(), shutdown.clone()));
         telemetry::task::spawn(kind(), "mover of queues", until(Arc::clone(self).move_queues(), shutdown.clone()));
         telemetry::task::spawn(
             kind(),

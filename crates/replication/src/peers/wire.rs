@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use proto::{DecodeError, generated::peer as p};
-use queue::{CancelReason, Cancelled, Got, Refusal, Reply, SlotRange};
+use queue::{CancelReason, Cancelled, Got, Refusal, Reply, RollbackCause, SlotRange};
 use types::{ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SeqRange, SessionId, ShortStr};
 
 use crate::{
@@ -240,6 +240,12 @@ fn answer(answer: Answer) -> p::Answer {
             W::Positions(p::Positions { runs: runs.iter().flat_map(|run| [run.first, run.last]).collect() })
         }
         Answer::Reply(Reply::Staged(MessageRef { index, slot })) => W::Staged(p::Staged { index, slot }),
+        Answer::Reply(Reply::RolledBack { queue, cause }) => match cause {
+            RollbackCause::Missing => W::MissingQueue(queue.0),
+            RollbackCause::Full => W::FullQueue(queue.0),
+            RollbackCause::NotHeld => W::NotHeldInQueue(queue.0),
+        },
+        Answer::Reply(Reply::Unfinished) => W::Unfinished(p::Nothing {}),
         Answer::Reply(Reply::Refused(refusal)) => W::Refused(refusal_code(refusal)),
     };
     p::Answer { answer: Some(answer) }
@@ -292,6 +298,10 @@ fn answer_from(answer: p::Answer) -> Result<Answer, DecodeError> {
             Reply::Positions(runs.iter().map(|&[first, last]| SeqRange { first, last }).collect())
         }
         W::Staged(p::Staged { index, slot }) => Reply::Staged(MessageRef { index, slot }),
+        W::MissingQueue(queue) => Reply::RolledBack { queue: QueueId(queue), cause: RollbackCause::Missing },
+        W::FullQueue(queue) => Reply::RolledBack { queue: QueueId(queue), cause: RollbackCause::Full },
+        W::NotHeldInQueue(queue) => Reply::RolledBack { queue: QueueId(queue), cause: RollbackCause::NotHeld },
+        W::Unfinished(_) => Reply::Unfinished,
         W::Refused(code) => Reply::Refused(refusal_from(code).ok_or(unknown)?),
     }))
 }
@@ -318,6 +328,8 @@ fn refusal_code(refusal: Refusal) -> u32 {
         Refusal::Superseded => 9,
         Refusal::TimesDiffer => 10,
         Refusal::NoSuchConsumer => 11,
+        Refusal::Aborted => 12,
+        Refusal::SeveralGroups => 13,
     }
 }
 
@@ -334,6 +346,8 @@ fn refusal_from(code: u32) -> Option<Refusal> {
         9 => Refusal::Superseded,
         10 => Refusal::TimesDiffer,
         11 => Refusal::NoSuchConsumer,
+        12 => Refusal::Aborted,
+        13 => Refusal::SeveralGroups,
         _ => return None,
     })
 }

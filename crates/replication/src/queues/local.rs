@@ -154,7 +154,10 @@ impl LocalGroup {
         let mut machine = self.machine.lock();
         machine.apply_entry(At { index, proposed_at }, &chunks, &mut outcome);
         replies.record_and_fill(&chunks, &mut outcome.replies);
-        self.timeouts.lock().record(&outcome.cancelled);
+        if !machine.has_format_4() {
+            self.timeouts.lock().record(&outcome.cancelled);
+        }
+        crate::metrics::duplicates(outcome.duplicates);
         self.ledger.applied(index, blob.slot_count(), &blob);
         self.effects.push(Effect::Outcome(outcome));
     }

@@ -70,12 +70,12 @@ impl Reconcile {
         queues: &queue::Machine,
     ) -> Round {
         let mut round = Round::default();
+        if meta.has_format_4() && !queues.has_format_4() {
+            round.commands.push(Command::AdoptFormat4);
+        }
         if group.local_node().is_none() {
             if meta.has_stream_format() && !queues.has_stream_format() {
                 round.commands.push(Command::AdoptStreamFormat);
-            }
-            if meta.has_format_4() && !queues.has_format_4() {
-                round.commands.push(Command::AdoptFormat4);
             }
             // With older metadata, a queue that has arrived would be deleted, and one that has left created.
             if meta.moves().epoch(group) >= queues.epoch()

@@ -88,7 +88,7 @@ impl Window {
     }
 }
 
-/// Returns whether a chunk has only publishes, purges, deletions, and the settlements and credit that are sent with them.
+/// Returns whether a chunk has only publishes, commits, purges, deletions, and the settlements and credit that are sent with them.
 /// Sessions recover the other replies themselves, and some of those refer to message bodies that may be deleted by now.
 fn is_cacheable(chunk: &Chunk) -> bool {
     chunk.commands.iter().all(|command| {
@@ -101,6 +101,8 @@ fn is_cacheable(chunk: &Chunk) -> bool {
                 | Command::Settle { .. }
                 | Command::Return { .. }
                 | Command::Discard { .. }
+                | Command::Decline { .. }
+                | Command::Transaction(_)
                 | Command::Credit { .. }
                 | Command::Reserve { .. }
                 | Command::Recall { .. }

@@ -1,7 +1,7 @@
 //! Translates the settings of a queue from the terms of the metadata to those of the queue machine. Nothing else does
 //! that.
 
-use queue::{Command, DeadLetterStrategy, DelayedRetry, Overflow, QueueConfig, Retention, RetryKind};
+use queue::{Command, DeadLetterStrategy, Deduplication, DelayedRetry, Overflow, QueueConfig, Retention, RetryKind};
 use types::{GroupId, QueueId, Timestamp};
 
 /// Returns the command that creates a queue or a stream in its group, in the cluster's data format.
@@ -80,7 +80,9 @@ pub fn queue_config(machine: &metadata::Machine, queue: QueueId) -> QueueConfig 
         metadata::DeadLetterStrategy::AtMostOnce => DeadLetterStrategy::AtMostOnce,
         metadata::DeadLetterStrategy::AtLeastOnce => DeadLetterStrategy::AtLeastOnce,
     };
+    let deduplication = settings.deduplication.filter(|_| machine.has_format_4());
     QueueConfig {
+        deduplication: deduplication.map(|wanted| Deduplication::new(wanted.keys_max, wanted.ttl_ms)),
         message_ttl_ms: settings.message_ttl_ms,
         expires_ms: settings.expires_ms,
         max_length: settings.max_length,

@@ -126,6 +126,7 @@ impl ShardMachine {
                 Command::Enqueue(enqueue) | Command::EnqueueOnce(enqueue, _) => {
                     enqueue.runs.iter().for_each(|run| drop(self.awaited.remove(&run.queue)))
                 }
+                Command::Transaction(step) => step.queues().for_each(|queue| drop(self.awaited.remove(&queue))),
                 Command::Stream(stream::Command::Append(append)) => drop(self.awaited.remove(&append.stream)),
                 Command::Stream(
                     stream::Command::Subscribe { stream, .. } | stream::Command::Release { stream, .. },
@@ -236,7 +237,9 @@ impl Machine for ShardMachine {
         let mut outcome = Outcome::default();
         self.queues.apply_entry(At { index: at.index, proposed_at }, &chunks, &mut outcome);
         self.replies.record_and_fill(&chunks, &mut outcome.replies);
-        self.timeouts.record(&outcome.cancelled);
+        if !self.queues.has_format_4() {
+            self.timeouts.record(&outcome.cancelled);
+        }
         self.disconnected.applied(&chunks, &self.queues);
         if !self.awaited.is_empty() || !self.watched.is_empty() {
             self.wake_readers(&chunks);
@@ -254,6 +257,7 @@ impl Machine for ShardMachine {
         metrics::applied(slots);
         self.messages += u64::from(slots);
         if at.leading {
+            metrics::duplicates(outcome.duplicates);
             for chunk in &chunks {
                 if let Some(Command::Move(Move::Reissue { queue })) = chunk.commands.first() {
                     self.effects.push(Effect::Resume(chunk.session, *queue));

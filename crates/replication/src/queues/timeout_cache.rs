@@ -1,6 +1,6 @@
 //! Keeps recent consumer timeouts, so that their notices can be sent again (ADR 0014).
 //!
-//! A queue forgets a consumer when it times out. If the notice is then lost with a leader or a link, the client waits for
+//! Before data format 4 a queue forgets a consumer when it times out. If the notice is then lost with a leader or a link, the client waits for
 //! deliveries that never come. Every replica has its own cache, which is not part of the replicated state. Sessions
 //! ignore a notice that they have seen, because they never reuse a consumer's number.
 //!

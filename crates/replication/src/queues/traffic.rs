@@ -21,6 +21,10 @@ impl Traffic {
                 let has_stream = enqueue.runs.iter().any(|run| machine.stream_retention(run.queue).is_some());
                 if has_stream { Traffic::Streams } else { Traffic::Queues }
             }
+            Command::Transaction(step) => {
+                let has_stream = step.queues().any(|queue| machine.stream_retention(queue).is_some());
+                if has_stream { Traffic::Streams } else { Traffic::Queues }
+            }
             Command::Stream(stream::Command::Append(_)) => Traffic::Streams,
             Command::Settle { .. } | Command::Credit { .. } | Command::Reserve { .. } => Traffic::Queues,
             _ => Traffic::Other,

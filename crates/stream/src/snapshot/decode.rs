@@ -115,7 +115,7 @@ fn read_run(reader: &mut Reader<'_>, stream: &Stream, now: Timestamp) -> Parsed<
     let (offset, index, time) = before.map_or((0, 0, 0), |run| (run.end(), run.index, run.time.0));
     let run = Run {
         offset: offset + reader.counter()?,
-        index: index.saturating_add(reader.number()?),
+        index: index.wrapping_add(reader.number()?),
         time: Timestamp(time.saturating_add(reader.number()?)),
         first_slot: reader.small()?,
         count: reader.small()?,

@@ -37,7 +37,7 @@ fn write_messages(writer: &mut Writer, id: QueueId, stream: &Stream) {
     writer.numbers(&[consumers.last_epoch, u64::from(consumers.is_exclusive)]);
     let (mut offset, mut index, mut time) = (0, 0, 0);
     for run in stream.index.runs() {
-        writer.item(TAG_RUN).numbers(&[run.offset - offset, run.index - index, run.time.0 - time]);
+        writer.item(TAG_RUN).numbers(&[run.offset - offset, run.index.wrapping_sub(index), run.time.0 - time]);
         writer.numbers(&[u64::from(run.first_slot), u64::from(run.count), run.bytes, u64::from(run.begins_segment)]);
         (offset, index, time) = (run.end(), run.index, run.time.0);
     }

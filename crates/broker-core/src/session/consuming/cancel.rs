@@ -54,10 +54,14 @@ impl Consuming {
     ) {
         let Some(consumer) = self.consumers.get(number) else { return };
         let (tag, was_active, held) = (consumer.tag.clone(), consumer.is_active, consumer.unacked.get());
+        let (queue, group) = (consumer.queue, consumer.group);
         match reason {
             CancelReason::SessionLost { .. } | CancelReason::TakenOver | CancelReason::QueueGone => {
                 self.end_consumer(cx, endpoint, number);
                 if was_active && endpoint.takes_deliveries() {
+                    if group.local_node().is_some_and(|node| !cx.shared.client.services.groups().is_node_up(node)) {
+                        cx.protocol.queue_lost(endpoint.number);
+                    }
                     if is_deleting {
                         self.cancels_due.push(tag);
                     } else {
@@ -70,6 +74,8 @@ impl Consuming {
                 // What the client held is back in the queue. What it still says of it comes too late.
                 self.unacked = self.unacked.saturating_sub(held);
                 self.consumers.note_timed_out(number);
+                // The queue repeats the notice after each failover until then.
+                endpoint.chunk(cx.shared, group).push(Command::Detach { queue, number });
                 if endpoint.takes_deliveries() {
                     cx.protocol.consumer_timed_out(endpoint.number, &tag, after_ms);
                 }

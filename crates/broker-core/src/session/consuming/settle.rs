@@ -1,13 +1,13 @@
 //! Settles deliveries that the client is done with, gathered per consumer.
 
-use types::ConsumerKey;
+use types::{ConsumerKey, GroupId};
 
 use super::{
     super::{
         Protocol, Response,
         endpoint::Endpoint,
         request::{Disposition, RequestKind, Settled},
-        shared::Context,
+        shared::{Context, Shared},
     },
     Consuming,
 };
@@ -23,40 +23,72 @@ impl Consuming {
         deliveries: &[Settled],
     ) {
         for settled in deliveries {
-            if self.consumers.has_timed_out(settled.consumer) {
-                continue;
-            }
-            let count = settled.range.count();
-            cx.shared.client.tally.settled += count;
-            if disposition == Disposition::Ack {
-                cx.shared.client.tally.with_queue(endpoint.number, settled.queue).add(Count::Ack, count);
-            }
-            if settled.consumer != ConsumerKey::GET {
-                self.unacked = self.unacked.saturating_sub(count);
-                if let Some(consumer) = self.consumers.get_mut(settled.consumer) {
-                    consumer.unacked.remove(count);
-                    let (is_reader, has_waiting) = (consumer.reader.is_some(), !consumer.waiting.is_empty());
-                    let is_granted = consumer.is_granted_by_settling(self.shared_prefetch);
-                    if has_waiting {
-                        self.consumers.update_ready(settled.consumer);
-                    }
-                    if is_reader {
-                        // A stream holds nothing for its readers.
-                        continue;
-                    }
-                    if is_granted && self.credit_due.last() != Some(&settled.consumer) {
-                        self.credit_due.push(settled.consumer);
-                    }
-                }
-            }
             // Without a group the queue is gone, and what was held of it.
-            if let Some(group) = self.group_of(cx.shared, settled.consumer, settled.queue) {
+            if self.count_settled(cx.shared, endpoint, disposition, settled)
+                && let Some(group) = self.group_of(cx.shared, settled.consumer, settled.queue)
+            {
                 endpoint.chunk(cx.shared, group).settle(disposition, settled.queue, settled.consumer, settled.range);
             }
         }
         if self.waiting > 0 || !self.credit_due.is_empty() {
             endpoint.has_work(cx.shared);
         }
+    }
+
+    /// Does as [`Consuming::settle`] for deliveries that their queue has settled already.
+    pub(crate) fn settled_by_commit(
+        &mut self,
+        shared: &mut Shared,
+        endpoint: &mut Endpoint,
+        disposition: Disposition,
+        settled: &Settled,
+    ) {
+        self.count_settled(shared, endpoint, disposition, settled);
+        endpoint.has_work(shared);
+    }
+
+    /// Returns the address of the deliveries' queue; `None` for a stream, and for a queue that is gone.
+    pub(crate) fn holding_group(&self, shared: &Shared, settled: &Settled) -> Option<GroupId> {
+        let is_reader = self.consumers.get(settled.consumer).is_some_and(|consumer| consumer.reader.is_some());
+        if is_reader { None } else { self.group_of(shared, settled.consumer, settled.queue) }
+    }
+
+    /// Frees the deliveries' places in the prefetch. Returns whether their queue has to hear of them.
+    #[inline]
+    fn count_settled(
+        &mut self,
+        shared: &mut Shared,
+        endpoint: &Endpoint,
+        disposition: Disposition,
+        settled: &Settled,
+    ) -> bool {
+        if self.consumers.has_timed_out(settled.consumer) {
+            return false;
+        }
+        let count = settled.range.count();
+        shared.client.tally.settled += count;
+        if disposition == Disposition::Ack {
+            shared.client.tally.with_queue(endpoint.number, settled.queue).add(Count::Ack, count);
+        }
+        if settled.consumer == ConsumerKey::GET {
+            return true;
+        }
+        self.unacked = self.unacked.saturating_sub(count);
+        let Some(consumer) = self.consumers.get_mut(settled.consumer) else { return true };
+        consumer.unacked.remove(count);
+        let (is_reader, has_waiting) = (consumer.reader.is_some(), !consumer.waiting.is_empty());
+        let is_granted = consumer.is_granted_by_settling(self.shared_prefetch);
+        if has_waiting {
+            self.consumers.update_ready(settled.consumer);
+        }
+        if is_reader {
+            // A stream holds nothing for its readers.
+            return false;
+        }
+        if is_granted && self.credit_due.last() != Some(&settled.consumer) {
+            self.credit_due.push(settled.consumer);
+        }
+        true
     }
 
     /// Gives back all that the client holds. As in RabbitMQ the answer does not wait for the queues.

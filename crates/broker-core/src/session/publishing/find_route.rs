@@ -76,7 +76,9 @@ impl Publishing {
             return self.with_options(shared, publish, cached, reply_name, pace);
         }
         let route = if cached.is_some() { cached } else { self.find_route(shared, publish, &[], pace)? };
-        Ok(route.map(|route| Routed { route, asks: Asks::default(), properties: None }))
+        let mut asks = Asks::default();
+        asks.options.priority = publish.format.default_priority();
+        Ok(route.map(|route| Routed { route, asks, properties: None }))
     }
 
     /// The same for a message whose properties may add to its route.

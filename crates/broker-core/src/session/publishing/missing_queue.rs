@@ -42,7 +42,7 @@ pub(crate) struct MissingQueue {
     /// The chunk's number.
     pub(crate) token: u64,
     /// What is known of the chunk.
-    pub(crate) chunk: PendingChunk,
+    pub(crate) chunk: Box<PendingChunk>,
     /// Messages that are refused in any case.
     pub(crate) rejected: Vec<SlotRange>,
     /// Messages that a queue was not there for.
@@ -231,6 +231,11 @@ fn successor(services: &Services, chunk: &PendingChunk) -> Successor {
     let gone =
         chunk.queues().filter(|queue| !reply_to::is_reply_queue(*queue) && machine.queue_by_id(*queue).is_none());
     gone.map(|queue| successor_of(services, &machine, queue)).max().unwrap_or(Successor::None)
+}
+
+/// Returns whether a queue is gone, and no other can have been in its place without this node knowing it.
+pub(super) fn has_left(services: &Services, machine: &Machine, queue: QueueId) -> bool {
+    machine.queue_by_id(queue).is_none() && successor_of(services, machine, queue) != Successor::Established
 }
 
 fn successor_of(services: &Services, machine: &Machine, queue: QueueId) -> Successor {

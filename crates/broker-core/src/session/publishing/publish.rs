@@ -2,6 +2,7 @@
 
 use std::{mem::take, sync::Arc};
 
+use queue::EnqueueOptions;
 use smallvec::SmallVec;
 use types::{QueueId, RecordParts, SeqRange};
 
@@ -81,7 +82,7 @@ impl Publishing {
         }
         count_publish(cx, endpoint, publish, &routed);
         if publish.transactional {
-            return self.keep(cx.shared, publish, routed).map(|()| Taken::Whole);
+            return self.keep(cx.shared, publish, &routed).map(|()| Taken::Whole);
         }
         self.send_on(cx, endpoint, publish, &routed);
         Ok(Taken::Whole)
@@ -133,7 +134,7 @@ impl Publishing {
         self.give(cx, endpoint, publish, &routed);
     }
 
-    fn give(
+    pub(super) fn give(
         &mut self,
         cx: &mut Context<'_, impl Protocol>,
         endpoint: &mut Endpoint,
@@ -175,11 +176,24 @@ impl Publishing {
         }
         cx.shared.client.stamp_next();
         let id = publish.forward.as_ref().and_then(|forward| forward.id);
+        // Links and restores have their own deduplication, and may bring back a message on purpose.
+        let keys = if cx.shared.client.services.deduplicating().version() > 0 && publish.forward.is_none() {
+            self.keys.get_or_insert_default().find(&cx.shared.client, route, publish.view())
+        } else {
+            &[]
+        };
         for part in &route.parts {
             let chunk = endpoint.chunk(cx.shared, part.group);
+            if !keys.is_empty() {
+                chunk.order_next_message();
+            }
             let cost_before = chunk.publish_cost;
             let meta = publish.format.meta(&cx.shared.client.stamps.bytes);
-            let (slot, bytes) = chunk.publish(part, &record, &meta, *asks, id);
+            let targets = part.runs(*asks).map(|(queue, options)| {
+                let key = keys.binary_search_by_key(&queue, |(queue, _)| *queue).ok().map(|at| keys[at].1);
+                (queue, EnqueueOptions { key, ..options })
+            });
+            let (slot, bytes) = chunk.publish(part, &record, &meta, targets, id);
             if property_bytes > 0 {
                 chunk.enlarge_last(property_bytes);
             }

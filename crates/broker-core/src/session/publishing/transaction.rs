@@ -1,59 +1,96 @@
-//! Transactions: what a client publishes and settles in a transaction is gathered, and done at the commit in one go.
+//! Gathers what a client publishes and settles in a transaction. Permissions are checked and routes are found as messages
+//! come, and returns are sent at the commit.
 //!
-//! As in RabbitMQ a commit is not atomic across queues: its response says that all of it was done, `partial tx
-//! completion` that some of it was not. Permissions are checked and routes are found as messages come, returns are sent
-//! at the commit.
-//!
-//! A transaction may be much larger than what may be in flight at once. So a commit goes to the queues in parts, each
-//! as the answers to those before it come, and what was settled goes with the last one: when a part fails, nothing is
-//! settled whose results may be missing.
+//! Changes to replicated queues are *atomic*. The others are *plain*: those to queues in memory, and all before data format 4.
 
 use std::{
-    collections::{BTreeSet, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     mem,
     sync::Arc,
 };
 
 use bytes::Bytes;
-use types::QueueId;
+use queue::{Command, Settlement, SettlementKind};
+use types::{ConsumerKey, GroupId, QueueId, SeqRange, SessionId};
 
 use super::{
     super::{
         Protocol,
         endpoint::Endpoint,
-        request::{Body, Disposition, Publish, SettledList},
+        request::{Body, Disposition, Publish, Settled, SettledList},
         retry::publish_bytes,
         shared::{Context, Shared},
     },
     Publishing, Routed,
+    missing_queue::has_left,
 };
-use crate::{Charge, Holding, failure::Failure};
+use crate::{
+    Charge, Holding,
+    failure::Failure,
+    message::{ranges, route::Route},
+    services::Services,
+};
 
 /// A chunk of a commit is submitted when it has so much, as the largest batches of other publishes are. Unit: bytes.
 const CHUNK_BYTES: usize = 512 * 1024;
+/// The most that several messages may weigh in a commit of one entry. Unit: bytes.
+const ONE_ENTRY_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// About the [cost](Command::cost) of a message with options of its own in one queue. Unit: bytes.
+const COPY_COST: usize = 64;
 
 /// What a transaction has gathered, or what is left of it to be committed.
 #[derive(Debug, Default)]
 pub(crate) struct Transaction {
-    /// Each with what it weighs. Unit: bytes.
-    publishes: VecDeque<(Publish, Routed, usize)>,
-    /// The addresses of the wide routes that the publishes keep in memory. Each weighs once.
-    wide_routes: BTreeSet<usize>,
-    settlements: Vec<(Disposition, SettledList)>,
+    atomic: VecDeque<Kept>,
+    plain: VecDeque<Kept>,
+    /// The group of each queue when it was first used, or `None` if its changes are plain.
+    places: BTreeMap<QueueId, Option<GroupId>>,
+    /// The queues of mandatory messages, and those that messages name.
+    pub(crate) required: BTreeSet<QueueId>,
+    /// By the address of each route, which is kept alive here.
+    routes: BTreeMap<usize, SplitRoute>,
+    /// The session's own settlements.
+    pub(crate) settlements: Vec<(Disposition, SettledList)>,
+    /// The atomic settlements of any session.
+    enlisted: BTreeMap<(QueueId, ConsumerKey, SettlementKind), Vec<SeqRange>>,
     settlements_charge: Option<Charge>,
+    messages: usize,
     /// What the publishes weigh, in the connection's `transactions` too. Unit: bytes.
     bytes: usize,
-    /// Chunks of the commit that are not answered.
-    chunks_due: usize,
-    /// Part of the commit was not done.
-    has_failed: bool,
+    atomic_cost: usize,
+}
+
+/// Chooses the atomic or the plain messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Part {
+    Atomic,
+    Plain,
+}
+
+#[derive(Debug)]
+struct Kept {
+    publish: Publish,
+    routed: Routed,
+    /// Its weight, or `None` for the plain copy of a message that is also atomic. Unit: bytes.
+    bytes: Option<usize>,
+}
+
+#[derive(Debug)]
+struct SplitRoute {
+    _whole: Arc<Route>,
+    atomic: Option<Arc<Route>>,
+    plain: Option<Arc<Route>>,
+    is_required: bool,
 }
 
 impl Publishing {
     /// Keeps a message until the commit.
-    pub(super) fn keep(&mut self, shared: &mut Shared, publish: &Publish, routed: Routed) -> Result<(), Failure> {
+    pub(super) fn keep(&mut self, shared: &mut Shared, publish: &Publish, routed: &Routed) -> Result<(), Failure> {
+        let transaction = self.transaction.get_or_insert_default();
+        let address = Arc::as_ptr(&routed.route).addr();
+        let known = transaction.routes.remove(&address);
         let mut bytes = publish_bytes(publish);
-        if routed.route.is_wide() && self.transaction.wide_routes.insert(Arc::as_ptr(&routed.route).addr()) {
+        if routed.route.is_wide() && known.is_none() {
             bytes += routed.route.queue_count() * size_of::<QueueId>();
         }
         let most = shared.client.transaction_bytes_max();
@@ -61,47 +98,60 @@ impl Publishing {
             return Err(Failure::precondition(format!("transaction holds more than {most} bytes of messages")));
         }
         shared.transactions.set(shared.transactions.bytes() + bytes);
-        self.transaction.bytes += bytes;
+        transaction.bytes += bytes;
         shared.client.check_holdings()?;
-        self.transaction.publishes.push_back((compacted(publish), routed, bytes));
+
+        let mut split = known.unwrap_or_else(|| transaction.split(&shared.client.services, &routed.route));
+        if !split.is_required && (publish.mandatory || publish.exchange.is_empty()) {
+            split.is_required = true;
+            transaction.required.extend(routed.route.parts.iter().flat_map(|part| part.destinations()));
+        }
+        transaction.add(&compacted(publish), routed, &split, bytes);
+        transaction.routes.insert(address, split);
         Ok(())
     }
 
-    /// Submits as much of the commit as may be in flight, and at least something. Returns the settlements when all
-    /// messages are submitted: they go with the last of them.
-    pub(crate) fn submit_commit(
-        &mut self,
-        cx: &mut Context<'_, impl Protocol>,
-        endpoint: &mut Endpoint,
-    ) -> Option<Vec<(Disposition, SettledList)>> {
-        let most = cx.shared.client.services.config().in_flight_bytes_max;
+    /// Moves the next messages to the outbox, until they are to be submitted.
+    pub(crate) fn draft(&mut self, cx: &mut Context<'_, impl Protocol>, endpoint: &mut Endpoint, part: Part) {
         let mut gathered = 0;
-        while cx.shared.client.in_flight_bytes < most || self.transaction.chunks_due == 0 {
-            let Some((publish, routed, bytes)) = self.transaction.publishes.pop_front() else { break };
-            self.transaction.bytes -= bytes;
-            cx.shared.transactions.set(cx.shared.transactions.bytes() - bytes);
-            self.send_on(cx, endpoint, &publish, &routed);
-            gathered += bytes;
+        while let Some(kept) = self.transaction.as_mut().and_then(|transaction| transaction.pop(cx.shared, part)) {
+            let Kept { publish, routed, bytes } = kept;
+            if bytes.is_some() {
+                self.send_on(cx, endpoint, &publish, &routed);
+            } else {
+                self.give(cx, endpoint, &publish, &routed);
+            }
+            gathered += publish_bytes(&publish);
             // Beyond the limit, each channel that commits may add no more than one message with a wide route.
             if gathered >= CHUNK_BYTES || endpoint.outbox.is_full() || (routed.route.is_wide() && !cx.shared.has_room())
             {
-                gathered = 0;
-                self.transaction.expect_answers(endpoint);
-                self.seal();
-                endpoint.submit(cx.shared);
+                break;
             }
         }
-        let is_complete = self.transaction.publishes.is_empty();
-        is_complete.then(|| mem::take(&mut self.transaction.settlements))
+    }
+
+    /// Returns whether messages are still to be drafted.
+    pub(crate) fn has_kept(&self, part: Part) -> bool {
+        self.transaction.as_ref().is_some_and(|transaction| match part {
+            Part::Atomic => !transaction.atomic.is_empty(),
+            Part::Plain => !transaction.plain.is_empty(),
+        })
+    }
+
+    /// Returns how many messages wait for the commit.
+    pub(crate) fn uncommitted(&self) -> usize {
+        self.transaction.as_ref().map_or(0, |transaction| transaction.messages)
+    }
+
+    /// Drops what was gathered and is not submitted.
+    pub(crate) fn forget_transaction(&mut self, shared: &mut Shared) {
+        if let Some(transaction) = self.transaction.take() {
+            shared.transactions.set(shared.transactions.bytes() - transaction.bytes);
+        }
     }
 }
 
 impl Transaction {
-    /// Returns how many messages wait for the commit.
-    pub(crate) fn len(&self) -> usize {
-        self.publishes.len()
-    }
-
     /// Keeps settlements until the commit. (The connection bounds how many there are.)
     pub(crate) fn keep_settlement(&mut self, shared: &Shared, disposition: Disposition, deliveries: SettledList) {
         let charge = self.settlements_charge.get_or_insert_with(|| shared.client.charge(Holding::Transactions, 0));
@@ -109,52 +159,112 @@ impl Transaction {
         self.settlements.push((disposition, deliveries));
     }
 
-    /// Returns the consumers whose messages it acknowledges.
-    pub(crate) fn acknowledging(&self) -> impl Iterator<Item = u32> {
-        let acks = self.settlements.iter().filter(|(disposition, _)| *disposition == Disposition::Ack);
-        acks.flat_map(|(_, deliveries)| deliveries.iter().map(|settled| settled.consumer))
+    /// Adds a session's settlement in a queue with that address, if it is atomic. Returns whether it is.
+    pub(crate) fn enlist(
+        &mut self,
+        services: &Services,
+        session: SessionId,
+        address: GroupId,
+        disposition: Disposition,
+        settled: Settled,
+    ) -> bool {
+        if self.place(services, address, settled.queue).is_none() {
+            return false;
+        }
+        let consumer = ConsumerKey { session, number: settled.consumer };
+        ranges::add(self.enlisted.entry((settled.queue, consumer, disposition.into())).or_default(), settled.range);
+        true
     }
 
-    /// Drops what was gathered and is not submitted.
-    pub(crate) fn forget(&mut self, shared: &mut Shared) {
-        shared.transactions.set(shared.transactions.bytes() - mem::take(&mut self.bytes));
-        self.settlements_charge = None;
-        self.publishes = VecDeque::new();
-        self.wide_routes.clear();
-        self.settlements = Vec::new();
+    /// Removes the atomic settlements, and returns those of each group.
+    pub(crate) fn take_enlisted(&mut self) -> BTreeMap<GroupId, Vec<Settlement>> {
+        let mut by_group = BTreeMap::<GroupId, Vec<Settlement>>::new();
+        for ((queue, consumer, kind), mut ranges) in mem::take(&mut self.enlisted) {
+            ranges::normalize(&mut ranges);
+            let group = self.places[&queue].expect("only atomic settlements are enlisted");
+            by_group.entry(group).or_default().push(Settlement { queue, consumer, kind, ranges });
+        }
+        by_group
     }
 
-    /// Counts the chunks in the outbox to the commit.
-    pub(crate) fn expect_answers(&mut self, endpoint: &mut Endpoint) {
-        self.chunks_due += endpoint.outbox.mark_commit();
+    /// Returns the queues with atomic changes in each group.
+    pub(crate) fn atomic_queues(&self) -> BTreeMap<GroupId, Vec<QueueId>> {
+        let mut by_group = BTreeMap::<GroupId, Vec<QueueId>>::new();
+        for (queue, place) in &self.places {
+            if let Some(group) = place {
+                by_group.entry(*group).or_default().push(*queue);
+            }
+        }
+        by_group
     }
 
-    /// Notes that a chunk of the commit is answered, and whether all of it was done.
-    pub(crate) fn answered(&mut self, is_done: bool) {
-        self.has_failed |= !is_done;
-        self.chunks_due = self.chunks_due.saturating_sub(1);
+    /// Returns the queues that only bindings have led to, and that were deleted since. A subscriber that leaves is no error.
+    pub(crate) fn departed_subscribers(&self, services: &Services) -> BTreeSet<QueueId> {
+        let machine = services.metadata().read();
+        let optional = self.places.keys().copied().filter(|queue| !self.required.contains(queue));
+        optional.filter(|queue| has_left(services, &machine, *queue)).collect()
     }
 
-    /// Returns whether part of the commit was not done.
-    pub(crate) fn has_failed(&self) -> bool {
-        self.has_failed
+    /// Returns whether one entry can take all atomic messages, and no plain one has to wait for their queues' consent.
+    pub(crate) fn fits_one_entry(&self) -> bool {
+        if self.atomic.is_empty() {
+            return true;
+        }
+        let is_small = self.bytes <= ONE_ENTRY_BYTES_MAX && self.atomic_cost <= Command::BATCH_COST_MAX;
+        let has_plain_queues = self.plain.iter().any(|kept| !kept.routed.route.parts.is_empty());
+        (is_small || self.atomic.len() == 1) && !has_plain_queues
     }
 
-    /// Returns whether messages are still to be submitted.
-    pub(crate) fn has_more(&self) -> bool {
-        !self.publishes.is_empty()
+    /// Returns the weight of the messages with their cost. Unit: bytes.
+    pub(crate) fn size(&self) -> usize {
+        self.bytes + self.atomic_cost
     }
 
-    /// Returns whether all that was submitted is answered.
-    pub(crate) fn is_answered(&self) -> bool {
-        self.chunks_due == 0
+    fn add(&mut self, publish: &Publish, routed: &Routed, split: &SplitRoute, bytes: usize) {
+        let mut bytes = Some(bytes);
+        for (route, list) in [(&split.atomic, &mut self.atomic), (&split.plain, &mut self.plain)] {
+            let Some(route) = route else { continue };
+            let routed = Routed { route: Arc::clone(route), asks: routed.asks, properties: routed.properties.clone() };
+            list.push_back(Kept { publish: publish.clone(), routed, bytes: bytes.take() });
+        }
+        self.atomic_cost += split.atomic.as_ref().map_or(0, |route| route.queue_count() * COPY_COST);
+        self.messages += 1;
     }
 
-    /// Ends a commit that is answered; returns whether part of it was not done.
-    pub(crate) fn end(&mut self) -> bool {
-        self.wide_routes.clear();
-        self.settlements_charge = None;
-        mem::take(&mut self.has_failed)
+    fn pop(&mut self, shared: &mut Shared, part: Part) -> Option<Kept> {
+        let kept = match part {
+            Part::Atomic => self.atomic.pop_front()?,
+            Part::Plain => self.plain.pop_front()?,
+        };
+        if let Some(bytes) = kept.bytes {
+            self.messages -= 1;
+            self.bytes -= bytes;
+            shared.transactions.set(shared.transactions.bytes() - bytes);
+        }
+        Some(kept)
+    }
+
+    fn place(&mut self, services: &Services, address: GroupId, queue: QueueId) -> Option<GroupId> {
+        *self.places.entry(queue).or_insert_with(|| {
+            let is_atomic = address.local_node().is_none() && services.metadata().read().has_format_4();
+            is_atomic.then(|| services.groups().group_of(address, queue))
+        })
+    }
+
+    fn split(&mut self, services: &Services, whole: &Arc<Route>) -> SplitRoute {
+        let atomic = whole.regrouped(|address, queue| self.place(services, address, queue));
+        let mut plain = whole.regrouped(|address, queue| self.places[&queue].is_none().then_some(address));
+        let has_atomic = !atomic.parts.is_empty();
+        // The first copy of a message that no queue takes returns it.
+        plain.is_routed |= has_atomic;
+        let has_plain = !has_atomic || !plain.parts.is_empty();
+        let shared = |route: Route| if route == **whole { Arc::clone(whole) } else { Arc::new(route) };
+        SplitRoute {
+            _whole: Arc::clone(whole),
+            atomic: has_atomic.then(|| shared(atomic)),
+            plain: has_plain.then(|| shared(plain)),
+            is_required: false,
+        }
     }
 }
 

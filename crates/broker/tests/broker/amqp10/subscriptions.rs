@@ -91,3 +91,19 @@ async fn a_refused_subscription_leaves_no_queue() {
     assert_eq!(peer.condition(link).unwrap(), "amqp:not-found");
     assert!(broker.read_metadata().queue(b"/", b"subscription.container.s").is_none());
 }
+
+#[tokio::test]
+async fn a_durable_subscriber_takes_over_from_another_connection_but_not_from_its_own() {
+    let (fake, broker, _client, mut peer) = start().await;
+    fake.change(metadata::Command::adopt_format_4());
+    let old = peer.named_receiver("s", durable("n >= 0")).await;
+    publish(&mut peer, 0..1).await;
+    assert_eq!(peer.bodies(old, 5).await, ["0"]);
+    let mut twin = Peer::connect(&broker).await;
+    let new = twin.named_receiver("s", durable("n >= 0")).await;
+    peer.sync().await;
+    assert_eq!(peer.condition(old).unwrap(), "amqp:link:stolen");
+    assert_eq!(twin.bodies(new, 5).await, ["0"]);
+    let second = twin.named_receiver("s", durable("n >= 0")).await;
+    assert_eq!(twin.condition(second).unwrap(), "amqp:resource-locked");
+}

@@ -91,11 +91,10 @@ async fn nothing_is_settled_when_the_messages_of_a_commit_may_be_lost() {
 }
 
 #[tokio::test]
-async fn the_end_of_a_coordinator_rolls_back_and_a_second_transaction_is_refused() {
+async fn the_end_of_a_coordinator_rolls_back() {
     let (_fake, _broker, mut client, mut peer) = start().await;
     let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.sender(target("/queues/q")).await);
     let txn = declare(&mut peer, coordinator).await;
-    assert_eq!(peer.publish(coordinator, Control::from(Declare::default()).to_message()).await, "amqp:not-implemented");
     peer.transfer(link, data("m"), Some(within(&txn, None)));
     peer.detach(coordinator, true).await;
     peer.transfer(link, data("m"), Some(within(&txn, None)));
@@ -132,4 +131,56 @@ async fn an_anonymous_producer_of_jms_declares_its_queue_in_and_outside_a_transa
         let receiver = peer.receiver(source(queue)).await;
         assert_eq!(peer.bodies(receiver, 5).await, ["m"]);
     }
+}
+
+#[tokio::test]
+async fn the_transactions_of_one_coordinator_end_independently() {
+    let (fake, _broker, mut client, mut peer) = start().await;
+    fake.change(metadata::Command::adopt_format_4());
+    let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.sender(Target::default()).await);
+    let (good, bad) = (declare(&mut peer, coordinator).await, declare(&mut peer, coordinator).await);
+    peer.transfer(link, addressed("/queues/q"), Some(within(&good, None)));
+    let unknown = peer.transfer(link, addressed("none"), Some(within(&bad, None)));
+    peer.sync().await;
+    assert_eq!(peer.outcome(unknown), "amqp:not-found");
+    assert_eq!(peer.publish(coordinator, discharge(&bad, false)).await, "amqp:transaction:rollback");
+    assert_eq!(peer.publish(coordinator, discharge(&good, false)).await, "accepted");
+    assert_eq!(ready(&mut client).await, 1);
+}
+
+#[tokio::test]
+async fn a_commit_is_whole_although_its_connection_ends_before_the_answer() {
+    let (fake, _broker, mut client, mut peer) = start().await;
+    fake.change(metadata::Command::adopt_format_4());
+    client.publish("", "q", "input");
+    let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.receiver(source("/queues/q")).await);
+    let sender = peer.sender(target("out")).await;
+    let (txn, message) = (declare(&mut peer, coordinator).await, peer.receive(link, 1).await.remove(0));
+    peer.settle(&message, within(&txn, Some(Outcome::ACCEPTED)), true);
+    peer.transfer(sender, data("output"), Some(within(&txn, None)));
+    fake.hold();
+    peer.transfer(coordinator, discharge(&txn, false), None);
+    drop(peer);
+    fake.release();
+    assert_eq!((ready(&mut client).await, client.declare("out").await.message_count), (0, 1));
+}
+
+#[tokio::test]
+async fn an_outcome_for_a_delivery_that_has_ended_with_its_link_rolls_all_back() {
+    let (_fake, _broker, mut client, mut peer) = start().await;
+    client.publish("", "q", "input");
+    let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.receiver(source("/queues/q")).await);
+    let (txn, message) = (declare(&mut peer, coordinator).await, peer.receive(link, 1).await.remove(0));
+    peer.detach(link, true).await;
+    peer.settle(&message, within(&txn, Some(Outcome::ACCEPTED)), true);
+    assert_eq!(peer.publish(coordinator, discharge(&txn, false)).await, "amqp:transaction:rollback");
+}
+
+#[tokio::test]
+async fn a_transfer_that_ends_its_link_rolls_all_back() {
+    let (_fake, _broker, _client, mut peer) = start().await;
+    let (coordinator, link) = (peer.sender(Coordinator::default()).await, peer.receiver(source("/queues/q")).await);
+    let txn = declare(&mut peer, coordinator).await;
+    peer.transfer(link, data("in the wrong direction"), Some(within(&txn, None)));
+    assert_eq!(peer.publish(coordinator, discharge(&txn, false)).await, "amqp:transaction:rollback");
 }

@@ -1,6 +1,6 @@
 //! Decodes the groups of an archive, and checks that each has the messages that its state refers to.
 
-use std::io::Read;
+use std::{collections::BTreeSet, io::Read};
 
 use archive::{Item, Manifest, Reader};
 use queue::{At, Chunk, Outcome};
@@ -17,7 +17,7 @@ pub struct Contents<R> {
     pub metadata: metadata::Machine,
 }
 
-/// A part of a shard group. Its blobs come before its state.
+/// A part of a shard group. Its blobs come before its state, and other groups may come in between.
 #[derive(Debug)]
 pub enum Part {
     /// The messages of a log entry.
@@ -85,39 +85,59 @@ impl<R: Read> Contents<R> {
         take: &mut dyn FnMut(GroupId, Part) -> Result<(), Error>,
     ) -> Result<Totals, Error> {
         let mut totals = Totals::default();
-        for group in (1..=self.manifest().shards).map(GroupId) {
-            let (mut segments, mut item) = (Vec::new(), self.reader.next_item()?);
-            while let Some(Item::Segment(key, segment)) = item {
-                segments.push((key, segment));
-                item = self.reader.next_item()?;
+        let mut committed = BTreeSet::new();
+        let mut waiting = Vec::new();
+        let last = self.manifest().shards;
+        for group in (1..=last).map(GroupId) {
+            let queues = self.read_shard(group, now, take)?;
+            committed.extend(queues.known_commits());
+            waiting.push((group, queues));
+            // A later group may have the decision of a prepared transaction.
+            let is_ready = |(_, queues): &mut (_, queue::Machine)| group.0 == last || queues.prepared().is_empty();
+            for (group, mut queues) in waiting.extract_if(.., is_ready) {
+                queues.end_transactions(|id| committed.contains(&id));
+                queues.leave_cluster(now);
+                totals.messages += queues.live_messages();
+                totals.overdue += queues.overdue_messages();
+                take(group, Part::State(Box::new(queues)))?;
             }
-            let mut queues = queue::Machine::restore(segments).map_err(|why| unreadable(group, why))?;
-            for wanted in queues.live_indexes() {
-                let blob = match item {
-                    Some(Item::Blob(index, blob)) if index == wanted => Blob::from_bytes(blob).ok(),
-                    _ => None,
-                };
-                let blob =
-                    blob.ok_or_else(|| unreadable(group, format!("the messages of entry {wanted} are missing")))?;
-                take(group, Part::Blob { index: wanted, blob, end: self.reader.position() })?;
-                item = self.reader.next_item()?;
-            }
-            if item != Some(Item::End) {
-                return Err(unreadable(group, "it has an unknown layout"));
-            }
-            queues.end_move(|queue| self.metadata.queue_by_id(queue).is_some_and(|queue| queue.group == group));
-            if self.manifest().left_out.contains(&group.0) {
-                // The other groups remember the numbers that its queues had reached.
-                let commands = restart_commands(&self.metadata, group, self.generation(), now);
-                let at = At { index: queues.next_index(), proposed_at: now };
-                queues.apply_entry(at, &[Chunk { commands, ..Chunk::default() }], &mut Outcome::default());
-            }
-            queues.leave_cluster(now);
-            totals.messages += queues.live_messages();
-            totals.overdue += queues.overdue_messages();
-            take(group, Part::State(Box::new(queues)))?;
         }
         Ok(Totals { bytes: self.reader.position(), ..totals })
+    }
+
+    /// Passes on the blobs of the next group, and returns its state.
+    fn read_shard(
+        &mut self,
+        group: GroupId,
+        now: Timestamp,
+        take: &mut dyn FnMut(GroupId, Part) -> Result<(), Error>,
+    ) -> Result<queue::Machine, Error> {
+        let (mut segments, mut item) = (Vec::new(), self.reader.next_item()?);
+        while let Some(Item::Segment(key, segment)) = item {
+            segments.push((key, segment));
+            item = self.reader.next_item()?;
+        }
+        let mut queues = queue::Machine::restore(segments).map_err(|why| unreadable(group, why))?;
+        for wanted in queues.live_indexes() {
+            let blob = match item {
+                Some(Item::Blob(index, blob)) if index == wanted => Blob::from_bytes(blob).ok(),
+                _ => None,
+            };
+            let blob = blob.ok_or_else(|| unreadable(group, format!("the messages of entry {wanted} are missing")))?;
+            take(group, Part::Blob { index: wanted, blob, end: self.reader.position() })?;
+            item = self.reader.next_item()?;
+        }
+        if item != Some(Item::End) {
+            return Err(unreadable(group, "it has an unknown layout"));
+        }
+        queues.end_move(|queue| self.metadata.queue_by_id(queue).is_some_and(|queue| queue.group == group));
+        if self.manifest().left_out.contains(&group.0) {
+            // The other groups remember the numbers that its queues had reached.
+            let commands = restart_commands(&self.metadata, group, self.generation(), now);
+            let at = At { index: queues.next_index(), proposed_at: now };
+            queues.apply_entry(at, &[Chunk { commands, ..Chunk::default() }], &mut Outcome::default());
+        }
+        Ok(queues)
     }
 }
 

@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use parking_lot::Mutex;
-use queue::{Command, Move, Reply, SlotRange};
-use types::{Blob, GroupId};
+use queue::{Command, Finish, Move, Refusal, Reply, SlotRange, TransactionStep};
+use types::{Blob, GroupId, QueueId};
 
 use super::places::Places;
 use crate::{
@@ -23,7 +23,7 @@ struct Join {
 pub(super) fn by_group(request: Request, places: &Places, sessions: &Arc<dyn Sessions>) -> Vec<(GroupId, Request)> {
     let Request { origin: Origin { session, address, closes, waiter, .. }, commands, blob } = request;
     let group_of = |queue| places.group_of(address, queue);
-    let replies = ChunkReplies::Applied(vec![Answer::Reply(Reply::Done); commands.len()]);
+    let mut answers = vec![Answer::Reply(Reply::Done); commands.len()];
     let mut parts = BTreeMap::<GroupId, (Vec<usize>, Vec<Command>)>::new();
     for (at, command) in commands.into_iter().enumerate() {
         let mut add = |group, command| parts.entry(group).or_default().extend([(at, command)]);
@@ -42,13 +42,17 @@ pub(super) fn by_group(request: Request, places: &Places, sessions: &Arc<dyn Ses
                     .split_by(group_of)
                     .for_each(|(group, part)| add(group, Command::EnqueueOnce(part, from.clone())));
             }
+            (Command::Transaction(step), _) => match split_step(*step, group_of) {
+                Some(steps) => steps.into_iter().for_each(|(group, step)| add(group, step.into())),
+                None => answers[at] = Answer::Reply(Reply::Refused(Refusal::SeveralGroups)),
+            },
             (command, Some(queue)) => add(group_of(queue), command),
         }
     }
     if parts.is_empty() {
         parts.entry(address).or_default();
     }
-    let join = Arc::new(Mutex::new(Join { replies, parts_left: parts.len(), waiter }));
+    let join = Arc::new(Mutex::new(Join { replies: ChunkReplies::Applied(answers), parts_left: parts.len(), waiter }));
     let requests = parts.into_iter().map(|(group, (positions, commands))| {
         let (join, sessions) = (Arc::clone(&join), Arc::clone(sessions));
         let mut part = Request { blob: needed(&blob, &commands), ..Request::new(address, session, commands) };
@@ -62,6 +66,25 @@ pub(super) fn by_group(request: Request, places: &Places, sessions: &Arc<dyn Ses
     requests.collect()
 }
 
+/// Divides a step that is alone in its request; `None` if it has to be applied at once.
+fn split_step(step: TransactionStep, group_of: impl Fn(QueueId) -> GroupId) -> Option<Vec<(GroupId, TransactionStep)>> {
+    match step {
+        TransactionStep::Prepare(header, changes) => {
+            let parts = changes.split_by(group_of).into_iter();
+            Some(parts.map(|(group, part)| (group, TransactionStep::Prepare(header.clone(), part))).collect())
+        }
+        TransactionStep::Finish(finish) => {
+            let mut parts = BTreeMap::<GroupId, Vec<QueueId>>::new();
+            for &queue in &finish.queues {
+                parts.entry(group_of(queue)).or_default().push(queue);
+            }
+            let step = |queues| TransactionStep::Finish(Finish { queues, ..finish });
+            Some(parts.into_iter().map(|(group, queues)| (group, step(queues))).collect())
+        }
+        _ => None,
+    }
+}
+
 /// Returns the blob without the records that the commands do not name.
 fn needed(blob: &Blob, commands: &[Command]) -> Blob {
     let mut slots = Vec::new();
@@ -71,7 +94,9 @@ fn needed(blob: &Blob, commands: &[Command]) -> Blob {
                 slots.extend(enqueue.runs.iter().map(|run| SlotRange { first: run.first_slot, count: run.count }));
             }
             Command::Replace { slot, .. } => slots.push(SlotRange { first: *slot, count: 1 }),
-            Command::Stream(stream::Command::Append(_)) | Command::Keyed { .. } => return blob.clone(),
+            Command::Stream(stream::Command::Append(_)) | Command::Keyed { .. } | Command::Transaction(_) => {
+                return blob.clone();
+            }
             _ => {}
         }
     }

@@ -1,0 +1,59 @@
+//! The commands and the state of transactions, deduplication and declined messages.
+
+use queue::{
+    Changes, Decision, Deduplication, DeduplicationKey, Finish, Settlement, SettlementKind, TransactionHeader,
+    TransactionId, TransactionStep,
+};
+use types::{ConsumerKey, GroupId};
+
+use super::*;
+
+#[test]
+fn transactions_and_keys_are_written_and_read_as_ever() {
+    let (queue, session) = (QueueId(5), SessionId { node: NodeId(1), serial: 2 });
+    let id = |serial| TransactionId { node: NodeId(1), serial };
+    let changes = |first_slot: u32| {
+        let key = DeduplicationKey::from_halves([u64::MAX, first_slot.into()]);
+        let options = EnqueueOptions { key, ttl_ms: Some(99), priority: Some(2), delay: Delay::For(0) };
+        let runs = vec![EnqueueRun { queue, first_slot, count: 1, options }];
+        Changes {
+            enqueue: Enqueue { first_slot, sizes: vec![7], runs, source: None },
+            settlements: Vec::new(),
+            required: vec![queue],
+        }
+    };
+    let header = |serial| TransactionHeader {
+        id: id(serial),
+        groups: vec![GroupId(2), GroupId(1)],
+        generation: 3,
+        timeout_ms: 4,
+    };
+    let (first, second) = (vec![SeqRange::one(1)], vec![SeqRange::one(2)]);
+    let consumer = ConsumerKey { session, number: 1 };
+    let settlements = vec![Settlement { queue, consumer, kind: SettlementKind::Settle, ranges: first.clone() }];
+    let deduplication = Some(Deduplication::Window { keys_max: 8, ttl_ms: Some(9) });
+    let commands = vec![
+        Command::CreateQueue { queue, config: QueueConfig { deduplication, ..QueueConfig::default() } },
+        Command::Evict { queue },
+        Command::Attach { queue, number: 1, options: ConsumerOptions { prefetch: 9, ..ConsumerOptions::default() } },
+        TransactionStep::Commit(changes(0)).into(),
+        TransactionStep::Prepare(header(1), changes(1)).into(),
+        TransactionStep::Finish(Finish { id: id(1), is_commit: true, queues: vec![queue], budget: 100 }).into(),
+        TransactionStep::Forget(id(1)).into(),
+        Command::Inspect { queue },
+        TransactionStep::Resolve(id(2)).into(),
+        TransactionStep::Prepare(header(3), Changes { settlements, ..changes(2) }).into(),
+        TransactionStep::Decide(Decision { id: id(3), queues: [(GroupId(1), vec![queue])].into() }).into(),
+        Command::Return { queue, number: 1, ranges: first, failed: true },
+        Command::Decline { queue, number: 1, ranges: second, failed: true },
+    ];
+    let (written, mut machine) = ([Chunk { slots: 3, session, commands, ..Chunk::default() }], Machine::new());
+    machine.apply_entry(At { index: 1, proposed_at: Timestamp(1000) }, &written, &mut Outcome::default());
+    let stats = machine.stats(queue).unwrap();
+    assert_eq!((stats.ready, stats.unacked, stats.deduplication_keys, machine.live_messages()), (1, 1, 2, 3));
+    let mut parts = vec![chunk::encode(&written[0])];
+    parts.extend(machine.snapshot().into_iter().map(|(_, segment)| segment));
+    let kept = golden("format-4-transactions.bin", &parts);
+    assert_eq!(chunk::decode(kept[0].clone()).as_ref(), Ok(&written[0]));
+    assert_eq!(Machine::restore((0..).zip(kept[1..].to_vec())).unwrap().snapshot(), machine.snapshot());
+}

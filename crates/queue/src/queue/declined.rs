@@ -1,0 +1,121 @@
+//! Ready messages that some consumers have called undeliverable. They wait apart, so that they hold up no other message.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use types::ConsumerKey;
+
+use super::{Queue, Work};
+use crate::{Delivery, held::Taken, lanes::Lanes};
+
+/// The most refusals that a queue remembers. Beyond that a consumer may get a message again that another has had since.
+const REFUSALS_MAX: usize = 16 * 1024;
+/// Each command looks at all sets of consumers. Beyond this number, a message waits for a new consumer.
+const SETS_MAX: usize = 64;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Declined {
+    /// The position of a message, and an attached consumer that has declined it.
+    pub(crate) refusals: BTreeSet<(u64, ConsumerKey)>,
+    /// The messages, by the sorted consumers that do not get them.
+    pub(crate) waiting: BTreeMap<Vec<ConsumerKey>, Lanes>,
+}
+
+impl Declined {
+    /// Returns the first lanes that have messages.
+    pub(super) fn first_lanes(&mut self) -> Option<&mut Lanes> {
+        self.waiting.values_mut().find(|lanes| lanes.messages() > 0)
+    }
+}
+
+impl Queue {
+    /// Notes that an attached consumer does not want a message again.
+    pub(super) fn note_refusal(&mut self, message: &Taken, consumer: ConsumerKey) {
+        let declined = self.declined.get_or_insert_default();
+        if declined.refusals.len() >= REFUSALS_MAX {
+            declined.refusals.pop_first();
+        }
+        declined.refusals.insert((message.position, consumer));
+    }
+
+    /// Makes a returned message ready for the consumers that have not declined it.
+    pub(super) fn make_ready(&mut self, message: Taken) {
+        let Some(declined) = &mut self.declined else {
+            self.lanes.insert(message);
+            return;
+        };
+        let from_message = declined.refusals.range((message.position, ConsumerKey::default())..);
+        let of_message = from_message.take_while(|(position, _)| *position == message.position);
+        let mut excluded: Vec<ConsumerKey> = of_message.map(|(_, consumer)| *consumer).collect();
+        if excluded.is_empty() {
+            self.lanes.insert(message);
+            return;
+        }
+        declined.waiting.retain(|_, lanes| lanes.messages() > 0);
+        if declined.waiting.len() >= SETS_MAX && !declined.waiting.contains_key(&excluded) {
+            excluded = self.consumers.iter().filter(|other| other.attached).map(|other| other.key).collect();
+        }
+        declined.waiting.entry(excluded).or_default().insert(message);
+    }
+
+    /// Returns the lanes of the declined messages. Some may be empty.
+    pub(crate) fn declined_lanes(&self) -> impl Iterator<Item = &Lanes> {
+        self.declined.iter().flat_map(|declined| declined.waiting.values())
+    }
+
+    /// Returns the lanes of all ready messages.
+    pub(crate) fn all_lanes(&self) -> impl Iterator<Item = &Lanes> {
+        self.declined_lanes().chain([&self.lanes])
+    }
+
+    /// Returns a set of consumers that has messages, and another consumer that can take one.
+    #[inline]
+    pub(super) fn next_declined(&self) -> Option<(Vec<ConsumerKey>, ConsumerKey)> {
+        let mut sets = self.declined.as_ref()?.waiting.iter().filter(|(_, lanes)| lanes.messages() > 0);
+        sets.find_map(|(excluded, _)| {
+            let taker = self.consumers.ring().find(|consumer| excluded.binary_search(&consumer.key).is_err())?;
+            Some((excluded.clone(), taker.key))
+        })
+    }
+
+    pub(super) fn serve_declined(&mut self, work: &mut Work<'_>) {
+        while let Some((excluded, key)) = self.next_declined() {
+            let slot = self.consumers.find(&key).expect("the consumer is in a ring");
+            self.due_at = self.due_at.min(self.consumers.mark_time(slot, work.now));
+            let consumer = self.consumers.get(slot);
+            let (first_seq, is_held) = (consumer.held.next_seq(), !consumer.options.no_ack);
+            let capacity = consumer.capacity();
+            let mut messages = Vec::new();
+            self.swap_lanes(&excluded);
+            self.give(slot, capacity, &mut messages, &mut work.releaser);
+            self.swap_lanes(&excluded);
+            self.consumers.settle_ring(slot);
+            work.deliveries.push(Delivery { consumer: key, queue: work.id, first_seq, is_held, messages });
+        }
+    }
+
+    /// Forgets the refusals of the consumers for which `is_meant` holds.
+    pub(super) fn forget_refusals(&mut self, is_meant: impl Fn(ConsumerKey) -> bool) {
+        let Some(mut declined) = self.declined.take() else { return };
+        declined.refusals.retain(|(_, consumer)| !is_meant(*consumer));
+        let affected = declined.waiting.keys().filter(|excluded| excluded.iter().copied().any(&is_meant));
+        let affected: Vec<_> = affected.cloned().collect();
+        for mut excluded in affected {
+            let lanes = declined.waiting.remove(&excluded).unwrap_or_default();
+            excluded.retain(|consumer| !is_meant(*consumer));
+            let target =
+                if excluded.is_empty() { &mut self.lanes } else { declined.waiting.entry(excluded).or_default() };
+            for message in lanes.descending().flat_map(|lane| lane.loose.iter()) {
+                target.insert(message);
+            }
+        }
+        if !declined.refusals.is_empty() || !declined.waiting.is_empty() {
+            self.declined = Some(declined);
+        }
+    }
+
+    fn swap_lanes(&mut self, excluded: &[ConsumerKey]) {
+        if let Some(lanes) = self.declined.as_mut().and_then(|declined| declined.waiting.get_mut(excluded)) {
+            std::mem::swap(lanes, &mut self.lanes);
+        }
+    }
+}

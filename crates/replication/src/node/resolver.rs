@@ -1,0 +1,159 @@
+//! Ends the transactions that a client's node has left unfinished in the groups that this node leads (ADR 0075).
+//!
+//! Every step may be repeated, by any node and beside the client's. Times only decide when to ask, never the outcome.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
+use queue::{
+    Command, Decision, Finish, PreparedTransaction, Refusal, Reply, TransactionHeader, TransactionId, TransactionStep,
+};
+use tokio::time::Instant;
+use types::{Blob, GroupId, QueueId};
+
+use super::Inner;
+use crate::{injected_bugs, metrics, peers::liveness::Verdict, queues::chores::first_session_serial};
+
+const ROUND: Duration = Duration::from_secs(1);
+/// The time for which a transaction waits for a node that cannot be reached.
+const NODE_GRACE: Duration = Duration::from_secs(2);
+/// The time for which a decision is left to the client's node.
+const DECISION_GRACE: Duration = Duration::from_secs(5);
+
+/// The work that a group has left of one transaction.
+enum Job {
+    Resolve(PreparedTransaction),
+    CarryOut(Decision),
+}
+
+type JobKey = (GroupId, TransactionId);
+
+impl Inner {
+    /// Runs until the future is dropped.
+    pub(super) async fn resolve_transactions(self: Arc<Self>) {
+        let mut seen_at = BTreeMap::<JobKey, Instant>::new();
+        let mut busy = BTreeSet::new();
+        let mut running = FuturesUnordered::new();
+        loop {
+            tokio::select! {
+                Some(key) = running.next() => {
+                    busy.remove(&key);
+                    continue;
+                }
+                () = self.rounds.next(ROUND) => {}
+            }
+            let jobs = self.unfinished_transactions();
+            seen_at.retain(|key, _| jobs.contains_key(key));
+            let oldest = seen_at.values().map(Instant::elapsed).max();
+            metrics::unfinished_transactions(jobs.len(), oldest.unwrap_or_default());
+            for (key, job) in jobs {
+                let age = seen_at.entry(key).or_insert_with(Instant::now).elapsed();
+                if self.is_abandoned(&job, age) && busy.insert(key) {
+                    running.push(Box::pin(self.end_transaction(key, job)));
+                }
+            }
+        }
+    }
+
+    fn unfinished_transactions(&self) -> BTreeMap<JobKey, Job> {
+        let led: Vec<_> = self.shards.read().values().filter(|group| group.is_leader()).cloned().collect();
+        let mut jobs = BTreeMap::new();
+        for group in led {
+            let machine = group.machine.lock();
+            for prepared in machine.queues().prepared() {
+                jobs.insert((group.id, prepared.header.id), Job::Resolve(prepared));
+            }
+            for decision in machine.queues().decisions() {
+                jobs.insert((group.id, decision.id), Job::CarryOut(decision.clone()));
+            }
+        }
+        jobs
+    }
+
+    fn is_abandoned(&self, job: &Job, age: Duration) -> bool {
+        let header = match job {
+            Job::CarryOut(_) => return age >= DECISION_GRACE,
+            Job::Resolve(prepared) => &prepared.header,
+        };
+        let TransactionId { node, serial } = header.id;
+        let verdict = if node == self.identity.node {
+            Verdict::Here { boot: self.boot }
+        } else {
+            self.liveness.verdict(node, NODE_GRACE)
+        };
+        let is_gone = match verdict {
+            Verdict::Here { boot } => serial < first_session_serial(boot),
+            Verdict::Gone => true,
+            Verdict::Unknown => false,
+        };
+        is_gone || self.has_recovered_since(header) || age >= Duration::from_millis(header.timeout_ms)
+    }
+
+    fn has_recovered_since(&self, header: &TransactionHeader) -> bool {
+        self.meta.read().cluster().generation > header.generation
+    }
+
+    /// What a group does not answer is found again in a later round.
+    async fn end_transaction(&self, key: JobKey, job: Job) -> JobKey {
+        let (group, id) = key;
+        match job {
+            Job::Resolve(PreparedTransaction { header, queues, messages, .. }) => {
+                if let Some(is_commit) = self.has_committed(&header).await
+                    && self.finish(group, id, is_commit, &queues).await
+                {
+                    let node = self.members.name(id.node);
+                    tracing::info!(group_id = %group, node, is_commit, messages, "ended a transaction that its node had left prepared");
+                    metrics::transaction_resolved();
+                }
+            }
+            Job::CarryOut(Decision { queues, .. }) => {
+                let finishes = queues.iter().map(|(address, queues)| self.finish(*address, id, true, queues));
+                if !join_all(finishes).await.contains(&false) {
+                    self.ask_step(group, TransactionStep::Forget(id)).await;
+                }
+            }
+        }
+        key
+    }
+
+    /// Returns `None` while a group that may know does not answer.
+    async fn has_committed(&self, header: &TransactionHeader) -> Option<bool> {
+        if injected_bugs::abort_without_asking() {
+            return Some(false);
+        }
+        for group in &header.groups {
+            match self.ask_step(*group, TransactionStep::Resolve(header.id)).await? {
+                Reply::Done => return Some(true),
+                // A forced recovery may have lost a decision that another group has carried out.
+                Reply::Refused(Refusal::Aborted) if self.has_recovered_since(header) => {}
+                Reply::Refused(Refusal::Aborted) => break,
+                _ => return None,
+            }
+        }
+        Some(false)
+    }
+
+    /// Returns whether the queues have no prepared changes of the transaction left.
+    async fn finish(&self, address: GroupId, id: TransactionId, is_commit: bool, queues: &[QueueId]) -> bool {
+        // A small budget lets many transactions share an entry.
+        let finish = Finish { id, is_commit, queues: queues.to_vec(), budget: Command::BATCH_COST_MAX / 8 };
+        loop {
+            match self.ask_step(address, TransactionStep::Finish(finish.clone())).await {
+                Some(Reply::Unfinished) => {}
+                reply => return reply == Some(Reply::Done),
+            }
+        }
+    }
+
+    async fn ask_step(&self, group: GroupId, step: TransactionStep) -> Option<Reply> {
+        // A chunk for a group without a majority would be kept, and each round would add one.
+        if !self.members.has_majority(group, |node| node == self.identity.node || self.liveness.is_up(node)) {
+            return None;
+        }
+        self.router.ask(group, step.into(), Blob::default()).await
+    }
+}
