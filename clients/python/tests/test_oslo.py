@@ -4,12 +4,15 @@ import contextlib
 import queue
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
+import amqp
 import oslo_messaging
 import pytest
 from oslo_config import cfg
-from support.cluster import DEADLINE_S
+from support.cluster import DEADLINE_S, Cluster
 
 from quorate_sender.oslo import current_sender
 
@@ -70,6 +73,49 @@ def test_the_url_alone_keeps_other_users_from_an_endpoint(transport):
             notifier.info({}, "event", {})
         assert endpoint.seen.get(timeout=DEADLINE_S) == "conductor"
     assert endpoint.seen.empty()
+
+
+@pytest.mark.parametrize(
+    ("driver", "query", "copies"),
+    [("messaging", "&deduplicate=true", 1), ("messagingv2", "&deduplicate=true", 1), ("messagingv2", "", 2)],
+)
+def test_a_message_whose_confirm_is_lost_is_stored_once_if_the_url_asks(
+    cluster: Cluster,
+    vhost: str,
+    transport: Callable[..., Any],
+    monkeypatch: pytest.MonkeyPatch,
+    driver: str,
+    query: str,
+    copies: int,
+) -> None:
+    cluster.policy(vhost, "compute.info", {"message-deduplication": True, "cache-ttl": 600_000})
+    publish, losses = amqp.Channel.basic_publish_confirm, [ConnectionResetError("the confirm is lost")]
+
+    def lose_first_confirm(*args: Any, **kwargs: Any) -> None:
+        publish(*args, **kwargs)
+        if losses:
+            raise losses.pop()
+
+    monkeypatch.setattr(amqp.Channel, "basic_publish_confirm", lose_first_confirm)
+    sending = transport("quorate", "conductor", query, oslo_messaging.get_notification_transport)
+    notifier = oslo_messaging.Notifier(sending, "p", driver, topics=["compute"])
+    notifier.info({}, "event", {})
+    notifier.info({}, "event", {})
+    assert not losses
+    assert cluster.channel(vhost).queue_declare("compute.info", passive=True).method.message_count == copies + 1
+
+
+def test_calls_and_replies_with_keys_are_verified(cluster: Cluster, vhost: str, transport: Callable[..., Any]) -> None:
+    cluster.policy(vhost, ".*", {"message-deduplication": True, "cache-ttl": 600_000})
+    keyed = transport("quorate", "conductor", "&deduplicate=true")
+    client = oslo_messaging.get_rpc_client(keyed, TARGET)
+    with running(oslo_messaging.get_rpc_server(keyed, TARGET, [Endpoint()])):
+        assert [client.call({}, "info") for _ in range(2)] == ["conductor", "conductor"]
+
+
+def test_a_misspelt_value_of_deduplicate_is_refused(transport: Callable[..., Any]) -> None:
+    with pytest.raises(ValueError, match="true or false"):
+        transport("quorate", "guest", "&deduplicate=ture")
 
 
 @pytest.mark.parametrize(("user", "said"), [("conductor", "deleted vm-7"), ("intruder", "intruder has sent it")])

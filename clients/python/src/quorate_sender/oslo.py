@@ -9,7 +9,7 @@ from typing import Any
 
 import kombu.transport
 import oslo_messaging
-from oslo_messaging._drivers import impl_rabbit
+from oslo_messaging._drivers import amqp, common, impl_rabbit
 
 from . import Sender, Verifier
 
@@ -30,11 +30,14 @@ def current_sender() -> Sender:
 
 
 class Driver(impl_rabbit.RabbitDriver):
-    """Takes `sender_keys` and `sender_allow` in the query of the URL."""
+    """Takes `sender_keys`, `sender_allow` and `deduplicate` in the query of the URL."""
 
     def __init__(self, conf: Any, url: Any, **kwargs: Any) -> None:
         query = dict(url.query)
         keys, allow = query.pop("sender_keys", None), query.pop("sender_allow", None)
+        deduplicate = query.pop("deduplicate", "false").lower()
+        if deduplicate not in ("true", "false"):
+            raise ValueError(f"deduplicate in the transport URL must be true or false, not {deduplicate!r}")
         url = oslo_messaging.TransportURL(conf, url.transport, url.virtual_host, url.hosts, query)
         super().__init__(conf, url, **kwargs)
         options = self.conf.oslo_messaging_rabbit
@@ -43,7 +46,8 @@ class Driver(impl_rabbit.RabbitDriver):
             tls.load_cert_chain(options.ssl_cert_file, options.ssl_key_file or None)
         sources = keys.split(",") if keys else _sources([host.hostname for host in url.hosts], options.ssl)
         verifier = Verifier(*sources, ca=tls, allow=allow.split(",") if allow else None)
-        self._connection_pool.connection_cls = functools.partial(_Connection, verifier)
+        connection = _DeduplicatingConnection if deduplicate == "true" else _Connection
+        self._connection_pool.connection_cls = functools.partial(connection, verifier)
 
     def listen(self, *args: Any, **kwargs: Any) -> Any:
         """Listens for requests."""
@@ -68,6 +72,20 @@ class _Connection(impl_rabbit.Connection):
 
         consumer.callback = with_sender
         return super().declare_consumer(consumer)
+
+
+class _DeduplicatingConnection(_Connection):
+    def _set_current_channel(self, new_channel: Any) -> None:
+        super()._set_current_channel(new_channel)
+        if new_channel is not None:
+            self._producer.publish = functools.partial(_publish_with_key, self._producer)
+
+
+def _publish_with_key(producer: Any, body: Any, **options: Any) -> Any:
+    """Copies the id that all attempts to send a message share into the header that queues deduplicate by."""
+    if key := common.deserialize_msg(body).get(amqp.UNIQUE_ID):
+        options["headers"] = {**(options.get("headers") or {}), "x-deduplication-header": key}
+    return type(producer).publish(producer, body, **options)
 
 
 def _with_current_sender(listener: Any) -> Any:
