@@ -11,20 +11,21 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from blocks import DOCS, ROOT
-from pages import CLIENTS, FAILOVER, TUTORIAL
+from pages import CLIENTS, FAILOVER, ONCE, TUTORIAL
 from report import Failure, run
 
 DEPENDENCIES = ROOT / "cluster-tests/conformance/clients"
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "quorate"
 OWN_CACHE = CACHE / "manual"
 INSTALL_TIMEOUT_S = 600
+MAVEN = ["mvn", "--batch-mode", "--quiet"]
 
 
-def install(language: str, file: str, product: str, command: list[str]) -> Path:
+def install(language: str, source: Path, product: str, command: list[str]) -> Path:
     """Returns the directory with a language's libraries, and installs them unless the conformance tests have."""
-    source = DEPENDENCIES / language / file
     for folder in CACHE / "conformance" / language, OWN_CACHE / language:
-        if (folder / product).is_dir() and (folder / file).read_bytes() == source.read_bytes():
+        copy = folder / source.name
+        if (folder / product).is_dir() and copy.is_file() and copy.read_bytes() == source.read_bytes():
             return folder / product
     folder = OWN_CACHE / language
     shutil.rmtree(folder, ignore_errors=True)
@@ -59,8 +60,15 @@ def python(source: Path) -> list[str]:
 
 
 def java(source: Path) -> list[str]:
-    jars = install("java", "pom.xml", "target/dependency", ["mvn", "--batch-mode", "--quiet", "compile"])
+    jars = install("java", DEPENDENCIES / "java/pom.xml", "target/dependency", [*MAVEN, "compile"])
     return ["java", "-cp", f"{jars}/*", str(source)]
+
+
+def jms(source: Path) -> list[str]:
+    pom = ROOT / "cluster-tests/conformance/amqp10/java/jms/pom.xml"
+    jars = install("amqp10/jms", pom, "target/dependency", [*MAVEN, "dependency:copy-dependencies"])
+    # These options save CPU time in a JVM that runs for seconds.
+    return ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{jars}/*", str(source)]
 
 
 def go(source: Path) -> list[str]:
@@ -74,7 +82,8 @@ def go(source: Path) -> list[str]:
 
 
 def javascript(source: Path) -> list[str]:
-    modules = install("node", "package.json", "node_modules", ["npm", "install", "--no-package-lock", "--no-audit"])
+    package = DEPENDENCIES / "node/package.json"
+    modules = install("node", package, "node_modules", ["npm", "install", "--no-package-lock", "--no-audit"])
     link = source.with_name("node_modules")
     if not link.is_symlink():
         link.symlink_to(modules)
@@ -97,6 +106,8 @@ ALL = [
     Example("java", CLIENTS, "Hello.java", ["java", "mvn"], java),
     Example("go", CLIENTS, "hello.go", ["go"], go),
     Example("javascript", CLIENTS, "hello.mjs", ["node", "npm"], javascript),
+    Example("java", ONCE, "Once.java", ["java", "mvn"], jms),
+    Example("python", ONCE, "once.py", [], python),
     Example("java", FAILOVER, "Failover.java", ["java", "mvn"], java),
     Example("go", FAILOVER, "failover.go", ["go"], go),
     Example("javascript", FAILOVER, "failover.mjs", ["node", "npm"], javascript),

@@ -91,7 +91,7 @@ def unread_messages() -> int:
     return sum(int(socket.split()[0]) >= len(LOST) for socket in sockets.splitlines())
 
 
-def check(cluster: Cluster, commands: dict[str, list[str]]) -> bool:
+def check(cluster: Cluster, commands: dict[str, list[str]], before_pause: Callable[[], None]) -> bool:
     """Prints a result for each example, by its title. The programs end with the sandbox."""
     pairs: dict[str, Pair] = {}
     for number, (title, command) in enumerate(commands.items()):
@@ -108,6 +108,7 @@ def check(cluster: Cluster, commands: dict[str, list[str]]) -> bool:
                 fail(title, str(failure))
                 del pairs[title]
 
+    before_pause()
     cluster.nodes[VICTIM].pause()
     advance(Pair.publish_to_paused_node)
     cluster.kill(VICTIM)

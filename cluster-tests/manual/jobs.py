@@ -7,6 +7,7 @@ from pathlib import Path
 
 import blocks
 import failover
+import once
 import pages
 import sandbox
 from cluster import Cluster
@@ -67,9 +68,12 @@ def run_examples() -> bool:
     cluster.found()
     commands: dict[str, dict[str, list[str]]] = json.loads(Path(EXAMPLES).read_text())
     survivors = commands.pop(pages.FAILOVER, {})
+    shop_commands = commands.pop(pages.ONCE, {})
     greeters = [example for page in commands.values() for example in page.items()]
     results = [check(title, partial(expect_hello, command)) for title, command in greeters]
-    return failover.check(cluster, survivors) and all(results)
+    shops = once.Shops(shop_commands)
+    results += [failover.check(cluster, survivors, shops.load), shops.check()]
+    return all(results)
 
 
 def main(job: str) -> bool:

@@ -11,6 +11,7 @@ FOLDERS = ["tutorials", "how-to"]
 TUTORIAL = "tutorials/first-cluster.md"
 CLIENTS = "how-to/connect-a-client.md"
 FAILOVER = "how-to/survive-a-failover.md"
+ONCE = "how-to/process-each-message-once.md"
 
 SKIPPED_PAGES = {
     "how-to/move-to-our-chart.md": "needs Kubernetes",
@@ -68,6 +69,7 @@ PAGES: dict[str, dict[str, Step]] = {
     TUTORIAL: {"/greetings": shell(ADD_GREETINGS)},
     CLIENTS: {},
     FAILOVER: {},
+    ONCE: {},
     "how-to/administer.md": {"QUORATE_CTL_USER=admin": shell(ADD_ADMIN)},
     "how-to/back-up-and-restore.md": {"create today.backup": shell(ADD_GREETINGS)},
     "how-to/change-the-cluster.md": {

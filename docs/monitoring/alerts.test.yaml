@@ -274,6 +274,17 @@ tests:
             exp_annotations: { summary: "a was low on memory and has disconnected the clients that held the most. Its log names them." }
   - interval: 1m
     input_series:
+      - { series: 'quorate_replication_unfinished_transaction_age_seconds{job="quorate",instance="a"}', values: '0+60x10' }
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: QuorateTransactionUnfinished
+      - eval_time: 6m
+        alertname: QuorateTransactionUnfinished
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, instance: a }
+            exp_annotations: { summary: "a has a transaction that is unfinished after five minutes. Check quorate ctl cluster status for a Raft group without a majority." }
+  - interval: 1m
+    input_series:
       - { series: 'quorate_links_failed{job="quorate",instance="a",kind="shovel"}', values: '0 1 1 1 0x6' }
       - { series: 'quorate_links_failed{job="quorate",instance="b",kind="shovel"}', values: '0 0 0 0 1x6' }
     alert_rule_test:

@@ -109,6 +109,10 @@ groups:
         expr: increase(quorate_connections_evicted_total{job="quorate"}[10m]) > 0
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} was low on memory and has disconnected the clients that held the most. Its log names them." }
+      - alert: QuorateTransactionUnfinished
+        expr: quorate_replication_unfinished_transaction_age_seconds{job="quorate"} > 300
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} has a transaction that is unfinished after five minutes. Check quorate ctl cluster status for a Raft group without a majority." }
       - alert: QuorateLinkFailed
         expr: sum without (instance, pod) (quorate_links_failed{job="quorate"}) > 0
         for: 5m

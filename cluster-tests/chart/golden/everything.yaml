@@ -1209,6 +1209,13 @@ spec:
         increase(quorate_connections_evicted_total{namespace="messaging",pod=~"mq-quorate-[0-9]+"}[10m]) > 0
       labels:
         severity: warning
+    - alert: QuorateTransactionUnfinished
+      annotations:
+        summary: "{{ $labels.pod }} has a transaction that is unfinished after five minutes. Check quorate ctl cluster status for a Raft group without a majority."
+      expr: >-
+        quorate_replication_unfinished_transaction_age_seconds{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 300
+      labels:
+        severity: warning
     - alert: QuorateLinkFailed
       annotations:
         summary: >-

@@ -49,8 +49,13 @@ final class Trial {
 
     /** Declares a durable queue of this type through the HTTP API, and returns its name. */
     String declare(String type) throws IOException {
+        return declareWith("\"x-queue-type\":\"" + type + "\"");
+    }
+
+    /** Does the same with any arguments, given as the members of a JSON object. */
+    String declareWith(String arguments) throws IOException {
         String name = queueName();
-        request("PUT", "queues/%2F/" + name, "{\"durable\":true,\"arguments\":{\"x-queue-type\":\"" + type + "\"}}");
+        request("PUT", "queues/%2F/" + name, "{\"durable\":true,\"arguments\":{" + arguments + "}}");
         return name;
     }
 

@@ -6,6 +6,7 @@ public class Main {
         Messages.addTo(cases);
         Queues.addTo(cases);
         Transactions.addTo(cases);
+        Retries.addTo(cases);
         Topics.addTo(cases);
         Subscriptions.addTo(cases);
         Selectors.addTo(cases);

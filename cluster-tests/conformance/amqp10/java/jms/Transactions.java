@@ -1,6 +1,7 @@
 // Local transactions.
 
 import jakarta.jms.*;
+import org.apache.qpid.jms.JmsQueue;
 
 final class Transactions {
     static void addTo(Cases cases) {
@@ -17,6 +18,7 @@ final class Transactions {
         });
         cases.add("a rollback redelivers the transaction's deliveries in order", Transactions::redeliver);
         cases.add("a transaction moves a message between queues", Transactions::move);
+        cases.add("a full queue rolls the whole transaction back", Transactions::full);
         cases.add("a commit acknowledges the deliveries of a consumer that is closed", Transactions::closedConsumer);
         cases.add("closing a connection rolls its transaction back", Transactions::close);
         cases.add("the transactions of two sessions are independent", trial -> {
@@ -85,6 +87,22 @@ final class Transactions {
         }
         Jms.expectContents(trial, from);
         Jms.expectContents(trial, to, "work");
+    }
+
+    private static void full(Trial trial) throws Exception {
+        Queue from = Jms.queue(trial), other = Jms.queue(trial);
+        Queue small = new JmsQueue(trial.declareWith("\"x-max-length\":5,\"x-overflow\":\"reject-publish\""));
+        Jms.send(Jms.session(trial, 1), from, "work");
+        Session session = transacted(Jms.connect(trial, 2));
+        MessageConsumer consumer = session.createConsumer(from);
+        session.createProducer(other).send(Jms.expect(consumer, "work"));
+        Jms.send(session, small, Cases.numbers(10));
+        Cases.mentions("is full", Cases.refused(JMSException.class, session::commit));
+        Jms.expect(consumer, "work");
+        Jms.send(session, small, "fits");
+        session.commit();
+        Jms.expectContents(trial, small, "fits");
+        Jms.expectContents(trial, other);
     }
 
     private static void closedConsumer(Trial trial) throws Exception {
