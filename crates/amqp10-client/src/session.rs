@@ -1,8 +1,10 @@
 //! The session: its windows, its links, and the deliveries in both directions (part 2, sections 2.5 and 2.6).
 
+mod transactions;
+
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
-use amqp10_codec::{Attach, Begin, DeliveryState, Detach, Disposition, Flow, Map, Outcome, Role};
+use amqp10_codec::{Attach, Begin, DeliveryState, Detach, Disposition, Flow, Map, Outcome, Role, TransactionalState};
 use bytes::{Bytes, BytesMut};
 
 use crate::{
@@ -64,8 +66,7 @@ impl Session {
         settling: Settling,
         filter: Map,
     ) -> Result<LinkId, Error> {
-        let handle = u16::try_from(self.links.len()).ok().filter(|handle| u32::from(*handle) <= self.handle_max);
-        let (id, link) = (LinkId(handle.ok_or(Error::TooManyLinks(self.links.len()))?), Link::new(role, settling));
+        let (id, link) = (self.next_link_id()?, Link::new(role, settling));
         self.output.put(&link.attach(id, address, filter));
         self.links.push(link);
         Ok(id)
@@ -214,7 +215,8 @@ impl Session {
         let ids = [first, last.unwrap_or(first)];
         match (role, state) {
             _ if !settled => Ok(None),
-            (Role::Receiver, Some(DeliveryState::Outcome(outcome))) => {
+            (Role::Receiver, Some(DeliveryState::Outcome(outcome)))
+            | (Role::Receiver, Some(DeliveryState::Transactional(TransactionalState { outcome: Some(outcome), .. }))) => {
                 Ok(Some(Event::Outcome(numbers(ids, self.sent)?, outcome)))
             }
             (Role::Receiver, _) => Err(Error::violation("a message is settled without an outcome")),
@@ -275,6 +277,11 @@ impl Session {
             drain: link.is_some_and(|link| link.is_draining),
             ..Flow::default()
         });
+    }
+
+    fn next_link_id(&self) -> Result<LinkId, Error> {
+        let handle = u16::try_from(self.links.len()).ok().filter(|handle| u32::from(*handle) <= self.handle_max);
+        handle.map(LinkId).ok_or(Error::TooManyLinks(self.links.len()))
     }
 
     #[inline]
