@@ -91,6 +91,14 @@ impl Api {
         self.get("/api/definitions")
     }
 
+    /// Takes a backup, and returns its archive.
+    pub(crate) fn backup(&self) -> Result<Vec<u8>> {
+        let request = self.patient.post(format!("{}/api/quorate/backup?rate=0", self.node));
+        let mut response =
+            request.header("authorization", AUTHORIZATION).send_empty().context("cannot start a backup")?;
+        response.body_mut().with_config().read_to_vec().context("cannot download a backup")
+    }
+
     /// Returns the public keys that sign deliveries, as a JSON Web Key Set.
     ///
     /// # Errors

@@ -4,7 +4,7 @@
 //! allows that (`world`); of clients, which write down what they see (`history`); and of faults, which a `scenario`
 //! makes on a `stage`. A `plan` says what the clients do, and `workload` does it over this crate's own AMQP clients
 //! (`amqp`, `amqp10`). Afterwards the checkers (`check`) look for what must not be in the history, and `report` writes
-//! the results. The clients of a stream (`streams`) and of MQTT (`mqtt`) are checked while they run.
+//! the results. The clients of a stream (`streams`), of MQTT (`mqtt`) and of the `bank` are checked while they run.
 //! `disk_sweep` damages each kind of file in each way, on small clusters without load. `isolation` checks that a
 //! client that misbehaves does not harm other virtual hosts, and that quotas hold.
 //!
@@ -15,6 +15,7 @@
 pub mod amqp;
 mod amqp10;
 pub mod api;
+mod bank;
 pub mod check;
 pub mod disk_sweep;
 pub mod history;

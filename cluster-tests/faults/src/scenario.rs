@@ -1,5 +1,6 @@
 //! The scenarios. Each says in a small file what it needs, what clients do meanwhile, and which faults it makes.
 
+mod bank;
 mod certificates;
 mod clients;
 mod clocks;
@@ -238,4 +239,8 @@ pub const ALL: &[Scenario] = &[
     mqtt::PARTITION,
     recovery::FIVE,
     recovery::SEVEN,
+    bank::KILL,
+    bank::PAUSE,
+    bank::PARTITION,
+    bank::ALL,
 ];

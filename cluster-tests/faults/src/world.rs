@@ -11,6 +11,7 @@ mod node;
 pub(crate) mod peer_tls;
 mod ports;
 pub mod proxy;
+mod restored;
 pub mod shim;
 
 use std::{

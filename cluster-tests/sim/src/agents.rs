@@ -2,6 +2,7 @@
 
 mod amqp10;
 pub(crate) mod backups;
+mod bank;
 mod bystander;
 mod consumer;
 mod declarer;
@@ -57,6 +58,9 @@ pub(crate) fn start(world: &Arc<World>, plan: &Arc<Plan>, at: usize, broker: &Ar
     }
     if let Some(plan) = &plan.disaster {
         return disaster::start(plan, at, agent);
+    }
+    if plan.has_bank {
+        return bank::start(agent);
     }
     if plan.has_backups {
         return backups::start(agent);

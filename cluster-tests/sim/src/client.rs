@@ -120,6 +120,14 @@ impl Client {
         }
     }
 
+    /// Starts a consumer with manual acknowledgements.
+    pub(crate) async fn consume(&mut self, queue: &str, prefetch: u16, arguments: FieldTable) -> Result<(), Gone> {
+        let qos = basic::Qos { prefetch_count: prefetch, ..basic::Qos::default() };
+        self.call(qos, |method| matches!(method, Method::BasicQosOk(_))).await?;
+        let consume = basic::Consume { queue: short(queue), arguments, ..basic::Consume::default() };
+        self.call(consume, |method| matches!(method, Method::BasicConsumeOk(_))).await.map(drop)
+    }
+
     /// Puts channel 1 into confirm mode.
     pub(crate) async fn select_confirms(&mut self) -> Result<(), Gone> {
         let select = confirm::Select { no_wait: false };
@@ -150,7 +158,16 @@ impl Client {
 
     /// Waits for a method. What comes meanwhile is kept for [`Client::hear`].
     pub(crate) async fn wait_for(&mut self, is_answer: impl Fn(&Method) -> bool) -> Result<Heard, Gone> {
-        let deadline = Instant::now() + ANSWER_TIMEOUT;
+        self.wait_at_most(ANSWER_TIMEOUT, is_answer).await
+    }
+
+    /// As [`Client::wait_for`], with another time limit.
+    pub(crate) async fn wait_at_most(
+        &mut self,
+        limit: Duration,
+        is_answer: impl Fn(&Method) -> bool,
+    ) -> Result<Heard, Gone> {
+        let deadline = Instant::now() + limit;
         let mut seen = 0;
         loop {
             self.take_mail();

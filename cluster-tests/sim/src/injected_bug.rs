@@ -34,6 +34,8 @@ pub(crate) enum InjectedBug {
     HandOverStaleState,
     /// A replica takes message bodies that it lacks for consumed ones.
     MissingIsConsumed,
+    /// A leader rolls back a prepared transaction whose node is gone, without asking for the decision.
+    AbortWithoutAsking,
 }
 
 impl InjectedBug {
@@ -47,6 +49,7 @@ impl InjectedBug {
             InjectedBug::BackupWithoutPause => &injected_bugs::BACKUP_WITHOUT_PAUSE,
             InjectedBug::HandOverStaleState => &injected_bugs::HAND_OVER_STALE_STATE,
             InjectedBug::MissingIsConsumed => &injected_bugs::MISSING_IS_CONSUMED,
+            InjectedBug::AbortWithoutAsking => &injected_bugs::ABORT_WITHOUT_ASKING,
             _ => return,
         };
         switch.store(true, Ordering::Relaxed);

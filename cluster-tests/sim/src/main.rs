@@ -10,6 +10,7 @@
 
 mod agents;
 mod amqp10;
+mod bank;
 mod batch;
 mod buggy_parts;
 mod client;
@@ -32,6 +33,7 @@ mod scale;
 mod stream_connection;
 mod streams;
 mod trace;
+mod transactions;
 mod witness;
 mod world;
 
@@ -67,7 +69,7 @@ enum Command {
     Mutations,
     /// Counts how traffic and memory grow with nodes and queues
     Scale(scale::ScaleArgs),
-    /// Checks how many entries, syncs and packets a message takes
+    /// Checks how many entries, syncs and packets a message takes, and how many entries a commit
     Costs,
 }
 
@@ -117,6 +119,7 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
         damage,
         forwarded,
         disaster,
+        bank,
     } = outcome;
     if let (attempts @ 1.., moved) = moves {
         println!("seed {seed}: {moved} moves in {attempts} attempts");
@@ -129,6 +132,9 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
     }
     if let Some(disaster) = disaster {
         println!("seed {seed}: {disaster}");
+    }
+    if let Some(bank) = bank {
+        println!("seed {seed}: bank: {bank}");
     }
     if backups > 0 {
         println!("seed {seed}: {backups} backups restored");

@@ -1,6 +1,7 @@
 //! Draws from a seed what happens in its run: how many nodes there are, which queues and clients, and which faults
 //! when.
 
+mod bank;
 mod damage;
 mod disaster;
 mod disks;
@@ -25,9 +26,13 @@ use crate::expectations::Expectation;
 /// Makes the random numbers for changes of members differ from the others of the same seed.
 const CHANGES: u64 = 0x6d65_6d62_6572_7321;
 
+/// The latency of the slow link of a seed with backups. A round trip fits into the shortest pause of a backup.
+const SLOW_LINK: Duration = Duration::from_millis(40);
+
 const BACKUP_SEEDS: std::ops::Range<u64> = 1_000_000..2_000_000;
 const MOVE_SEEDS: std::ops::Range<u64> = 2_000_000..3_000_000;
 const DISASTER_SEEDS: std::ops::Range<u64> = 3_000_000..4_000_000;
+const BANK_SEEDS: std::ops::Range<u64> = 4_000_000..5_000_000;
 
 /// The plan of one run.
 #[derive(Clone, Debug)]
@@ -45,6 +50,8 @@ pub(crate) struct Plan {
     pub(crate) has_amqp10: bool,
     /// Set if the only clients are a ring of workers, and an operator who takes backups.
     pub(crate) has_backups: bool,
+    /// Set if the only clients are those of the bank.
+    pub(crate) has_bank: bool,
     /// Set if operators keep moving queues and streams between groups.
     pub(crate) has_moves: bool,
     pub(crate) fanout: Option<FanoutPlan>,
@@ -106,6 +113,8 @@ pub(crate) enum Fault {
     Slow { latency: Duration },
     /// Every message between nodes takes `latency`.
     FixedLatency { latency: Duration },
+    /// Every message between two nodes takes `latency`, until the run ends.
+    SlowLink { pair: (usize, usize), latency: Duration },
     /// The process is killed; with the power, nobody is told, and connections break by silence alone.
     Kill { node: usize, power: bool },
     /// All processes are killed.
@@ -141,6 +150,10 @@ impl Plan {
             plan.draw_disaster();
             return plan;
         }
+        if BANK_SEEDS.contains(&seed) {
+            plan.draw_bank();
+            return plan;
+        }
         if plan.has_moves {
             plan.shards = plan.shards.max(2);
             // A group that a queue returns to has been idle meanwhile.
@@ -150,6 +163,10 @@ impl Plan {
             (plan.has_backups, plan.shards, plan.fanout, plan.streams) = (true, 3, None, None);
             // Expectations are about the confirms of the usual clients.
             plan.faults.retain(|(_, fault)| !matches!(fault, Fault::Expect(_)));
+        }
+        if BACKUP_SEEDS.contains(&seed) && seed.is_multiple_of(2) {
+            // One leader then takes its cut several commits after the others.
+            plan.faults.insert(0, (Duration::ZERO, Fault::SlowLink { pair: (0, 1), latency: SLOW_LINK }));
         }
         plan.draw_damage();
         plan.draw_links();
@@ -178,6 +195,7 @@ impl Plan {
             // Three shares no factor with the periods of the other kinds of plan, so AMQP 1.0 meets them all.
             has_amqp10: seed % 3 == 1,
             has_backups: false,
+            has_bank: false,
             has_moves: MOVE_SEEDS.contains(&seed),
             fanout: FanoutPlan::draw(seed),
             streams: StreamsPlan::draw(seed, work),

@@ -61,6 +61,8 @@ pub(crate) struct Outcome {
     pub(crate) damage: damage::Counts,
     /// The fate of the messages, if there was a disaster.
     pub(crate) disaster: Option<String>,
+    /// The work of the bank, if there was one.
+    pub(crate) bank: Option<String>,
     /// The number of messages that have crossed each shovel or federation link.
     pub(crate) forwarded: BTreeMap<&'static str, u64>,
 }
@@ -95,6 +97,7 @@ pub(crate) fn run(seed: u64, bug: Option<InjectedBug>, is_printed: bool) -> Resu
     let damage = world.damage.lock().counts;
     Ok(Outcome {
         disaster: plan.disaster.as_ref().map(|plan| format!("{:?}: {}", plan.remedy, world.disaster.lock().summary())),
+        bank: plan.has_bank.then(|| world.bank.summary()),
         damage,
         forwarded: world.links.lock().counts(),
         backups,
@@ -266,6 +269,7 @@ impl Run {
             self.moves.look(&self.world, &self.plan);
         }
         self.world.streams.take_violations().into_iter().for_each(|what| self.world.violation(what));
+        self.world.bank.ledger.take_violations().into_iter().for_each(|what| self.world.violation(what));
         if PANICKED.load(Ordering::SeqCst) {
             self.world.violation("a task panicked".to_owned());
         }
@@ -286,6 +290,7 @@ impl Run {
                     self.sim.set_link_latency(name(a), name(b), latency);
                 }
             }
+            Fault::SlowLink { pair: (a, b), latency } => self.sim.set_link_latency(name(a), name(b), latency),
             Fault::Mend => {
                 self.shake(self.links.cut_off());
                 self.links.set_fault(&self.sim, None);

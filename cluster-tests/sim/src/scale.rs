@@ -4,6 +4,7 @@
 //! simulated.
 
 mod cluster;
+mod commits;
 pub(crate) mod costs;
 mod heap;
 mod meter;

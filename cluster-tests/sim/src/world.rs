@@ -16,8 +16,8 @@ use replication::{Metadata as _, Replication};
 use types::NodeId;
 
 use crate::{
-    agents::backups::Jobs, damage::Damage, disaster, injected_bug::InjectedBug, invariants::Raft, links::Ledger,
-    oracle::Oracle, plan::Plan, streams::Streams, trace::Trace,
+    agents::backups::Jobs, bank::Bank, damage::Damage, disaster, injected_bug::InjectedBug, invariants::Raft,
+    links::Ledger, oracle::Oracle, plan::Plan, streams::Streams, trace::Trace,
 };
 
 /// The parts of a node's process that runs.
@@ -56,6 +56,7 @@ pub(crate) struct World {
     pub(crate) trace: Trace,
     pub(crate) oracle: Mutex<Oracle>,
     pub(crate) streams: Streams,
+    pub(crate) bank: Bank,
     pub(crate) jobs: Mutex<Jobs>,
     pub(crate) links: Mutex<Ledger>,
     pub(crate) disaster: Mutex<disaster::Ledger>,
@@ -120,6 +121,7 @@ impl World {
             trace: Trace::new(is_printed),
             oracle: Mutex::default(),
             streams: Streams::new(plan),
+            bank: Bank::default(),
             jobs: Mutex::default(),
             links: Mutex::default(),
             disaster: Mutex::default(),

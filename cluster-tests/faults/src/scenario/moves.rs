@@ -25,7 +25,7 @@ pub(super) const KILLS: Scenario = Scenario {
 /// How long a large backlog, or many queues, may take to move.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long a few short queues may take to move, with a failover and repeated attempts.
-const ROUND_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const ROUND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Orders the moves, and waits until each queue is in its new group.
 pub(super) fn apply(stage: &mut Stage, moves: &[Move]) -> Result<()> {
@@ -36,7 +36,8 @@ pub(super) fn apply(stage: &mut Stage, moves: &[Move]) -> Result<()> {
     Ok(())
 }
 
-fn wait_for(stage: &mut Stage, api: &Api, moves: &[Move], timeout: Duration) -> Result<()> {
+/// Waits until each queue is in its new group.
+pub(super) fn wait_for(stage: &mut Stage, api: &Api, moves: &[Move], timeout: Duration) -> Result<()> {
     let is_missing = |one: &&Move| api.group_of(&one.name).ok() != Some(one.to);
     let is_done = stage.wait(timeout, |_| {
         api.pending_moves().is_ok_and(|pending| pending.is_empty()) && !moves.iter().any(|one| is_missing(&one))

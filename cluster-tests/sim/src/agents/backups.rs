@@ -4,8 +4,10 @@
 use std::{collections::BTreeMap, io::Read, sync::Arc, time::Duration};
 
 use amqp_codec::methods::{Method, basic};
-use anyhow::{Context, Result};
+use amqp10_client::Payload;
+use anyhow::{Context, Result, ensure};
 use bytes::Bytes;
+use queue::StreamStart;
 use rand::Rng;
 use replication::{
     Backup, BackupError, BoxFuture, PeerAnswer,
@@ -16,7 +18,7 @@ use storage::{
     sim::{SimStore, SyncMode},
 };
 use tokio::{task::spawn_local, time::sleep};
-use types::{Blob, FieldTable, FieldValue, GroupId, MessageRecord, NodeId};
+use types::{Blob, FieldTable, FieldValue, GroupId, MessageRecord, MessageRef, NodeId};
 
 use super::{AGAIN, Agent};
 use crate::{
@@ -28,6 +30,7 @@ use crate::{
 
 const QUEUES: [&str; 3] = ["first", "second", "third"];
 const JOBS: u64 = 9;
+const FORMAT_AMQP091: u8 = 0;
 
 /// The highest step of each job. A message's body is its job and its step.
 type Steps = BTreeMap<u64, u64>;
@@ -138,7 +141,7 @@ async fn operator(mut agent: Agent) {
     }
 }
 
-pub(super) async fn download(cut: BoxFuture<Result<Backup, BackupError>>) -> Result<Vec<u8>, BackupError> {
+pub(crate) async fn download(cut: BoxFuture<Result<Backup, BackupError>>) -> Result<Vec<u8>, BackupError> {
     let mut backup = cut.await?;
     let mut archive = backup.manifest().encode().to_vec();
     while let Some(frames) = backup.next_frames().await? {
@@ -148,19 +151,42 @@ pub(super) async fn download(cut: BoxFuture<Result<Backup, BackupError>>) -> Res
 }
 
 /// Restores an archive into a store, and returns the jobs in its queues.
-fn restored(agent: &Agent, mut archive: &[u8]) -> Result<Steps> {
+fn restored(agent: &Agent, archive: &[u8]) -> Result<Steps> {
+    let mut found = Steps::new();
+    for (_, body) in restored_messages(agent, archive)? {
+        note(&mut found, parse(&body).context("no job")?);
+    }
+    Ok(found)
+}
+
+/// Restores an archive into a store, and returns the queue or stream and the body of each message.
+pub(super) fn restored_messages(agent: &Agent, mut archive: &[u8]) -> Result<Vec<(String, Bytes)>> {
     let store: Arc<dyn LogStore> = Arc::new(SimStore::new(SyncMode::Immediate));
     let config = node::config(&agent.world, &agent.plan, &Disk::new(0, 0), agent.at);
-    let (mut contents, mut found) = (Contents::<&mut dyn Read>::open(&mut archive)?, Steps::new());
+    let (mut contents, mut found) = (Contents::<&mut dyn Read>::open(&mut archive)?, Vec::new());
     restore::into_store(&mut contents, &config, &store)?;
     for group in (1..=contents.manifest().shards).map(GroupId) {
         let machine = queue::Machine::restore(store.read_checkpoint(group)?.context("no checkpoint")?.segments)?;
-        for message in contents.metadata.queues_in_group(group).flat_map(|queue| machine.messages_of(queue.id)) {
-            let blob = Blob::from_bytes(store.read_blob(group, message.index)?.context("no blob")?)?;
-            note(&mut found, parse(&MessageRecord::decode(blob.record(message.slot)?)?.body).context("no job")?);
+        ensure!(machine.prepared().is_empty(), "group {group} has a prepared transaction");
+        for queue in contents.metadata.queues_in_group(group) {
+            let parts = machine.read_stream(queue.id, StreamStart::Offset(0));
+            let appended = parts.flat_map(|part| part.slots.map(move |slot| MessageRef { index: part.index, slot }));
+            for message in machine.messages_of(queue.id).chain(appended) {
+                let blob = Blob::from_bytes(store.read_blob(group, message.index)?.context("no blob")?)?;
+                found.push((queue.name.to_string(), body_of(blob.record(message.slot)?)?));
+            }
         }
     }
     Ok(found)
+}
+
+/// Returns the body of a stored message of either version of AMQP.
+fn body_of(record: Bytes) -> Result<Bytes> {
+    let (record, meta) = MessageRecord::decode_with_meta(record)?;
+    if meta.format != FORMAT_AMQP091 {
+        return Ok(Bytes::copy_from_slice(Payload::parse(&record.body)?.body));
+    }
+    Ok(record.body)
 }
 
 fn note(steps: &mut Steps, (job, step): (u64, u64)) {

@@ -23,6 +23,9 @@ impl Run {
                 what.push(format!("{} waits: {waiting}", name(at)));
             }
             what.extend(moves::unfinished(replication).map(|moves| format!("{} {moves}", name(at))));
+            if self.plan.has_bank {
+                what.extend(self.world.bank.leftovers(replication).iter().map(|left| format!("{} {left}", name(at))));
+            }
             let leaderless = replication.leaderless();
             if !leaderless.is_empty() {
                 what.push(format!("{} knows no leader of {leaderless:?}", name(at)));
@@ -47,7 +50,9 @@ impl Run {
             }
             for queue in replication.read().queues().filter(|queue| !queue.is_stream()) {
                 let stats = replication.queue_stats(queue.group, queue.id);
-                let left = stats.map_or(0, |stats| stats.ready + stats.unacked + stats.delayed);
+                // The bank's ready messages stay for its audit.
+                let ready = stats.as_ref().filter(|_| !self.plan.has_bank).map_or(0, |stats| stats.ready);
+                let left = ready + stats.map_or(0, |stats| stats.unacked + stats.delayed);
                 if left > 0 {
                     what.push(format!("{} has {left} messages in {}", name(at), queue.name));
                 }
@@ -66,7 +71,17 @@ impl Run {
             Repairs::ByReaders if what.is_empty() => *repairs = Repairs::Ordered,
             _ => {}
         }
-        [unrepaired, what].concat()
+        let mut what = [unrepaired, what].concat();
+        if self.plan.has_bank {
+            what.extend(self.world.bank.advance(self.serving_node().filter(|_| what.is_empty())));
+        }
+        what
+    }
+
+    fn serving_node(&self) -> Option<usize> {
+        let serves =
+            |at: &usize| self.world.running(*at).is_some_and(|node| node.replication.own_state().serves_clients());
+        (0..self.plan.nodes).find(serves)
     }
 
     /// Returns the replicas that lack bodies or report lost messages, and the nodes of which that is not known yet.

@@ -9,7 +9,7 @@ use replication::Checkpoints;
 use tokio::{task::spawn_local, time::Instant};
 use types::{FieldTable, GroupId};
 
-use super::{cluster::Cluster, nodes::failed};
+use super::{cluster::Cluster, commits, nodes::failed};
 use crate::{
     client::{ANSWER_TIMEOUT, Client, Gone, short},
     on_own_thread,
@@ -55,7 +55,7 @@ static LOADS: [Load; 2] = [
     },
 ];
 
-/// Prints the counts of each load. Returns `false` if one is above its bound.
+/// Prints the counts of each load, and of commits. Returns `false` if one is above its bound.
 pub(crate) fn check() -> Result<bool> {
     let mut all_hold = true;
     for load in &LOADS {
@@ -69,6 +69,7 @@ pub(crate) fn check() -> Result<bool> {
         }
         all_hold &= holds;
     }
+    all_hold &= on_own_thread(commits::check)?;
     Ok(all_hold)
 }
 
@@ -91,13 +92,18 @@ fn measure(load: &Load) -> Result<Counts> {
 }
 
 fn totals(cluster: &Cluster) -> Result<Counts> {
+    Ok(Counts { entries: entries(cluster)? as f64, syncs: cluster.syncs().into(), packets: cluster.packets().into() })
+}
+
+/// Returns the number of entries that the shard groups have applied.
+pub(super) fn entries(cluster: &Cluster) -> Result<u64> {
     let mut entries = 0;
     for at in 0..NODES {
         let logs = cluster.node(at)?.replication.log_figures();
         entries +=
             logs.iter().filter(|log| log.leads && log.group != GroupId::META).map(|log| log.applied).sum::<u64>();
     }
-    Ok(Counts { entries: entries as f64, syncs: cluster.syncs().into(), packets: cluster.packets().into() })
+    Ok(entries)
 }
 
 /// Starts a caller and a server on different nodes. Each consumes a queue of its own node.

@@ -1,0 +1,17 @@
+//! A bank that tests exactly-once processing. Publishers repeat their deposits to queues that deduplicate, and each
+//! [`Worker`] moves messages on in transactions. The [`Ledger`] knows where every message may be.
+//!
+//! The caller provides connections, time and random numbers.
+
+mod ledger;
+mod queues;
+mod worker;
+
+pub use self::{
+    ledger::{Counts, Ledger, Message, Moment, Outcome},
+    queues::{Argument, DEDUPLICATION_HEADER, Kind, QUEUES, Queue},
+    worker::{Delivery, Session, Worker},
+};
+
+/// Returns a random number below its argument.
+pub type Random<'a> = &'a mut dyn FnMut(usize) -> usize;
