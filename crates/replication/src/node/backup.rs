@@ -139,7 +139,7 @@ impl Replication {
         if cuts.iter().any(|cut| cut.shards > shards) {
             return Err(BackupError("a group was added meanwhile".to_owned()));
         }
-        left_out.retain(|group| !cuts.iter().any(|cut| cut.empty_groups.contains(group)));
+        left_out.retain(|group| is_needed(*group, &cuts));
         if let Some(group) = left_out.first().filter(|_| !may_leave_out) {
             return Err(BackupError(format!("group {group} has no leader")));
         }
@@ -223,4 +223,24 @@ async fn keep_alive(inner: Arc<Inner>, id: u64, nodes: Vec<NodeId>, mut ended: o
         tell(Step::KeepAlive).await;
     }
     tell(Step::End).await;
+}
+
+/// Returns whether a backup is partial without a group. A decision stays in its group when the last queue moves away.
+fn is_needed(group: u32, cuts: &[BackupReply]) -> bool {
+    let is_empty = cuts.iter().any(|cut| cut.empty_groups.contains(&group));
+    !is_empty || cuts.iter().any(|cut| cut.deciding_groups.contains(&group))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_group_without_queues_is_needed_while_it_decides_a_transaction() {
+        let cuts = [
+            BackupReply { empty_groups: vec![2, 3], ..BackupReply::default() },
+            BackupReply { deciding_groups: vec![3], ..BackupReply::default() },
+        ];
+        assert_eq!([1, 2, 3].map(|group| is_needed(group, &cuts)), [true, false, true]);
+    }
 }

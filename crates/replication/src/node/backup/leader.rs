@@ -1,7 +1,7 @@
 //! A node's part in a backup: one task that pauses the groups which it leads, keeps their state, and serves it.
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
     time::Duration,
 };
@@ -147,9 +147,12 @@ impl Task {
         let (mut meta, mut shards) = paused.await.map_err(|_| "its groups did not finish their writes in time")??;
         let view = inner.store.view_blobs().ok_or("its store cannot be backed up")?;
         let (mut groups, mut blobs) = (VecDeque::new(), 0);
+        let mut deciding_groups = BTreeSet::new();
         for shard in &mut shards {
             let queues = shard.resume(|machine| machine.queues().clone())?;
             blobs += queues.live_entries();
+            deciding_groups
+                .extend(queues.prepared().iter().filter_map(|one| one.header.groups.first()).map(|group| group.0));
             groups.push_back(Pages::of_shard(id, shard.group.id, queues, Arc::clone(&view)));
         }
         let pause_us = u64::try_from(begin.elapsed().as_micros()).unwrap_or(u64::MAX);
@@ -170,6 +173,7 @@ impl Task {
             blobs,
             pause_us,
             empty_groups,
+            deciding_groups: deciding_groups.into_iter().collect(),
             shards: self.inner.shard_count(),
             ..BackupReply::default()
         }));
@@ -213,7 +217,10 @@ impl Task {
     }
 
     fn reply(&mut self, reply: Reply) {
-        self.asker.take().map(|asker| asker.send(reply));
+        if let Some(asker) = self.asker.take() {
+            // An asker that has timed out needs no reply.
+            asker.send(reply).ok();
+        }
     }
 
     async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Result<T, String> {
