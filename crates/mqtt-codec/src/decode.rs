@@ -10,6 +10,8 @@ use crate::{
 
 /// The most topic filters in one packet.
 const FILTERS_MAX: usize = 10_000;
+/// The bit of the protocol level by which a bridge of MQTT 3 announces itself. The convention is Mosquitto's.
+const BRIDGE_BIT: u8 = 0x80;
 
 impl Packet {
     /// Takes a packet from the front of `bytes`; `None` while it is incomplete. A CONNECT names its own version.
@@ -41,17 +43,36 @@ impl Packet {
 impl Version {
     /// Returns the version of a CONNECT of which the first bytes are there, so that an error can be sent in that version.
     pub fn of_connect(bytes: &[u8]) -> Option<Version> {
-        let (_, len_bytes) = varint(bytes.strip_prefix(&[0x10])?).ok()??;
-        Version::named(bytes.get(1 + len_bytes..)?)
+        Version::named(connect_body(bytes)?)
     }
 
     fn named(body: &[u8]) -> Option<Version> {
-        let (len, rest) = body.split_first_chunk()?;
-        let (name, rest) = rest.split_at_checked(u16::from_be_bytes(*len).into())?;
-        // Mosquitto's bridges set the highest bit, and connect again without it when they are refused.
-        let level = *rest.first()?;
-        [Version::V31, Version::V311, Version::V5].into_iter().find(|version| version.name_and_level() == (name, level))
+        let (name, level) = name_and_level(body)?;
+        if Version::V5.name_and_level() == (name, level) {
+            return Some(Version::V5);
+        }
+        [Version::V31, Version::V311]
+            .into_iter()
+            .find(|version| version.name_and_level() == (name, level & !BRIDGE_BIT))
     }
+}
+
+impl Connect {
+    /// Returns whether the first bytes of a CONNECT announce a bridge.
+    pub fn is_from_bridge(bytes: &[u8]) -> bool {
+        connect_body(bytes).and_then(name_and_level).is_some_and(|(_, level)| level & BRIDGE_BIT != 0)
+    }
+}
+
+fn connect_body(bytes: &[u8]) -> Option<&[u8]> {
+    let (_, len_bytes) = varint(bytes.strip_prefix(&[0x10])?).ok()??;
+    bytes.get(1 + len_bytes..)
+}
+
+fn name_and_level(body: &[u8]) -> Option<(&[u8], u8)> {
+    let (len, rest) = body.split_first_chunk()?;
+    let (name, rest) = rest.split_at_checked(u16::from_be_bytes(*len).into())?;
+    Some((name, *rest.first()?))
 }
 
 /// A packet after its fixed header.

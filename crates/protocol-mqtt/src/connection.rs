@@ -34,6 +34,8 @@ pub struct MqttConnection {
     pub(crate) wire: Wire,
     pub(crate) phase: Phase,
     pub(crate) is_websocket: bool,
+    /// Set for a bridge of MQTT 3, which cannot name the subscription options that it needs.
+    pub(crate) is_bridge: bool,
     /// A packet that waits for the publishes before it to be stored.
     pub(crate) deferred: Option<Box<Packet>>,
     pub(crate) pending: Option<Box<Pending>>,
@@ -76,7 +78,7 @@ impl MqttConnection {
             wire: Wire::default(),
             phase: Phase::New,
             is_websocket: false,
-
+            is_bridge: false,
             deferred: None,
             pending: None,
             job: None,

@@ -5,7 +5,7 @@ use broker_core::{
     driver::{Event, SingleSession},
     request::{Call, Request, StateCall, StateResponse},
 };
-use mqtt_codec::{AckKind, Error, Packet, Reason, Version};
+use mqtt_codec::{AckKind, Connect, Error, Packet, Reason, Version};
 
 use crate::{MqttConnection, connection::Phase, deliver::Outgoing, errors, update::Action};
 
@@ -151,6 +151,7 @@ impl MqttConnection {
             }
             (self.wire.version, bytes_max) =
                 (Version::of_connect(&self.driver.input).unwrap_or_default(), CONNECT_BYTES_MAX);
+            self.is_bridge = Connect::is_from_bridge(&self.driver.input);
             self.reserve_for_connect()?;
         }
         self.driver.next_input(|input| Packet::decode(input, self.wire.version, bytes_max))

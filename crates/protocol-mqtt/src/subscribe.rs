@@ -51,6 +51,10 @@ impl MqttConnection {
 
     pub(crate) fn plan_subscribe(&self, filter: &Bytes, mut terms: Terms) -> Result<(Vec<Call>, Change), Error> {
         let Change { queue, key, is_shared, .. } = self.target(filter, terms.options.qos)?;
+        if self.is_bridge {
+            terms.options.no_local = !is_shared;
+            terms.options.retain_as_published = true;
+        }
         let (own, shared) = (&self.subscriptions.own, &self.subscriptions.shared);
         let is_new = if is_shared { !shared.contains_key(&queue) } else { !own.contains_key(&key) };
         let is_full = own.len() + shared.len() >= SUBSCRIPTIONS_MAX || (is_shared && shared.len() >= SHARED_MAX);

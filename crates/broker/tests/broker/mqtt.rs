@@ -203,3 +203,21 @@ async fn a_refused_publish_leaves_nothing_in_the_session() {
     assert!(peer.server.is_closed());
     assert_eq!(broker.groups().stored_bytes(state, None), before);
 }
+
+#[tokio::test]
+async fn a_bridge_gets_the_retain_flag_and_none_of_its_own_messages() {
+    for (version, level_at) in [(Version::V31, 10), (Version::V311, 8)] {
+        let (_fake, broker, mut other) = subscribed(version).await;
+        let mut bytes = bytes::BytesMut::new();
+        Packet::Connect(Box::new(Connect { client_id: "bridge".into(), ..persistent(version) }))
+            .encode(version, &mut bytes);
+        bytes[level_at] |= 0x80;
+        let mut bridge = Peer::accepted(&broker, Config::default(), version);
+        bridge.server.receive(NOW, &mut bytes, false);
+        assert!(matches!(bridge.next_answers().await[..], [Packet::ConnAck { reason: Reason::SUCCESS, .. }]));
+        bridge.ask(&subscribe("a/#", Qos::AtLeastOnce)).await;
+        assert_eq!(bridge.ask(&Packet::Publish(message(Qos::AtLeastOnce, "own"))).await, [ack(AckKind::PubAck, 1)]);
+        other.ask(&Packet::Publish(Publish { retain: true, ..message(Qos::AtLeastOnce, "m") })).await;
+        assert!(matches!(&bridge.take().await[..], [Packet::Publish(one)] if one.retain && one.payload == "m"));
+    }
+}

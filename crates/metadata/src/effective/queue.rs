@@ -43,6 +43,9 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
     let overflow = overflow(&sources, queue.declared_type);
     let dead_letter_exchange = name(&sources, DEAD_LETTER_EXCHANGE);
     let strategy = strategy(&sources, overflow, dead_letter_exchange.is_some());
+    // MQTT resends in the first order, and QoS 2 takes a message that is overtaken for one that has left the queue.
+    let is_session = crate::subscriptions::is_session(queue.name.as_bytes()) && !queue.is_stream();
+    let ordering = if is_session { Sources::new(&queue.arguments, None) } else { sources };
     QueueSettings {
         message_ttl_ms: milliseconds(&sources, MESSAGE_TTL, i64::min),
         expires_ms: milliseconds(&sources, EXPIRES, i64::min).filter(|ms| *ms > 0),
@@ -53,11 +56,11 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
         dead_letter_exchange,
         dead_letter_strategy: strategy.unwrap_or(DeadLetterStrategy::AtMostOnce),
         dead_letter_fallback: strategy.err(),
-        max_priority: max_priority(&sources),
-        is_priority_by_policy: max_priority(&sources).is_some() && sources.argument(MAX_PRIORITY.0).is_none(),
+        max_priority: max_priority(&ordering),
+        is_priority_by_policy: max_priority(&ordering).is_some() && sources.argument(MAX_PRIORITY.0).is_none(),
         single_active_consumer: matches!(sources.argument("x-single-active-consumer"), Some(FieldValue::Bool(true))),
         delivery_limit: delivery_limit(&sources, queue.declared_type),
-        delayed_retry: delayed_retry(&sources),
+        delayed_retry: delayed_retry(&ordering),
         deduplication: super::deduplication::of(&sources),
         consumer_timeout_ms: milliseconds(&sources, CONSUMER_TIMEOUT, the_arguments).filter(|ms| *ms > 0),
         consumer_disconnected_timeout_ms: milliseconds(&shared, DISCONNECTED_TIMEOUT, the_arguments),

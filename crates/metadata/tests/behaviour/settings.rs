@@ -24,9 +24,13 @@ struct Given {
 
 impl Given {
     fn settings(self) -> QueueSettings {
+        self.settings_of("q")
+    }
+
+    fn settings_of(self, name: &'static str) -> QueueSettings {
         let mut world = World::new();
         let arguments = table(&self.arguments);
-        world.declare(DeclareQueue { arguments, auto_delete: false, ..queue("q") });
+        world.declare(DeclareQueue { arguments, auto_delete: false, ..queue(name) });
         for (definition, operator) in [(self.policy, false), (self.operator, true)] {
             if definition.is_empty() {
                 continue;
@@ -34,7 +38,7 @@ impl Given {
             world.apply(Command::PutPolicy(PutPolicy {
                 vhost: VHOST,
                 name: s("p"),
-                pattern: "^q$".to_owned(),
+                pattern: format!("^{name}$"),
                 priority: 0,
                 apply_to: s("queues"),
                 definition: table(&definition),
@@ -42,7 +46,7 @@ impl Given {
             }));
             assert!(world.machine.policy(b"/", b"p", operator).is_some(), "it is valid");
         }
-        world.settings("q")
+        world.settings(name)
     }
 
     fn quorum(mut self) -> QueueSettings {
@@ -326,4 +330,16 @@ fn a_queue_cannot_get_a_type_that_it_could_not_be_declared_with() {
         world.declare(declare);
         assert!(world.refused(retype("q", queue_type)).reply_text().contains(property));
     }
+}
+
+#[test]
+fn a_policy_does_not_reorder_an_mqtt_session() {
+    let given = policy(&[
+        ("delayed-retry-type", text("all")),
+        ("delayed-retry-min", number(5)),
+        ("max-priority", number(5)),
+        ("max-length", number(7)),
+    ]);
+    let settings = given.settings_of("mqtt-subscription-lampqos1");
+    assert_eq!((settings.delayed_retry, settings.max_priority, settings.max_length), (None, None, Some(7)));
 }

@@ -21,22 +21,33 @@ pub(crate) struct Peer {
 impl Peer {
     /// Sends CONNECT without waiting for the answer.
     pub(crate) fn open(broker: &Arc<Broker>, config: Config, connect: Connect) -> Peer {
-        let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 1883);
-        let server = Box::new(MqttConnection::new(broker, Arc::new(config), address, address, NOW));
-        let mut peer = Peer { server, version: connect.version };
+        let mut peer = Peer::accepted(broker, config, connect.version);
         peer.send(&Packet::Connect(Box::new(connect)));
         peer
+    }
+
+    /// Returns a client that has sent nothing.
+    pub(crate) fn accepted(broker: &Arc<Broker>, config: Config, version: Version) -> Peer {
+        let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 1883);
+        let server = Box::new(MqttConnection::new(broker, Arc::new(config), address, address, NOW));
+        Peer { server, version }
     }
 
     /// Returns the client, and the answers to its CONNECT.
     pub(crate) async fn connect(broker: &Arc<Broker>, config: Config, connect: Connect) -> (Peer, Vec<Packet>) {
         let mut peer = Peer::open(broker, config, connect);
-        let mut answers = peer.take().await;
-        while answers.is_empty() && !peer.server.is_closed() {
-            Arc::clone(peer.server.client().mailbox()).arrived().await;
-            answers = peer.take().await;
-        }
+        let answers = peer.next_answers().await;
         (peer, answers)
+    }
+
+    /// Waits until the server has answered or closed.
+    pub(crate) async fn next_answers(&mut self) -> Vec<Packet> {
+        let mut answers = self.take().await;
+        while answers.is_empty() && !self.server.is_closed() {
+            Arc::clone(self.server.client().mailbox()).arrived().await;
+            answers = self.take().await;
+        }
+        answers
     }
 
     pub(crate) fn send(&mut self, packet: &Packet) {
