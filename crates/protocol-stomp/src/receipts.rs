@@ -17,6 +17,10 @@ pub(crate) struct Receipts {
     pub(crate) has_new_acks: bool,
     /// That of the frame whose requests are being passed to the core.
     current: Option<Receipt>,
+    /// Set if that frame is a SEND whose receipt follows its COMMIT.
+    is_deferred: bool,
+    /// If that frame is a COMMIT, the receipts of its SEND frames.
+    committing: Vec<Bytes>,
     waiting: VecDeque<Receipt>,
     waiting_bytes: usize,
     /// The number of the last message. The numbers count from 1.
@@ -57,13 +61,35 @@ impl Receipt {
 
 impl Receipts {
     pub(crate) fn begin_frame(&mut self, id: Option<&Bytes>) {
+        self.is_deferred = false;
         self.current =
             id.map(|id| Receipt { id: Bytes::copy_from_slice(id), after: self.published, ..Receipt::default() });
     }
 
+    /// Leaves the receipt of the current frame to its transaction. An error of the frame still names it.
+    pub(crate) fn defer(&mut self) -> Option<Bytes> {
+        self.is_deferred = true;
+        self.current.as_ref().map(|receipt| receipt.id.clone())
+    }
+
+    /// Has a deferred receipt sent if the current frame succeeds.
+    pub(crate) fn add_to_commit(&mut self, id: Option<Bytes>) {
+        self.committing.extend(id);
+    }
+
     /// Notes that the core has all requests of the current frame, and has answered its calls.
     pub(crate) fn end_frame(&mut self) {
-        let Some(receipt) = self.current.take() else { return };
+        for id in std::mem::take(&mut self.committing) {
+            self.enqueue(Receipt { id, after: self.published, ..Receipt::default() });
+        }
+        if let Some(receipt) = self.current.take()
+            && !self.is_deferred
+        {
+            self.enqueue(receipt);
+        }
+    }
+
+    fn enqueue(&mut self, receipt: Receipt) {
         let awaits_barrier = std::mem::take(&mut self.has_new_acks);
         if awaits_barrier && self.barrier == Barrier::Off {
             self.barrier = Barrier::Due;
@@ -74,6 +100,7 @@ impl Receipts {
 
     /// Drops the receipt of the current frame, and returns its id.
     pub(crate) fn fail_frame(&mut self) -> Option<Bytes> {
+        self.committing.clear();
         self.current.take().map(|receipt| receipt.id)
     }
 
@@ -107,7 +134,7 @@ impl Receipts {
     pub(crate) fn refuse(&mut self, number: u64) -> bool {
         let kept = self.count_before(number);
         self.waiting_bytes -= self.waiting.drain(kept..).map(|receipt| receipt.bytes()).sum::<usize>();
-        self.current = None;
+        self.fail_frame();
         *self.first_refused.insert(self.first_refused.unwrap_or(number).min(number)) == number
     }
 

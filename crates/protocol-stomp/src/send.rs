@@ -51,7 +51,7 @@ impl StompConnection {
         if transactional {
             self.driver.core.client_mut().check_holdings().map_err(|failure| Error::from(&failure))?;
             self.transactions.limit_to(self.driver.core.client().transaction_bytes_max());
-            return self.transactions.add(&frame, Action::Publish(Box::new(publish)));
+            return self.transactions.add(&frame, Action::Publish(Box::new(publish), self.receipts.defer()));
         }
         self.requests.push_back(Request::Publish(publish));
         Ok(())

@@ -6,6 +6,7 @@ use broker_core::{
     Charge,
     request::{Call, Disposition, Publish, Request},
 };
+use bytes::Bytes;
 use stomp_codec::Frame;
 use types::ShortStr;
 
@@ -27,15 +28,17 @@ pub(crate) struct Transactions {
 
 #[derive(Debug)]
 pub(crate) enum Action {
-    Publish(Box<Publish>),
+    /// With the receipt that its SEND has asked for.
+    Publish(Box<Publish>, Option<Bytes>),
     /// With the number of a delivery.
     Settle(u64, Disposition),
 }
 
 impl Action {
     fn bytes(&self) -> usize {
-        let Action::Publish(publish) = self else { return FRAME_BYTES };
-        FRAME_BYTES + publish.exchange.len() + publish.routing_key.len() + publish.properties.len() + publish.body.len()
+        let Action::Publish(publish, receipt) = self else { return FRAME_BYTES };
+        let names = publish.exchange.len() + publish.routing_key.len() + receipt.as_ref().map_or(0, Bytes::len);
+        FRAME_BYTES + names + publish.properties.len() + publish.body.len()
     }
 }
 
@@ -95,10 +98,15 @@ impl Transactions {
 impl StompConnection {
     pub(crate) fn on_commit(&mut self, frame: &Frame) -> Result<(), Error> {
         for action in self.transactions.end(frame)? {
-            self.requests.extend(match action {
-                Action::Publish(publish) => Some(Request::Publish(*publish)),
-                Action::Settle(number, disposition) => self.wire.deliveries.settle(number, disposition, true),
-            });
+            match action {
+                Action::Publish(publish, receipt) => {
+                    self.receipts.add_to_commit(receipt);
+                    self.requests.push_back(Request::Publish(*publish));
+                }
+                Action::Settle(number, disposition) => {
+                    self.requests.extend(self.wire.deliveries.settle(number, disposition, true));
+                }
+            }
         }
         self.call(Call::Commit);
         Ok(())

@@ -59,3 +59,18 @@ async fn open_transactions_are_bounded() {
     }
     assert_eq!(peer.ask(&large).await, "ERROR Bad transaction");
 }
+
+#[tokio::test]
+async fn the_receipt_of_a_send_follows_only_a_successful_commit() {
+    for (end, answer) in [
+        ("COMMIT transaction:t receipt:2", "RECEIPT 1; RECEIPT 2"),
+        ("COMMIT transaction:t", "RECEIPT 1"),
+        ("ABORT transaction:t receipt:2", "RECEIPT 2"),
+        ("SEND destination:/amq/queue/none transaction:t; COMMIT transaction:t receipt:2", "ERROR not_found 2"),
+        ("SEND destination:/queue/q transaction:u receipt:2", "ERROR Bad transaction 2"),
+    ] {
+        let (_fake, _broker, _, mut peer) = start().await;
+        assert_eq!(peer.ask(&format!("BEGIN transaction:t; {SEND} transaction:t receipt:1")).await, "");
+        assert_eq!(peer.ask(end).await, answer);
+    }
+}
