@@ -41,7 +41,8 @@ impl<'a> View<'a> {
         View::new(Format::Amqp091, properties, &[])
     }
 
-    /// Returns `false` if the message certainly has no [options](Self::options). In AMQP 0-9-1 the property flags say so.
+    /// Returns `false` if the message certainly has no [options](Self::options) but its format's default priority.
+    /// In AMQP 0-9-1 the property flags say so.
     #[inline]
     pub fn may_have_options(self) -> bool {
         match self.format {

@@ -34,7 +34,8 @@ pub fn messages(data: &[u8]) {
 
 fn convert(stored: &Stored, queue: &ShortStr) {
     let view = stored.view();
-    assert!(view.may_have_options() || view.options() == Ok(Options::default()));
+    let plain = [None, stored.format.default_priority()].map(|priority| Ok(Options { priority, ..Options::default() }));
+    assert!(view.may_have_options() || plain.contains(&view.options()));
     drop((view.options(), view.headers(), view.to_table(), view.payload(), stored.filter_value()));
     let properties = BasicProperties::decode(stored.to_amqp091(queue, b"").properties);
     if stored.format != Format::Amqp091 {

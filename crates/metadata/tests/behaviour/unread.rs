@@ -19,13 +19,16 @@ type Fields = BTreeMap<String, String>;
 
 /// Returns a value that is not the default, and the keys that it depends on. Keys are written without `x-`.
 fn sample(key: &str) -> (FieldValue, &'static [&'static str]) {
-    match key {
+    match key.trim_start_matches("x-") {
         "queue-type" => (text("quorum"), &[]),
         "alternate-exchange" | "dead-letter-exchange" => (text("x"), &[]),
         "dead-letter-routing-key" => (text("k"), &["dead-letter-exchange"]),
         "dead-letter-strategy" => (text("at-least-once"), &["dead-letter-exchange", "overflow"]),
         "overflow" => (text("reject-publish"), &[]),
-        "single-active-consumer" => (FieldValue::Bool(true), &[]),
+        "single-active-consumer" | "message-deduplication" => (FieldValue::Bool(true), &[]),
+        "cache-size" | "cache-ttl" => (FieldValue::I64(16), &["message-deduplication"]),
+        "deduplication-key" => (text("message_id"), &["message-deduplication"]),
+        "deduplication-header" | "deduplication-scope" => (text("queue"), &["message-deduplication"]),
         "queue-leader-locator" => (text("balanced"), &[]),
         "max-age" => (text("1h"), &[]),
         "delayed-retry-type" => (text("all"), &["delayed-retry-min"]),

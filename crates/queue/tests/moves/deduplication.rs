@@ -57,7 +57,9 @@ fn with_keys(command: &mut Command, index: u64) {
         }
         Command::Enqueue(enqueue) => {
             for run in std::mem::take(&mut enqueue.runs) {
-                for first_slot in run.first_slot..run.first_slot + run.count {
+                // The plans have invalid runs too, which stay invalid with their first slot that does not exist.
+                let count = run.count.min(enqueue.sizes.len() as u32 + 1);
+                for first_slot in run.first_slot..run.first_slot.saturating_add(count) {
                     let mut one = queue::EnqueueRun { first_slot, count: 1, ..run };
                     one.options.key = DeduplicationKey::from_halves([1 + index % 3, first_slot.into()]);
                     enqueue.runs.push(one);

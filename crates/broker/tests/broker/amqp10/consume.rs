@@ -157,3 +157,16 @@ async fn a_message_that_is_too_large_for_a_link_stays_in_its_queue() {
     let other = peer.receiver(source("/queues/q")).await;
     assert_eq!(peer.receive(other, 2).await.iter().map(|it| it.acquisition().1).collect::<Vec<_>>(), [0, 0]);
 }
+
+#[tokio::test]
+async fn a_fault_of_the_cluster_closes_the_connection_of_a_consumer() {
+    let (fake, _broker, mut client, mut peer) = start().await;
+    client.publish("", "q", "m");
+    let link = peer.receiver(source("/queues/q")).await;
+    let message = peer.receive(link, 1).await.remove(0);
+    fake.hold();
+    peer.settle(&message, Outcome::ACCEPTED, true);
+    fake.fail_held();
+    peer.sync().await;
+    assert_eq!(peer.error.unwrap().condition, amqp10_codec::condition::CONNECTION_FORCED);
+}

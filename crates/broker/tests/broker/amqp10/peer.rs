@@ -82,9 +82,19 @@ impl Peer {
     }
 
     pub(crate) async fn log_in(broker: &Arc<Broker>, user: &str, password: &str, container_id: &str) -> Peer {
+        Peer::log_in_with(broker, Arc::default(), user, password, container_id).await
+    }
+
+    pub(crate) async fn log_in_with(
+        broker: &Arc<Broker>,
+        config: Arc<protocol_amqp10::Config>,
+        user: &str,
+        password: &str,
+        container_id: &str,
+    ) -> Peer {
         let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 5672);
         let mut peer = Peer {
-            server: Amqp10Connection::new(broker, Arc::default(), address, address, Timestamp(0)),
+            server: Amqp10Connection::new(broker, config, address, address, Timestamp(0)),
             input: BytesMut::new(),
             links: Vec::new(),
             handles: BTreeMap::new(),
