@@ -99,8 +99,8 @@ impl Hints {
 pub struct Checkpoints {
     /// Number of log entries since the last checkpoint.
     pub entries: u64,
-    /// Bytes of log entries since the last checkpoint, message bodies included. When four times the size of the state
-    /// is more, that counts instead. A restart applies these entries again.
+    /// Bytes of log entries since the last checkpoint, message bodies included. A large state waits for more, in
+    /// proportion to its size. A restart applies these entries again.
     pub bytes: u64,
     /// Age of the last checkpoint, if anything was applied since. When the last purge of the log is older than this,
     /// the next one takes place however little there is to purge.

@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use crate::{config::Checkpoints, raft::log_size::Size};
 
-/// A checkpoint writes the whole state, so it waits until this many times the state's size was written to the log.
+/// A checkpoint writes the whole state, so it waits until the log has this many times the state's size in commands.
 const STATE_PARTS: u64 = 4;
+/// The same with message bodies, which a restart does not read.
+const STATE_PARTS_WITH_BODIES: u64 = 32;
 /// A follower keeps this fraction of the bytes that a leader keeps: it does not know which other replicas are behind.
 const FOLLOWER_PARTS: u64 = 8;
 
@@ -35,8 +37,10 @@ impl Checkpoints {
     /// Returns whether a checkpoint is due. `since` is the size of the log after the last one.
     pub(crate) fn is_checkpoint_due(&self, at: &Standing, since: Size) -> bool {
         let entries = at.applied.saturating_sub(at.checkpoint);
-        let bytes = self.bytes.max(at.state_bytes.saturating_mul(STATE_PARTS));
-        entries > 0 && (entries >= self.entries || since.all >= bytes || at.age > self.age)
+        let outweighs_state = since.heads >= at.state_bytes.saturating_mul(STATE_PARTS)
+            || since.all >= at.state_bytes.saturating_mul(STATE_PARTS_WITH_BODIES);
+        let is_long = since.all >= self.bytes && outweighs_state;
+        entries > 0 && (entries >= self.entries || is_long || at.age > self.age)
     }
 
     /// Returns the index up to which the log is to be purged now, if it is. `after` gives the size of the log after an
@@ -98,6 +102,9 @@ mod tests {
         assert!(!LIMITS.is_checkpoint_due(&idle, size(2 << 20)), "nothing new is to be written down");
         let large = Standing { state_bytes: 1 << 20, ..at };
         assert!(!LIMITS.is_checkpoint_due(&large, size(2 << 20)), "a large state is not written all the time");
+        assert!(LIMITS.is_checkpoint_due(&large, Size { heads: 4 << 20, all: 4 << 20 }));
+        assert!(!LIMITS.is_checkpoint_due(&large, Size { heads: 1 << 20, all: 31 << 20 }));
+        assert!(LIMITS.is_checkpoint_due(&large, Size { heads: 1 << 20, all: 32 << 20 }));
     }
 
     #[test]
