@@ -123,6 +123,9 @@ impl Driver {
             Ok(()) => wire.converse(&mut socket, &shutdown, shutdown_timeout).await,
             Err(error) => Err(error),
         };
+        if outcome.is_err() {
+            wire.salvage_input(&mut socket).await;
+        }
         wire.connection.log_end(outcome.as_ref().err());
         wire.connection.client_mut().note_gone();
         wire.connection.disconnect();
@@ -164,6 +167,10 @@ impl Wire {
         let mut deadline: Option<Instant> = None;
         loop {
             self.write(socket)?;
+            if self.connection.awaits_socket_drain() && socket.is_drained() {
+                self.connection.socket_drained();
+                continue;
+            }
             if self.connection.is_closed() {
                 if self.output.is_empty() && !socket.wants_write() {
                     return Ok(());

@@ -4,6 +4,7 @@ mod secure;
 
 use std::{
     io::{self, IoSlice},
+    mem::MaybeUninit,
     net,
     pin::pin,
     sync::Arc,
@@ -76,6 +77,12 @@ impl Socket {
         #[cfg(not(target_os = "linux"))]
         let interest = Interest::ERROR;
         while self.stream.ready(interest).await.is_ok_and(|ready| ready.is_empty()) {}
+    }
+
+    /// Returns whether a read would find neither bytes nor the end. It asks the kernel, since the runtime may not know yet.
+    pub(crate) fn is_drained(&self) -> bool {
+        let peeked = SockRef::from(&self.stream).peek(&mut [MaybeUninit::uninit()]);
+        peeked.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
     }
 
     /// Reads once into the free part of the buffer, without TLS.

@@ -188,6 +188,14 @@ impl<C: ProtocolConnection> ProtocolConnection for WebSocket<C> {
         self.inner.set_reading(now, is_reading);
     }
 
+    fn awaits_socket_drain(&self) -> bool {
+        self.inner.awaits_socket_drain()
+    }
+
+    fn socket_drained(&mut self) {
+        self.inner.socket_drained();
+    }
+
     fn shut_down(&mut self, reason: &str) {
         self.inner.shut_down(reason);
     }

@@ -2,6 +2,7 @@
 
 mod admin;
 mod alarms;
+pub(crate) mod client_ids;
 mod connections;
 mod dropped;
 mod features;

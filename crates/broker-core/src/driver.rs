@@ -110,11 +110,19 @@ pub struct Driver<P: SingleSession> {
     /// The intervals of heartbeats that start with the next flush.
     heartbeats: Option<(u64, u64)>,
     gate: Gate<P::Input>,
-
+    drain: Drain,
     login_bytes_max: usize,
     is_reading: bool,
     skips_input: bool,
     is_closed: bool,
+}
+
+/// The progress of [`Driver::drain_socket`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Drain {
+    Unwanted,
+    Awaited,
+    Done,
 }
 
 impl<P: SingleSession> Driver<P> {
@@ -135,6 +143,7 @@ impl<P: SingleSession> Driver<P> {
             reassure_at: None,
             heartbeats: None,
             gate: Gate::default(),
+            drain: Drain::Unwanted,
             // A login back end may need a long token.
             login_bytes_max: if broker.has_login_backends() { 64 * 1024 } else { 8 * 1024 },
             is_reading: true,
@@ -194,6 +203,25 @@ impl<P: SingleSession> Driver<P> {
     /// Returns whether no input will follow, after [`Driver::next_input`] has found none.
     pub fn is_exhausted(&self) -> bool {
         self.has_ended && self.gate.is_empty()
+    }
+
+    /// Has the listener report when it has passed in all bytes that have arrived.
+    pub fn drain_socket(&mut self) {
+        if self.drain == Drain::Unwanted {
+            self.drain = Drain::Awaited;
+        }
+    }
+
+    /// Returns whether those bytes are served, after [`Driver::next_input`] has found no input. Requests that are held back count
+    /// only if the client has left, since it will not send them again.
+    pub fn is_drained(&self) -> bool {
+        let is_held_back = !self.gate.is_empty();
+        match self.drain {
+            Drain::Unwanted => false,
+            _ if self.gate.holds_last_requests() => false,
+            Drain::Awaited => is_held_back && !self.is_reading,
+            Drain::Done => true,
+        }
     }
 
     /// Drops the input that is left, and all that still comes.

@@ -56,6 +56,7 @@ pub use self::message::way::{Fate, Fullness, Inquiry, Leg, LegKind, NearBinding,
 pub use broker::{
     AdminError, Broker, ClientError, Feature, Fetched, LocalClient, LoginRefused, Moved, NewQueue, NewSuperStream,
     Principal, Seen, Settlement,
+    client_ids::{RetainedPage, hash_client_id},
 };
 pub use client::{Client, ClientEvent, Demand, Gate, ProtocolConnection, ProtocolLabel, TopicRight, UNREAD_MAX};
 pub use config::Config;
@@ -68,6 +69,7 @@ pub use secured::{ClientCertificate, Secured};
 pub use security::Security;
 pub use services::{
     attempts::{LoginCounts, LoginProtocol, LoginSource},
+    logins::sharing::{LoginCursor, LoginSharingError},
     mailbox::Mailbox,
     pressure::MemoryUse,
     scram_salts::SCRAM_SECRET,

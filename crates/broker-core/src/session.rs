@@ -184,7 +184,7 @@ impl Connection {
             session.gate.abandon();
             client.mailbox.push(Mail::Admit);
         }
-        if session.is_idle() {
+        if session.may_end(&mut self.shared) {
             session.end(&mut self.shared);
         } else {
             self.lingering.push(session);

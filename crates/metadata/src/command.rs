@@ -105,6 +105,16 @@ pub enum Command {
     /// Applies a `DeclareExchange` or a `Bind`, and counts what it creates against the quotas of its creator. Reply: that
     /// of the command, or a refusal `LimitReached`. From data format 4 on.
     Attributed(crate::Creator, Box<Command>),
+    /// Applies binds and unbinds in order, up to the first that is refused. Unlike other commands it then keeps its earlier changes.
+    /// From data format 4 on.
+    Rebind(Vec<Command>),
+    /// Replaces the arguments of a queue that the broker has declared for a protocol, if it exists. From data format 4 on.
+    SetQueueArguments {
+        /// The queue.
+        queue: QueueId,
+        /// All its arguments. They are not checked.
+        arguments: FieldTable,
+    },
 }
 
 /// The first vhost and the first user of a new cluster, for [`Command::Bootstrap`].

@@ -21,6 +21,7 @@ pub(crate) mod put_parameter;
 pub(crate) mod put_policy;
 pub(crate) mod put_user;
 pub(crate) mod put_vhost;
+pub(crate) mod rebind;
 pub(crate) mod set_password;
 pub(crate) mod set_permissions;
 pub(crate) mod set_queue_type;

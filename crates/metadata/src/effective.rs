@@ -50,6 +50,8 @@ pub struct QueueSettings {
     pub delayed_retry: Option<DelayedRetry>,
     /// How duplicates are recognised. It takes effect with data format 4.
     pub deduplication: Option<Deduplication>,
+    /// Set if an MQTT session drops messages at QoS 0 while it is offline. It takes effect with data format 4.
+    pub drops_qos0_offline: bool,
     /// How long a consumer may hold a message. Unit: milliseconds. `None`: this queue sets no limit (0 is taken as
     /// `None`).
     pub consumer_timeout_ms: Option<u64>,

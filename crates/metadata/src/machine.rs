@@ -130,6 +130,10 @@ impl Machine {
             Command::DeleteGlobalParameter { name } => {
                 Ok(commands::delete_global_parameter::apply(self, name, &mut events))
             }
+            Command::Rebind(changes) => return commands::rebind::apply(self, changes, now),
+            Command::SetQueueArguments { queue, arguments } => {
+                Ok(self.set_queue_arguments(*queue, arguments, &mut events))
+            }
             Command::Cluster(c) => commands::cluster::apply(self, c, now, &mut events),
             Command::Attributed(creator, command) => return self.apply_attributed(creator, command, now),
         };
@@ -176,6 +180,8 @@ impl Machine {
             | Command::PutGlobalParameter(_)
             | Command::DeleteGlobalParameter { .. }
             | Command::Attributed(..)
+            | Command::Rebind(_)
+            | Command::SetQueueArguments { .. }
             | Command::Cluster(_) => None,
         }
     }
@@ -217,6 +223,8 @@ impl Machine {
             | Command::PutGlobalParameter(_)
             | Command::DeleteGlobalParameter { .. }
             | Command::Attributed(..)
+            | Command::Rebind(_)
+            | Command::SetQueueArguments { .. }
             | Command::Cluster(_) => None,
         }
     }

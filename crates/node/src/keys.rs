@@ -270,6 +270,12 @@ pub(crate) const KEYS: &[Key] = &[
     key("mqtt.topic_aliases_max", "Maximum number of topic aliases per connection, in each direction; 0: no aliases"),
     key("mqtt.retained_max", "Maximum number of retained messages per virtual host"),
     key("mqtt.retained_bytes_max", "Maximum total size of the retained messages of a virtual host, in bytes"),
+    key(
+        "mqtt.session_messages_max",
+        "Maximum number of waiting messages in each queue of a persistent session; the oldest are dropped; 0: no limit",
+    ),
+    key("mqtt.session_bytes_max", "Maximum total size of those messages, in bytes; 0: no limit"),
+    key("mqtt.queue_qos0", "Store QoS 0 messages for persistent sessions that are offline"),
     key("stomp.vhost", "Virtual host of STOMP clients that name none; empty: defaults.vhost"),
     key("stomp.exchange", "Topic exchange for the destinations under /topic/"),
     key(

@@ -116,7 +116,9 @@ fn command_to_wire(command: &Command) -> wire::Command {
         }
         Command::Move(step) => W::Move(moves::to_wire(step)),
         Command::Keyed { queue, number, command } => W::Keyed(keyed::to_wire(*queue, *number, command)),
-        &Command::Lease { queue, number, ms, evicts } => W::Lease(wire::Lease { queue: queue.0, number, ms, evicts }),
+        &Command::Lease { queue, number, ms, evicts, holder } => {
+            W::Lease(wire::Lease { queue: queue.0, number, ms, evicts, holder })
+        }
         Command::Withhold { queue, number, ranges } => W::Withhold(held_to_wire(*queue, *number, ranges)),
         Command::ReleaseWithheld { queue, entries } => W::ReleaseWithheld(entries_to_wire(*queue, entries)),
         Command::DropLost { queue, entries } => W::DropLost(entries_to_wire(*queue, entries)),
@@ -129,6 +131,7 @@ fn command_to_wire(command: &Command) -> wire::Command {
             W::Decline(return_to_wire(*queue, *number, ranges, *failed))
         }
         Command::Evict { queue } => W::Evict(wire::Queue { queue: queue.0 }),
+        &Command::RevokeLease { queue, holder } => W::RevokeLease(wire::RevokeLease { queue: queue.0, holder }),
         Command::Tick => W::Tick(wire::Nothing {}),
         Command::Touch { queue } => W::Touch(wire::Queue { queue: queue.0 }),
         Command::SettleDead { queue, ranges } => W::SettleDead(held_to_wire(*queue, 0, ranges)),
@@ -184,7 +187,7 @@ fn once_to_wire(enqueue: &Enqueue, Provenance { source, tenant, positions }: &Pr
 }
 
 fn run_to_wire(run: &EnqueueRun) -> wire::EnqueueRun {
-    let EnqueueOptions { ttl_ms, priority, delay, key } = run.options;
+    let EnqueueOptions { ttl_ms, priority, delay, key, is_qos0 } = run.options;
     let [key_high, key_low] = key.map_or([0, 0], DeduplicationKey::halves);
     let (delay_ms, not_before) = match delay {
         Delay::None => (None, None),
@@ -201,6 +204,7 @@ fn run_to_wire(run: &EnqueueRun) -> wire::EnqueueRun {
         not_before,
         key_high,
         key_low,
+        is_qos0,
     }
 }
 
@@ -282,7 +286,9 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
         W::NodeDown(c) => Command::NodeDown { node: NodeId(c.node), boot: c.boot, sessions_up_to: c.sessions_up_to },
         W::Move(c) => Command::Move(moves::from_wire(c).ok_or(missing)?),
         W::Keyed(c) => keyed::from_wire(c).ok_or(missing)?,
-        W::Lease(c) => Command::Lease { queue: QueueId(c.queue), number: c.number, ms: c.ms, evicts: c.evicts },
+        W::Lease(c) => {
+            Command::Lease { queue: QueueId(c.queue), number: c.number, ms: c.ms, evicts: c.evicts, holder: c.holder }
+        }
         W::Withhold(c) => {
             held_from_wire(&c).map(|(queue, number, ranges)| Command::Withhold { queue, number, ranges })?
         }
@@ -302,6 +308,7 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
             Command::Decline { queue, number, ranges, failed: c.failed }
         }
         W::Evict(c) => Command::Evict { queue: QueueId(c.queue) },
+        W::RevokeLease(c) => Command::RevokeLease { queue: QueueId(c.queue), holder: c.holder },
         W::Tick(_) => Command::Tick,
         W::Touch(c) => Command::Touch { queue: QueueId(c.queue) },
         W::SettleDead(c) => held_from_wire(&c).map(|(queue, _, ranges)| Command::SettleDead { queue, ranges })?,
@@ -389,7 +396,7 @@ fn run_from_wire(run: wire::EnqueueRun) -> Result<EnqueueRun, DecodeError> {
         (Some(_), Some(_)) => return Err(DecodeError::new("delay")),
     };
     let key = DeduplicationKey::from_halves([run.key_high, run.key_low]);
-    let options = EnqueueOptions { ttl_ms: run.ttl_ms, priority, delay, key };
+    let options = EnqueueOptions { ttl_ms: run.ttl_ms, priority, delay, key, is_qos0: run.is_qos0 };
     Ok(EnqueueRun { queue: QueueId(run.queue), first_slot: run.first_slot, count: run.count, options })
 }
 

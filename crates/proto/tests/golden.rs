@@ -12,6 +12,8 @@ mod moves;
 mod quotas;
 #[path = "golden/recovery.rs"]
 mod recovery;
+#[path = "golden/sessions.rs"]
+mod sessions;
 #[path = "golden/streams.rs"]
 mod streams;
 #[path = "golden/transactions.rs"]
@@ -248,8 +250,12 @@ fn zones_of_members_are_written_and_read_as_ever() {
 #[test]
 fn target_sets_and_the_feature_level_that_allows_them_are_written_and_read_as_ever() {
     let run = |queue: u64, first_slot: u32| {
-        let options =
-            EnqueueOptions { priority: Some(3), ttl_ms: Some(u64::from(first_slot)), delay: Delay::For(9), key: None };
+        let options = EnqueueOptions {
+            priority: Some(3),
+            ttl_ms: Some(u64::from(first_slot)),
+            delay: Delay::For(9),
+            ..EnqueueOptions::default()
+        };
         EnqueueRun { queue: QueueId(queue * 5), first_slot, count: 1, options }
     };
     // The first 300 queues get both messages, the others the second.
@@ -340,7 +346,7 @@ fn client_ids_retained_messages_and_leases_are_written_and_read_as_ever() {
         ),
         keyed(number, KeyedCommand::Release { expiry_ms: 60, keeps_will: true }),
         keyed(number, KeyedCommand::Scan { pattern: text("a.#"), from: text("a") }),
-        Command::Lease { queue, number, ms: 70, evicts: true },
+        Command::Lease { queue, number, ms: 70, evicts: true, holder: None },
     ];
     let (written, mut machine) = ([Chunk { slots: 3, commands, ..Chunk::default() }], Machine::new());
     machine.apply_entry(At { index: 1, proposed_at: Timestamp(1000) }, &written, &mut Outcome::default());
@@ -530,4 +536,17 @@ fn the_growth_of_an_annotated_message_stays_readable() {
     let written = Chunk { commands, slots: 1, ..Chunk::default() };
     let kept = golden("format-4-annotations.bin", &[chunk::encode(&written)]);
     assert_eq!(chunk::decode(kept[0].clone()), Ok(written));
+}
+
+/// Compares a chunk, and the state that it gives a new machine, with a golden file. Returns that machine.
+fn golden_entry(name: &str, written: Chunk) -> Machine {
+    let mut machine = Machine::new();
+    let at = At { index: 1, proposed_at: Timestamp(1000) };
+    machine.apply_entry(at, std::slice::from_ref(&written), &mut Outcome::default());
+    let mut parts = vec![chunk::encode(&written)];
+    parts.extend(machine.snapshot().into_iter().map(|(_, segment)| segment));
+    let kept = golden(name, &parts);
+    assert_eq!(chunk::decode(kept[0].clone()), Ok(written));
+    assert_eq!(Machine::restore((0..).zip(kept[1..].to_vec())).unwrap().snapshot(), machine.snapshot());
+    machine
 }

@@ -1,6 +1,6 @@
 //! The settings that all connections of a listener share.
 
-use std::num::NonZeroU16;
+use std::num::{NonZeroU16, NonZeroU64};
 
 use types::{ShortStr, limits::MESSAGE_BYTES_MAX_DEFAULT};
 
@@ -23,6 +23,12 @@ pub struct Config {
     pub disconnects_unauthorized: bool,
     /// The longest time for which a session outlives its connection; `u32::MAX`: for ever. Unit: seconds.
     pub session_expiry_s_max: u32,
+    /// The most messages that wait in each queue of a persistent session; `None`: no limit.
+    pub session_messages_max: Option<NonZeroU64>,
+    /// The same for their payloads. Unit: bytes.
+    pub session_bytes_max: Option<NonZeroU64>,
+    /// Set if a persistent session keeps the messages at QoS 0 that come while it is offline.
+    pub queues_qos0: bool,
     /// The longest keep alive of an MQTT 5 client; `None`: no limit. Unit: seconds.
     pub keep_alive_s_max: Option<NonZeroU16>,
     /// The most unacknowledged deliveries of a client; not zero.
@@ -52,6 +58,9 @@ impl Default for Config {
             ignores_colon_in_user_name: false,
             disconnects_unauthorized: true,
             session_expiry_s_max: 24 * 60 * 60,
+            session_messages_max: None,
+            session_bytes_max: None,
+            queues_qos0: true,
             keep_alive_s_max: None,
             prefetch: 128,
             topic_aliases_max: 16,

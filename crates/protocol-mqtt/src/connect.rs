@@ -1,4 +1,4 @@
-//! CONNECT and DISCONNECT: the login, the virtual host, and the terms of a session.
+//! CONNECT and DISCONNECT: the login, the virtual host, and the parameters of a session.
 
 use broker_core::{
     ClientEvent, LoginProtocol, ProtocolLabel,
@@ -9,23 +9,22 @@ use broker_core::{
 use bytes::Bytes;
 use message::mqtt::Head;
 use mqtt_codec::{Connect, Error, Packet, Properties, Property, Reason, Version, properties::Value};
-use sha2::{Digest, Sha256};
 use types::{FieldTable, FieldValue, ShortStr};
 
 use crate::{
     MqttConnection,
     connection::Phase,
     errors,
-    job::{Goal, Item, Job},
+    job::{ControlPacket, Item, Job},
     progress::state,
     publish::{self, RECEIVE_MAXIMUM},
     queues::{CLIENT_ID_BYTES_MAX, Queues},
 };
 
-/// The terms of a client's session.
+/// The parameters of a client's session.
 #[derive(Debug, Default)]
 pub(crate) struct Session {
-    /// A hash of the client id, for No Local.
+    /// A hash of the client id, for No Local and for the leases of shared subscriptions.
     pub(crate) publisher: u64,
     pub(crate) queues: Queues,
     keep_alive_s: u16,
@@ -78,7 +77,7 @@ impl MqttConnection {
         self.wire.packet_bytes_max = number(Property::MaximumPacketSize).and_then(|bytes| bytes.try_into().ok());
         self.wire.is_terse = number(Property::RequestProblemInformation) == Some(0);
         let short = |property| number(property).and_then(|number| u16::try_from(number).ok());
-        self.flights.window = short(Property::ReceiveMaximum).unwrap_or(u16::MAX).min(self.config.prefetch);
+        self.inflight.window = short(Property::ReceiveMaximum).unwrap_or(u16::MAX).min(self.config.prefetch);
         self.outbound.aliases_max = short(Property::TopicAliasMaximum).unwrap_or(0).min(self.config.topic_aliases_max);
         if connect.properties.bytes(Property::AuthenticationMethod).is_some() {
             return Err(Error::new(
@@ -91,7 +90,7 @@ impl MqttConnection {
         let asked_s = if is_kept { u32::MAX } else { number(Property::SessionExpiry).unwrap_or(0) };
         let server_keep_alive_s = self.server_keep_alive_s(&connect);
         self.session = Session {
-            publisher: u64::from_be_bytes(*Sha256::digest(id.as_bytes()).first_chunk().expect("it has 32 bytes")),
+            publisher: broker_core::hash_client_id(id.as_bytes()),
             queues: Queues::of(&id),
             keep_alive_s: server_keep_alive_s.unwrap_or(connect.keep_alive_s),
             has_server_keep_alive: server_keep_alive_s.is_some(),
@@ -133,7 +132,6 @@ impl MqttConnection {
 
     pub(crate) fn on_client_event(&mut self, event: ClientEvent) -> Result<(), Error> {
         if event == ClientEvent::Opened {
-            self.departure.identify(self.driver.core.client().vhost().clone(), self.session.publisher);
             self.check_client_id()?;
             self.limit_expiry();
         }
@@ -147,9 +145,9 @@ impl MqttConnection {
             (ClientEvent::Opened, Phase::Opening(opening)) => {
                 self.driver.core.open_tolerant_session(CHANNEL).map_err(|failure| errors::of_failure(&failure))?;
 
-                let prefetch = Call::SetPrefetch(Prefetch { count: self.flights.window, is_shared: false });
+                let prefetch = Call::SetPrefetch(Prefetch { count: self.inflight.window, is_shared: false });
                 let calls = [prefetch, state(StateCall::Claim(opening.claim.clone())), self.survey()];
-                self.job = Some(Job::new(Goal::Connect(Box::default()), calls.map(Item::Call)));
+                self.job = Some(Job::new(ControlPacket::Connect(Box::default()), calls.map(Item::Call)));
             }
             (ClientEvent::RightsChanged, _) => self.recheck_will(),
             (ClientEvent::LoginRefused, _) => {

@@ -16,7 +16,7 @@ use crate::{
     connect::{self, Opening, Session},
     deliver::Outbound,
     departures::Departure,
-    flights::Flights,
+    inflight::Inflight,
     job::Job,
     progress::Pending,
     publish::Inbound,
@@ -45,7 +45,7 @@ pub struct MqttConnection {
     pub(crate) subscriptions: Subscriptions,
     pub(crate) inbound: Inbound,
     pub(crate) outbound: Outbound,
-    pub(crate) flights: Flights,
+    pub(crate) inflight: Inflight,
     pub(crate) rights: Rights,
     pub(crate) departure: Departure,
     /// Set while CONNECT waits for other connections to end.
@@ -87,7 +87,7 @@ impl MqttConnection {
             subscriptions: Subscriptions::default(),
             inbound: Inbound::default(),
             outbound: Outbound::default(),
-            flights: Flights::default(),
+            inflight: Inflight::default(),
             rights: Rights::default(),
         }
     }
@@ -159,9 +159,6 @@ impl SingleSession for MqttConnection {
         let now = self.driver.now;
         self.outbound.scan_pause.take_if(|pause| !pause.contains(&now));
         self.retry_at = if matches!(self.phase, Phase::New) { self.departure.wait(now) } else { None };
-        if matches!(self.phase, Phase::Open) && self.client().is_gone() && self.client().is_held_back() {
-            self.departure.begin_held();
-        }
         match self.try_step(slice) {
             Ok(true) => return true,
             Ok(false) if self.driver.has_ended => self.departure.begin(),
@@ -203,7 +200,7 @@ impl SingleSession for MqttConnection {
     }
 
     fn stats(&self) -> SessionStats {
-        let (unacknowledged, unconfirmed) = (self.flights.unacknowledged().into(), self.inbound.unconfirmed());
+        let (unacknowledged, unconfirmed) = (self.inflight.unacknowledged().into(), self.inbound.unconfirmed());
         SessionStats { unacknowledged, unconfirmed, confirm: true, ..SessionStats::default() }
     }
 

@@ -17,11 +17,13 @@ use types::{MessageRecord, SeqRange, ShortStr, Timestamp};
 use crate::{
     MqttConnection,
     progress::{Pending, state},
-    subscriptions::{Terms, hides},
+    subscriptions::{SubscribeParams, Subscription, hides},
 };
 
 /// The most that a topic alias adds to a packet, with the lengths before it. Unit: bytes.
 const ALIAS_BYTES: usize = 5;
+/// The most further filters whose retained messages one call looks for.
+const FILTERS_PER_SCAN: usize = 128;
 /// The number of messages between two readings of the clock.
 const MESSAGES_PER_READING: usize = 64;
 
@@ -46,7 +48,7 @@ pub(crate) struct Outgoing {
     pub(crate) held: Option<Settled>,
 }
 
-/// The terms of all subscriptions that get a message.
+/// The parameters of all subscriptions that get a message.
 #[derive(Debug, Default)]
 struct Matches {
     /// `None` without any.
@@ -65,7 +67,7 @@ impl Outbound {
 }
 
 impl Matches {
-    fn add(&mut self, Terms { options, id }: Terms, is_own: bool) {
+    fn add(&mut self, SubscribeParams { options, id }: SubscribeParams, is_own: bool) {
         if options.no_local && is_own {
             self.is_own = true;
         } else {
@@ -120,11 +122,11 @@ impl MqttConnection {
 
     pub(crate) fn on_retained(&mut self, messages: Vec<MessageRecord>, next: Option<ShortStr>) {
         let Some((pattern, _)) = self.outbound.scans.pop_front() else { return };
-        let Some(terms) = self.subscriptions.own.get(&pattern).map(|subscription| subscription.terms) else { return };
+        let Some(params) = self.subscriptions.own.get(&pattern).map(|subscription| subscription.params) else { return };
         for message in messages.into_iter().filter(|message| !hides(pattern.as_bytes(), message.routing_key.as_bytes()))
         {
             let (head, mut matches) = (Head::decode(&message.properties).unwrap_or_default(), Matches::default());
-            matches.add(terms, head.publisher == self.session.publisher);
+            matches.add(params, head.publisher == self.session.publisher);
             let publish = self.packet(message, head, &matches);
             self.outbound
                 .ready
@@ -162,9 +164,13 @@ impl MqttConnection {
         let Some(subscription) = self.subscriptions.own.get(&pattern) else {
             return self.on_retained(Vec::new(), None);
         };
-        let queue = self.session.queues.own_for(subscription.terms.options.qos).clone();
+        let queue_of = |subscription: &Subscription| self.session.queues.own_for(subscription.params.options.qos);
+        let queue = queue_of(subscription).clone();
+        let later = self.outbound.scans.iter().skip(1).take(FILTERS_PER_SCAN).map(|(pattern, _)| pattern.clone());
+        let more =
+            later.take_while(|pattern| self.subscriptions.own.get(pattern).map(queue_of) == Some(&queue)).collect();
         self.call(
-            state(StateCall::Scan(Scan { exchange: self.config.exchange.clone(), pattern, queue, from })),
+            state(StateCall::Scan(Scan { exchange: self.config.exchange.clone(), pattern, queue, from, more })),
             Pending::Scan,
         );
     }
@@ -175,18 +181,18 @@ impl MqttConnection {
         let (head, key, mut matches) =
             (Head::decode(&message.properties).unwrap_or_default(), message.routing_key.as_bytes(), Matches::default());
         if let Some(lowest) = self.session.queues.qos_of(queue) {
-            self.subscriptions.for_each_match(key, &mut |_, terms| {
-                if terms.options.qos.min(Qos::AtLeastOnce) == lowest {
-                    matches.add(terms, head.publisher == self.session.publisher);
+            self.subscriptions.for_each_match(key, &mut |_, params| {
+                if params.options.qos.min(Qos::AtLeastOnce) == lowest {
+                    matches.add(params, head.publisher == self.session.publisher);
                 }
             });
             // Without a match, it came before an UNSUBSCRIBE, or by an operator's binding.
             if matches.qos.is_none() && !matches.is_own && !hides(b"#", key) {
-                matches.qos = Some(if !no_ack && self.flights.has_interrupted() { Qos::ExactlyOnce } else { lowest });
+                matches.qos = Some(if !no_ack && self.inflight.has_interrupted() { Qos::ExactlyOnce } else { lowest });
             }
-        } else if let Some((pattern, terms)) = self.subscriptions.shared.get(queue) {
+        } else if let Some((pattern, params)) = self.subscriptions.shared.get(queue) {
             if !hides(pattern.as_bytes(), key) {
-                matches.add(*terms, false);
+                matches.add(*params, false);
             }
         } else {
             return self.settle(held, Disposition::Requeue { failed: false });

@@ -1,8 +1,8 @@
 //! The connections whose sockets are closed while their last packets are still carried out.
 //!
-//! A client may send DISCONNECT behind packets that take some commits, close its socket and connect again at once. If its new
-//! CONNECT overtook the DISCONNECT, its will would be published and its last packets dropped. So a CONNECT waits briefly for
-//! the departures from its address. It waits longer for one with its own client id that a rate holds back.
+//! A script may publish, close its socket, and subscribe under another client id at once. MQTT promises no order for that, but a
+//! broker with one thread keeps it. So a CONNECT waits briefly for the closing connections from its address. The order within one
+//! client id does not rest on this: from data format 4 on, a claim waits for the id's last connection (ADR 0062).
 
 use std::{
     collections::BTreeSet,
@@ -10,29 +10,16 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use types::{ShortStr, Timestamp};
+use types::Timestamp;
 
 /// The longest wait. Unit: milliseconds.
 const WAIT_MS_MAX: u64 = 250;
 /// The time between two looks. Unit: milliseconds.
 const POLL_MS: u64 = 5;
-/// The same while a rate holds the other connection back.
-const HELD_POLL_MS: u64 = 100;
-/// The further wait for such a connection, beyond which the device would be offline for too long. Unit: milliseconds.
-const HELD_WAIT_MS_MAX: u64 = 30_000;
 
 /// Shared by the connections of a node.
 #[derive(Clone, Debug, Default)]
-pub struct Departures(Arc<Mutex<Leaving>>);
-
-/// A virtual host, and the hash of a client id.
-type ClientId = (ShortStr, u64);
-
-#[derive(Debug, Default)]
-struct Leaving {
-    by_address: BTreeSet<(IpAddr, u64)>,
-    held: BTreeSet<ClientId>,
-}
+pub struct Departures(Arc<Mutex<BTreeSet<(IpAddr, u64)>>>);
 
 /// One connection's part in the departures.
 #[derive(Debug)]
@@ -42,69 +29,35 @@ pub(crate) struct Departure {
     key: (IpAddr, u64),
     waits_until: Timestamp,
     has_begun: bool,
-    id: Option<ClientId>,
-    is_held: bool,
 }
 
 impl Departure {
     pub(crate) fn new(all: Departures, address: IpAddr, serial: u64, now: Timestamp) -> Self {
-        Departure {
-            all,
-            key: (address, serial),
-            waits_until: now.plus_ms(WAIT_MS_MAX),
-            has_begun: false,
-            id: None,
-            is_held: false,
-        }
+        Departure { all, key: (address, serial), waits_until: now.plus_ms(WAIT_MS_MAX), has_begun: false }
     }
 
     /// Has later connections wait until this is dropped.
     pub(crate) fn begin(&mut self) {
         if !std::mem::replace(&mut self.has_begun, true) {
-            self.lock().by_address.insert(self.key);
-        }
-    }
-
-    pub(crate) fn identify(&mut self, vhost: ShortStr, client_id_hash: u64) {
-        self.id = Some((vhost, client_id_hash));
-    }
-
-    /// Has the next connection of its client id wait until this is dropped.
-    pub(crate) fn begin_held(&mut self) {
-        if !self.is_held
-            && let Some(id) = self.id.clone()
-        {
-            let is_first = self.lock().held.insert(id);
-            self.is_held = is_first;
+            self.lock().insert(self.key);
         }
     }
 
     /// Returns when to ask again, if a new connection has to wait for earlier ones.
     pub(crate) fn wait(&self, now: Timestamp) -> Option<Timestamp> {
-        if now < self.waits_until.plus_ms(HELD_WAIT_MS_MAX)
-            && self.id.as_ref().is_some_and(|id| self.lock().held.contains(id))
-        {
-            return Some(now.plus_ms(HELD_POLL_MS));
-        }
-        (now < self.waits_until && self.lock().by_address.range((self.key.0, 0)..self.key).next().is_some())
+        (now < self.waits_until && self.lock().range((self.key.0, 0)..self.key).next().is_some())
             .then(|| now.plus_ms(POLL_MS))
     }
 
-    fn lock(&self) -> MutexGuard<'_, Leaving> {
+    fn lock(&self) -> MutexGuard<'_, BTreeSet<(IpAddr, u64)>> {
         self.all.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Drop for Departure {
     fn drop(&mut self) {
-        if self.is_held
-            && let Some(id) = &self.id
-        {
-            self.lock().held.remove(id);
-        }
-
         if self.has_begun {
-            self.lock().by_address.remove(&self.key);
+            self.lock().remove(&self.key);
         }
     }
 }
@@ -112,22 +65,6 @@ impl Drop for Departure {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_its_own_client_id_waits_for_a_held_connection() {
-        let all = Departures::default();
-        let [mut leaving, same, other_id, other_vhost] = [("a", 1), ("a", 1), ("a", 2), ("b", 1)].map(|(vhost, id)| {
-            let mut one = Departure::new(all.clone(), [10, 0, 0, 1].into(), 1, Timestamp(0));
-            one.identify(ShortStr::from_static(vhost), id);
-            one
-        });
-        leaving.begin_held();
-        let late = Timestamp(30_000);
-        assert_eq!(same.wait(Timestamp(31_000)), None);
-        assert_eq!([&same, &other_id, &other_vhost].map(|one| one.wait(late).is_some()), [true, false, false]);
-        drop(leaving);
-        assert_eq!(same.wait(late), None);
-    }
 
     #[test]
     fn a_connection_waits_only_briefly_and_only_for_earlier_ones_from_its_address() {

@@ -7,15 +7,17 @@ use broker_core::{
     request::{Call, StateCall, StateResponse},
 };
 use bytes::Bytes;
-use mqtt_codec::{Error, Packet, Reason, Version};
+use mqtt_codec::{Error, Options, Packet, Properties, Reason, Version};
 use types::ShortStr;
 
 use crate::{
-    MqttConnection, errors,
+    MqttConnection,
+    batch::FILTERS_MAX,
+    errors,
     progress::{Pending, state},
-    resume::Found,
+    resume::StoredSession,
     subscribe::Change,
-    subscriptions::Terms,
+    subscriptions::SubscribeParams,
 };
 
 /// How often a subscription is tried again whose queue has just ended, or still belongs to the last connection.
@@ -23,11 +25,15 @@ const RETRIES_MAX: u8 = 3;
 
 #[derive(Debug)]
 pub(crate) struct Job {
-    goal: Goal,
+    packet: ControlPacket,
     items: VecDeque<Item>,
     /// The item that has begun, and what it changes when its calls have succeeded.
     current: Option<(Item, Option<Change>)>,
     calls: VecDeque<Call>,
+    /// The changes of the batch in flight, with the indexes of their items.
+    batched: Vec<(usize, Change)>,
+    /// The number of the last items, which no batch has looked at.
+    unbatched: usize,
     retries: u8,
     reasons: Vec<Reason>,
     explanation: Option<Error>,
@@ -35,9 +41,10 @@ pub(crate) struct Job {
 
 /// The packet that a job carries out.
 #[derive(Debug)]
-pub(crate) enum Goal {
-    Connect(Box<Found>),
-    Subscribe(u16),
+pub(crate) enum ControlPacket {
+    Connect(Box<StoredSession>),
+    /// The packet id and the number of filters of each packet.
+    Subscribe(Vec<(u16, usize)>),
     Unsubscribe(u16),
 }
 
@@ -46,17 +53,21 @@ pub(crate) enum Goal {
 pub(crate) enum Item {
     /// Its failure ends the connection.
     Call(Call),
-    Subscribe(Bytes, Terms),
+    Subscribe(Bytes, SubscribeParams),
     Unsubscribe(Bytes),
+    /// A filter whose bindings a batch has changed.
+    Committed(Change),
 }
 
 impl Job {
-    pub(crate) fn new(goal: Goal, items: impl IntoIterator<Item = Item>) -> Box<Self> {
+    pub(crate) fn new(packet: ControlPacket, items: impl IntoIterator<Item = Item>) -> Box<Self> {
         Box::new(Job {
-            goal,
+            packet,
             items: items.into_iter().collect(),
             current: None,
             calls: VecDeque::new(),
+            batched: Vec::new(),
+            unbatched: usize::MAX,
             retries: 0,
             reasons: Vec::new(),
             explanation: None,
@@ -75,16 +86,22 @@ impl MqttConnection {
             self.call(call, Pending::Job);
         } else if let Some((_, change)) = job.current.take() {
             job.reasons.extend(change.map(|change| self.apply_change(change)));
+        } else if let Some(call) = self.next_batch(&mut job) {
+            self.call(call, Pending::Job);
         } else if let Some(item) = job.items.pop_front() {
             let planned = match &item {
+                Item::Committed(change) => Ok((Vec::new(), Some(change.clone()))),
                 Item::Call(call) => Ok((vec![call.clone()], None)),
-                Item::Subscribe(filter, terms) => {
-                    self.plan_subscribe(filter, *terms).map(|(calls, change)| (calls, Some(change)))
+                Item::Subscribe(filter, params) => {
+                    self.plan_subscribe(filter, *params).map(|(calls, change)| (calls, Some(change)))
                 }
                 Item::Unsubscribe(filter) => self.plan_unsubscribe(filter).map(|(calls, change)| (calls, Some(change))),
             };
             match planned {
-                Ok((calls, change)) => (job.calls, job.current) = (calls.into(), Some((item, change))),
+                Ok((calls, change)) => {
+                    job.calls = calls.into();
+                    job.current = Some((item, change));
+                }
                 Err(error) => job.refuse_item(error)?,
             }
         } else {
@@ -94,18 +111,40 @@ impl MqttConnection {
         Ok(())
     }
 
+    fn next_batch(&self, job: &mut Job) -> Option<Call> {
+        if job.items.len() < 2 || job.items.len() > job.unbatched {
+            return None;
+        }
+        let batch = self.plan_batch(&job.items);
+        job.unbatched = job.items.len() - batch.len;
+        if batch.changes.len() < 2 {
+            return None;
+        }
+        job.batched = batch.changes;
+        Some(state(StateCall::Rebind(batch.rebindings)))
+    }
+
     pub(crate) fn on_job_response(&mut self, response: Response) -> Result<(), Error> {
         let Some(mut job) = self.job.take() else { return Ok(()) };
-        match (response, &mut job.goal) {
+        match (response, &mut job.packet) {
+            (Response::State(StateResponse::Rebound(are_made)), _) => {
+                for ((at, change), is_made) in job.batched.drain(..).zip(are_made) {
+                    if is_made {
+                        job.items[at] = Item::Committed(change);
+                    }
+                }
+            }
+            // One by one, each filter gets its own reason code.
+            (Response::Failed(_), _) if !job.batched.is_empty() => job.batched.clear(),
             (Response::Subscribed(queue), _) => self.session.queues.consumed.push(queue),
             (Response::Cancelled(queue), _) => self.session.queues.consumed.retain(|other| *other != queue),
-            (Response::State(StateResponse::Claimed { earlier, notes }), Goal::Connect(found)) => {
+            (Response::State(StateResponse::Claimed { earlier, notes }), ControlPacket::Connect(found)) => {
                 found.claimed(earlier, notes)
             }
-            (Response::State(StateResponse::Surveyed(queues)), Goal::Connect(found)) => {
+            (Response::State(StateResponse::Surveyed(queues)), ControlPacket::Connect(found)) => {
                 job.items.extend(self.plan_session(found, queues))
             }
-            (Response::Failed(failure), Goal::Connect(found))
+            (Response::Failed(failure), ControlPacket::Connect(found))
                 if failure.kind == FailureKind::NotFound
                     && matches!(job.current, Some((Item::Call(Call::Subscribe(_)), _))) =>
             {
@@ -124,7 +163,7 @@ impl MqttConnection {
                 } else {
                     self.undo_change(&change).into_iter().rev().for_each(|call| job.items.push_front(Item::Call(call)));
                     // A stored share whose topic is withdrawn stays inactive, and does not lock its client out.
-                    let is_inactive = matches!((&job.goal, &item), (Goal::Connect(_), Item::Subscribe(filter, _)) if self.is_share_denied(filter));
+                    let is_inactive = matches!((&job.packet, &item), (ControlPacket::Connect(_), Item::Subscribe(filter, _)) if self.is_share_denied(filter));
                     if !is_inactive {
                         job.refuse_item(errors::of_failure(&failure))?;
                     }
@@ -136,22 +175,48 @@ impl MqttConnection {
         Ok(())
     }
 
-    fn finish_job(&mut self, Job { goal, reasons, explanation, .. }: Job) -> Result<(), Error> {
+    fn finish_job(&mut self, Job { packet, reasons, explanation, .. }: Job) -> Result<(), Error> {
         let properties = self.wire.explain(explanation.as_ref().filter(|_| !self.wire.is_terse), reasons.len());
         let is_fatal = self.config.disconnects_unauthorized && reasons.contains(&Reason::NOT_AUTHORIZED);
-        match (goal, &explanation) {
-            (Goal::Connect(found), _) => self.open_session(&found),
-            (Goal::Subscribe(id), _) => self.wire.send(&Packet::SubAck { id, properties, reasons }),
-            (Goal::Unsubscribe(_), Some(error)) if self.wire.version != Version::V5 => return Err(error.clone()),
-            (Goal::Unsubscribe(id), _) => self.wire.send(&Packet::UnsubAck { id, properties, reasons }),
+        match (packet, &explanation) {
+            (ControlPacket::Connect(found), _) => self.open_session(&found),
+            (ControlPacket::Subscribe(packets), _) => {
+                let mut all = reasons.into_iter();
+                for (id, count) in packets {
+                    let reasons: Vec<Reason> = all.by_ref().take(count).collect();
+                    let is_explained = explanation.as_ref().is_some_and(|error| reasons.contains(&error.reason));
+                    let properties = if is_explained { properties.clone() } else { Properties::default() };
+                    self.wire.send(&Packet::SubAck { id, properties, reasons });
+                }
+            }
+            (ControlPacket::Unsubscribe(_), Some(error)) if self.wire.version != Version::V5 => {
+                return Err(error.clone());
+            }
+            (ControlPacket::Unsubscribe(id), _) => self.wire.send(&Packet::UnsubAck { id, properties, reasons }),
         }
-        explanation.filter(|_| is_fatal).map_or(Ok(()), Err)
+        match explanation {
+            Some(error) if is_fatal => Err(error),
+            _ => Ok(()),
+        }
     }
 }
 
 impl Job {
+    pub(crate) fn takes_subscribe(&self) -> bool {
+        matches!(self.packet, ControlPacket::Subscribe(_)) && self.items.len() < FILTERS_MAX
+    }
+
+    pub(crate) fn add_subscribe(&mut self, packet_id: u16, id: Option<u32>, filters: Vec<(Bytes, Options)>) {
+        if let ControlPacket::Subscribe(packets) = &mut self.packet {
+            packets.push((packet_id, filters.len()));
+        }
+        self.items.extend(
+            filters.into_iter().map(|(filter, options)| Item::Subscribe(filter, SubscribeParams { options, id })),
+        );
+    }
+
     fn refuse_item(&mut self, error: Error) -> Result<(), Error> {
-        if matches!(self.goal, Goal::Connect(_)) {
+        if matches!(self.packet, ControlPacket::Connect(_)) {
             return Err(error);
         }
         self.reasons.push(error.reason);

@@ -5,13 +5,14 @@
 //!
 //! Architecture invariant: a packet that depends on the state of a persistent session is sent only after that state is committed.
 
+mod batch;
 mod config;
 mod connect;
 mod connection;
 mod deliver;
 mod departures;
 mod errors;
-mod flights;
+mod inflight;
 mod job;
 mod notes;
 mod progress;

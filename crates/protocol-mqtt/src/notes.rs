@@ -6,6 +6,7 @@
 //! u                 1
 //! d                 written by the state queue: see `DISCARDED_NOTE`
 //! s, filter         options (1) | subscription identifier or 0 (4)
+//! x, filter         written by the state queue in place of `s`, when the session ends
 //! i, packet id (2)  1 if routed, or 0 | source (8) | position (8)
 //! o, packet id (2)  1 if released, or 0 | position (8) and queue (8), unless the message is in no queue
 //! ```
@@ -16,7 +17,7 @@ use bytes::{Buf, BufMut, Bytes};
 use mqtt_codec::{Options, Qos};
 use types::{QueueId, ShortStr};
 
-use crate::subscriptions::Terms;
+use crate::subscriptions::SubscribeParams;
 
 /// A note, or with `None` its removal.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +27,9 @@ pub(crate) enum Note {
     /// The session has belonged to another user, whose subscriptions it may have.
     Inherited,
     /// A shared subscription, by its whole filter.
-    Shared(Bytes, Option<Terms>),
+    Shared(Bytes, Option<SubscribeParams>),
+    /// A shared subscription of an earlier session, whose lease has to be revoked.
+    EndedShare(Bytes),
     /// A PUBLISH of the client at QoS 2 that it has not released.
     Received(u16, Option<Received>),
     /// A delivery at QoS 2 that is not complete.
@@ -56,13 +59,16 @@ impl Note {
             Note::Inherited => INHERITED_NOTE.as_bytes().to_vec(),
             Note::Queue(qos) => vec![b'q', qos.number()],
             Note::Shared(filter, _) => [b"s", &filter[..]].concat(),
+            Note::EndedShare(filter) => [b"x", &filter[..]].concat(),
             Note::Received(id, _) => [&b"i"[..], &id.to_be_bytes()].concat(),
             Note::Sent(id, _) => [&b"o"[..], &id.to_be_bytes()].concat(),
         };
         let mut value = Vec::new();
         match self {
-            Note::Inherited | Note::Queue(_) | Note::Received(_, Some(Received::Routed)) => value.put_u8(1),
-            Note::Shared(_, Some(Terms { options, id })) => {
+            Note::Inherited | Note::Queue(_) | Note::EndedShare(_) | Note::Received(_, Some(Received::Routed)) => {
+                value.put_u8(1)
+            }
+            Note::Shared(_, Some(SubscribeParams { options, id })) => {
                 value.put_u8(options.to_byte());
                 value.put_u32(id.unwrap_or(0));
             }
@@ -86,10 +92,14 @@ impl Note {
         let ((kind, mut name), (&first, mut value)) = (name.as_bytes().split_first()?, value.split_first()?);
         Some(match kind {
             b'u' => Note::Inherited,
+            b'x' => Note::EndedShare(Bytes::copy_from_slice(name)),
             b'q' => Note::Queue(Qos::from_number(*name.first()?)?),
             b's' => Note::Shared(
                 Bytes::copy_from_slice(name),
-                Some(Terms { options: Options::from_byte(first)?, id: value.try_get_u32().ok().filter(|id| *id > 0) }),
+                Some(SubscribeParams {
+                    options: Options::from_byte(first)?,
+                    id: value.try_get_u32().ok().filter(|id| *id > 0),
+                }),
             ),
             b'i' if first == 1 => Note::Received(name.try_get_u16().ok()?, Some(Received::Routed)),
             b'i' => {
@@ -115,10 +125,10 @@ mod tests {
 
     #[test]
     fn stored_notes_keep_their_bytes() {
-        let terms = Terms { options: Options { qos: Qos::AtLeastOnce, ..Options::default() }, id: Some(7) };
+        let params = SubscribeParams { options: Options { qos: Qos::AtLeastOnce, ..Options::default() }, id: Some(7) };
         let golden: [(Note, &[u8], &[u8]); 7] = [
             (Note::Queue(Qos::AtLeastOnce), b"q\x01", &[1]),
-            (Note::Shared("$share/g/t".into(), Some(terms)), b"s$share/g/t", &[1, 0, 0, 0, 7]),
+            (Note::Shared("$share/g/t".into(), Some(params)), b"s$share/g/t", &[1, 0, 0, 0, 7]),
             (Note::Received(258, Some(Received::Routed)), b"i\x01\x02", &[1]),
             (
                 Note::Received(1, Some(Received::InDoubt(ForwardId { source: 2, position: 3 }))),

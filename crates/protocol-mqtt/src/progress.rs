@@ -11,6 +11,8 @@ use crate::{MqttConnection, connection::Phase, deliver::Outgoing, errors, update
 
 /// The largest CONNECT: its will and its password may have 64 KiB each. Unit: bytes.
 const CONNECT_BYTES_MAX: usize = 256 * 1024;
+/// The first byte of a SUBSCRIBE.
+const SUBSCRIBE: u8 = 0x82;
 /// The number of packets between two readings of the clock.
 const PACKETS_PER_READING: usize = 8;
 
@@ -31,6 +33,10 @@ pub(crate) enum Pending {
 
 pub(crate) fn state(call: StateCall) -> Call {
     Call::State(Box::new(call))
+}
+
+fn taken_over() -> Error {
+    Error::new(Reason::SESSION_TAKEN_OVER, "another connection has the same client id")
 }
 
 impl MqttConnection {
@@ -54,7 +60,7 @@ impl MqttConnection {
                 return Ok(false);
             }
         }
-        if let Some(settled) = self.flights.unsure.take() {
+        if let Some(settled) = self.inflight.uncommitted_ack.take() {
             self.call(Call::Locate(settled), Pending::Barrier);
         } else if matches!(self.phase, Phase::Open) && self.drop_will() {
             self.pending = Some(Box::new(Pending::DropWill));
@@ -74,9 +80,9 @@ impl MqttConnection {
             Event::Client(event) => return self.on_client_event(event),
             Event::Response(response) => return self.on_response(response),
             Event::Failed(failure, _) => return Err(errors::of_failure(&failure)),
-            Event::TakenOver => {
-                return Err(Error::new(Reason::SESSION_TAKEN_OVER, "another connection has the same client id"));
-            }
+            Event::TakenOver => return Err(taken_over()),
+            // A DISCONNECT that has arrived must still discard the will [MQTT-3.14.4-3].
+            Event::Contested => self.driver.drain_socket(),
             Event::ConsumerEnded(queue) => {
                 let text = format!("queue '{queue}' was deleted, or the user may no longer read it");
                 return Err(Error::new(Reason::ADMINISTRATIVE_ACTION, text));
@@ -101,8 +107,9 @@ impl MqttConnection {
             (Some(Pending::Update(actions)), Response::State(StateResponse::Updated(refused))) => {
                 self.on_updated(actions, &refused)?
             }
-            (Some(Pending::Scan), Response::State(StateResponse::Retained { messages, next })) => {
-                self.on_retained(messages, next)
+            (Some(Pending::Scan), Response::State(StateResponse::Retained { finished, messages, next })) => {
+                finished.into_iter().for_each(|page| self.on_retained(page, None));
+                self.on_retained(messages, next);
             }
             (Some(Pending::Scan), Response::State(StateResponse::Repairing { retry_after })) => {
                 let end = self.driver.now.plus_ms(u64::try_from(retry_after.as_millis()).unwrap_or(u64::MAX));
@@ -123,6 +130,9 @@ impl MqttConnection {
                 if self.driver.is_exhausted() && count == 0 {
                     return Err(Error::new(Reason::SUCCESS, "the client closed its socket without DISCONNECT"));
                 }
+                if self.driver.is_drained() && count == 0 {
+                    return Err(taken_over());
+                }
                 break;
             };
             count += 1;
@@ -131,6 +141,7 @@ impl MqttConnection {
                 break;
             }
             self.on_packet(packet)?;
+            self.join_subscribes()?;
             // A refusal may end the connection, and must do so before later messages are routed.
             while let Some(event) = self.driver.inbox.next_event() {
                 self.on_event(event)?;
@@ -138,6 +149,22 @@ impl MqttConnection {
             self.driver.is_behind = count.is_multiple_of(PACKETS_PER_READING) && slice.is_over();
         }
         Ok(count > 0)
+    }
+
+    /// Adds the SUBSCRIBE packets that directly follow one to its job, so that their filters share commits.
+    fn join_subscribes(&mut self) -> Result<(), Error> {
+        while self.job.as_ref().is_some_and(|job| job.takes_subscribe())
+            && self.driver.input.first() == Some(&SUBSCRIBE)
+        {
+            match self.next_packet()? {
+                Some(packet @ Packet::Subscribe { .. }) => self.on_packet(packet)?,
+                other => {
+                    self.deferred = other.map(Box::new);
+                    break;
+                }
+            }
+        }
+        Ok(())
     }
 
     fn next_packet(&mut self) -> Result<Option<Packet>, Error> {

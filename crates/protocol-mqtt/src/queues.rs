@@ -1,13 +1,15 @@
 //! The queues behind subscriptions: their names and declarations.
 
+use std::num::NonZeroU64;
+
 use broker_core::{
-    request::{Call, DeclareQueue, Lease, Subscribe},
-    subscriptions::{SESSION_PREFIX, SHARE_PREFIX},
+    request::{Call, DeclareQueue, Lease, StateCall, Subscribe},
+    subscriptions::{SESSION_BYTES_MAX, SESSION_MESSAGES_MAX, SESSION_PREFIX, SESSION_QUEUES_QOS0, SHARE_PREFIX},
 };
 use mqtt_codec::Qos;
 use types::{FieldTable, FieldValue, ShortStr, limits::NAME_BYTES_MAX};
 
-use crate::MqttConnection;
+use crate::{MqttConnection, progress::state};
 
 /// The longest client id that fits the names of its queues. Unit: bytes.
 pub(crate) const CLIENT_ID_BYTES_MAX: usize = NAME_BYTES_MAX - SESSION_PREFIX.len() - "qos0".len();
@@ -72,9 +74,33 @@ impl MqttConnection {
             set("x-max-length", FieldValue::I64(TRANSIENT_LENGTH_MAX));
             set("x-max-length-bytes", FieldValue::I64(TRANSIENT_BYTES_MAX));
         }
+        if durable && own.is_some() {
+            arguments = self.with_settings(arguments);
+        }
         let declare =
             DeclareQueue { queue: queue.clone(), durable, exclusive: !durable, arguments, ..DeclareQueue::default() };
         [Call::DeclareQueue(declare), self.consume(queue, durable)]
+    }
+
+    /// Returns the arguments of a persistent session's queue under the present settings.
+    pub(crate) fn with_settings(&self, mut arguments: FieldTable) -> FieldTable {
+        let config = &self.config;
+        let expiry_ms = i64::from(config.session_expiry_s_max) * 1000;
+        // A longer one does no harm, since the lease ends the queue first.
+        if arguments.get("x-expires").and_then(FieldValue::as_i64).is_some_and(|ms| ms < expiry_ms) {
+            let is_finite = config.session_expiry_s_max <= EXPIRES_S_MAX;
+            replace(&mut arguments, "x-expires", is_finite.then_some(FieldValue::I64(expiry_ms)));
+        }
+        let limit = |most: NonZeroU64| FieldValue::I64(most.get().try_into().unwrap_or(i64::MAX));
+        replace(&mut arguments, SESSION_MESSAGES_MAX, config.session_messages_max.map(limit));
+        replace(&mut arguments, SESSION_BYTES_MAX, config.session_bytes_max.map(limit));
+        replace(&mut arguments, SESSION_QUEUES_QOS0, (!config.queues_qos0).then_some(FieldValue::Bool(false)));
+        arguments
+    }
+
+    /// Returns the call by which an earlier connection of this client id keeps a shared queue no longer.
+    pub(crate) fn revoke_lease(&self, queue: ShortStr) -> Call {
+        state(StateCall::RevokeLease { queue, holder: self.session.publisher })
     }
 
     pub(crate) fn consume(&self, queue: &ShortStr, is_durable: bool) -> Call {
@@ -83,8 +109,19 @@ impl MqttConnection {
             queue: queue.clone(),
             consumer_tag: queue.clone(),
             no_ack: own == Some(Qos::AtMostOnce),
-            lease: is_durable.then(|| Lease { ms: self.session.expiry_ms(), evicts: own.is_some() }),
+            lease: is_durable.then(|| Lease {
+                ms: self.session.expiry_ms(),
+                evicts: own.is_some(),
+                holder: own.is_none().then_some(self.session.publisher),
+            }),
             ..Subscribe::default()
         })
+    }
+}
+
+fn replace(arguments: &mut FieldTable, name: &'static str, value: Option<FieldValue>) {
+    if arguments.get(name) != value.as_ref() {
+        arguments.0.retain(|(other, _)| *other != name);
+        arguments.0.extend(value.map(|value| (ShortStr::from_static(name), value)));
     }
 }

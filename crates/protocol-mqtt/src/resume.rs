@@ -2,6 +2,7 @@
 
 use broker_core::request::{Call, Cancel, DISCARDED_NOTE, Earlier, StateCall, SurveyedQueue};
 use bytes::Bytes;
+use mqtt_codec::topic;
 use types::{QueueId, ShortStr};
 
 use crate::{
@@ -14,14 +15,14 @@ use crate::{
 
 /// The state that a CONNECT has found.
 #[derive(Debug, Default)]
-pub(crate) struct Found {
+pub(crate) struct StoredSession {
     earlier: Option<Earlier>,
     notes: Vec<(ShortStr, Bytes)>,
     is_present: bool,
     queues: Vec<QueueId>,
 }
 
-impl Found {
+impl StoredSession {
     pub(crate) fn claimed(&mut self, earlier: Earlier, notes: Vec<(ShortStr, Bytes)>) {
         (self.earlier, self.notes) = (Some(earlier), notes);
     }
@@ -29,7 +30,7 @@ impl Found {
 
 impl MqttConnection {
     /// Returns what has to be done before CONNACK.
-    pub(crate) fn plan_session(&mut self, found: &mut Found, queues: Vec<SurveyedQueue>) -> Vec<Item> {
+    pub(crate) fn plan_session(&mut self, found: &mut StoredSession, queues: Vec<SurveyedQueue>) -> Vec<Item> {
         let notes: Vec<Note> = found.notes.iter().filter_map(Note::decode).collect();
         let exists = |name: &ShortStr| queues.iter().any(|queue| queue.is_durable && queue.name == *name);
         found.is_present = match found.earlier {
@@ -43,12 +44,27 @@ impl MqttConnection {
         };
         found.queues = queues.iter().map(|queue| queue.id).collect();
         let (mut items, mut changes) = (Vec::new(), Vec::new());
-        for SurveyedQueue { name, is_durable, bindings, .. } in queues {
+        for note in &notes {
+            // A shared subscription ends with its last session (MQTT 5, section 4.8.2).
+            let filter = match note {
+                Note::EndedShare(filter) => filter,
+                Note::Shared(filter, _) if !found.is_present => filter,
+                _ => continue,
+            };
+            let queue = topic::split_shared(filter).and_then(|(group, own)| crate::queues::shared(group, own));
+            items.extend(queue.map(|queue| Item::Call(self.revoke_lease(queue))));
+            changes.push((note.encode().0, Bytes::new()));
+        }
+        for SurveyedQueue { id, name, is_durable, bindings, arguments } in queues {
             let Some(qos) = self.session.queues.qos_of(&name).filter(|_| found.is_present && is_durable) else {
                 items.push(drop_queue(name));
                 continue;
             };
             items.push(Item::Call(self.consume(&name, true)));
+            let wanted = self.with_settings(arguments.clone());
+            if wanted != arguments {
+                items.push(Item::Call(state(StateCall::SetArguments(id, wanted))));
+            }
             changes.extend((!notes.contains(&Note::Queue(qos))).then(|| Note::Queue(qos).encode()));
             for (key, arguments) in bindings {
                 // A connection that ended while it replaced a subscription has left two bindings.
@@ -58,7 +74,7 @@ impl MqttConnection {
         }
         if found.is_present {
             items.extend(notes.into_iter().filter_map(|note| {
-                if let Note::Shared(filter, terms) = note { Some(Item::Subscribe(filter, terms?)) } else { None }
+                if let Note::Shared(filter, params) = note { Some(Item::Subscribe(filter, params?)) } else { None }
             }));
         } else {
             changes.extend(found.notes.drain(..).map(|(name, _)| (name, Bytes::new())));
@@ -70,7 +86,7 @@ impl MqttConnection {
     }
 
     /// Returns what has to be done instead if a queue of the session has just ended, although the metadata still lists it.
-    pub(crate) fn plan_new_session(&mut self, found: &mut Found) -> Vec<Item> {
+    pub(crate) fn plan_new_session(&mut self, found: &mut StoredSession) -> Vec<Item> {
         self.subscriptions.own.clear();
         found.earlier = Some(Earlier::Ended);
         let queues = &self.session.queues;
@@ -84,7 +100,7 @@ impl MqttConnection {
     }
 
     /// Sends CONNACK, and goes on with the unfinished exchanges at QoS 2.
-    pub(crate) fn open_session(&mut self, found: &Found) {
+    pub(crate) fn open_session(&mut self, found: &StoredSession) {
         self.accept(found.is_present);
         let mut sent = Vec::new();
         for note in found.notes.iter().filter_map(Note::decode) {
@@ -100,6 +116,6 @@ impl MqttConnection {
             }
         }
         sent.sort_by_key(|(_, one)| one.position);
-        sent.into_iter().for_each(|(id, one)| self.restore_flight(id, one));
+        sent.into_iter().for_each(|(id, one)| self.restore_inflight(id, one));
     }
 }

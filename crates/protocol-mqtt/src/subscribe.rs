@@ -7,24 +7,24 @@ use types::{FieldTable, ShortStr};
 
 use crate::{
     MqttConnection,
-    job::{Goal, Item, Job},
+    job::{ControlPacket, Item, Job},
     notes::Note,
     progress::state,
     queues,
-    subscriptions::{Subscription, Terms},
+    subscriptions::{SubscribeParams, Subscription},
 };
 
 const SUBSCRIPTIONS_MAX: usize = 10_000;
 /// Each has a queue and a consumer of its own.
 const SHARED_MAX: usize = 100;
 
-/// A subscription that is set or, without terms, removed.
-#[derive(Debug)]
+/// A subscription that is set or, without parameters, removed.
+#[derive(Clone, Debug)]
 pub(crate) struct Change {
     pub(crate) queue: ShortStr,
-    key: ShortStr,
-    is_shared: bool,
-    terms: Option<Terms>,
+    pub(crate) key: ShortStr,
+    pub(crate) is_shared: bool,
+    params: Option<SubscribeParams>,
 }
 
 impl MqttConnection {
@@ -37,23 +37,24 @@ impl MqttConnection {
         if filters.iter().any(|(filter, options)| options.no_local && topic::split_shared(filter).is_some()) {
             return Err(Error::protocol("a shared subscription may not have the option No Local"));
         }
-        let (goal, id) = (Goal::Subscribe(id), properties.number(Property::SubscriptionId));
-        self.job = Some(Job::new(
-            goal,
-            filters.into_iter().map(|(filter, options)| Item::Subscribe(filter, Terms { options, id })),
-        ));
+        let job = self.job.get_or_insert_with(|| Job::new(ControlPacket::Subscribe(Vec::new()), []));
+        job.add_subscribe(id, properties.number(Property::SubscriptionId), filters);
         Ok(())
     }
 
     pub(crate) fn on_unsubscribe(&mut self, id: u16, filters: Vec<Bytes>) {
-        self.job = Some(Job::new(Goal::Unsubscribe(id), filters.into_iter().map(Item::Unsubscribe)));
+        self.job = Some(Job::new(ControlPacket::Unsubscribe(id), filters.into_iter().map(Item::Unsubscribe)));
     }
 
-    pub(crate) fn plan_subscribe(&self, filter: &Bytes, mut terms: Terms) -> Result<(Vec<Call>, Change), Error> {
-        let Change { queue, key, is_shared, .. } = self.target(filter, terms.options.qos)?;
+    pub(crate) fn plan_subscribe(
+        &self,
+        filter: &Bytes,
+        mut params: SubscribeParams,
+    ) -> Result<(Vec<Call>, Change), Error> {
+        let Change { queue, key, is_shared, .. } = self.target(filter, params.options.qos)?;
         if self.is_bridge {
-            terms.options.no_local = !is_shared;
-            terms.options.retain_as_published = true;
+            params.options.no_local = !is_shared;
+            params.options.retain_as_published = true;
         }
         let (own, shared) = (&self.subscriptions.own, &self.subscriptions.shared);
         let is_new = if is_shared { !shared.contains_key(&queue) } else { !own.contains_key(&key) };
@@ -71,16 +72,16 @@ impl MqttConnection {
         }
         if is_shared {
             // An unfinished exchange at QoS 2 could not go to another member.
-            terms.options.qos = terms.options.qos.min(Qos::AtLeastOnce);
+            params.options.qos = params.options.qos.min(Qos::AtLeastOnce);
             calls.push(Call::Bind(self.binding(&queue, &key, FieldTable::default())));
-            calls.extend(self.store(&Note::Shared(filter.clone(), Some(terms))));
+            calls.extend(self.store(&Note::Shared(filter.clone(), Some(params))));
         } else {
             // The new binding comes first, so that no message is missed.
-            let new = self.subscription(&key, terms);
+            let new = self.subscription(&key, params);
             calls.push(Call::Bind(self.own_binding(&key, &new)));
             calls.extend(own.get(&key).filter(|old| **old != new).map(|old| Call::Unbind(self.own_binding(&key, old))));
         }
-        Ok((calls, Change { queue, key, is_shared, terms: Some(terms) }))
+        Ok((calls, Change { queue, key, is_shared, params: Some(params) }))
     }
 
     pub(crate) fn plan_unsubscribe(&self, filter: &Bytes) -> Result<(Vec<Call>, Change), Error> {
@@ -93,14 +94,21 @@ impl MqttConnection {
             calls.extend(self.store(&Note::Shared(filter.clone(), None)).into_iter().chain(leave(&change.queue)));
         } else {
             // It may be stored, and inactive for lack of rights.
+            calls.push(self.revoke_lease(change.queue.clone()));
             calls.extend(self.store(&Note::Shared(filter.clone(), None)));
         }
         Ok((calls, change))
     }
 
+    /// Returns how many more subscriptions the client may make.
+    pub(crate) fn room_for_subscriptions(&self) -> usize {
+        let count = self.subscriptions.own.len() + self.subscriptions.shared.len();
+        SUBSCRIPTIONS_MAX.saturating_sub(count.max(self.outbound.scans.len()))
+    }
+
     /// Returns the reason code of the filter.
-    pub(crate) fn apply_change(&mut self, Change { queue, key, is_shared, terms }: Change) -> Reason {
-        let Some(terms) = terms else {
+    pub(crate) fn apply_change(&mut self, Change { queue, key, is_shared, params }: Change) -> Reason {
+        let Some(params) = params else {
             let existed = if is_shared {
                 self.subscriptions.shared.remove(&queue).is_some()
             } else {
@@ -109,17 +117,17 @@ impl MqttConnection {
             return if existed { Reason::SUCCESS } else { Reason::NO_SUBSCRIPTION_EXISTED };
         };
         if is_shared {
-            self.subscriptions.shared.insert(queue, (key, terms));
+            self.subscriptions.shared.insert(queue, (key, params));
         } else {
-            let old = self.subscriptions.own.insert(key.clone(), self.subscription(&key, terms));
+            let old = self.subscriptions.own.insert(key.clone(), self.subscription(&key, params));
             if matches!(
-                (terms.options.retain_handling, old),
+                (params.options.retain_handling, old),
                 (RetainHandling::Always, _) | (RetainHandling::IfNew, None)
             ) {
                 self.outbound.scans.push_back((key, ShortStr::EMPTY));
             }
         }
-        Reason(terms.options.qos.number())
+        Reason(params.options.qos.number())
     }
 
     /// Returns the calls after a failure: a client that may not bind a shared queue must not consume from it.
@@ -132,7 +140,7 @@ impl MqttConnection {
     }
 
     pub(crate) fn own_binding(&self, key: &ShortStr, subscription: &Subscription) -> Binding {
-        self.binding(self.session.queues.own_for(subscription.terms.options.qos), key, subscription.arguments.clone())
+        self.binding(self.session.queues.own_for(subscription.params.options.qos), key, subscription.arguments.clone())
     }
 
     fn binding(&self, queue: &ShortStr, key: &ShortStr, arguments: FieldTable) -> Binding {
@@ -145,15 +153,15 @@ impl MqttConnection {
         }
     }
 
-    /// Returns the existing subscription if its terms are the same, so that its binding stays.
-    fn subscription(&self, key: &ShortStr, mut terms: Terms) -> Subscription {
-        terms.options.retain_handling = RetainHandling::default();
+    /// Returns the existing subscription if its parameters are the same, so that its binding stays.
+    fn subscription(&self, key: &ShortStr, mut params: SubscribeParams) -> Subscription {
+        params.options.retain_handling = RetainHandling::default();
         self.subscriptions
             .own
             .get(key)
-            .filter(|old| old.terms == terms)
+            .filter(|old| old.params == params)
             .cloned()
-            .unwrap_or_else(|| Subscription::new(key, terms))
+            .unwrap_or_else(|| Subscription::new(key, params))
     }
 
     fn store(&self, note: &Note) -> Option<Call> {
@@ -178,7 +186,7 @@ impl MqttConnection {
         }
         let key =
             message::mqtt::routing_key(own_filter).ok_or_else(|| invalid("a topic filter has at most 255 bytes"))?;
-        Ok(Change { queue, key, is_shared: own_filter != filter, terms: None })
+        Ok(Change { queue, key, is_shared: own_filter != filter, params: None })
     }
 }
 

@@ -14,11 +14,11 @@ pub(crate) struct Subscriptions {
     /// By their binding keys.
     pub(crate) own: BTreeMap<ShortStr, Subscription>,
     /// By the names of their queues, with their binding keys.
-    pub(crate) shared: BTreeMap<ShortStr, (ShortStr, Terms)>,
+    pub(crate) shared: BTreeMap<ShortStr, (ShortStr, SubscribeParams)>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Terms {
+pub(crate) struct SubscribeParams {
     pub(crate) options: Options,
     /// The subscription identifier.
     pub(crate) id: Option<u32>,
@@ -26,17 +26,17 @@ pub(crate) struct Terms {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Subscription {
-    pub(crate) terms: Terms,
+    pub(crate) params: SubscribeParams,
     /// Those of its binding, which an unbind has to repeat.
     pub(crate) arguments: FieldTable,
 }
 
 impl Subscription {
     /// A binding has arguments only if its queue does not tell all.
-    pub(crate) fn new(key: &ShortStr, terms: Terms) -> Self {
-        let Terms { options: Options { qos, no_local, retain_as_published, retain_handling }, id } = terms;
+    pub(crate) fn new(key: &ShortStr, params: SubscribeParams) -> Self {
+        let SubscribeParams { options: Options { qos, no_local, retain_as_published, retain_handling }, id } = params;
         if qos != Qos::ExactlyOnce && !no_local && !retain_as_published && id.is_none() {
-            return Subscription { terms, arguments: FieldTable::default() };
+            return Subscription { params, arguments: FieldTable::default() };
         }
         let named = |(name, value)| (ShortStr::from_static(name), value);
         let options = [
@@ -48,7 +48,7 @@ impl Subscription {
         let options =
             FieldTable(options.into_iter().chain(id.map(|id| ("id", FieldValue::U32(id)))).map(named).collect());
         let arguments = [(OPTIONS, FieldValue::Table(options)), ("x-binding-key", FieldValue::LongStr(key.bytes()))];
-        Subscription { terms, arguments: FieldTable(arguments.map(named).into()) }
+        Subscription { params, arguments: FieldTable(arguments.map(named).into()) }
     }
 
     /// Reads a binding of the queue for that QoS.
@@ -63,7 +63,10 @@ impl Subscription {
             // It only matters at the moment of a SUBSCRIBE.
             retain_handling: RetainHandling::default(),
         };
-        Subscription { terms: Terms { options, id: number("id").filter(|id| (1..=ID_MAX).contains(id)) }, arguments }
+        Subscription {
+            params: SubscribeParams { options, id: number("id").filter(|id| (1..=ID_MAX).contains(id)) },
+            arguments,
+        }
     }
 }
 
@@ -73,14 +76,14 @@ pub(crate) fn hides(pattern: &[u8], key: &[u8]) -> bool {
 }
 
 impl Subscriptions {
-    /// Calls `on_match` with the key and the terms of each subscription that matches a routing key, apart from shared ones.
-    pub(crate) fn for_each_match(&self, key: &[u8], on_match: &mut impl FnMut(&ShortStr, Terms)) {
+    /// Calls `on_match` with the key and the parameters of each subscription that matches a routing key, apart from shared ones.
+    pub(crate) fn for_each_match(&self, key: &[u8], on_match: &mut impl FnMut(&ShortStr, SubscribeParams)) {
         self.walk(&mut Vec::with_capacity(2 * key.len() + 4), Some(key), on_match);
     }
 
     /// Treats the sorted keys as a trie. `path` is a node with its final dot, and `rest` the words of the key below it. The
     /// depth is at most the 256 words of a key.
-    fn walk(&self, path: &mut Vec<u8>, rest: Option<&[u8]>, on_match: &mut impl FnMut(&ShortStr, Terms)) {
+    fn walk(&self, path: &mut Vec<u8>, rest: Option<&[u8]>, on_match: &mut impl FnMut(&ShortStr, SubscribeParams)) {
         let first_below = self.own.range::<[u8], _>((Bound::Included(&path[..]), Bound::Unbounded)).next();
         if first_below.is_none_or(|(key, _)| !key.as_bytes().starts_with(path)) {
             return;
@@ -91,7 +94,7 @@ impl Subscriptions {
             .get_key_value(&path[..])
             .filter(|_| takes_wildcards)
             .into_iter()
-            .for_each(|(key, found)| on_match(key, found.terms));
+            .for_each(|(key, found)| on_match(key, found.params));
         let mut parts = rest.into_iter().flat_map(|rest| rest.splitn(2, |byte| *byte == b'.'));
         let (Some(word), below) = (parts.next(), parts.next()) else { return };
         let literal = Some(word).filter(|word| !matches!(*word, b"*" | b"#"));
@@ -101,7 +104,7 @@ impl Subscriptions {
             if below.is_none()
                 && let Some((key, found)) = self.own.get_key_value(&path[..])
             {
-                on_match(key, found.terms);
+                on_match(key, found.params);
             }
             path.push(b'.');
             self.walk(path, below, on_match);
@@ -118,7 +121,10 @@ mod tests {
         let filters = ["#", "*", "a", "a.#", "a.*", "*.b", "a.", ".*", "*.*.#", "$s.#", "a.b.c"];
         let mut all = Subscriptions::default();
         for (id, key) in (0..).zip(filters.map(ShortStr::from_static)) {
-            all.own.insert(key.clone(), Subscription::new(&key, Terms { id: Some(id), ..Terms::default() }));
+            all.own.insert(
+                key.clone(),
+                Subscription::new(&key, SubscribeParams { id: Some(id), ..SubscribeParams::default() }),
+            );
         }
         for (key, wanted) in [
             ("a", "# * a a.#"),
@@ -132,18 +138,20 @@ mod tests {
             ("#", "# *"),
         ] {
             let mut found = Vec::new();
-            all.for_each_match(key.as_bytes(), &mut |_, terms| found.push(usize::try_from(terms.id.unwrap()).unwrap()));
+            all.for_each_match(key.as_bytes(), &mut |_, params| {
+                found.push(usize::try_from(params.id.unwrap()).unwrap())
+            });
             found.sort_unstable();
             assert_eq!(Vec::from_iter(found.into_iter().map(|at| filters[at])).join(" "), wanted, "{key}");
         }
     }
 
     #[test]
-    fn a_binding_keeps_the_terms() {
+    fn a_binding_keeps_the_options() {
         for (options, id) in
             (0..16).filter_map(Options::from_byte).flat_map(|options| [(options, None), (options, Some(ID_MAX))])
         {
-            let new = Subscription::new(&ShortStr::from_static("k"), Terms { options, id });
+            let new = Subscription::new(&ShortStr::from_static("k"), SubscribeParams { options, id });
             assert_eq!(Subscription::of_binding(options.qos.min(Qos::AtLeastOnce), new.arguments.clone()), new);
         }
     }

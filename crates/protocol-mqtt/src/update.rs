@@ -82,7 +82,7 @@ impl MqttConnection {
     /// Stores the notes of a connection that ends, unless they depend on acknowledgements that may not be committed.
     pub(crate) fn store_last_notes(&mut self) {
         let Update { notes, conditions, .. } = std::mem::take(&mut self.update);
-        if !notes.is_empty() && self.flights.unsure.is_none() {
+        if !notes.is_empty() && self.inflight.uncommitted_ack.is_none() {
             self.driver.request(Request::Call(state(StateCall::Update { notes, retained: Vec::new(), conditions })));
         }
     }

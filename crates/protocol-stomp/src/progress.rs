@@ -136,7 +136,7 @@ impl StompConnection {
             Event::ConsumerTimedOut(tag, timeout_ms) => {
                 self.on_cancelled(&tag, &format!("a message was not acknowledged within {timeout_ms} ms"))
             }
-            Event::TakenOver => {}
+            Event::TakenOver | Event::Contested => {}
             Event::Failed(failure, request) => {
                 let receipt = request.and_then(|_| self.receipts.fail_frame());
                 self.close(End::Failed(Error { receipt, ..Error::from(&failure) }));

@@ -102,7 +102,10 @@ impl ZeroMqConnection {
             CoreEvent::Confirmed(numbers, is_accepted) => self.on_outcome(Outcome::Confirmed(numbers, is_accepted)),
             CoreEvent::Returned(Some(number), _) => self.on_outcome(Outcome::Unroutable(number)),
             CoreEvent::Refused(Some(number), failure) => self.on_outcome(Outcome::Refused(number, failure)),
-            CoreEvent::Returned(None, _) | CoreEvent::Refused(None, _) | CoreEvent::TakenOver => Ok(()),
+            CoreEvent::Returned(None, _)
+            | CoreEvent::Refused(None, _)
+            | CoreEvent::TakenOver
+            | CoreEvent::Contested => Ok(()),
             CoreEvent::ConsumerEnded(queue) => {
                 Err(Cause::Temporary.with(format!("queue '{queue}' was deleted, or the user may no longer read it")))
             }

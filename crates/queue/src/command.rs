@@ -274,6 +274,8 @@ pub enum Command {
         ms: u64,
         /// Set to close all other sessions in the queue, and to forget their leases.
         evicts: bool,
+        /// Names the lease, which replaces an earlier one of that name. Ignored before data format 4.
+        holder: Option<u64>,
     },
     /// Takes messages from a consumer because no replica has their bodies. They are delayed without a due time, and their
     /// deliveries do not count as failed. It needs data format 4, as all further commands do. Reply: `Done`.
@@ -346,13 +348,20 @@ pub enum Command {
         number: u32,
         /// Delivery numbers of the messages.
         ranges: Vec<SeqRange>,
-        /// Whether the delivery counts as failed.
+        /// Set if the delivery counts towards the delivery limit.
         failed: bool,
     },
     /// Cancels the exclusive consumer of another session, and returns its messages. From data format 4 on. Reply: `Done`.
     Evict {
         /// The queue.
         queue: QueueId,
+    },
+    /// Ends a named lease early. From data format 4 on. Reply: `Done`.
+    RevokeLease {
+        /// The queue.
+        queue: QueueId,
+        /// The name of the lease.
+        holder: u64,
     },
 }
 
@@ -408,6 +417,8 @@ pub struct EnqueueOptions {
     pub delay: Delay,
     /// The key by which a queue that deduplicates recognises the message. From data format 4 on.
     pub key: Option<DeduplicationKey>,
+    /// Set for a message that was published at MQTT's QoS 0, outside of a transaction. See [`Offline`](crate::Offline).
+    pub is_qos0: bool,
 }
 
 /// A hash of 128 bits that is equal for a message and its duplicates.
@@ -513,6 +524,7 @@ impl Command {
             | Command::DropLost { queue, .. }
             | Command::Decline { queue, .. }
             | Command::Evict { queue }
+            | Command::RevokeLease { queue, .. }
             | Command::Purge { queue }
             | Command::Inspect { queue }
             | Command::Touch { queue } => (Some(*queue), &[]),

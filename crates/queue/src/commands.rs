@@ -113,8 +113,8 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
         Command::Locate { queue, number, range } => locate::apply(machine, scope, *queue, *number, *range, out),
         Command::EnqueueOnce(enqueue, provenance) => enqueue_once::apply(machine, scope, enqueue, provenance, out),
         Command::Keyed { queue, number, command } => keyed::apply(machine, scope, (*queue, *number), command, out),
-        &Command::Lease { queue, number, ms, evicts } => {
-            lease::apply(machine, queue, scope.consumer(number), ms, evicts, out)
+        &Command::Lease { queue, number, ms, evicts, holder } => {
+            lease::apply(machine, (queue, scope.consumer(number)), ms, evicts, holder, out)
         }
         Command::Move(step) => moves::apply(machine, scope, step, out).unwrap_or_else(Reply::Refused),
         Command::Replace { queue, number, seq, slot, added_bytes } => {
@@ -133,6 +133,7 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
             give_up(machine, &scope.consumer(*number), *queue, ranges, Verdict::Decline { failed: *failed }, out)
         }
         Command::Evict { queue } => evict::apply(machine, scope, *queue, out),
+        &Command::RevokeLease { queue, holder } => lease::revoke(machine, queue, holder, out),
         Command::NodeLoss => node_down::note_loss(machine),
     }
 }

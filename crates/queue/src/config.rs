@@ -35,6 +35,8 @@ pub struct QueueConfig {
     pub delayed_retry: Option<DelayedRetry>,
     /// How long the queue remembers the keys of messages; `None` ignores them. From data format 4 on.
     pub deduplication: Option<Deduplication>,
+    /// The messages that it takes while it has no consumer. From data format 4 on.
+    pub offline: Offline,
 }
 
 /// How long a queue drops further messages with the [key](crate::DeduplicationKey) of one that it has taken.
@@ -103,4 +105,16 @@ pub enum RetryKind {
     Failed,
     /// Messages wait that were returned without a failure (`basic.nack`).
     Returned,
+}
+
+/// The treatment of new messages while a queue has no consumer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum Offline {
+    /// All are stored.
+    #[default]
+    Keep,
+    /// Those with [`is_qos0`](crate::EnqueueOptions::is_qos0) are dropped.
+    DropQos0,
+    /// All are dropped.
+    DropAll,
 }

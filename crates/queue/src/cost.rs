@@ -42,8 +42,11 @@ impl Command {
             Command::Stream(stream::Command::Append(append)) => append.messages.ids.len().saturating_mul(MESSAGE_COST),
             Command::Keyed { command, .. } => match &**command {
                 KeyedCommand::Update { notes, retained } => (notes.len() + retained.len()) * KEY_COST,
-                KeyedCommand::Scan { .. } => SCAN_COST,
-                KeyedCommand::Claim(_) | KeyedCommand::Release { .. } => KEY_COST,
+                KeyedCommand::Scan { .. }
+                | KeyedCommand::ScanMany { .. }
+                | KeyedCommand::DeleteRetained { .. }
+                | KeyedCommand::List { .. } => SCAN_COST,
+                KeyedCommand::Claim(_) | KeyedCommand::Release { .. } | KeyedCommand::Disconnect { .. } => KEY_COST,
             },
             _ => 0,
         };

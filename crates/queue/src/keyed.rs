@@ -1,8 +1,10 @@
 //! The state that a queue keeps by key instead of in order: the last message of each routing key, and the owner, will and
 //! notes of each client id (ADR 0062).
 
+mod claim;
 mod clients;
 mod command;
+mod listing;
 mod retained;
 mod seek;
 
@@ -11,12 +13,13 @@ use types::{ConsumerKey, MessageRef, ShortStr, Timestamp};
 pub use self::command::{
     Claim, DISCARDED_NOTE, Earlier, Handover, INHERITED_NOTE, KeyedCommand, NewRetained, NewWill, Quota, SessionUser,
 };
+pub use self::listing::{ClientInfo, ClientPage, WillInfo};
 pub(crate) use self::{
     clients::{ClientState, Clients, Presence, Will},
     retained::{Retained, RetainedChange, Retention},
 };
 use crate::{
-    CancelReason, Cancelled, DeathReason, Reference, Refusal, Reply,
+    CancelReason, Cancelled, DeathReason, Reference,
     held::Taken,
     lanes::Portion,
     letters::Letters,
@@ -77,8 +80,20 @@ impl Keyed {
         dropped
     }
 
-    /// Makes a will a dead letter, which the leader routes.
-    fn publish(&mut self, will: Will, letters: &mut Option<Box<Letters>>, work: &mut Work<'_>) {
+    /// Makes the will of a client id a dead letter, which the leader routes.
+    fn publish_will(&mut self, id: &ShortStr, letters: &mut Option<Box<Letters>>, work: &mut Work<'_>) {
+        let Some(mut client) = self.clients.remove(id.as_bytes()) else { return };
+        if let Some(will) = client.will.take() {
+            let letters = letters.get_or_insert_default();
+            if work.has_format_4 {
+                client.notes.insert(clients::WILL_LETTER, letters.next_number.to_be_bytes().to_vec().into());
+            }
+            self.publish(*will, letters, work);
+        }
+        self.clients.insert(id.compact(), client);
+    }
+
+    fn publish(&mut self, will: Will, letters: &mut Letters, work: &mut Work<'_>) {
         let Record { at: MessageRef { index, slot }, size } = will.record;
         let message = Taken {
             index,
@@ -90,7 +105,7 @@ impl Keyed {
             priority: 0,
             redelivered: false,
         };
-        letters.get_or_insert_default().add(&Portion::One(&message), DeathReason::Will, work.now);
+        letters.add(&Portion::One(&message), DeathReason::Will, work.now);
         if let Some(change) = will.retained {
             self.retention.apply(change, work);
         }
@@ -101,81 +116,18 @@ impl Queue {
     /// Publishes the wills, ends the sessions and drops the retained messages that are due, at most `budget` of them.
     pub(crate) fn keyed_due(&mut self, budget: &mut u64, work: &mut Work<'_>) {
         let Some(keyed) = &mut self.keyed else { return };
-        while *budget > 0 && keyed.clients.next_due() <= work.now && keyed.clients.next_due() != NEVER {
+        while *budget > 0
+            && let Some(id) = keyed.clients.first_due(work.now)
+        {
             *budget -= 1;
-            if let Some(will) = keyed.clients.take_due() {
-                keyed.publish(will, &mut self.letters, work);
+            if keyed.clients.get(&id).is_some_and(|client| client.will.is_some()) {
+                keyed.publish_will(&id, &mut self.letters, work);
+            } else {
+                keyed.clients.remove(id.as_bytes());
             }
         }
         keyed.retention.expire(budget, work);
         self.due_at = self.due_at.min(keyed.next_due());
-    }
-
-    /// Makes a consumer the owner of a client id. The last owner stays attached until its session ends, so that a new leader
-    /// can cancel it again.
-    pub(crate) fn claim(
-        &mut self,
-        owner: ConsumerKey,
-        claim: &Claim,
-        user: Option<&SessionUser>,
-        will: Option<Will>,
-        work: &mut Work<'_>,
-    ) -> Reply {
-        let keyed = self.keyed.get_or_insert_default();
-        keyed.retention.quota = claim.quota;
-        let change = keyed.clients.user_of(&claim.id, work.now).zip(user).filter(|(old, new)| old.name != new.name);
-        let changes_user = change.is_some();
-        let handover = if changes_user { claim.handover } else { Handover::Resume };
-        let is_clean = claim.is_clean || handover == Handover::Discard;
-        let cancels_will = !is_clean && change.is_none_or(|(old, new)| old.will_key == new.will_key);
-        let refusal = if handover == Handover::Refuse {
-            Some(Reply::Refused(Refusal::ExclusiveUse))
-        } else {
-            (!keyed.clients.has_room_for(&claim.id, will.as_ref())).then_some(Reply::Refused(Refusal::TooManyNames))
-        };
-        if let Some(reply) = keyed.clients.of_owner(owner).map(ClientState::claimed).or(refusal) {
-            will.iter().flat_map(Will::records).for_each(|record| record.release(work));
-            return reply;
-        }
-        if let Some(consumer) = keyed.clients.owner_of(&claim.id) {
-            keyed.clients.disown(consumer, work.now);
-            work.cancelled.push(Cancelled { consumer, queue: work.id, reason: CancelReason::TakenOver });
-            self.keyed_due(&mut u64::MAX.clone(), work);
-        }
-        let keyed = self.keyed.get_or_insert_default();
-        let mut old = keyed.clients.remove(claim.id.as_bytes());
-        match old.as_mut().and_then(|old| old.will.take()) {
-            Some(will) if !cancels_will => keyed.publish(*will, &mut self.letters, work),
-            Some(will) => will.records().for_each(|record| record.release(work)),
-            None => {}
-        }
-        let earlier = match &old {
-            Some(old) if !is_clean && !old.has_expired(work.now) => Earlier::Resumed,
-            None if !is_clean => Earlier::Unknown,
-            Some(_) | None => Earlier::Ended,
-        };
-        let discarded_ms = old
-            .as_ref()
-            .map_or(0, |old| old.discarded_ms().max(if changes_user && is_clean { old.expiry_ms } else { 0 }));
-        let mut notes = old.filter(|_| earlier == Earlier::Resumed).map(|old| old.notes).unwrap_or_default();
-        if changes_user && earlier == Earlier::Resumed {
-            notes.insert(INHERITED_NOTE, bytes::Bytes::from_static(&[1]));
-        }
-        if discarded_ms > 0 {
-            notes.insert(DISCARDED_NOTE, bytes::Bytes::copy_from_slice(&discarded_ms.to_be_bytes()));
-        }
-        let presence = Presence::Connected { owner, earlier };
-        let user = user.map(|user| SessionUser { name: user.name.compact(), will_key: user.will_key.compact() });
-        let client = ClientState {
-            presence,
-            user: user.map(Box::new),
-            expiry_ms: claim.expiry_ms,
-            will: will.map(Box::new),
-            notes,
-        };
-        let reply = client.claimed();
-        keyed.clients.insert(claim.id.compact(), client);
-        reply
     }
 
     /// Returns a cancellation if the consumer has lost its client id to another.

@@ -114,6 +114,12 @@ impl Letters {
         self.pending.iter().map(Letter::from_row)
     }
 
+    /// Returns a letter that is on its way or has yet to be sent.
+    pub(crate) fn get(&self, number: u64) -> Option<Letter> {
+        let (found, letter) = Letter::from_row(self.pending.iter_from(number).next()?);
+        (found == number).then_some(letter)
+    }
+
     /// Adds a letter from a snapshot. Returns false when its number is not above those of the others.
     pub(crate) fn restore(&mut self, number: u64, letter: &Letter) -> bool {
         self.pending.last_key().is_none_or(|(last, _)| last < number) && self.pending.insert(letter.to_row(number))

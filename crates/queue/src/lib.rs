@@ -48,9 +48,10 @@ pub use command::{
     Producer, Provenance,
 };
 pub use commands::restart::Restart;
-pub use config::{DeadLetterStrategy, Deduplication, DelayedRetry, Overflow, QueueConfig, RetryKind};
+pub use config::{DeadLetterStrategy, Deduplication, DelayedRetry, Offline, Overflow, QueueConfig, RetryKind};
 pub use keyed::{
-    Claim, DISCARDED_NOTE, Earlier, Handover, INHERITED_NOTE, KeyedCommand, NewRetained, NewWill, Quota, SessionUser,
+    Claim, ClientInfo, ClientPage, DISCARDED_NOTE, Earlier, Handover, INHERITED_NOTE, KeyedCommand, NewRetained,
+    NewWill, Quota, SessionUser, WillInfo,
 };
 pub use lanes::PEEKED_MAX;
 pub use legacy_stream::{GroupMember, Mark, StreamFacts, StreamQuestion};

@@ -147,6 +147,8 @@ pub enum Reply {
     },
     /// The answer to [`TransactionStep::Finish`](crate::TransactionStep::Finish) when it has used up its budget.
     Unfinished,
+    /// The answer to [`KeyedCommand::List`](crate::KeyedCommand::List).
+    Clients(Box<crate::ClientPage>),
     /// The command was refused and changed nothing.
     Refused(Refusal),
 }
@@ -193,6 +195,8 @@ pub struct Peeked {
     pub next: Option<u64>,
     /// The key from which the next [scan](crate::KeyedCommand::Scan) goes on; `None` after the last.
     pub next_key: Option<ShortStr>,
+    /// The number of messages for each pattern that a scan has reached. `next_key` belongs to the last of those.
+    pub counts: Vec<u32>,
 }
 
 /// Why a command was refused.
@@ -313,6 +317,10 @@ pub enum CancelReason {
         /// The queue, which the number of the consumer of `basic.get` does not tell.
         queue: QueueId,
     },
+    /// Another consumer waits for its client id. This one has not ended yet, and is to do so when its last requests are done.
+    Contested,
+    /// An operator has disconnected its client id.
+    Disconnected,
 }
 
 /// Messages that died in one queue, to be forwarded to its dead letter exchange.

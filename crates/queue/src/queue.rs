@@ -399,6 +399,8 @@ impl Queue {
             rejected: self.counters.rejected,
             duplicates: self.keys.as_ref().map_or(0, |keys| keys.duplicates),
             deduplication_keys: self.keys.as_ref().map_or(0, |keys| keys.len()),
+            connected_sessions: self.keyed.as_ref().map_or(0, |keyed| keyed.clients.connected()),
+            offline_sessions: self.keyed.as_ref().map_or(0, |keyed| keyed.clients.offline()),
             dead_letters: self.letters.as_ref().map(|letters| letter_stats(letters)).unwrap_or_default(),
         }
     }

@@ -34,6 +34,7 @@
 //! withheld = tag 26 | 0 | letter, only in data format 4
 //! letter   = index | slot | size | delivery count | reason | died at (2)
 //! leases   = tag 22 | until | how many | node, serial, number and duration, for each (3)
+//! holder   = tag 42 | holder | 1, node, serial and number, or 0 and until (4)
 //! quota    = tag 23 | messages | bytes (3), if it has keyed state, then its
 //! retained = tag 24 | key | record | expiry, where a key is a length and bytes, and a record is index | slot | size
 //! client   = tag 25 | key | 1, node, serial, number and earlier session, or 0 and since | duration | 1 and will, or 0
@@ -133,6 +134,7 @@ const TAG_KEY: u8 = 38;
 const TAG_REFUSAL: u8 = 39;
 const TAG_EXCLUDED: u8 = 40;
 const TAG_DECLINED: u8 = 41;
+const TAG_HOLDER: u8 = 42;
 
 const FLAG_ATTACHED: u64 = 1;
 const FLAG_NO_ACK: u64 = 2;

@@ -54,6 +54,10 @@ pub struct QueueStats {
     pub deduplication_keys: u64,
     /// The queue's dead letters.
     pub dead_letters: DeadLetterStats,
+    /// Number of client ids that have a connection.
+    pub connected_sessions: u64,
+    /// Number of client ids whose session outlives its connection. One that has expired counts for ten more seconds.
+    pub offline_sessions: u64,
 }
 
 /// Numbers of a queue's dead letters. Counters start when the queue is created.

@@ -171,7 +171,8 @@ fn a_scan_matches_words_and_is_bounded() {
 
 #[test]
 fn an_evicting_lease_takes_held_messages_back_in_order_and_replaces_other_leases() {
-    let lease = |ms| vec![attach(1, prefetch(2)), Command::Lease { queue: QUEUE, number: 1, ms, evicts: true }];
+    let lease =
+        |ms| vec![attach(1, prefetch(2)), Command::Lease { queue: QUEUE, number: 1, ms, evicts: true, holder: None }];
     let mut group = Group::new();
     let index = group.publish(3);
     group.batch(me(), lease(9000));
@@ -190,8 +191,10 @@ fn an_evicting_lease_takes_held_messages_back_in_order_and_replaces_other_leases
 fn a_shared_queue_ends_with_its_longest_lease_and_a_restore_does_not_shorten_that() {
     let mut group = Group::new();
     for (number, ms) in [(1, 100), (2, 0)] {
-        group
-            .batch(me(), vec![attach(number, prefetch(1)), Command::Lease { queue: QUEUE, number, ms, evicts: false }]);
+        group.batch(
+            me(),
+            vec![attach(number, prefetch(1)), Command::Lease { queue: QUEUE, number, ms, evicts: false, holder: None }],
+        );
     }
     group.run(Command::Detach { queue: QUEUE, number: 1 });
     group.wait(60);

@@ -97,6 +97,11 @@ pub trait Groups: Send + Sync + 'static {
         None
     }
 
+    /// Returns the members of the cluster.
+    fn member_ids(&self) -> Vec<NodeId> {
+        Vec::new()
+    }
+
     /// Returns whether the cluster has other members than this node.
     fn has_peers(&self) -> bool {
         false
@@ -288,6 +293,8 @@ pub struct PeekedRecords {
     pub next: Option<u64>,
     /// The key from which the next [scan](queue::KeyedCommand::Scan) goes on; `None` after the last.
     pub next_key: Option<types::ShortStr>,
+    /// See [`queue::Peeked::counts`].
+    pub counts: Vec<u32>,
 }
 
 /// Messages for one consumer of this node, with their records.

@@ -403,6 +403,10 @@ impl Groups for Replication {
         self.0.members.replica_count(group)
     }
 
+    fn member_ids(&self) -> Vec<NodeId> {
+        self.0.members.nodes()
+    }
+
     fn has_peers(&self) -> bool {
         self.0.members.nodes().len() > 1
     }
@@ -546,6 +550,11 @@ impl Replication {
     /// understand the question.
     pub fn tells_statistics(&self, node: NodeId) -> bool {
         self.0.liveness.understands(node, Features::STATISTICS)
+    }
+
+    /// Returns whether another node can be asked for its cached logins.
+    pub fn shares_logins(&self, node: NodeId) -> bool {
+        self.0.liveness.understands(node, Features::FORMAT_4)
     }
 
     /// Returns whether another node can be asked for its publishers and consumers of streams.

@@ -116,7 +116,7 @@ fn limits() -> Vec<Vec<Command>> {
 
 /// Commands with priorities, times to live and delays.
 fn times() -> Vec<Vec<Command>> {
-    let options = |ttl_ms, priority, delay| EnqueueOptions { ttl_ms, priority, delay, key: None };
+    let options = |ttl_ms, priority, delay| EnqueueOptions { ttl_ms, priority, delay, ..EnqueueOptions::default() };
     vec![
         vec![create(
             ONE,

@@ -70,7 +70,7 @@ fn replies() -> Kind {
         A::Depth(p::Depth { messages: 5, consumers: 1 }),
         A::Refused(2),
         A::Got(p::Got { seq: 1, redelivered: true, delivery_count: 2, remaining: 3, record: (&b"record"[..]).into() }),
-        A::Peeked(p::Peeked { records: vec![(&b"record"[..]).into()], next: Some(4), next_key: None }),
+        A::Peeked(p::Peeked { records: vec![(&b"record"[..]).into()], next: Some(4), ..Default::default() }),
     ];
     let answers = answers.map(|answer| p::Answer { answer: Some(answer) }).to_vec();
     let all = p::ChunkReply { boot: 7, seq: 1, answers, ..p::ChunkReply::default() };

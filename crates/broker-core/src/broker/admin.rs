@@ -15,7 +15,7 @@ use crate::{
 pub(super) const ASKED_MAX: u32 = 8;
 
 /// AMQP's reply code.
-const PRECONDITION_FAILED: u16 = 406;
+pub(super) const PRECONDITION_FAILED: u16 = 406;
 
 /// Why something could not be done.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -249,7 +249,7 @@ impl Broker {
     }
 
     /// Asks a group what changes nothing when it is done twice.
-    async fn ask(&self, group: GroupId, commands: Vec<Command>) -> Result<Vec<Reply>, AdminError> {
+    pub(super) async fn ask(&self, group: GroupId, commands: Vec<Command>) -> Result<Vec<Reply>, AdminError> {
         for _ in 0..ASKED_MAX {
             if let Some(replies) = self.ask_once(group, commands.clone()).await? {
                 return Ok(replies);

@@ -204,15 +204,22 @@ impl Broker {
     async fn peek(&self, queue: QueueId, from: u64, bytes_max: u64) -> Result<Page, AdminError> {
         let place = self.read_metadata().queue_by_id(queue).map(|queue| (queue.group, queue.name.clone()));
         let Some((group, name)) = place else { return Ok(Page::default()) };
-        let (began, mut lost_answers) = (Instant::now(), 0);
+        match self.read_group(group, Command::Peek { queue, from, bytes_max }).await? {
+            Answer::Peeked(peeked) => Ok(Page::of(peeked, &name)),
+            Answer::Reply(_) | Answer::Got(..) | Answer::Repairing { .. } => Ok(Page::default()),
+        }
+    }
+
+    /// Returns the answer to a command that may be repeated. It waits for the bodies that are being repaired.
+    pub(super) async fn read_group(&self, group: GroupId, command: Command) -> Result<Answer, AdminError> {
+        let began = Instant::now();
+        let mut lost_answers = 0;
         while lost_answers < ASKED_MAX {
-            let command = Command::Peek { queue, from, bytes_max };
-            let answers = self.services.backend().ask(group, vec![command], Blob::default()).await;
+            let answers = self.services.backend().ask(group, vec![command.clone()], Blob::default()).await;
             match answers.map_err(|_| AdminError::Unavailable)?.and_then(|mut answers| answers.pop()) {
-                Some(Answer::Peeked(peeked)) => return Ok(Page::of(peeked, &name)),
                 Some(Answer::Repairing { retry_after }) if began.elapsed() < REPAIR_TIMEOUT => sleep(retry_after).await,
                 Some(Answer::Repairing { .. }) => return Err(AdminError::Unrepaired),
-                Some(Answer::Reply(_) | Answer::Got(..)) => return Ok(Page::default()),
+                Some(answer) => return Ok(answer),
                 None => lost_answers += 1,
             }
         }

@@ -182,6 +182,11 @@ impl<T> Gate<T> {
         self.stage = self.stage.max(Stage::Closing);
     }
 
+    /// Returns whether a request is held behind which the client has ended its session.
+    pub(crate) fn holds_last_requests(&self) -> bool {
+        !self.is_empty() && self.stage >= Stage::Closing
+    }
+
     /// Notes that nobody waits for the requests. Those that are blocked will be dropped.
     pub fn abandon(&mut self) {
         self.stage = self.stage.max(Stage::Abandoned);

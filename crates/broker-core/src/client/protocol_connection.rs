@@ -63,6 +63,15 @@ pub trait ProtocolConnection: fmt::Debug + Send {
     /// Notes whether the socket is read. While it is not, a silent client is not taken for dead.
     fn set_reading(&mut self, now: Timestamp, is_reading: bool);
 
+    /// Returns whether the listener is to call [`socket_drained`](Self::socket_drained) as soon as it has passed in all bytes that
+    /// have arrived.
+    fn awaits_socket_drain(&self) -> bool {
+        false
+    }
+
+    /// Notes that the socket has no unread bytes.
+    fn socket_drained(&mut self) {}
+
     /// Closes the connection because the node stops.
     fn shut_down(&mut self, reason: &str);
 

@@ -95,7 +95,8 @@ impl Client {
         self.check_queue(queue, Bindings::OfOthers)
     }
 
-    pub(crate) fn has_client_id(&self) -> bool {
+    /// Returns whether it has logged in with a client id of MQTT.
+    pub fn has_client_id(&self) -> bool {
         self.client_id.is_some()
     }
 

@@ -5,7 +5,7 @@ use std::io;
 use bytes::{Bytes, BytesMut};
 use types::Timestamp;
 
-use super::{Driver, SingleSession};
+use super::{Drain, Driver, SingleSession};
 use crate::{Client, ProtocolConnection, TimeSlice, UNREAD_MAX};
 
 /// How much input is read ahead while it has to wait. Unit: bytes.
@@ -159,6 +159,14 @@ impl<P: SingleSession> ProtocolConnection for P {
         driver.is_reading = is_reading;
         driver.timers.set_reading(now, is_reading);
         driver.watch_unread_input();
+    }
+
+    fn awaits_socket_drain(&self) -> bool {
+        self.driver().drain == Drain::Awaited
+    }
+
+    fn socket_drained(&mut self) {
+        self.driver_mut().drain = Drain::Done;
     }
 
     fn shut_down(&mut self, reason: &str) {

@@ -34,6 +34,8 @@ pub enum Event {
     ConsumerTimedOut(ShortStr, u64),
     /// Another session has claimed the client id.
     TakenOver,
+    /// Another session waits for the client id.
+    Contested,
     /// The session has ended, because of this request if there is one.
     Failed(Failure, Option<RequestKind>),
 }
@@ -129,6 +131,10 @@ impl<P: SingleSession> Protocol for Inbox<P> {
 
     fn taken_over(&mut self, _: u16) {
         self.events.push_back(Event::TakenOver);
+    }
+
+    fn contested(&mut self, _: u16) {
+        self.events.push_back(Event::Contested);
     }
 
     fn fail(&mut self, _: u16, failure: &Failure, request: Option<RequestKind>) {

@@ -51,7 +51,7 @@ impl MessageOptions {
 /// Returns what a message with these options asks of every queue.
 pub(crate) fn for_queues(options: &Options) -> EnqueueOptions {
     let delay = options.delivery_time.map_or(Delay::None, Delay::Until);
-    EnqueueOptions { priority: options.priority, ttl_ms: options.ttl_ms, delay, key: None }
+    EnqueueOptions { priority: options.priority, ttl_ms: options.ttl_ms, delay, ..EnqueueOptions::default() }
 }
 
 /// Returns the delay for the queues behind an exchange that delays. Unit: milliseconds.

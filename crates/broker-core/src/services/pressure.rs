@@ -234,6 +234,7 @@ pub(crate) fn declared_bytes(command: &Command) -> usize {
     match command {
         Command::DeclareQueue(declare) => QUEUE_BYTES + table_bytes(&declare.arguments),
         Command::Bind(bind) => BINDING_BYTES + ARGUMENT_COPIES * table_bytes(&bind.arguments),
+        Command::Rebind(changes) => changes.iter().map(declared_bytes).sum(),
         _ => 0,
     }
 }

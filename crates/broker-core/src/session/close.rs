@@ -88,7 +88,8 @@ impl Session {
 impl Connection {
     /// Ends the channels that are closed and have nothing left to do.
     pub(super) fn end_lingering(&mut self) {
-        for mut channel in self.lingering.extract_if(.., |channel| channel.is_idle()) {
+        let over: Vec<_> = self.lingering.extract_if(.., |channel| channel.may_end(&mut self.shared)).collect();
+        for mut channel in over {
             channel.end(&mut self.shared);
         }
     }

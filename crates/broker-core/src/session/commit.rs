@@ -37,7 +37,7 @@ pub(super) struct Commit {
     failure: Option<Failure>,
 }
 
-/// What is being sent, or waited for.
+/// The progress of a commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
     Prepare,

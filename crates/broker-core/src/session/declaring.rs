@@ -18,6 +18,7 @@ use ::queue::Command;
 use types::{GroupId, ShortStr};
 
 use self::operations::Operations;
+pub(crate) use self::prepared::{Prepared, There};
 pub(crate) use self::step::{DeclaringQueue, Deleting, Detaching, Getting, Place, Step};
 use super::{Protocol, Response, caller::Caller, endpoint::Endpoint, request::Call, shared::Context};
 use crate::{changes, failure::Failure};

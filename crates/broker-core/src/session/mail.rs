@@ -8,7 +8,7 @@ use super::{
     Connection, Protocol, caller::Caller, declaring::Step, order::Session, selection::Selection, shared::Context,
 };
 use crate::{
-    Holding,
+    ClientEvent, Holding,
     failure::Failure,
     services::mailbox::{Address, Affected, Mail},
 };
@@ -196,8 +196,18 @@ impl Session {
 
     /// Ends a consumer whose client did not ask for that.
     fn cancelled(&mut self, cx: &mut Context<'_, impl Protocol>, number: u32, reason: CancelReason) {
-        if reason == CancelReason::TakenOver && self.endpoint.is_open {
-            cx.protocol.taken_over(self.endpoint.number);
+        if self.endpoint.is_open {
+            match reason {
+                CancelReason::TakenOver => cx.protocol.taken_over(self.endpoint.number),
+                CancelReason::Contested => cx.protocol.contested(self.endpoint.number),
+                CancelReason::Disconnected => cx
+                    .protocol
+                    .client_event(ClientEvent::ForceClose("an operator has disconnected the client".to_owned())),
+                CancelReason::QueueGone | CancelReason::Timeout { .. } | CancelReason::SessionLost { .. } => {}
+            }
+        }
+        if reason == CancelReason::Contested {
+            return;
         }
         if number == super::state::OWNER {
             return self.client_id_lost(cx);

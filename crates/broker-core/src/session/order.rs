@@ -49,6 +49,8 @@ pub(crate) struct Session {
     pub(crate) declaring: Declaring,
     /// The state queue in which the session has claimed a client id.
     pub(super) state_queue: Option<super::declaring::Place>,
+    /// `None` until a change of that id's connection has made the session wait.
+    pub(super) waits: Option<Box<super::state::Waits>>,
     /// Counters of the client's requests, for statistics.
     pub(crate) activity: Activity,
     /// Whether the session's entry in the management listings must be updated after this batch.
@@ -73,6 +75,7 @@ impl Session {
             declaring: Declaring::default(),
             committing: None,
             state_queue: None,
+            waits: None,
             activity: Activity::default(),
             is_touched: false,
             is_paused: false,

@@ -77,6 +77,10 @@ pub(crate) struct SharedPart {
 }
 
 impl PendingChunk {
+    pub(crate) fn has_publishes(&self) -> bool {
+        self.queue.is_some()
+    }
+
     /// Makes a chunk of which nothing is expected yet.
     pub(crate) fn new(group: GroupId) -> Self {
         PendingChunk {

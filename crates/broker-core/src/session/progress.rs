@@ -29,7 +29,7 @@ impl Session {
         }
         let Some((caller, step)) = self.declaring.operations.take(operation) else { return };
         let result = match (step, answer) {
-            (Step::State(asked), answer) => self.state_answered(cx, asked, answer),
+            (Step::State(asked), answer) => self.state_answered(cx, caller, asked, answer),
             (step, Answer::Repairing { retry_after }) => {
                 self.declaring.operations.set(caller, step);
                 return self.await_repair(cx, operation, retry_after);

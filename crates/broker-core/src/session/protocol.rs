@@ -48,6 +48,9 @@ pub trait Protocol {
     /// failure or the consumer's end follows.
     fn taken_over(&mut self, _channel: u16) {}
 
+    /// Asks the session to carry out the requests that have arrived, and to close: another waits for its client id.
+    fn contested(&mut self, _channel: u16) {}
+
     /// Reports that a consumer is about to end because the node with its queue in memory is down.
     fn queue_lost(&mut self, _channel: u16) {}
 

@@ -6,7 +6,7 @@
 mod state;
 
 pub use self::state::{
-    Claim, DISCARDED_NOTE, Earlier, INHERITED_NOTE, Lease, Quota, RETAINED_PER_UPDATE_MAX, Scan, StateCall,
+    Claim, DISCARDED_NOTE, Earlier, INHERITED_NOTE, Lease, Quota, RETAINED_PER_UPDATE_MAX, Rebinding, Scan, StateCall,
     StateResponse, SurveyedQueue, Will,
 };
 

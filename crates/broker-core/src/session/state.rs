@@ -1,7 +1,9 @@
 //! Carries out the calls about a client id, in the state queue of the virtual host (ADR 0062).
 
 mod queues;
+mod rebind;
 mod retained;
+mod takeover;
 
 use auth::{Access, Kind};
 use bytes::Bytes;
@@ -11,6 +13,7 @@ use replication::{Answer, create_command};
 use types::ShortStr;
 
 use self::retained::Outcome;
+pub(crate) use self::takeover::Waits;
 use super::{
     Protocol, Response,
     caller::Caller,
@@ -70,6 +73,15 @@ impl Session {
                 self.endpoint.send(cx, Response::State(StateResponse::Done));
                 return Ok(());
             }
+            StateCall::Rebind(changes) => return self.rebind(cx, caller, changes),
+            StateCall::SetArguments(queue, arguments) => {
+                self.set_arguments(cx, caller, *queue, arguments.clone());
+                return Ok(());
+            }
+            StateCall::RevokeLease { queue, holder } => {
+                self.revoke_lease(cx, queue, *holder);
+                return Ok(());
+            }
             StateCall::DropQueue(name) => return self.drop_queue(cx, caller, name),
             StateCall::Lease { consumer_tag, ms } => {
                 self.change_lease(cx, consumer_tag, *ms);
@@ -99,11 +111,16 @@ impl Session {
     }
 
     pub(super) fn state_answered(
-        &self,
+        &mut self,
         cx: &mut Context<'_, impl Protocol>,
+        caller: Caller,
         asked: Asked,
         answer: Answer,
     ) -> Result<(), Failure> {
+        if matches!(answer, Answer::Reply(Reply::Refused(Refusal::InUse))) {
+            self.claim_later(cx, caller, asked);
+            return Ok(());
+        }
         let response = match (*asked.call, answer) {
             (_, Answer::Reply(Reply::Refused(Refusal::TooManyNames))) => {
                 let queue = failure::queue(&STATE_QUEUE, &cx.shared.client.vhost);
@@ -155,6 +172,7 @@ impl Session {
 
     /// Attaches the owner, and returns the command that has to follow in the same chunk.
     fn claim(&mut self, shared: &mut Shared, place: Place, claim: &Claim) -> Result<KeyedCommand, Failure> {
+        let awaited_nodes = self.awaited_nodes(&shared.client)?;
         queues::check_claim(&mut shared.client, claim)?;
         let handover = queues::handover(&mut shared.client, claim)?;
         claim.will.iter().try_for_each(|will| retained::check_publish(&mut shared.client, &will.publish))?;
@@ -173,7 +191,16 @@ impl Session {
         let Claim { is_clean, expiry_ms, quota, .. } = *claim;
         let will_key = claim.will.as_ref().map(|will| will.publish.routing_key.clone()).unwrap_or_default();
         let user = Some(queue::SessionUser { name: shared.client.user_name(), will_key });
-        Ok(KeyedCommand::Claim(queue::Claim { id: claim.id.clone(), is_clean, expiry_ms, will, quota, user, handover }))
+        Ok(KeyedCommand::Claim(queue::Claim {
+            id: claim.id.clone(),
+            is_clean,
+            expiry_ms,
+            will,
+            quota,
+            user,
+            handover,
+            awaited_nodes,
+        }))
     }
 }
 

@@ -134,6 +134,14 @@ impl Fake {
         reply
     }
 
+    /// Switches the metadata and all groups to data format 4.
+    pub(crate) fn adopt_format_4(&self) {
+        self.change(metadata::Command::adopt_format_4());
+        for group in self.shards() {
+            self.submit(group, SessionId::default(), 0, vec![Command::AdoptFormat4], Blob::default());
+        }
+    }
+
     /// Another node has so many more under a name.
     pub(crate) fn count_elsewhere(&self, name: &[u8], by: i64) {
         self.add(name, by);
@@ -392,6 +400,7 @@ impl Fake {
             }
             Reply::Peeked(peeked) => Answer::Peeked(PeekedRecords {
                 next_key: peeked.next_key.clone(),
+                counts: peeked.counts.clone(),
                 records: peeked.messages.iter().map(|message| self.record(group, *message)).collect(),
                 next: peeked.next,
             }),

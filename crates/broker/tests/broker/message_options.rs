@@ -53,7 +53,8 @@ async fn expiration_and_priority_are_handed_to_the_queue() {
         BasicProperties { expiration: Some(short("5000")), priority: Some(7), ..BasicProperties::default() };
     client.publish_with("", "q", false, &properties, "m");
     client.work();
-    let options = EnqueueOptions { ttl_ms: Some(5000), priority: Some(7), delay: Delay::None, key: None };
+    let options =
+        EnqueueOptions { ttl_ms: Some(5000), priority: Some(7), delay: Delay::None, ..EnqueueOptions::default() };
     assert_eq!(submitted(&fake), [(1, options)]);
 }
 

@@ -2,6 +2,7 @@
 
 mod exactly_once;
 pub(crate) mod peer;
+mod sessions;
 
 use std::{num::NonZeroU16, sync::Arc};
 

@@ -6,7 +6,9 @@ use super::{
     DeadLetterFallback, DeadLetterStrategy, DelayedRetry, DelayedRetryKind, LeaderLocator, Overflow, QueueSettings,
     sources::{Names, Rule, Sources, Winner},
 };
-use crate::{AppliedPolicies, Queue, QueueType, arguments::EXPIRY_MS_MAX, policy::delivery_limit_of_two};
+use crate::{
+    AppliedPolicies, Queue, QueueType, arguments::EXPIRY_MS_MAX, policy::delivery_limit_of_two, subscriptions,
+};
 
 const MESSAGE_TTL: Names = Names("x-message-ttl", "message-ttl");
 const EXPIRES: Names = Names("x-expires", "expires");
@@ -44,13 +46,19 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
     let dead_letter_exchange = name(&sources, DEAD_LETTER_EXCHANGE);
     let strategy = strategy(&sources, overflow, dead_letter_exchange.is_some());
     // MQTT resends in the first order, and QoS 2 takes a message that is overtaken for one that has left the queue.
-    let is_session = crate::subscriptions::is_session(queue.name.as_bytes()) && !queue.is_stream();
+    let is_session = subscriptions::is_session(queue.name.as_bytes()) && !queue.is_stream();
     let ordering = if is_session { Sources::new(&queue.arguments, None) } else { sources };
+    let of_session = |name| if is_session { queue.arguments.get(name) } else { None };
+    let limit = |names, argument| {
+        let own = of_session(argument).and_then(FieldValue::as_i64).and_then(|limit| u64::try_from(limit).ok());
+        count(&sources, names).into_iter().chain(own).min()
+    };
     QueueSettings {
+        drops_qos0_offline: of_session(subscriptions::SESSION_QUEUES_QOS0) == Some(&FieldValue::Bool(false)),
         message_ttl_ms: milliseconds(&sources, MESSAGE_TTL, i64::min),
         expires_ms: milliseconds(&sources, EXPIRES, i64::min).filter(|ms| *ms > 0),
-        max_length: count(&sources, MAX_LENGTH),
-        max_length_bytes: count(&sources, MAX_LENGTH_BYTES),
+        max_length: limit(MAX_LENGTH, subscriptions::SESSION_MESSAGES_MAX),
+        max_length_bytes: limit(MAX_LENGTH_BYTES, subscriptions::SESSION_BYTES_MAX),
         overflow,
         dead_letter_routing_key: name(&sources, DEAD_LETTER_ROUTING_KEY).filter(|_| dead_letter_exchange.is_some()),
         dead_letter_exchange,

@@ -6,13 +6,14 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use types::{FieldValue, QueueId, ShortStr};
+use types::{FieldTable, FieldValue, QueueId, ShortStr};
 
 use super::{Machine, VhostState, with_prefix};
 use crate::{
-    AppliedPolicies, DeclareQueue, Event, Exchange, ExchangeSettings, Policy, Queue, QueueSettings, QueueType,
+    AppliedPolicies, Change, DeclareQueue, Event, Exchange, ExchangeSettings, Policy, Queue, QueueSettings, QueueType,
+    Reply,
     commands::declare_queue,
-    effective,
+    compact, effective,
     policy::{Policies, Subject, common_prefix},
 };
 
@@ -98,6 +99,18 @@ impl Machine {
         state.queue_policies.remove(&id);
         state.apply_policies_to_queue(queue);
         events.push(Event::QueueSettingsChanged { queue: id, group: queue.group });
+    }
+
+    pub(super) fn set_queue_arguments(
+        &mut self,
+        id: QueueId,
+        arguments: &FieldTable,
+        events: &mut Vec<Event>,
+    ) -> Reply {
+        let Some(queue) = self.queues.get_mut(&id) else { return Reply::Done(Change::Unchanged) };
+        queue.arguments = compact::table(arguments);
+        events.push(Event::QueueSettingsChanged { queue: id, group: queue.group });
+        Reply::Done(Change::Updated)
     }
 
     /// Adds or replaces a policy of a vhost that exists.

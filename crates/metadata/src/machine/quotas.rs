@@ -169,6 +169,10 @@ impl Machine {
 
     /// Does so only for a quota. That suffices for an MQTT client, whose bindings are many and all its own.
     pub fn attribute_for_quotas(&self, command: Command, creator: Creator) -> Command {
+        if let Command::Rebind(changes) = command {
+            let attribute = |change| self.attribute_for_quotas(change, creator.clone());
+            return Command::Rebind(changes.into_iter().map(attribute).collect());
+        }
         let Some((vhost, measure)) = subject(&command) else { return command };
         if self.quotas_of_creator(&creator, vhost, measure).is_empty() {
             return command;

@@ -1,6 +1,9 @@
 //! The settings of MQTT. The largest packet and the handshake timeout follow those of AMQP.
 
-use std::{num::NonZeroU16, sync::Arc};
+use std::{
+    num::{NonZeroU16, NonZeroU64},
+    sync::Arc,
+};
 
 use amqp_server::MqttClients;
 use anyhow::{Context, ensure};
@@ -24,6 +27,11 @@ pub(crate) struct MqttSection {
     pub disconnect_on_unauthorized: bool,
     pub session_expiry_s_max: u32,
     /// Zero: no limit.
+    pub session_messages_max: u64,
+    /// Zero: no limit.
+    pub session_bytes_max: u64,
+    pub queue_qos0: bool,
+    /// Zero: no limit.
     pub keep_alive_s_max: u16,
     pub prefetch: u16,
     pub topic_aliases_max: u16,
@@ -43,6 +51,9 @@ impl Default for MqttSection {
             ignore_colon_in_user_name: usual.ignores_colon_in_user_name,
             disconnect_on_unauthorized: usual.disconnects_unauthorized,
             session_expiry_s_max: usual.session_expiry_s_max,
+            session_messages_max: usual.session_messages_max.map_or(0, NonZeroU64::get),
+            session_bytes_max: usual.session_bytes_max.map_or(0, NonZeroU64::get),
+            queue_qos0: usual.queues_qos0,
             keep_alive_s_max: usual.keep_alive_s_max.map_or(0, NonZeroU16::get),
             prefetch: usual.prefetch,
             topic_aliases_max: usual.topic_aliases_max,
@@ -74,6 +85,9 @@ impl Config {
             ignores_colon_in_user_name: mqtt.ignore_colon_in_user_name,
             disconnects_unauthorized: mqtt.disconnect_on_unauthorized,
             session_expiry_s_max: mqtt.session_expiry_s_max,
+            session_messages_max: NonZeroU64::new(mqtt.session_messages_max),
+            session_bytes_max: NonZeroU64::new(mqtt.session_bytes_max),
+            queues_qos0: mqtt.queue_qos0,
             keep_alive_s_max: NonZeroU16::new(mqtt.keep_alive_s_max),
             prefetch: mqtt.prefetch,
             topic_aliases_max: mqtt.topic_aliases_max,

@@ -1,12 +1,14 @@
 //! Encodes and decodes the settings of queues.
 
-use queue::{DeadLetterStrategy, Deduplication, DelayedRetry, Overflow, QueueConfig, RetryKind};
+use queue::{DeadLetterStrategy, Deduplication, DelayedRetry, Offline, Overflow, QueueConfig, RetryKind};
 
 use crate::{
     DecodeError,
     generated::shard::{
         self as wire,
-        queue_config::{DeadLetter, Deduplication as WireDeduplication, Overflow as WireOverflow, Retry},
+        queue_config::{
+            DeadLetter, Deduplication as WireDeduplication, Offline as WireOffline, Overflow as WireOverflow, Retry,
+        },
     },
 };
 
@@ -20,6 +22,11 @@ pub(super) fn config_to_wire(config: &QueueConfig) -> wire::QueueConfig {
         None => DeadLetter::Off,
         Some(DeadLetterStrategy::AtMostOnce) => DeadLetter::AtMostOnce,
         Some(DeadLetterStrategy::AtLeastOnce) => DeadLetter::AtLeastOnce,
+    };
+    let offline = match config.offline {
+        Offline::Keep => WireOffline::Keep,
+        Offline::DropQos0 => WireOffline::DropQos0,
+        Offline::DropAll => WireOffline::DropAll,
     };
     let retry = match config.delayed_retry.map(|retry| retry.kind) {
         None => Retry::None,
@@ -40,6 +47,7 @@ pub(super) fn config_to_wire(config: &QueueConfig) -> wire::QueueConfig {
         auto_delete: config.auto_delete,
         delivery_limit: config.delivery_limit,
         retry: retry.into(),
+        offline: offline.into(),
         retry_min_ms: config.delayed_retry.map_or(0, |retry| retry.min_ms),
         retry_max_ms: config.delayed_retry.and_then(|retry| retry.max_ms),
         deduplication: config.deduplication.map(|deduplication| match deduplication {
@@ -75,6 +83,11 @@ pub(super) fn config_from_wire(config: wire::QueueConfig) -> Result<QueueConfig,
         max_length_bytes: config.max_length_bytes,
         overflow,
         dead_letter,
+        offline: match WireOffline::try_from(config.offline).map_err(unknown)? {
+            WireOffline::Keep => Offline::Keep,
+            WireOffline::DropQos0 => Offline::DropQos0,
+            WireOffline::DropAll => Offline::DropAll,
+        },
         is_priority_by_policy: config.is_priority_by_policy,
         max_priority: max_priority.map_err(|_| DecodeError::new("queue settings"))?,
         single_active_consumer: config.single_active_consumer,

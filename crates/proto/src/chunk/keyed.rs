@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use queue::{Claim, Command, Handover, KeyedCommand, NewRetained, NewWill, Quota, SessionUser};
-use types::{QueueId, ShortStr};
+use types::{NodeId, QueueId, ShortStr};
 
 use super::wire::{
     Keyed,
@@ -11,45 +11,72 @@ use super::wire::{
 
 pub(super) fn to_wire(queue: QueueId, number: u32, command: &KeyedCommand) -> Keyed {
     let command = match command {
-        KeyedCommand::Claim(Claim { id, is_clean, expiry_ms, will, quota, user, handover }) => W::Claim(w::Claim {
-            id: id.bytes(),
-            is_clean: *is_clean,
-            expiry_ms: *expiry_ms,
-            will: will.as_ref().map(|&NewWill { slot, size, delay_ms, ref retained }| w::Will {
-                slot,
-                size,
-                delay_ms,
-                retained: retained.as_ref().map(retained_to_wire),
-            }),
-            messages_max: quota.messages,
-            bytes_max: quota.bytes,
-            user: user.as_ref().map(|user| user.name.bytes()),
-            will_key: user.as_ref().map(|user| user.will_key.bytes()).unwrap_or_default(),
-            handover: match handover {
-                Handover::Resume => 0,
-                Handover::Discard => 1,
-                Handover::Refuse => 2,
-            },
-        }),
+        KeyedCommand::Claim(Claim { id, is_clean, expiry_ms, will, quota, user, handover, awaited_nodes }) => {
+            W::Claim(w::Claim {
+                id: id.bytes(),
+                awaited_nodes: awaited_nodes.iter().map(|node| node.0).collect(),
+                is_clean: *is_clean,
+                expiry_ms: *expiry_ms,
+                will: will.as_ref().map(|&NewWill { slot, size, delay_ms, ref retained }| w::Will {
+                    slot,
+                    size,
+                    delay_ms,
+                    retained: retained.as_ref().map(retained_to_wire),
+                }),
+                messages_max: quota.messages,
+                bytes_max: quota.bytes,
+                user: user.as_ref().map(|user| user.name.bytes()),
+                will_key: user.as_ref().map(|user| user.will_key.bytes()).unwrap_or_default(),
+                handover: match handover {
+                    Handover::Resume => 0,
+                    Handover::Discard => 1,
+                    Handover::Refuse => 2,
+                },
+            })
+        }
         &KeyedCommand::Release { expiry_ms, keeps_will } => W::Release(w::Release { expiry_ms, keeps_will }),
         KeyedCommand::Update { notes, retained } => W::Update(w::Update {
             notes: notes.iter().map(|(name, value)| w::Note { name: name.bytes(), value: value.clone() }).collect(),
             retained: retained.iter().map(retained_to_wire).collect(),
         }),
         KeyedCommand::Scan { pattern, from } => W::Scan(w::Scan { pattern: pattern.bytes(), from: from.bytes() }),
+        KeyedCommand::ScanMany { patterns, from } => {
+            W::ScanMany(w::ScanMany { patterns: patterns.iter().map(ShortStr::bytes).collect(), from: from.bytes() })
+        }
+        KeyedCommand::DeleteRetained { pattern, from } => {
+            W::DeleteRetained(w::Scan { pattern: pattern.bytes(), from: from.bytes() })
+        }
+        KeyedCommand::List { from, part, limit } => {
+            W::List(w::List { from: from.bytes(), part: part.bytes(), limit: *limit })
+        }
+        KeyedCommand::Disconnect { id, discards } => {
+            W::Disconnect(w::Disconnect { id: id.bytes(), discards: *discards })
+        }
     };
     Keyed { queue: queue.0, number, command: Some(command) }
 }
 
 pub(super) fn from_wire(Keyed { queue, number, command }: Keyed) -> Option<Command> {
     let command = match command? {
-        W::Claim(w::Claim { id, is_clean, expiry_ms, will, messages_max, bytes_max, user, will_key, handover }) => {
+        W::Claim(w::Claim {
+            id,
+            is_clean,
+            expiry_ms,
+            will,
+            messages_max,
+            bytes_max,
+            user,
+            will_key,
+            handover,
+            awaited_nodes,
+        }) => {
             let will = match will {
                 Some(will) => Some(will_from_wire(will)?),
                 None => None,
             };
             KeyedCommand::Claim(Claim {
                 id: short(id)?,
+                awaited_nodes: awaited_nodes.into_iter().map(NodeId).collect(),
                 is_clean,
                 expiry_ms,
                 will,
@@ -72,6 +99,15 @@ pub(super) fn from_wire(Keyed { queue, number, command }: Keyed) -> Option<Comma
             retained: retained.into_iter().map(retained_from_wire).collect::<Option<_>>()?,
         },
         W::Scan(w::Scan { pattern, from }) => KeyedCommand::Scan { pattern: short(pattern)?, from: short(from)? },
+        W::ScanMany(w::ScanMany { patterns, from }) => KeyedCommand::ScanMany {
+            patterns: patterns.into_iter().map(short).collect::<Option<_>>()?,
+            from: short(from)?,
+        },
+        W::DeleteRetained(w::Scan { pattern, from }) => {
+            KeyedCommand::DeleteRetained { pattern: short(pattern)?, from: short(from)? }
+        }
+        W::List(w::List { from, part, limit }) => KeyedCommand::List { from: short(from)?, part: short(part)?, limit },
+        W::Disconnect(w::Disconnect { id, discards }) => KeyedCommand::Disconnect { id: short(id)?, discards },
     };
     Some(Command::Keyed { queue: QueueId(queue), number, command: Box::new(command) })
 }

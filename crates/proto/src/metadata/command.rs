@@ -77,6 +77,10 @@ pub(super) fn to_wire(command: &Command) -> W {
         Command::PutGlobalParameter(c) => W::PutGlobalParameter(admin::global_parameter_to_wire(c)),
         Command::DeleteGlobalParameter { name } => W::DeleteGlobalParameter(wire::Name { name: name.bytes() }),
         Command::Attributed(creator, inner) => super::quotas::attributed_to_wire(creator, inner),
+        Command::Rebind(changes) => W::Rebind(rebind_to_wire(changes)),
+        Command::SetQueueArguments { queue, arguments } => {
+            W::SetQueueArguments(wire::SetQueueArguments { queue: queue.0, arguments: fields::to_wire(arguments) })
+        }
         Command::Cluster(c) => W::Cluster(cluster::command_to_wire(c)),
     }
 }
@@ -223,6 +227,10 @@ fn read(command: W) -> Option<Command> {
         W::PutGlobalParameter(c) => Command::PutGlobalParameter(admin::global_parameter_from_wire(c)?),
         W::DeleteGlobalParameter(c) => Command::DeleteGlobalParameter { name: name(c.name)? },
         W::Attributed(c) => super::quotas::attributed_from_wire(c)?,
+        W::Rebind(c) => Command::Rebind(c.changes.into_iter().map(binding_change).collect::<Option<_>>()?),
+        W::SetQueueArguments(c) => {
+            Command::SetQueueArguments { queue: QueueId(c.queue), arguments: fields::from_wire(c.arguments)? }
+        }
         W::Cluster(c) => Command::Cluster(cluster::command_from_wire(c)?),
     })
 }
@@ -302,4 +310,12 @@ fn unbind(c: Bind) -> Unbind {
         arguments: c.arguments,
         connection: c.connection,
     }
+}
+
+fn rebind_to_wire(changes: &[Command]) -> wire::Rebind {
+    wire::Rebind { changes: changes.iter().map(|change| wire::Command { command: Some(to_wire(change)) }).collect() }
+}
+
+fn binding_change(change: wire::Command) -> Option<Command> {
+    read(change.command.filter(|command| matches!(command, W::Bind(_) | W::Unbind(_) | W::Attributed(_)))?)
 }

@@ -14,7 +14,13 @@ fn transactions_and_keys_are_written_and_read_as_ever() {
     let id = |serial| TransactionId { node: NodeId(1), serial };
     let changes = |first_slot: u32| {
         let key = DeduplicationKey::from_halves([u64::MAX, first_slot.into()]);
-        let options = EnqueueOptions { key, ttl_ms: Some(99), priority: Some(2), delay: Delay::For(0) };
+        let options = EnqueueOptions {
+            key,
+            ttl_ms: Some(99),
+            priority: Some(2),
+            delay: Delay::For(0),
+            ..EnqueueOptions::default()
+        };
         let runs = vec![EnqueueRun { queue, first_slot, count: 1, options }];
         Changes {
             enqueue: Enqueue { first_slot, sizes: vec![7], runs, source: None },
@@ -47,13 +53,7 @@ fn transactions_and_keys_are_written_and_read_as_ever() {
         Command::Return { queue, number: 1, ranges: first, failed: true },
         Command::Decline { queue, number: 1, ranges: second, failed: true },
     ];
-    let (written, mut machine) = ([Chunk { slots: 3, session, commands, ..Chunk::default() }], Machine::new());
-    machine.apply_entry(At { index: 1, proposed_at: Timestamp(1000) }, &written, &mut Outcome::default());
+    let machine = golden_entry("format-4-transactions.bin", Chunk { slots: 3, session, commands, ..Chunk::default() });
     let stats = machine.stats(queue).unwrap();
     assert_eq!((stats.ready, stats.unacked, stats.deduplication_keys, machine.live_messages()), (1, 1, 2, 3));
-    let mut parts = vec![chunk::encode(&written[0])];
-    parts.extend(machine.snapshot().into_iter().map(|(_, segment)| segment));
-    let kept = golden("format-4-transactions.bin", &parts);
-    assert_eq!(chunk::decode(kept[0].clone()).as_ref(), Ok(&written[0]));
-    assert_eq!(Machine::restore((0..).zip(kept[1..].to_vec())).unwrap().snapshot(), machine.snapshot());
 }

@@ -18,9 +18,8 @@ pub(super) fn apply(
 ) -> Reply {
     // Older formats cannot store keyed state.
     machine.adopt_stream_format(out);
-    let has_users = machine.has_format_4();
     let reply = machine.with_queue(queue, out, |state, work| {
-        let reply = apply_to(state, scope, number, command, has_users, work);
+        let reply = apply_to(state, scope, number, command, work);
         state.keyed_due(&mut 0, work);
         reply.unwrap_or(Reply::Refused(Refusal::NoSuchConsumer))
     });
@@ -32,15 +31,17 @@ fn apply_to(
     scope: &Scope,
     number: u32,
     command: &KeyedCommand,
-    has_users: bool,
     work: &mut Work<'_>,
 ) -> Option<Reply> {
-    let owner = Some(scope.consumer(number)).filter(|key| state.is_attached(key))?;
+    let owner = scope.consumer(number);
     let keyed = state.keyed.as_mut().filter(|keyed| keyed.clients.of_owner(owner).is_some());
     Some(match command {
         KeyedCommand::Claim(claim) => {
+            if !state.is_attached(&owner) {
+                return None;
+            }
             let will = claim.will.as_ref().and_then(|will| will_in(scope, will, work));
-            state.claim(owner, claim, claim.user.as_ref().filter(|_| has_users), will, work)
+            state.claim(owner, claim, will, work)
         }
         KeyedCommand::Release { expiry_ms, keeps_will } => {
             keyed?.clients.change(owner, |client| {
@@ -65,7 +66,20 @@ fn apply_to(
             if rejected.is_empty() { Reply::Done } else { Reply::NotTaken { rejected, missing: Vec::new() } }
         }
         KeyedCommand::Scan { pattern, from } => {
-            Reply::Peeked(keyed?.retention.scan(pattern.as_bytes(), from.as_bytes()))
+            Reply::Peeked(keyed?.retention.scan(std::slice::from_ref(pattern), from.as_bytes()))
+        }
+        KeyedCommand::ScanMany { patterns, from } => {
+            Reply::Peeked(state.keyed.as_ref()?.retention.scan(patterns, from.as_bytes()))
+        }
+        KeyedCommand::DeleteRetained { pattern, from } => {
+            Reply::Peeked(state.keyed.as_mut()?.retention.delete(pattern.as_bytes(), from.as_bytes(), work))
+        }
+        KeyedCommand::List { from, part, limit } => {
+            Reply::Clients(Box::new(state.keyed.as_ref()?.clients.list(from, part.as_bytes(), *limit, work.now)))
+        }
+        KeyedCommand::Disconnect { id, discards } => {
+            state.disconnect(id, *discards, work);
+            Reply::Done
         }
     })
 }

@@ -2,14 +2,14 @@
 
 use types::{ConsumerKey, QueueId};
 
-use crate::{CancelReason, Cancelled, Machine, Outcome, Refusal, Reply};
+use crate::{CancelReason, Cancelled, Machine, Outcome, Refusal, Reply, leases::Holding};
 
 pub(super) fn apply(
     machine: &mut Machine,
-    queue: QueueId,
-    consumer: ConsumerKey,
+    (queue, consumer): (QueueId, ConsumerKey),
     ms: u64,
     evicts: bool,
+    holder: Option<u64>,
     out: &mut Outcome,
 ) -> Reply {
     // Older formats cannot store leases.
@@ -26,8 +26,19 @@ pub(super) fn apply(
             }
             state.leases = None;
         }
-        state.leases.get_or_insert_default().waiting.insert(consumer, ms);
+        let leases = state.leases.get_or_insert_default();
+        if let Some(holder) = holder
+            && work.has_format_4
+        {
+            leases.hold(holder, Holding::Attached(consumer));
+        }
+        leases.waiting.insert(consumer, ms);
         Reply::Done
     });
     reply.unwrap_or(Reply::Refused(Refusal::NoSuchQueue))
+}
+
+pub(super) fn revoke(machine: &mut Machine, queue: QueueId, holder: u64, out: &mut Outcome) -> Reply {
+    machine.with_queue(queue, out, |state, work| state.revoke_lease(holder, work.now));
+    Reply::Done
 }

@@ -19,6 +19,12 @@ const NOTE_WEIGHT: usize = 96;
 const ENDED_MS: u64 = 10_000;
 /// The prefix of the notes by which a protocol takes a client's message for a duplicate. Outdated ones would drop new messages.
 const INBOUND: &[u8] = b"i";
+/// The prefix of the notes that name a session's shared subscriptions.
+pub(super) const SHARED: &[u8] = b"s";
+/// Replaces [`SHARED`] when the session ends, so that the next connection can revoke its leases.
+const ENDED_SHARE: &[u8] = b"x";
+/// The note with the number of the dead letter that the last will has become. No owner sees it.
+pub(super) const WILL_LETTER: ShortStr = ShortStr::from_static("w");
 
 /// All sessions of a queue.
 #[derive(Clone, Debug, Default)]
@@ -27,6 +33,7 @@ pub(crate) struct Clients {
     by_owner: BTreeMap<ConsumerKey, ShortStr>,
     by_due: BTreeSet<(Timestamp, ShortStr)>,
     weight: usize,
+    offline: u64,
 }
 
 /// The session of one client id.
@@ -37,7 +44,7 @@ pub(crate) struct ClientState {
     pub(crate) user: Option<Box<SessionUser>>,
     pub(crate) expiry_ms: u64,
     pub(crate) will: Option<Box<Will>>,
-    /// Apart from [`DISCARDED_NOTE`], only the client's protocol reads them.
+    /// Apart from [`DISCARDED_NOTE`] and [`WILL_LETTER`], only the client's protocol reads their values.
     pub(crate) notes: BTreeMap<ShortStr, Bytes>,
 }
 
@@ -81,6 +88,19 @@ impl ClientState {
         self.notes.get(&DISCARDED_NOTE).and_then(|value| value.first_chunk()).map_or(0, |ms| u64::from_be_bytes(*ms))
     }
 
+    /// Returns the notes that the next session gets if this one ends.
+    pub(super) fn ended_shares(&self) -> BTreeMap<ShortStr, Bytes> {
+        let ended = |name: &ShortStr| {
+            let filter = name.as_bytes().strip_prefix(SHARED).or_else(|| name.as_bytes().strip_prefix(ENDED_SHARE))?;
+            ShortStr::from_bytes([ENDED_SHARE, filter].concat().into()).ok()
+        };
+        self.notes.keys().filter_map(ended).map(|name| (name, Bytes::from_static(&[1]))).collect()
+    }
+
+    fn is_offline(&self) -> bool {
+        matches!(self.presence, Presence::Away { .. }) && self.expiry_ms > 0
+    }
+
     /// Returns how long after its owner has ended something is due. Unit: milliseconds.
     fn wait_ms(&self) -> u64 {
         match &self.will {
@@ -99,6 +119,22 @@ impl ClientState {
 impl Clients {
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&ShortStr, &ClientState)> {
         self.by_id.iter()
+    }
+
+    pub(super) fn iter_from(&self, id: &ShortStr) -> impl Iterator<Item = (&ShortStr, &ClientState)> {
+        self.by_id.range(id.clone()..)
+    }
+
+    pub(super) fn get(&self, id: &ShortStr) -> Option<&ClientState> {
+        self.by_id.get(id)
+    }
+
+    pub(crate) fn connected(&self) -> u64 {
+        number::count(self.by_owner.len())
+    }
+
+    pub(crate) fn offline(&self) -> u64 {
+        self.offline
     }
 
     pub(crate) fn owners(&self) -> impl Iterator<Item = &ConsumerKey> {
@@ -134,6 +170,7 @@ impl Clients {
     /// Adds a session. Returns false if its id or its owner had one, which only a damaged snapshot can cause.
     pub(crate) fn insert(&mut self, id: ShortStr, client: ClientState) -> bool {
         self.weight += client.weight(&id);
+        self.offline += u64::from(client.is_offline());
         let is_new = match client.presence {
             Presence::Connected { owner, .. } => self.by_owner.insert(owner, id.clone()).is_none(),
             Presence::Away { since } => self.by_due.insert((since.plus_ms(client.wait_ms()), id.clone())),
@@ -144,6 +181,7 @@ impl Clients {
     pub(super) fn remove(&mut self, id: &[u8]) -> Option<ClientState> {
         let (id, client) = self.by_id.remove_entry(id)?;
         self.weight -= client.weight(&id);
+        self.offline -= u64::from(client.is_offline());
         match client.presence {
             Presence::Connected { owner, .. } => _ = self.by_owner.remove(&owner),
             Presence::Away { since } => _ = self.by_due.remove(&(since.plus_ms(client.wait_ms()), id)),
@@ -187,13 +225,10 @@ impl Clients {
         true
     }
 
-    /// Takes the will of the session that is due first, or removes that session if it has none.
-    pub(super) fn take_due(&mut self) -> Option<Will> {
-        let id = self.by_due.first()?.1.clone();
-        let mut client = self.remove(id.as_bytes())?;
-        let will = client.will.take()?;
-        self.insert(id, client);
-        Some(*will)
+    /// Returns the id of a session whose will is to be published, or that is to be removed.
+    pub(super) fn first_due(&self, now: Timestamp) -> Option<ShortStr> {
+        let (at, id) = self.by_due.first()?;
+        (*at <= now && *at != NEVER).then(|| id.clone())
     }
 
     /// Continues from a state of this age: postpones all that is due, and drops the [`INBOUND`] notes. Unit: milliseconds.

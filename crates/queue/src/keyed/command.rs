@@ -1,10 +1,10 @@
 //! The commands for keyed state.
 
 use bytes::Bytes;
-use types::ShortStr;
+use types::{NodeId, ShortStr};
 
-/// The request of a [`Command::Keyed`](crate::Command::Keyed). All but `Claim` are refused with `NoSuchConsumer` unless the
-/// consumer owns a client id, and each may be repeated.
+/// The request of a [`Command::Keyed`](crate::Command::Keyed). Each may be repeated. `Release`, `Update` and `Scan` are refused
+/// with `NoSuchConsumer` unless the consumer owns a client id. Those after them need data format 4, and no consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeyedCommand {
     /// Makes the consumer the owner of a client id, and cancels the last one. Reply: `Claimed`, or a refusal `TooManyNames`.
@@ -31,6 +31,36 @@ pub enum KeyedCommand {
         /// The lowest key to look at.
         from: ShortStr,
     },
+    /// Does as `Scan` for one pattern after the other, until the page is full. Reply: `Peeked`, with `counts`.
+    ScanMany {
+        /// The patterns.
+        patterns: Vec<ShortStr>,
+        /// The lowest key to look at for the first of them.
+        from: ShortStr,
+    },
+    /// Deletes a page of retained messages. Reply: `Peeked` without messages, and with their number in `counts`.
+    DeleteRetained {
+        /// As for `Scan`.
+        pattern: ShortStr,
+        /// The lowest key to look at.
+        from: ShortStr,
+    },
+    /// Describes sessions in the order of their client ids, with bounded work. Reply: `Clients`.
+    List {
+        /// The lowest id to look at.
+        from: ShortStr,
+        /// A text that the ids must contain.
+        part: ShortStr,
+        /// The most sessions.
+        limit: u32,
+    },
+    /// Cancels the owner of a client id. Reply: `Done`.
+    Disconnect {
+        /// The client id.
+        id: ShortStr,
+        /// Set to end its session too.
+        discards: bool,
+    },
 }
 
 /// See [`KeyedCommand::Claim`].
@@ -50,6 +80,9 @@ pub struct Claim {
     pub user: Option<SessionUser>,
     /// Applies if the session belongs to another user.
     pub handover: Handover,
+    /// The nodes whose owners are asked to leave instead of being cancelled. If there are any, the claim is refused with `InUse`
+    /// until the last owner has left and its will is routed. Ignored before data format 4.
+    pub awaited_nodes: Vec<NodeId>,
 }
 
 /// The name of the note that a session gets when it passes to another user. Its value is 1.

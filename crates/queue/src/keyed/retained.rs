@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    ops::Bound,
+    ops::{Bound, ControlFlow},
 };
 
 use types::{ShortStr, Timestamp};
@@ -96,28 +96,69 @@ impl Retention {
         }
     }
 
-    /// Returns the next page of matches. It seeks over the keys that cannot match, as a walk of a trie would.
-    pub(crate) fn scan(&self, pattern: &[u8], from: &[u8]) -> Peeked {
+    /// Returns the next page of matches, for one pattern after the other.
+    pub(crate) fn scan(&self, patterns: &[ShortStr], mut from: &[u8]) -> Peeked {
+        let mut page = Peeked::default();
+        let mut budget = SCANNED_MAX;
+        let mut bytes = 0;
+        for pattern in patterns {
+            let mut count = 0;
+            page.next_key = self.walk(pattern.as_bytes(), std::mem::take(&mut from), &mut budget, |_, record| {
+                if page.messages.len() == PEEKED_MAX || bytes >= PAGE_BYTES {
+                    return ControlFlow::Break(());
+                }
+                count += 1;
+                bytes += u64::from(record.size);
+                page.messages.push(record.at);
+                ControlFlow::Continue(())
+            });
+            page.counts.push(count);
+            if page.next_key.is_some() {
+                break;
+            }
+        }
+        page
+    }
+
+    /// Deletes the next page of matches.
+    pub(crate) fn delete(&mut self, pattern: &[u8], from: &[u8], work: &mut Work<'_>) -> Peeked {
+        let mut keys = Vec::new();
+        let mut budget = SCANNED_MAX;
+        let next_key = self.walk(pattern, from, &mut budget, |key, _| {
+            keys.push(key.clone());
+            ControlFlow::Continue(())
+        });
+        let count = u32::try_from(keys.len()).expect("the budget is small");
+        keys.into_iter().for_each(|key| self.remove(key, work));
+        Peeked { next_key, counts: vec![count], ..Peeked::default() }
+    }
+
+    /// Visits the matches, and returns the key at which it was stopped. It seeks over the keys that cannot match, as a walk of a
+    /// trie would.
+    fn walk(
+        &self,
+        pattern: &[u8],
+        from: &[u8],
+        budget: &mut usize,
+        mut visit: impl FnMut(&ShortStr, Record) -> ControlFlow<()>,
+    ) -> Option<ShortStr> {
         let seek = |from: &[u8]| self.by_key.range::<[u8], _>((Bound::Included(from), Bound::Unbounded));
         let mut candidates = seek(from);
-        let (mut page, mut bytes) = (Peeked::default(), 0);
-        for scanned in 0..=SCANNED_MAX {
-            let Some((key, Retained { record, .. })) = candidates.next() else { break };
+        loop {
+            let (key, retained) = candidates.next()?;
             match compare(pattern, key.as_bytes()) {
-                Comparison::End => break,
-                _ if scanned == SCANNED_MAX || page.messages.len() == PEEKED_MAX || bytes >= PAGE_BYTES => {
-                    page.next_key = Some(key.clone());
-                    break;
-                }
+                Comparison::End => return None,
+                _ if *budget == 0 => return Some(key.clone()),
                 Comparison::Match => {
-                    bytes += u64::from(record.size);
-                    page.messages.push(record.at);
+                    if visit(key, retained.record).is_break() {
+                        return Some(key.clone());
+                    }
                 }
                 Comparison::Next => {}
                 Comparison::Seek(next) => candidates = seek(&next),
             }
+            *budget -= 1;
         }
-        page
     }
 
     fn has_room_for(&self, key: &ShortStr, size: u32) -> bool {

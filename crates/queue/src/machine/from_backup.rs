@@ -54,7 +54,7 @@ impl Machine {
             let queue = Arc::make_mut(queue);
             // Deadlines may only move later here, since they are not registered again.
             queue.used_at = queue.used_at.max(self.time);
-            queue.leases.iter_mut().for_each(|leases| leases.until = leases.until.plus_ms(age_ms));
+            queue.leases.iter_mut().for_each(|leases| leases.postpone(age_ms));
             queue.keyed.iter_mut().for_each(|keyed| keyed.clients.resume_after(age_ms));
             if kept.binary_search(id).is_ok() {
                 Arc::make_mut(&mut queue.config).auto_delete = true;

@@ -34,6 +34,16 @@ impl Queue {
         self.lease_end().min(expiry).min(keyed).min(delayed).min(retries).min(self.consumers.next_timeout())
     }
 
+    /// Ends the lease of a holder, and the queue with it if that was the last.
+    pub(crate) fn revoke_lease(&mut self, holder: u64, now: Timestamp) {
+        let Some(leases) = &mut self.leases else { return };
+        leases.revoke(holder);
+        self.lower_due(self.lease_end());
+        if self.lease_end() <= now {
+            self.end = Some(EndReason::Expired);
+        }
+    }
+
     /// Notes that something is due at that time.
     pub(super) fn lower_due(&mut self, at: Timestamp) {
         self.due_at = self.due_at.min(at);
@@ -45,6 +55,6 @@ impl Queue {
             return NEVER;
         }
         let of_config = self.config.expires_ms.map_or(NEVER, |ms| self.used_at.plus_ms(ms));
-        self.leases.as_ref().map_or(of_config, |leases| leases.until.min(of_config))
+        self.leases.as_ref().map_or(of_config, |leases| leases.end().min(of_config))
     }
 }

@@ -3,7 +3,7 @@
 use types::MessageRef;
 
 use super::{Queue, Work};
-use crate::{EnqueueOptions, Overflow, QueueConfig, SlotRange, backlog::Piece, machine::NEVER};
+use crate::{EnqueueOptions, Offline, Overflow, QueueConfig, SlotRange, backlog::Piece, machine::NEVER};
 
 /// The highest priority in a queue without `max_priority`, as in RabbitMQ's quorum queues.
 const PRIORITY_MAX: u8 = 31;
@@ -38,6 +38,14 @@ impl Queue {
         mut admission: Admission<'_>,
         work: &mut Work<'_>,
     ) {
+        let needs_consumer = match self.config.offline {
+            Offline::Keep => false,
+            Offline::DropQos0 => options.is_qos0,
+            Offline::DropAll => true,
+        };
+        if needs_consumer && self.consumers.attached() == 0 {
+            return pieces.for_each(|piece| work.releaser.release(piece.index, piece.count));
+        }
         let Some(key) = options.key.filter(|_| self.config.deduplication.is_some()) else {
             return self.add(pieces, options, &mut admission, work);
         };

@@ -92,7 +92,7 @@ impl Queue {
         (messages, bytes)
     }
 
-    /// Whether the messages of prepared transactions fit, without those that consumers could take at once.
+    /// Returns whether the messages of prepared transactions fit, without those that consumers could take at once.
     pub(super) fn has_room_for_reserved(&self) -> bool {
         let Some(prepared) = self.prepared.as_ref().filter(|_| self.is_over()) else { return true };
         let mut taken = 0_u64;

@@ -1,4 +1,4 @@
-//! What prepared transactions hold in a queue: room for their messages, and locks on the deliveries that they settle.
+//! The reservations of prepared transactions in a queue: room for their messages, and locks on the deliveries that they settle.
 //!
 //! A locked delivery stays with its consumer, so an abort changes nothing for a client that is still there. If the consumer
 //! loses it before the decision, the lock keeps the message out of the queue.

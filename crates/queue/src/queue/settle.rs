@@ -1,4 +1,4 @@
-//! What becomes of the messages that a consumer gives up.
+//! Acknowledges, requeues or discards the messages that a consumer holds.
 
 use types::{ConsumerKey, SeqRange};
 
@@ -12,12 +12,12 @@ pub(crate) enum Verdict {
     Settle,
     /// The messages return to their positions.
     Return {
-        /// Whether their deliveries count as failed.
+        /// Set if their deliveries count towards the delivery limit.
         failed: bool,
     },
     /// The messages wait for other consumers, unless they can become dead letters.
     Decline {
-        /// Whether their deliveries count as failed.
+        /// Set if their deliveries count towards the delivery limit.
         failed: bool,
     },
     /// The messages die.

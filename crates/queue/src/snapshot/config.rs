@@ -1,13 +1,17 @@
 //! A queue's settings as numbers in a snapshot. An optional setting is two numbers: 1 or 0, and the value.
 
 use super::values::{Parsed, Values};
-use crate::{DeadLetterStrategy, Deduplication, DelayedRetry, Overflow, QueueConfig, RetryKind};
+use crate::{DeadLetterStrategy, Deduplication, DelayedRetry, Offline, Overflow, QueueConfig, RetryKind};
 
 const FLAG_SINGLE_ACTIVE_CONSUMER: u64 = 1;
 const FLAG_AUTO_DELETE: u64 = 2;
 const FLAG_PRIORITY_BY_POLICY: u64 = 4;
 /// The size and the time of the window follow the other settings. There is no size if keys last as long as their messages.
 const FLAG_DEDUPLICATION: u64 = 8;
+const FLAG_DROPS_QOS0_OFFLINE: u64 = 16;
+const FLAG_DROPS_ALL_OFFLINE: u64 = 32;
+/// The first flag that is not in use.
+const FLAGS_END: u64 = 64;
 
 /// Writes the settings as numbers.
 pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
@@ -32,6 +36,8 @@ pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
         (config.auto_delete, FLAG_AUTO_DELETE),
         (config.is_priority_by_policy, FLAG_PRIORITY_BY_POLICY),
         (config.deduplication.is_some(), FLAG_DEDUPLICATION),
+        (config.offline == Offline::DropQos0, FLAG_DROPS_QOS0_OFFLINE),
+        (config.offline == Offline::DropAll, FLAG_DROPS_ALL_OFFLINE),
     ];
     let flags = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).sum();
     let retry = config.delayed_retry.unwrap_or_default();
@@ -57,7 +63,7 @@ pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
 /// Reads settings that [`to_values`] has written.
 pub(super) fn from_values(values: &mut Values<'_>) -> Parsed<QueueConfig> {
     let flags = values.value()?;
-    if flags > FLAG_SINGLE_ACTIVE_CONSUMER | FLAG_AUTO_DELETE | FLAG_PRIORITY_BY_POLICY | FLAG_DEDUPLICATION {
+    if flags >= FLAGS_END {
         return Err("settings with an unknown flag");
     }
     let overflow = match values.value()? {
@@ -87,6 +93,11 @@ pub(super) fn from_values(values: &mut Values<'_>) -> Parsed<QueueConfig> {
         max_length_bytes: values.option()?,
         overflow,
         dead_letter,
+        offline: match flags & (FLAG_DROPS_QOS0_OFFLINE | FLAG_DROPS_ALL_OFFLINE) {
+            0 => Offline::Keep,
+            FLAG_DROPS_QOS0_OFFLINE => Offline::DropQos0,
+            _ => Offline::DropAll,
+        },
         max_priority: narrow(values.option()?)?,
         is_priority_by_policy: flags & FLAG_PRIORITY_BY_POLICY != 0,
         single_active_consumer: flags & FLAG_SINGLE_ACTIVE_CONSUMER != 0,

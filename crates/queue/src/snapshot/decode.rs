@@ -8,11 +8,11 @@ use types::{ConsumerKey, NodeId, QueueId, Timestamp};
 
 use super::{
     FLAG_ACTIVE, FLAG_ATTACHED, FLAG_EXCLUSIVE, FLAG_NO_ACK, FLAG_TAKEN_OVER, FLAG_TIMED_OUT, RestoreError, TAG_CLIENT,
-    TAG_COMMITS, TAG_CONFIG, TAG_CONSUMER, TAG_DECLINED, TAG_ENDED, TAG_HELD, TAG_KEY, TAG_KEYS, TAG_LEASES,
-    TAG_LETTER, TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_MOVES, TAG_OFFERED, TAG_OFFERS, TAG_PARKED, TAG_PART, TAG_PIECE,
-    TAG_PLACE, TAG_QUEUE, TAG_RECEIPT, TAG_REFUSAL, TAG_RETRY, TAG_RUN, TAG_SOURCE, TAG_TABLES, TAG_TENANT_RECEIPT,
-    TAG_USER_CLIENT, TAG_WITHHELD, VERSION, VERSION_BEFORE_STREAM_FORMAT, VERSION_MIN, config, declined, deduplication,
-    keyed, legacy_runs, letters, moves, receipts, transactions,
+    TAG_COMMITS, TAG_CONFIG, TAG_CONSUMER, TAG_DECLINED, TAG_ENDED, TAG_HELD, TAG_HOLDER, TAG_KEY, TAG_KEYS,
+    TAG_LEASES, TAG_LETTER, TAG_LETTERS, TAG_LOOSE, TAG_MARK, TAG_MOVES, TAG_OFFERED, TAG_OFFERS, TAG_PARKED, TAG_PART,
+    TAG_PIECE, TAG_PLACE, TAG_QUEUE, TAG_RECEIPT, TAG_REFUSAL, TAG_RETRY, TAG_RUN, TAG_SOURCE, TAG_TABLES,
+    TAG_TENANT_RECEIPT, TAG_USER_CLIENT, TAG_WITHHELD, VERSION, VERSION_BEFORE_STREAM_FORMAT, VERSION_MIN, config,
+    declined, deduplication, keyed, legacy_runs, letters, moves, receipts, transactions,
     values::{COUNTER_MAX, Parsed, Values},
     varint,
 };
@@ -194,7 +194,7 @@ impl Reader {
                 TAG_MOVES..=TAG_TABLES | TAG_OFFERS | TAG_OFFERED if self.may_have_moves => {
                     moves::read(tag, &mut values, &mut self.machine, &mut self.inactive)?
                 }
-                TAG_LEASES..=TAG_CLIENT | TAG_USER_CLIENT if self.machine.has_stream_format => {
+                TAG_LEASES..=TAG_CLIENT | TAG_USER_CLIENT | TAG_HOLDER if self.machine.has_stream_format => {
                     let partial = self.queue.as_mut().ok_or("keyed state without a queue")?;
                     keyed::read(tag, &mut values, &mut partial.queue, &mut self.machine)?;
                 }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use types::{ConsumerKey, MessageRef, NodeId, SessionId, ShortStr, Timestamp};
 
 use super::{
-    TAG_CLIENT, TAG_LEASES, TAG_QUOTA, TAG_RETAINED, TAG_USER_CLIENT,
+    TAG_CLIENT, TAG_HOLDER, TAG_LEASES, TAG_QUOTA, TAG_RETAINED, TAG_USER_CLIENT,
     decode::refer,
     encode::Segments,
     values::{Parsed, Values},
@@ -14,6 +14,7 @@ use super::{
 use crate::{
     Earlier, Machine, Quota, SessionUser,
     keyed::{ClientState, Presence, Record, Retained, RetainedChange, Will},
+    leases::Holding,
     number,
     queue::Queue,
 };
@@ -23,6 +24,14 @@ pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
         out.item(TAG_LEASES, &[leases.until.0, number::count(leases.waiting.len())]);
         for (ConsumerKey { session, number }, ms) in &leases.waiting {
             out.values(&[session.node.0, session.serial, (*number).into(), *ms]);
+        }
+        for (&holder, holding) in leases.holders() {
+            match *holding {
+                Holding::Attached(ConsumerKey { session, number }) => {
+                    out.item(TAG_HOLDER, &[holder, 1, session.node.0, session.serial, number.into()])
+                }
+                Holding::Until(end) => out.item(TAG_HOLDER, &[holder, 0, end.0]),
+            }
         }
     }
     let Some(keyed) = &queue.keyed else { return };
@@ -62,6 +71,16 @@ fn write_will(out: &mut Segments<'_>, will: &Will) {
 }
 
 pub(super) fn read(tag: u8, values: &mut Values<'_>, queue: &mut Queue, machine: &mut Machine) -> Parsed<()> {
+    if tag == TAG_HOLDER {
+        let holder = values.value()?;
+        let holding = if values.flag()? {
+            Holding::Attached(consumer(values)?)
+        } else {
+            Holding::Until(Timestamp(values.value()?))
+        };
+        queue.leases.get_or_insert_default().hold(holder, holding);
+        return Ok(());
+    }
     if tag == TAG_LEASES {
         let leases = queue.leases.get_or_insert_default();
         leases.until = Timestamp(values.value()?);

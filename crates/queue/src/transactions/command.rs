@@ -66,12 +66,12 @@ pub enum SettlementKind {
     Discard,
     /// They return to the queue.
     Return {
-        /// Whether their deliveries count as failed.
+        /// Set if their deliveries count towards the delivery limit.
         failed: bool,
     },
     /// They return for other consumers.
     Decline {
-        /// Whether their deliveries count as failed.
+        /// Set if their deliveries count towards the delivery limit.
         failed: bool,
     },
 }

@@ -130,6 +130,7 @@ impl Queue {
         let count = fits.count().max(1).min(all.len());
         Peeked {
             next_key: None,
+            counts: Vec::new(),
             messages: all[..count].iter().map(|message| message.reference).collect(),
             next: all.get(count).map(|message| message.place),
         }
@@ -786,6 +787,7 @@ impl Model {
                     messages: held.map(|held| held.reference).into_iter().collect(),
                     next: None,
                     next_key: None,
+                    counts: Vec::new(),
                 })
             }
             Command::Replace { queue, number, seq, slot, .. } => {
@@ -795,7 +797,9 @@ impl Model {
                 Reply::Done
             }
             Command::Move(_) => unreachable!("tests/moves.rs tests these"),
-            Command::Keyed { .. } | Command::Lease { .. } => unreachable!("tests/keyed.rs tests these"),
+            Command::Keyed { .. } | Command::Lease { .. } | Command::RevokeLease { .. } => {
+                unreachable!("tests/keyed.rs tests these")
+            }
             Command::Withhold { .. }
             | Command::WithholdEntries { .. }
             | Command::ReleaseWithheld { .. }
@@ -1022,7 +1026,9 @@ fn ranges_of(slots: &BTreeSet<u32>) -> Vec<SlotRange> {
 /// What is compared of a cancelled consumer.
 pub fn cancelled(cancelled: &Cancelled) -> (ConsumerKey, QueueId, u64) {
     let after_ms = match cancelled.reason {
-        queue::CancelReason::TakenOver => unreachable!("tests/keyed.rs tests this"),
+        queue::CancelReason::TakenOver | queue::CancelReason::Contested | queue::CancelReason::Disconnected => {
+            unreachable!("tests/keyed.rs tests this")
+        }
         queue::CancelReason::SessionLost { .. } => unreachable!("no machine gives this reason"),
         CancelReason::QueueGone => 0,
         CancelReason::Timeout { after_ms } => after_ms,

@@ -211,7 +211,7 @@ fn wishes() -> impl Strategy<Value = EnqueueOptions> {
     ];
     prop_oneof![
         3 => Just(EnqueueOptions::default()),
-        2 => (ttl_ms, priority, delay).prop_map(|(ttl_ms, priority, delay)| EnqueueOptions { ttl_ms, priority, delay, key: None }),
+        2 => (ttl_ms, priority, delay).prop_map(|(ttl_ms, priority, delay)| EnqueueOptions { ttl_ms, priority, delay, ..EnqueueOptions::default() }),
     ]
 }
 

@@ -1,5 +1,7 @@
 //! Conversions between the messages on the wire and the types that the replication layer works with.
 
+mod clients;
+
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -70,8 +72,14 @@ pub(crate) fn cancelled(cancelled: &Cancelled) -> p::Message {
         number: cancelled.consumer.number,
         queue: cancelled.queue.0,
         is_taken_over: cancelled.reason == CancelReason::TakenOver,
+        is_contested: cancelled.reason == CancelReason::Contested,
+        is_disconnected: cancelled.reason == CancelReason::Disconnected,
         timeout_ms: match cancelled.reason {
-            CancelReason::TakenOver | CancelReason::SessionLost { .. } | CancelReason::QueueGone => 0,
+            CancelReason::TakenOver
+            | CancelReason::SessionLost { .. }
+            | CancelReason::Contested
+            | CancelReason::Disconnected
+            | CancelReason::QueueGone => 0,
             CancelReason::Timeout { after_ms } => after_ms.max(1),
         },
     }))
@@ -80,6 +88,8 @@ pub(crate) fn cancelled(cancelled: &Cancelled) -> p::Message {
 pub(crate) fn cancelled_from(cancelled: &p::Cancelled, node: NodeId) -> Cancelled {
     let reason = match cancelled.timeout_ms {
         0 if cancelled.is_taken_over => CancelReason::TakenOver,
+        0 if cancelled.is_contested => CancelReason::Contested,
+        0 if cancelled.is_disconnected => CancelReason::Disconnected,
         0 => CancelReason::QueueGone,
         after_ms => CancelReason::Timeout { after_ms },
     };
@@ -212,8 +222,8 @@ fn answer(answer: Answer) -> p::Answer {
             remaining: got.remaining,
             record,
         }),
-        Answer::Peeked(PeekedRecords { records, next, next_key }) => {
-            W::Peeked(p::Peeked { records, next, next_key: next_key.map(|key| key.bytes()) })
+        Answer::Peeked(PeekedRecords { records, next, next_key, counts }) => {
+            W::Peeked(p::Peeked { records, next, counts, next_key: next_key.map(|key| key.bytes()) })
         }
         Answer::Repairing { retry_after } => W::RepairingMs(millis(retry_after)),
         Answer::Reply(Reply::Claimed { earlier, notes }) => {
@@ -245,6 +255,7 @@ fn answer(answer: Answer) -> p::Answer {
             RollbackCause::Full => W::FullQueue(queue.0),
             RollbackCause::NotHeld => W::NotHeldInQueue(queue.0),
         },
+        Answer::Reply(Reply::Clients(page)) => W::Clients(clients::to_wire(*page)),
         Answer::Reply(Reply::Unfinished) => W::Unfinished(p::Nothing {}),
         Answer::Reply(Reply::Refused(refusal)) => W::Refused(refusal_code(refusal)),
     };
@@ -266,8 +277,13 @@ fn answer_from(answer: p::Answer) -> Result<Answer, DecodeError> {
             };
             return Ok(Answer::Got(fetched, got.record));
         }
-        W::Peeked(p::Peeked { records, next, next_key }) => {
-            return Ok(Answer::Peeked(PeekedRecords { records, next, next_key: next_key.map(short).transpose()? }));
+        W::Peeked(p::Peeked { records, next, next_key, counts }) => {
+            return Ok(Answer::Peeked(PeekedRecords {
+                records,
+                next,
+                counts,
+                next_key: next_key.map(short).transpose()?,
+            }));
         }
         W::RepairingMs(ms) => return Ok(Answer::Repairing { retry_after: Duration::from_millis(ms) }),
         W::Claimed(p::Claimed { earlier, names, values }) => {
@@ -301,6 +317,7 @@ fn answer_from(answer: p::Answer) -> Result<Answer, DecodeError> {
         W::MissingQueue(queue) => Reply::RolledBack { queue: QueueId(queue), cause: RollbackCause::Missing },
         W::FullQueue(queue) => Reply::RolledBack { queue: QueueId(queue), cause: RollbackCause::Full },
         W::NotHeldInQueue(queue) => Reply::RolledBack { queue: QueueId(queue), cause: RollbackCause::NotHeld },
+        W::Clients(page) => Reply::Clients(Box::new(clients::from_wire(page)?)),
         W::Unfinished(_) => Reply::Unfinished,
         W::Refused(code) => Reply::Refused(refusal_from(code).ok_or(unknown)?),
     }))

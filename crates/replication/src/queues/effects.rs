@@ -250,7 +250,7 @@ impl Effects {
                 Err(Unavailable::Awaited | Unavailable::Lost) => records.push(Bytes::new()),
             }
         }
-        Answer::Peeked(PeekedRecords { records, next: peeked.next, next_key: peeked.next_key })
+        Answer::Peeked(PeekedRecords { records, next: peeked.next, next_key: peeked.next_key, counts: peeked.counts })
     }
 
     /// Returns whether the sessions of a node know [`Answer::Repairing`].

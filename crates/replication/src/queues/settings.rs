@@ -1,7 +1,9 @@
 //! Translates the settings of a queue from the terms of the metadata to those of the queue machine. Nothing else does
 //! that.
 
-use queue::{Command, DeadLetterStrategy, Deduplication, DelayedRetry, Overflow, QueueConfig, Retention, RetryKind};
+use queue::{
+    Command, DeadLetterStrategy, Deduplication, DelayedRetry, Offline, Overflow, QueueConfig, Retention, RetryKind,
+};
 use types::{GroupId, QueueId, Timestamp};
 
 /// Returns the command that creates a queue or a stream in its group, in the cluster's data format.
@@ -81,7 +83,15 @@ pub fn queue_config(machine: &metadata::Machine, queue: QueueId) -> QueueConfig 
         metadata::DeadLetterStrategy::AtLeastOnce => DeadLetterStrategy::AtLeastOnce,
     };
     let deduplication = settings.deduplication.filter(|_| machine.has_format_4());
+    let offline = if !settings.drops_qos0_offline || !machine.has_format_4() {
+        Offline::Keep
+    } else if queue.name.as_bytes().ends_with(b"qos0") {
+        Offline::DropAll
+    } else {
+        Offline::DropQos0
+    };
     QueueConfig {
+        offline,
         deduplication: deduplication.map(|wanted| Deduplication::new(wanted.keys_max, wanted.ttl_ms)),
         message_ttl_ms: settings.message_ttl_ms,
         expires_ms: settings.expires_ms,

@@ -56,7 +56,11 @@ impl Consuming {
         let (tag, was_active, held) = (consumer.tag.clone(), consumer.is_active, consumer.unacked.get());
         let (queue, group) = (consumer.queue, consumer.group);
         match reason {
-            CancelReason::SessionLost { .. } | CancelReason::TakenOver | CancelReason::QueueGone => {
+            CancelReason::SessionLost { .. }
+            | CancelReason::TakenOver
+            | CancelReason::Contested
+            | CancelReason::Disconnected
+            | CancelReason::QueueGone => {
                 self.end_consumer(cx, endpoint, number);
                 if was_active && endpoint.takes_deliveries() {
                     if group.local_node().is_some_and(|node| !cx.shared.client.services.groups().is_node_up(node)) {

@@ -172,7 +172,16 @@ impl Step {
     pub(crate) fn lease(&self) -> Option<(GroupId, Command)> {
         let Step::Attach { number, place, consume, .. } = self else { return None };
         consume.lease.map(|lease| {
-            (place.group, Command::Lease { queue: place.queue, number: *number, ms: lease.ms, evicts: lease.evicts })
+            (
+                place.group,
+                Command::Lease {
+                    queue: place.queue,
+                    number: *number,
+                    ms: lease.ms,
+                    evicts: lease.evicts,
+                    holder: lease.holder,
+                },
+            )
         })
     }
 

@@ -182,6 +182,8 @@ impl Publishing {
         } else {
             &[]
         };
+        let is_qos0 =
+            publish.format == message::Format::Mqtt && publish.confirm_seq.is_none() && !publish.transactional;
         for part in &route.parts {
             let chunk = endpoint.chunk(cx.shared, part.group);
             if !keys.is_empty() {
@@ -191,7 +193,7 @@ impl Publishing {
             let meta = publish.format.meta(&cx.shared.client.stamps.bytes);
             let targets = part.runs(*asks).map(|(queue, options)| {
                 let key = keys.binary_search_by_key(&queue, |(queue, _)| *queue).ok().map(|at| keys[at].1);
-                (queue, EnqueueOptions { key, ..options })
+                (queue, EnqueueOptions { key, is_qos0, ..options })
             });
             let (slot, bytes) = chunk.publish(part, &record, &meta, targets, id);
             if property_bytes > 0 {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 pub use queue::{DISCARDED_NOTE, Earlier, INHERITED_NOTE, Quota};
 use types::{FieldTable, MessageRecord, ShortStr};
 
-use super::Publish;
+use super::{Binding, Publish};
 use crate::failure::Failure;
 
 /// The most retained messages in one [`StateCall::Update`]. A login back end may be asked about each.
@@ -57,6 +57,26 @@ pub enum StateCall {
         /// Unit: milliseconds.
         ms: u64,
     },
+    /// Ends the lease that the client id has left in a queue. Does nothing before data format 4.
+    RevokeLease {
+        /// The queue's name.
+        queue: ShortStr,
+        /// See [`Lease::holder`].
+        holder: u64,
+    },
+    /// Replaces the arguments of one of the client id's own queues. Does nothing before data format 4.
+    SetArguments(types::QueueId, FieldTable),
+    /// Changes many bindings in one commit. Response: `Rebound`. If it fails, some may have been changed.
+    Rebind(Vec<Rebinding>),
+}
+
+/// A binding that is added, removed or replaced.
+#[derive(Clone, Debug, Default)]
+pub struct Rebinding {
+    /// Added first, so that no message is missed.
+    pub new: Option<Binding>,
+    /// Removed then.
+    pub old: Option<Binding>,
 }
 
 /// See [`StateCall::Claim`].
@@ -100,6 +120,8 @@ pub struct Scan {
     pub queue: ShortStr,
     /// The key that the last page has named; empty for the first page.
     pub from: ShortStr,
+    /// Further binding keys, which are read as far as the page has room.
+    pub more: Vec<ShortStr>,
 }
 
 /// Has a queue deleted when it has no consumer, and the leases of those that have ended are over.
@@ -109,6 +131,8 @@ pub struct Lease {
     pub ms: u64,
     /// Set to end the consumers of all other sessions, and to take back their messages.
     pub evicts: bool,
+    /// Lets a later connection replace or revoke it; see [`hash_client_id`](crate::hash_client_id).
+    pub holder: Option<u64>,
 }
 
 /// The response to a [`StateCall`].
@@ -127,6 +151,9 @@ pub enum StateResponse {
     Updated(Vec<(usize, Failure)>),
     /// A page of retained messages, which may be empty.
     Retained {
+        /// The last pages of the first binding keys, if the scan has gone on to those in [`Scan::more`]. The other fields are then for
+        /// the key after them.
+        finished: Vec<Vec<MessageRecord>>,
         /// In the format of the protocol.
         messages: Vec<MessageRecord>,
         /// The start of the next page, if there is one.
@@ -139,6 +166,8 @@ pub enum StateResponse {
     },
     /// The queues that exist.
     Surveyed(Vec<SurveyedQueue>),
+    /// For each change, whether it was made. The others need calls of their own, which have the reason.
+    Rebound(Vec<bool>),
 }
 
 /// A queue that a survey has found.
@@ -152,4 +181,6 @@ pub struct SurveyedQueue {
     pub is_durable: bool,
     /// The keys and arguments of its bindings.
     pub bindings: Vec<(ShortStr, FieldTable)>,
+    /// Its own arguments.
+    pub arguments: FieldTable,
 }

@@ -4,7 +4,7 @@ use auth::{Access, Kind};
 use identity::Question;
 use metadata::{DeclareQueue, Destination, STATE_QUEUE};
 use queue::{Command, Handover};
-use types::{FieldTable, FieldValue, GroupId, ShortStr};
+use types::{FieldTable, FieldValue, GroupId, QueueId, ShortStr};
 
 use crate::{
     changes::place_queue,
@@ -119,7 +119,13 @@ pub(super) fn survey(
             let destination = Destination::Queue(queue.id);
             let bindings = machine.bindings_between(vhost, exchange, &destination);
             let bindings = bindings.map(|binding| (binding.routing_key.clone(), binding.arguments.clone())).collect();
-            SurveyedQueue { id: queue.id, name: queue.name.clone(), is_durable: queue.durable, bindings }
+            SurveyedQueue {
+                id: queue.id,
+                name: queue.name.clone(),
+                is_durable: queue.durable,
+                arguments: queue.arguments.clone(),
+                bindings,
+            }
         };
         names.iter().filter_map(|name| machine.queue(vhost, name.as_bytes())).map(describe).collect()
     };
@@ -148,6 +154,33 @@ impl Session {
         Ok(())
     }
 
+    pub(super) fn set_arguments(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        caller: Caller,
+        queue: QueueId,
+        arguments: FieldTable,
+    ) {
+        if !cx.shared.client.services.metadata().read().has_format_4() {
+            return self.endpoint.send(cx, DONE);
+        }
+        let command = metadata::Command::SetQueueArguments { queue, arguments };
+        self.declaring.propose(cx, &self.endpoint, caller, command, Step::Change { answer: Some(DONE) });
+    }
+
+    /// The response does not wait: a shared queue without a majority must not keep a client out that has left it.
+    pub(super) fn revoke_lease(&mut self, cx: &mut Context<'_, impl Protocol>, name: &ShortStr, holder: u64) {
+        let machine = cx.shared.client.services.metadata().read();
+        let has_format_4 = machine.has_format_4();
+        let found = machine.queue(cx.shared.client.vhost.as_bytes(), name.as_bytes());
+        let place = found.map(|queue| (queue.address(), queue.id));
+        drop(machine);
+        if has_format_4 && let Some((group, queue)) = place {
+            self.endpoint.chunk(cx.shared, group).push(Command::RevokeLease { queue, holder });
+        }
+        self.endpoint.send(cx, DONE);
+    }
+
     /// The consumer's end follows in the same group, so the response need not wait.
     pub(super) fn change_lease(&mut self, cx: &mut Context<'_, impl Protocol>, tag: &ShortStr, ms: u64) {
         let consumers = &self.consuming.consumers;
@@ -159,6 +192,7 @@ impl Session {
                 number,
                 ms,
                 evicts: false,
+                holder: None,
             });
         }
         self.endpoint.send(cx, DONE);

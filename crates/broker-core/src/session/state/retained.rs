@@ -1,6 +1,7 @@
 //! Checks and stores retained messages and wills, and reads retained messages.
 
 use auth::{Access, Kind};
+use bytes::Bytes;
 use message::Stored;
 use queue::{KeyedCommand, NewRetained, Reply};
 use replication::PeekedRecords;
@@ -8,7 +9,7 @@ use routing::Routes;
 use types::RecordParts;
 
 use crate::{
-    client::Client,
+    client::{Client, TopicRight},
     failure::{self, Failure},
     session::{
         Protocol, consuming,
@@ -112,25 +113,39 @@ pub(super) fn updated(client: &Client, outcomes: Vec<Outcome>, reply: &Reply) ->
 pub(super) fn scan(client: &mut Client, scan: &Scan) -> Result<KeyedCommand, Failure> {
     client.check(Access::Read, Kind::Exchange, &scan.exchange)?;
     client.check_topic(Access::Read, &scan.exchange, &scan.pattern)?;
-    Ok(KeyedCommand::Scan { pattern: scan.pattern.clone(), from: scan.from.clone() })
+    let from = scan.from.clone();
+    if scan.more.is_empty() || !client.services.metadata().read().has_format_4() {
+        return Ok(KeyedCommand::Scan { pattern: scan.pattern.clone(), from });
+    }
+    let permitted = scan.more.iter().take_while(|key| client.right_to_read(&scan.exchange, key) == TopicRight::Granted);
+    Ok(KeyedCommand::ScanMany { patterns: [&scan.pattern].into_iter().chain(permitted).cloned().collect(), from })
 }
 
 /// Returns the messages of a page that the subscriber's queue would have taken.
 pub(super) fn scanned(
     cx: &Context<'_, impl Protocol>,
     scan: &Scan,
-    mut page: PeekedRecords,
+    page: PeekedRecords,
 ) -> Result<StateResponse, Failure> {
     let Client { services, vhost, .. } = &cx.shared.client;
     let machine = services.metadata().read();
     let queue = machine.queue(vhost.as_bytes(), scan.queue.as_bytes());
     let queue = queue.ok_or_else(|| Failure::not_found(failure::queue(&scan.queue, vhost)))?.id;
-    page.records.retain(|record| {
+    let is_shown = |record: &Bytes| {
         let Ok(Stored { message, stamp, .. }) = Stored::decode(record.clone()) else { return !record.is_empty() };
         let keys = [message.routing_key.as_bytes()];
         let guard = services.senders().guard_of_stored(&machine, vhost.as_bytes(), &stamp, &keys).direct();
         message.exchange == scan.exchange && !routing::is_private_key(keys[0]) && guard.check_queue(queue).is_ok()
-    });
+    };
+    let mut records = page.records.into_iter();
+    let mut finished = Vec::new();
+    for count in &page.counts[..page.counts.len().saturating_sub(1)] {
+        let count = usize::try_from(*count).unwrap_or(usize::MAX);
+        finished.push(records.by_ref().take(count).filter(is_shown).collect());
+    }
+    let last = records.filter(is_shown).collect();
     drop(machine);
-    Ok(StateResponse::Retained { messages: consuming::shown(cx, queue, page.records)?, next: page.next_key })
+    let show = |records| consuming::shown(cx, queue, records);
+    let finished = finished.into_iter().map(show).collect::<Result<_, _>>()?;
+    Ok(StateResponse::Retained { finished, messages: show(last)?, next: page.next_key })
 }

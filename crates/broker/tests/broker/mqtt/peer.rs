@@ -69,6 +69,9 @@ impl Peer {
         for _ in 0..60 {
             tokio::task::yield_now().await;
             self.server.on_mail();
+            if self.server.awaits_socket_drain() {
+                self.server.socket_drained();
+            }
             self.server.resume();
             self.server.flush(NOW);
             self.server.transmit(&mut pieces);

@@ -125,11 +125,7 @@ impl Subscriber {
 pub(super) async fn start() -> (Arc<Fake>, Arc<Broker>) {
     let (fake, broker) = site().await;
     fake.change(Command::adopt_stream_format());
-    fake.change(Command::adopt_format_4());
-    let nobody = types::SessionId { node: broker.config().node, serial: 0 };
-    for group in broker.groups().shards() {
-        broker.groups().submit(group, nobody, 0, vec![::queue::Command::AdoptFormat4], types::Blob::default());
-    }
+    fake.adopt_format_4();
     permit(&fake, "/", [".*"; 3].map(str::to_owned));
     permit_topics(&fake, "app", r"^a\.");
     (fake, broker)

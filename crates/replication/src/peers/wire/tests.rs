@@ -58,7 +58,7 @@ fn answers() -> impl Strategy<Value = Answer> {
         1 => got,
         1 => (0..5000_u64).prop_map(|ms| Answer::Repairing { retry_after: Duration::from_millis(ms) }),
         1 => (vec(bytes(), 0..3), any::<Option<u64>>())
-            .prop_map(|(records, next)| Answer::Peeked(PeekedRecords { records, next, next_key: next.map(|n| ShortStr::truncated(&n.to_string())) })),
+            .prop_map(|(records, next)| Answer::Peeked(PeekedRecords { records, next, counts: vec![1, 0], next_key: next.map(|n| ShortStr::truncated(&n.to_string())) })),
     ]
 }
 

@@ -23,19 +23,19 @@ use crate::{
 };
 
 #[derive(Debug, Default)]
-pub(crate) struct Flights {
+pub(crate) struct Inflight {
     /// The most deliveries that the client takes at once.
     pub(crate) window: u16,
     /// A delivery at QoS 2 that was settled, and whose note has to stay until that is committed.
-    pub(crate) unsure: Option<Settled>,
-    by_id: BTreeMap<u16, Flight>,
+    pub(crate) uncommitted_ack: Option<Settled>,
+    by_id: BTreeMap<u16, InflightPublish>,
     /// The ids of earlier connections' deliveries whose messages may come again, by position.
     interrupted: BTreeMap<u64, u16>,
     in_window: u16,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Flight {
+struct InflightPublish {
     /// `None` if the client has finished it, but its message may come again.
     awaits: Option<AckKind>,
     held: Option<Settled>,
@@ -45,7 +45,7 @@ struct Flight {
     is_in_window: bool,
 }
 
-impl Flights {
+impl Inflight {
     pub(crate) fn unacknowledged(&self) -> u16 {
         self.in_window
     }
@@ -75,8 +75,8 @@ impl MqttConnection {
         let (qos, seq) = (next.publish.qos, |one: &Outgoing| one.held.map_or(0, |held| held.range.first));
         let needs_position = qos == Qos::ExactlyOnce
             && next.held.is_some()
-            && (self.session.is_persistent() || self.flights.has_interrupted());
-        let is_full = usize::from(self.flights.in_window) + unlocated.len() >= self.flights.window.into();
+            && (self.session.is_persistent() || self.inflight.has_interrupted());
+        let is_full = usize::from(self.inflight.in_window) + unlocated.len() >= self.inflight.window.into();
         if (is_full && qos != Qos::AtMostOnce)
             || unlocated.last().is_some_and(|last| !needs_position || seq(last) + 1 != seq(&next))
         {
@@ -88,7 +88,7 @@ impl MqttConnection {
             self.settle(next.held, Disposition::Ack);
             self.after(None, Action::Deliver(next.publish));
         } else {
-            self.send_as(self.flights.free_id(next.publish.id)?, next, None);
+            self.send_as(self.inflight.free_id(next.publish.id)?, next, None);
         }
         Ok(None)
     }
@@ -108,20 +108,20 @@ impl MqttConnection {
                 .next()
                 .ok_or_else(|| Error::new(Reason::UNSPECIFIED_ERROR, "the queue has taken its messages back"))?;
             // Messages come in the order of their positions, so the earlier ones have left the queue.
-            while let Some(earlier) = self.flights.interrupted.first_entry().filter(|entry| *entry.key() < position) {
+            while let Some(earlier) = self.inflight.interrupted.first_entry().filter(|entry| *entry.key() < position) {
                 let id = earlier.remove();
                 self.finish_without_message(id);
             }
-            match self.flights.interrupted.remove(&position) {
-                None => self.send_as(self.flights.free_id(next.publish.id)?, next, Some(position)),
+            match self.inflight.interrupted.remove(&position) {
+                None => self.send_as(self.inflight.free_id(next.publish.id)?, next, Some(position)),
                 Some(id)
-                    if self.flights.by_id.get(&id).is_some_and(|flight| flight.awaits == Some(AckKind::PubRec)) =>
+                    if self.inflight.by_id.get(&id).is_some_and(|flight| flight.awaits == Some(AckKind::PubRec)) =>
                 {
                     next.publish.dup = true;
                     self.send_as(id, next, Some(position));
                 }
                 Some(id) => {
-                    self.flights.unsure = next.held;
+                    self.inflight.uncommitted_ack = next.held;
                     self.settle(next.held, Disposition::Ack);
                     self.finish_without_message(id);
                 }
@@ -131,12 +131,12 @@ impl MqttConnection {
     }
 
     /// Goes on with a delivery of an earlier connection.
-    pub(crate) fn restore_flight(&mut self, id: u16, Sent { is_released, position, queue }: Sent) {
+    pub(crate) fn restore_inflight(&mut self, id: u16, Sent { is_released, position, queue }: Sent) {
         let awaits = if is_released || position.is_none() { AckKind::PubComp } else { AckKind::PubRec };
-        self.flights
+        self.inflight
             .by_id
-            .insert(id, Flight { awaits: Some(awaits), held: None, position, queue, is_in_window: false });
-        self.flights.interrupted.extend(position.map(|position| (position, id)));
+            .insert(id, InflightPublish { awaits: Some(awaits), held: None, position, queue, is_in_window: false });
+        self.inflight.interrupted.extend(position.map(|position| (position, id)));
         if awaits == AckKind::PubComp {
             self.release(id);
         }
@@ -145,14 +145,14 @@ impl MqttConnection {
     /// Acts on PUBACK, PUBREC or PUBCOMP.
     pub(crate) fn on_ack(&mut self, &Ack { kind, id, reason, .. }: &Ack) {
         let is_received = kind == AckKind::PubRec && !reason.is_failure();
-        match self.flights.by_id.get_mut(&id) {
+        match self.inflight.by_id.get_mut(&id) {
             Some(flight) if flight.awaits == Some(kind) && is_received => self.note_released(id),
             Some(flight) if flight.awaits == Some(kind) => {
                 let (held, is_refused) = (flight.held.take(), reason.is_failure() && kind != AckKind::PubComp);
                 flight.awaits = None;
-                self.flights.in_window -= u16::from(std::mem::take(&mut flight.is_in_window));
-                if !flight.position.is_some_and(|position| self.flights.interrupted.contains_key(&position)) {
-                    self.flights.by_id.remove(&id);
+                self.inflight.in_window -= u16::from(std::mem::take(&mut flight.is_in_window));
+                if !flight.position.is_some_and(|position| self.inflight.interrupted.contains_key(&position)) {
+                    self.inflight.by_id.remove(&id);
                     if kind != AckKind::PubAck {
                         self.note(&Note::Sent(id, None));
                     }
@@ -169,9 +169,9 @@ impl MqttConnection {
 
     /// Settles a delivery that the client has received, and sends PUBREL.
     pub(crate) fn release(&mut self, id: u16) {
-        let held = self.flights.by_id.get_mut(&id).and_then(|flight| flight.held.take());
+        let held = self.inflight.by_id.get_mut(&id).and_then(|flight| flight.held.take());
         if held.is_some() && self.session.is_persistent() {
-            self.flights.unsure = held;
+            self.inflight.uncommitted_ack = held;
         }
         self.settle(held, Disposition::Ack);
         self.wire.send(&Packet::Ack(Ack::new(AckKind::PubRel, id, Reason::SUCCESS)));
@@ -181,8 +181,8 @@ impl MqttConnection {
         let queue = held.map(|held| held.queue);
         let is_exact = publish.qos == Qos::ExactlyOnce;
         let awaits = Some(if is_exact { AckKind::PubRec } else { AckKind::PubAck });
-        self.flights.by_id.insert(id, Flight { awaits, held, position, queue, is_in_window: true });
-        self.flights.in_window += 1;
+        self.inflight.by_id.insert(id, InflightPublish { awaits, held, position, queue, is_in_window: true });
+        self.inflight.in_window += 1;
         publish.id = id;
         self.after(
             is_exact.then_some(Note::Sent(id, Some(Sent { is_released: false, position, queue }))),
@@ -191,7 +191,7 @@ impl MqttConnection {
     }
 
     fn note_released(&mut self, id: u16) {
-        let Some(flight) = self.flights.by_id.get_mut(&id) else { return };
+        let Some(flight) = self.inflight.by_id.get_mut(&id) else { return };
         flight.awaits = Some(AckKind::PubComp);
         let sent = Sent { is_released: true, position: flight.position, queue: flight.queue };
         self.after(Some(Note::Sent(id, Some(sent))), Action::Release(id));
@@ -199,11 +199,11 @@ impl MqttConnection {
 
     /// Frees the id of an interrupted delivery whose message does not come again, in the client too.
     fn finish_without_message(&mut self, id: u16) {
-        match self.flights.by_id.get(&id).and_then(|flight| flight.awaits) {
+        match self.inflight.by_id.get(&id).and_then(|flight| flight.awaits) {
             Some(AckKind::PubRec) => self.note_released(id),
             Some(_) => {}
             None => {
-                self.flights.by_id.remove(&id);
+                self.inflight.by_id.remove(&id);
                 self.note(&Note::Sent(id, None));
             }
         }

@@ -1,0 +1,84 @@
+//! Changes the bindings of many subscriptions in one commit.
+
+use auth::{Access, Kind};
+use identity::Question;
+use metadata::Command;
+
+use crate::{
+    Client, Failure,
+    session::{
+        Protocol, Response,
+        caller::Caller,
+        declaring::{Prepared, Step, There},
+        order::Session,
+        request::{Destination, Rebinding, StateCall, StateResponse},
+        shared::Context,
+    },
+};
+
+impl StateCall {
+    /// Returns the number of bindings that it may create.
+    pub(crate) fn declarations(&self) -> usize {
+        let StateCall::Rebind(changes) = self else { return 0 };
+        changes.iter().filter(|change| change.new.is_some()).count()
+    }
+}
+
+impl Session {
+    pub(super) fn rebind(
+        &mut self,
+        cx: &mut Context<'_, impl Protocol>,
+        caller: Caller,
+        changes: &[Rebinding],
+    ) -> Result<(), Failure> {
+        ask_together(&mut cx.shared.client, changes)?;
+        let has_format_4 = cx.shared.client.services.metadata().read().has_format_4();
+        let mut commands = Vec::new();
+        let mut are_made = Vec::new();
+        for change in changes {
+            let checked = if has_format_4 { self.commands_of(cx, change) } else { None };
+            are_made.push(checked.is_some());
+            commands.extend(checked.into_iter().flatten());
+        }
+        let answer = Some(Response::State(StateResponse::Rebound(are_made)));
+        if commands.is_empty() {
+            self.declaring.finish(cx, &self.endpoint, caller, answer);
+        } else {
+            self.declaring.propose(cx, &self.endpoint, caller, Command::Rebind(commands), Step::Change { answer });
+        }
+        Ok(())
+    }
+
+    /// Returns `None` if the change is refused, or takes more than a commit.
+    fn commands_of(&self, cx: &mut Context<'_, impl Protocol>, change: &Rebinding) -> Option<Vec<Command>> {
+        let bind = change.new.clone().map(|new| self.declaring.prepare_bind(cx, new)).transpose().ok()?;
+        let unbind = change.old.clone().map(|old| self.declaring.prepare_unbind(cx, old)).transpose().ok()?;
+        let mut commands = Vec::new();
+        for prepared in bind.into_iter().chain(unbind) {
+            if prepared.brings_history(cx) {
+                return None;
+            }
+            if let Prepared::Change { command, there: There::Nothing, .. } = prepared {
+                commands.push(*command);
+            }
+        }
+        Some(commands)
+    }
+}
+
+/// Fails if a login back end has to be asked, which then gets all questions at once.
+fn ask_together(client: &mut Client, changes: &[Rebinding]) -> Result<(), Failure> {
+    if client.external.is_none() {
+        return Ok(());
+    }
+    let mut questions = Vec::new();
+    for binding in changes.iter().flat_map(|change| &change.new) {
+        if let Destination::Queue(queue) = &binding.destination {
+            questions.push(Question::resource(Access::Write, Kind::Queue, queue));
+        }
+        questions.push(Question::resource(Access::Read, Kind::Exchange, &binding.source));
+        questions.push(Question::Topic(Access::Read, binding.source.clone(), binding.routing_key.clone()));
+    }
+    let checked = client.check_all(&questions);
+    if client.has_unanswered() { checked } else { Ok(()) }
+}

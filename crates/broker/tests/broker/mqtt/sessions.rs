@@ -1,0 +1,140 @@
+//! The order of a client id's connections, and what its session keeps.
+
+use std::num::NonZeroU64;
+
+use bytes::Bytes;
+use mqtt_codec::{Options, Properties, Will};
+
+use super::*;
+
+fn start() -> (Arc<Fake>, Arc<Broker>) {
+    let (fake, broker) = Fake::start();
+    fake.adopt_format_4();
+    (fake, broker)
+}
+
+fn named(id: &'static str) -> Connect {
+    Connect { client_id: id.into(), ..persistent(Version::V5) }
+}
+
+async fn connect(broker: &Arc<Broker>, connect: Connect) -> Peer {
+    Peer::connect(broker, Config::default(), connect).await.0
+}
+
+fn payloads(packets: Vec<Packet>) -> Vec<Bytes> {
+    let payload = |packet| if let Packet::Publish(publish) = packet { Some(publish.payload) } else { None };
+    packets.into_iter().filter_map(payload).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_connect_waits_until_the_last_connection_has_read_its_socket() {
+    for (disconnects, expected) in [(true, &["last", "next"][..]), (false, &["last", "will", "next"])] {
+        let (_fake, broker) = start();
+        let mut watcher = connect(&broker, named("watcher")).await;
+        watcher.ask(&subscribe("a/b", Qos::AtMostOnce)).await;
+        let will = Will {
+            qos: Qos::AtMostOnce,
+            retain: false,
+            properties: Properties::default(),
+            topic: "a/b".into(),
+            payload: "will".into(),
+        };
+        let mut old = connect(&broker, Connect { will: Some(will), ..named("c") }).await;
+        let mut new = Peer::open(&broker, Config::default(), named("c"));
+        assert_eq!(new.ask(&Packet::Publish(message(Qos::AtMostOnce, "next"))).await, []);
+        old.server.on_mail();
+        old.send(&Packet::Publish(message(Qos::AtMostOnce, "last")));
+        if disconnects {
+            old.send(&Packet::Disconnect { reason: Reason::SUCCESS, properties: Properties::default() });
+        }
+        old.take().await;
+        assert!(matches!(new.next_answers().await[..], [Packet::ConnAck { session_present: true, .. }]));
+        assert_eq!(payloads(watcher.take().await), expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_connection_that_is_stuck_loses_its_client_id() {
+    let (_fake, broker) = start();
+    let mut old = connect(&broker, named("c")).await;
+    assert!(!connect(&broker, named("c")).await.server.is_closed());
+    assert!(matches!(old.take().await[..], [Packet::Disconnect { reason: Reason::SESSION_TAKEN_OVER, .. }]));
+}
+
+#[tokio::test]
+async fn five_hundred_filters_take_three_commits_and_each_gets_its_own_result() {
+    let (fake, broker) = start();
+    let mut peer = connect(&broker, named("c")).await;
+    for topic in ["t/7", "t/400"] {
+        peer.ask(&Packet::Publish(Publish { retain: true, topic: topic.into(), ..message(Qos::AtLeastOnce, topic) }))
+            .await;
+    }
+    let mut filters: Vec<Bytes> = (0..500).map(|n| format!("t/{n}").into()).collect();
+    filters[9] = "#/invalid".into();
+    let mut expected = vec![Reason::SUCCESS; 500];
+    expected[9] = Reason::TOPIC_FILTER_INVALID;
+    let before = fake.proposed();
+    let with_options = filters.iter().map(|filter| (filter.clone(), Options::default())).collect();
+    let answers =
+        peer.ask(&Packet::Subscribe { id: 1, properties: Properties::default(), filters: with_options }).await;
+    assert!(matches!(&answers[0], Packet::SubAck { reasons, .. } if *reasons == expected));
+    assert_eq!(payloads(answers), ["t/7", "t/400"]);
+    assert_eq!(fake.proposed() - before, 3);
+    assert_eq!(broker.read_metadata().bindings(b"/").count(), 499);
+    peer.ask(&Packet::Unsubscribe { id: 2, properties: Properties::default(), filters }).await;
+    assert_eq!(fake.proposed() - before, 4);
+    assert_eq!(broker.read_metadata().bindings(b"/").count(), 0);
+}
+
+#[tokio::test]
+async fn a_resumed_session_follows_the_present_settings() {
+    let (_fake, broker) = start();
+    for (session_expiry_s_max, most, expires_ms) in [(8, 5, Some(8000)), (60, 9, Some(60_000)), (u32::MAX, 0, None)] {
+        let config = Config { session_expiry_s_max, session_messages_max: NonZeroU64::new(most), ..Config::default() };
+        let (mut peer, _) = Peer::connect(&broker, config, named("c")).await;
+        peer.ask(&subscribe("a/b", Qos::AtLeastOnce)).await;
+        peer.hang_up().await;
+        let machine = broker.read_metadata();
+        let settings = machine.effective_queue(machine.queue(b"/", b"mqtt-subscription-cqos1").unwrap());
+        assert_eq!((settings.expires_ms, settings.max_length), (expires_ms, (most > 0).then_some(most)));
+    }
+}
+
+#[tokio::test]
+async fn an_offline_session_keeps_its_newest_messages_above_qos_0() {
+    for (subscribed, expected) in [(Qos::AtLeastOnce, &["2", "3"][..]), (Qos::AtMostOnce, &[])] {
+        let (_fake, broker) = start();
+        let config = || Config { session_messages_max: NonZeroU64::new(2), queues_qos0: false, ..Config::default() };
+        let (mut device, _) = Peer::connect(&broker, config(), named("c")).await;
+        device.ask(&subscribe("a/b", subscribed)).await;
+        assert_eq!(payloads(device.ask(&Packet::Publish(message(Qos::AtMostOnce, "online"))).await), ["online"]);
+        device.hang_up().await;
+        let mut sender = connect(&broker, named("sender")).await;
+        for payload in ["1", "2", "3"] {
+            sender.ask(&Packet::Publish(message(Qos::AtLeastOnce, payload))).await;
+            sender.ask(&Packet::Publish(message(Qos::AtMostOnce, "dropped"))).await;
+        }
+        assert_eq!(payloads(Peer::connect(&broker, config(), named("c")).await.1), expected);
+    }
+}
+
+#[tokio::test]
+async fn a_shared_subscription_ends_with_its_last_session() {
+    let (_fake, broker) = start();
+    for id in ["a", "b", "c"] {
+        let mut member = connect(&broker, named(id)).await;
+        member.ask(&subscribe("$share/g/a/b", Qos::AtLeastOnce)).await;
+        member.hang_up().await;
+    }
+    let exists = || broker.read_metadata().queue(b"/", b"mqtt-share-g/a/b").is_some();
+    let filters = vec!["$share/g/a/b".into()];
+    connect(&broker, named("a"))
+        .await
+        .ask(&Packet::Unsubscribe { id: 1, properties: Properties::default(), filters })
+        .await;
+    assert_eq!(broker.discard_session(&short("/"), &short("b")).await, Ok(true));
+    connect(&broker, named("other")).await;
+    assert!(exists());
+    connect(&broker, Connect { clean_start: true, ..named("c") }).await;
+    assert!(!exists());
+}
