@@ -12,7 +12,7 @@ use crate::Algorithm;
 #[derive(Clone)]
 pub struct FingerprintKey([u8; 32]);
 
-/// Credentials, and the hash that they were checked with, as one value that tells nothing of them. It is another one as
+/// Credentials, and the hash that they were checked with, as one value. It is another one as
 /// soon as the user's password is changed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Fingerprint([u8; 32]);
@@ -33,6 +33,24 @@ impl FingerprintKey {
             mac.update(part);
         }
         Fingerprint(mac.finalize().into_bytes().into())
+    }
+}
+
+impl Fingerprint {
+    /// Returns a fingerprint that is the same on all nodes. Its only salt is the stored hash: with both, passwords can be
+    /// tried quickly, so it must never be stored, or sent in the clear.
+    pub fn shared(user: &[u8], password: &[u8], stored: Option<(Algorithm, &[u8])>) -> Self {
+        FingerprintKey(*b"quorate login cache, version one").of(user, password, stored)
+    }
+
+    /// Reads the result of [`Fingerprint::to_bytes`].
+    pub fn from_bytes(bytes: [u8; 32]) -> Self {
+        Fingerprint(bytes)
+    }
+
+    /// Returns the fingerprint's bytes, which are a secret.
+    pub fn to_bytes(self) -> [u8; 32] {
+        self.0
     }
 }
 

@@ -86,6 +86,7 @@ impl PeerAnswer for Answers {
                     return encode(&events::of_this_node(broker.config().node.0, &question));
                 }
                 Ok(Question::Logins(what)) => return encode(&logins::answer(&broker, what)),
+                Ok(Question::LoginCache(question)) => return logins::share_cache(&broker, &question),
                 Ok(Question::Stored(question)) => return encode(&stored::answer(&broker, question).await),
                 // Whoever has statistics answers this before.
                 Ok(Question::Statistics(_) | Question::ForgetPast) => return Bytes::new(),

@@ -63,6 +63,7 @@ pub use definitions::{
 pub use login_methods::LoginMethods;
 pub use metrics_exporter_prometheus::PrometheusHandle;
 pub use node::{Node, Process, combined::View};
+pub use peers::login_cache::follow_login_caches;
 pub use prometheus::{InstallError, install_recorder, tables::all as scraped_metrics};
 pub use replication::{Amount, CriticalGroup, LogFigures, ResourceLimits};
 pub use route_table::{Access, Route};

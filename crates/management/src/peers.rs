@@ -2,6 +2,7 @@
 //! definitions.
 
 pub(crate) mod clients;
+pub(crate) mod login_cache;
 pub(crate) mod stage;
 
 use std::time::Duration;
@@ -33,6 +34,7 @@ pub(crate) enum Question {
     Statistics(StatisticsQuestion),
     Events(EventsQuestion),
     Logins(LoginsOf),
+    LoginCache(Vec<u8>),
     ForgetPast,
     Stored(StoredQuestion),
     Clients(ClientsQuestion),

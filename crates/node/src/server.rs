@@ -164,6 +164,7 @@ async fn become_ready(
     root: &Shutdown,
 ) -> anyhow::Result<()> {
     Keeper::new(config, broker, replication, store).start(root).await;
+    management::follow_login_caches(Arc::clone(broker), replication.clone(), root.clone()).await;
     let Some((definitions, turn)) = import else { return Ok(()) };
     Ok(definitions.import(broker, replication, turn).await?)
 }

@@ -42,6 +42,9 @@ pub(crate) struct DevicesArgs {
     /// How many sessions are created at the same time. Devices reconnect all at once.
     #[arg(long, default_value_t = 64, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     concurrency: u16,
+    /// Log each device in as its own user: device 7 appends -7 to the user and to the password of the URI.
+    #[arg(long)]
+    user_per_device: bool,
     /// Only connect, without persistent sessions, subscriptions and messages.
     #[arg(long, conflicts_with = "keep")]
     clean: bool,

@@ -76,7 +76,8 @@ pub struct BenchArgs {
     /// Measure this binary, and build nothing
     #[arg(long, value_name = "FILE", conflicts_with_all = ["dist", "pgo", "write"])]
     binary: Option<PathBuf>,
-    /// Measure MQTT: the rate at `QoS` 1 in rounds, and once each `idle` connections and `devices` that lose their node
+    /// Measure MQTT: the rate at `QoS` 1 in rounds, and once each `idle` connections and `devices` that lose their node,
+    /// with one user and with their own `passwords`, which take minutes to hash
     #[arg(long, conflicts_with_all = ["against_binary", "against_pids", "tls", "asked", "senders", "replay", "write"])]
     mqtt: bool,
     /// The number of idle MQTT connections, and of devices

@@ -9,6 +9,7 @@ pub mod cargo;
 pub mod chart;
 pub mod cluster;
 pub mod codegen;
+mod cpu_time;
 pub mod demo;
 pub mod docs;
 pub mod faults;

@@ -1,11 +1,12 @@
 //! Logins that are no AMQP client's, and the passwords of users.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc, time::Instant};
 
 use auth::{Algorithm, Credentials};
 use bytes::Bytes;
 use identity::Identity;
 use metadata::{PasswordHash, User};
+use replication::AskError;
 use types::ShortStr;
 
 use super::Broker;
@@ -15,6 +16,7 @@ use crate::{
         LoginError,
         attempts::{LoginCounts, LoginProtocol, LoginSource},
         external::Admitted,
+        logins::sharing::{LoginCursor, LoginSharingError},
     },
     statistics::ByProtocol,
 };
@@ -52,7 +54,8 @@ impl Broker {
         let credentials = user.map(|user| Credentials { user, password: Bytes::copy_from_slice(secret) });
         let admitted = match credentials.filter(|credentials| backends.takes(credentials)) {
             Some(credentials) => {
-                let admitted = self.services.log_in_by_chain(credentials.clone(), peer, None).await;
+                let admitted =
+                    self.services.log_in_by_chain(credentials.clone(), peer, None, LoginProtocol::Http).await;
                 self.services.attempts().note(LoginProtocol::Http, peer, &credentials.user, admitted.is_ok());
                 admitted.map_err(LoginRefused)?
             }
@@ -87,8 +90,34 @@ impl Broker {
         }
         let attempt = self.services.attempt(name.clone(), Bytes::copy_from_slice(password), peer);
         let stored = attempt.stored.clone();
-        let verdict = self.services.logins().checked(attempt).await;
+        let verdict = self.services.logins().checked(attempt, LoginProtocol::Http).await;
         self.services.admit_checked(name, stored.as_ref(), peer, verdict).map_err(LoginRefused)
+    }
+
+    /// Answers a question of another node's [`Broker::learn_logins`].
+    ///
+    /// # Errors
+    /// When the question is invalid.
+    pub fn share_logins(&self, question: &[u8]) -> Result<Bytes, LoginSharingError> {
+        self.services.logins().share(question, Instant::now())
+    }
+
+    /// Copies the logins that another node has cached after `cursor`, and advances it. `ask` takes a question to that
+    /// node's [`Broker::share_logins`]. Dropping the future loses no progress.
+    ///
+    /// # Errors
+    /// When there is no valid answer.
+    pub async fn learn_logins<F: Future<Output = Result<Bytes, AskError>>>(
+        &self,
+        cursor: &mut LoginCursor,
+        ask: impl FnMut(Vec<u8>) -> F,
+    ) -> Result<(), LoginSharingError> {
+        self.services.logins().learn(cursor, Instant::now(), ask).await
+    }
+
+    /// Removes expired logins from the cache, and renews those of connected clients. Call it every few seconds.
+    pub async fn maintain_logins(&self) {
+        self.services.logins().maintain(Instant::now()).await;
     }
 
     /// Returns how many logins there were over each protocol since the node has started.

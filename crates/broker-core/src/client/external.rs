@@ -52,9 +52,10 @@ impl Client {
     /// Has the chain of back ends check a login.
     pub(super) fn ask_chain(&self, credentials: Credentials) {
         let (services, from, certificate) = (Arc::clone(&self.services), self.peer.ip(), self.certificate_digest());
-        self.mail_later(
-            async move { News::Login(services.log_in_by_chain(credentials, from, certificate).await).into() },
-        );
+        let protocol = self.protocol.counted_as;
+        self.mail_later(async move {
+            News::Login(services.log_in_by_chain(credentials, from, certificate, protocol).await).into()
+        });
     }
 
     /// Has a new secret checked, if a back end has checked the first. Returns whether it has.

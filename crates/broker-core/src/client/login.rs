@@ -172,7 +172,7 @@ impl Client {
             login.stored.clone_from(&attempt.stored);
         }
         let asker = Asker::Connection(Arc::downgrade(&self.mailbox));
-        if let Some(verdict) = self.services.logins().check(attempt, asker, Instant::now()) {
+        if let Some(verdict) = self.services.logins().check(attempt, self.protocol.counted_as, asker, Instant::now()) {
             self.login_checked(verdict);
         }
     }

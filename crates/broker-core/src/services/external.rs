@@ -10,7 +10,7 @@ use origin::Authority;
 use telemetry::TaskKind;
 use types::ShortStr;
 
-use super::{LoginError, Services};
+use super::{LoginError, Services, attempts::LoginProtocol};
 
 /// The shortest time between two changes of metadata that notifications cause, however many come.
 const TELL_EACH: Duration = Duration::from_millis(500);
@@ -50,11 +50,12 @@ impl Services {
         credentials: Credentials,
         from: IpAddr,
         certificate: Option<[u8; 32]>,
+        protocol: LoginProtocol,
     ) -> Result<Admitted, LoginError> {
         let attempt = self.attempt(credentials.user.clone(), credentials.password.clone(), from);
         let mut internal = None;
         if let Some(stored) = &attempt.stored {
-            let verdict = self.logins().checked(attempt.clone()).await;
+            let verdict = self.logins().checked(attempt.clone(), protocol).await;
             match self.admit_checked(&attempt.user, Some(stored), from, verdict) {
                 Ok(user) => return Ok(Admitted::Internal(user)),
                 Err(error) => internal = Some(error),
@@ -66,7 +67,7 @@ impl Services {
         };
         if attempt.stored.is_none() {
             // So that the time of a refusal does not tell which internal users there are.
-            self.logins().checked(attempt).await;
+            self.logins().checked(attempt, protocol).await;
         }
         Err(match internal {
             Some(internal) => LoginError::Both(internal.into(), external.into()),

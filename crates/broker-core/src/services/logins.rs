@@ -1,21 +1,26 @@
-//! Checks passwords, for AMQP and for HTTP.
+//! Checks passwords, for all protocols and for HTTP.
 //!
-//! What takes long is done in a [pool] of its own, and the answer comes later. Once for all who ask the same at the same
-//! time; and not at all for credentials that were right a short while ago, so that thousands of clients that come back
-//! at once cost no hashing. [Guessing](guesses) is limited.
+//! Hashing is done in a [pool] of threads, once for all clients that send the same credentials at the same time. Right
+//! credentials are [cached](cache), and nodes [share](sharing) their caches, so returning clients cost no hashing.
+//!
+//! [Guessing](guesses) is limited, and a look into the cache counts as a guess. Beyond the limits, the cache is only
+//! consulted in the pool, where every miss costs a hash (ADR 0077).
 
+mod cache;
+mod envelope;
 mod guesses;
 mod pool;
 mod recent;
+pub(crate) mod sharing;
 
 use std::{
     collections::{HashMap, hash_map::Entry},
     net::IpAddr,
     sync::{Arc, Weak},
-    time::{Duration, Instant},
+    time::Instant,
 };
 
-use auth::{Algorithm, Fingerprint, FingerprintKey};
+use auth::{Algorithm, Fingerprint};
 use bytes::Bytes;
 use metadata::PasswordHash;
 use parking_lot::Mutex;
@@ -24,30 +29,33 @@ use types::ShortStr;
 
 pub(super) use self::guesses::PERIOD as GUESSING_PERIOD;
 use self::{
+    cache::{Cache, LIFETIME},
     guesses::{Admission, Guesses, Pair},
-    pool::Pool,
-    recent::Recent,
+    pool::{Cost, Lane, Pool},
 };
-use super::mailbox::{Mail, Mailbox};
+use super::{
+    attempts::LoginProtocol,
+    mailbox::{Mail, Mailbox},
+};
 use crate::passwords;
-
-/// For how long credentials that were right are remembered after the last client with them has gone.
-const REMEMBERED_FOR: Duration = Duration::from_secs(300);
-/// How many are remembered: as many as a node may have connections by default. Together they need 10 MiB.
-const REMEMBERED_MAX: usize = 65_536;
 
 /// The logins of a node.
 pub(crate) struct Logins {
-    key: FingerprintKey,
+    /// A random number by which other nodes notice that this one has restarted with a new cache.
+    cache_id: u64,
     state: Mutex<State>,
     pool: Arc<Pool>,
 }
 
 struct State {
-    right: Recent<Fingerprint, ()>,
+    cache: Cache,
+    /// When the cached logins of connected clients are next renewed.
+    next_renewal: Option<Instant>,
     /// How many clients are connected with which credentials.
     connected: HashMap<Fingerprint, usize>,
     guesses: Guesses,
+    /// The guesses from all addresses together.
+    guesses_by_user: Guesses<ShortStr>,
     /// Those of SCRAM.
     proofs: Guesses,
     /// Who waits for the check of which credentials.
@@ -74,12 +82,12 @@ pub(crate) enum Verdict {
     Right(Fingerprint),
     /// It is wrong, or there is none.
     Wrong,
-    /// It was not looked at, since too many wrong ones came for this user from this address.
+    /// It is not cached and was not checked, since too many wrong ones came for this user from this address.
     TooMany,
 }
 
 /// How a check begins.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Debug)]
 enum Begun {
     /// It is over.
     Decided(Verdict),
@@ -87,6 +95,15 @@ enum Begun {
     Joined,
     /// Nobody has asked this before: it has to be found out.
     Alone(Fingerprint),
+    /// A limit on guessing is reached. The login waits for its own turn in the pool, whether it is right or wrong.
+    Limited(Asker, OnMiss),
+}
+
+/// The treatment of a limited login that is not cached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum OnMiss {
+    Check,
+    Refuse,
 }
 
 /// Who is told.
@@ -124,32 +141,78 @@ impl Attempt {
         self.stored.as_ref().map(|hash| (passwords::algorithm(hash), &hash.salted[..]))
     }
 
+    fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::shared(self.user.as_bytes(), &self.password, self.stored())
+    }
+
+    fn pair(&self) -> Pair {
+        (self.from.to_canonical(), self.user.compact())
+    }
+
     fn is_right_at_once(&self) -> bool {
         let cheap = self.stored().filter(|(algorithm, _)| !algorithm.is_costly());
         cheap.is_some() && auth::check_password(cheap, &self.password)
     }
 }
 
+impl State {
+    fn is_cached(&self, who: Fingerprint, now: Instant) -> bool {
+        self.connected.contains_key(&who) || self.cache.contains(who, now)
+    }
+
+    fn forgive(&mut self, pair: &Pair, who: Fingerprint, now: Instant) {
+        let (_, user) = pair;
+        self.guesses.forgive(pair, who, now);
+        self.guesses_by_user.forgive(user, who, now);
+    }
+
+    /// Caches right credentials, which no longer count as a guess.
+    fn accept(&mut self, pair: &Pair, who: Fingerprint, now: Instant) -> Verdict {
+        self.cache.keep_until(who, now + LIFETIME);
+        self.forgive(pair, who, now);
+        Verdict::Right(who)
+    }
+}
+
 impl Default for Logins {
     fn default() -> Self {
-        let right = Recent::new(REMEMBERED_FOR, REMEMBERED_MAX);
-        let (guesses, proofs) = (Guesses::new(guesses::PASSWORDS_MAX), Guesses::new(guesses::PROOFS_MAX));
-        let state = State { right, connected: HashMap::new(), guesses, proofs, waiting: HashMap::new() };
-        Logins { key: FingerprintKey::random(), state: Mutex::new(state), pool: Arc::default() }
+        let state = State {
+            cache: Cache::new(cache::ENTRIES_MAX),
+            next_renewal: None,
+            connected: HashMap::new(),
+            guesses: Guesses::new(guesses::PASSWORDS_MAX),
+            guesses_by_user: Guesses::new(guesses::PASSWORDS_OF_USER_MAX),
+            proofs: Guesses::new(guesses::PROOFS_MAX),
+            waiting: HashMap::new(),
+        };
+        Logins { cache_id: rand::random(), state: Mutex::new(state), pool: Arc::default() }
     }
 }
 
 impl Logins {
     /// Checks a password. Returns the verdict when it needs no costly hashing; otherwise `None`, and the asker is told
     /// later.
-    pub(crate) fn check(self: &Arc<Self>, attempt: Attempt, asker: Asker, now: Instant) -> Option<Verdict> {
-        let who = match self.begin(&attempt, asker, now) {
+    pub(crate) fn check(
+        self: &Arc<Self>,
+        attempt: Attempt,
+        protocol: LoginProtocol,
+        asker: Asker,
+        now: Instant,
+    ) -> Option<Verdict> {
+        let logins = Arc::clone(self);
+        let address = attempt.from.to_canonical();
+        match self.begin(&attempt, asker, now) {
             Begun::Decided(verdict) => return Some(verdict),
-            Begun::Joined => return None,
-            Begun::Alone(who) => who,
-        };
-        let (logins, address) = (Arc::clone(self), attempt.from.to_canonical());
-        self.pool.run(address, Box::new(move || logins.find_out(who, &attempt)));
+            Begun::Joined => {}
+            Begun::Alone(who) => {
+                let job = move || logins.find_out(who, &attempt, Instant::now());
+                self.pool.run(Lane::Logins(address, protocol), Box::new(job));
+            }
+            Begun::Limited(asker, on_miss) => {
+                let job = move || logins.check_limited(&attempt, asker, on_miss, Instant::now());
+                self.pool.run(Lane::Limited(address), Box::new(job));
+            }
+        }
         None
     }
 
@@ -158,36 +221,36 @@ impl Logins {
         if attempt.password.is_empty() {
             return Begun::Decided(Verdict::Wrong);
         }
-        let who = self.key.of(attempt.user.as_bytes(), &attempt.password, attempt.stored());
+        let who = attempt.fingerprint();
         let is_right_at_once = attempt.is_right_at_once();
-        let pair = (attempt.from.to_canonical(), attempt.user.compact());
+        let pair = attempt.pair();
+        let (_, user) = &pair;
         let mut state = self.state.lock();
-        if state.connected.contains_key(&who) || state.right.get(&who, now).is_some() {
-            state.right.put(who, (), now);
-            return Begun::Decided(Verdict::Right(who));
+        // The limits come first, because each of the shortcuts below reveals a right password without a hash.
+        match state.guesses.admit(&pair, who, now) {
+            Admission::Check => {}
+            Admission::KnownWrong => return Begun::Decided(Verdict::Wrong),
+            Admission::Counted => return Begun::Limited(asker, OnMiss::Check),
+            Admission::TooMany => return Begun::Limited(asker, OnMiss::Refuse),
+        }
+        if state.guesses_by_user.admit(user, who, now) != Admission::Check {
+            return Begun::Limited(asker, OnMiss::Check);
+        }
+        if is_right_at_once || state.is_cached(who, now) {
+            return Begun::Decided(state.accept(&pair, who, now));
         }
         if let Some(waiting) = state.waiting.get_mut(&who) {
             waiting.push((pair, asker));
             return Begun::Joined;
         }
-        match state.guesses.admit(&pair, who, now) {
-            Admission::Check if is_right_at_once => {
-                state.guesses.forgive(&pair, who, now);
-                Begun::Decided(Verdict::Right(who))
-            }
-            Admission::Check => {
-                state.waiting.insert(who, vec![(pair, asker)]);
-                Begun::Alone(who)
-            }
-            Admission::KnownWrong => Begun::Decided(Verdict::Wrong),
-            Admission::TooMany => Begun::Decided(Verdict::TooMany),
-        }
+        state.waiting.insert(who, vec![(pair, asker)]);
+        Begun::Alone(who)
     }
 
     /// Checks a password, however long that takes.
-    pub(crate) async fn checked(self: &Arc<Self>, attempt: Attempt) -> Verdict {
+    pub(crate) async fn checked(self: &Arc<Self>, attempt: Attempt, protocol: LoginProtocol) -> Verdict {
         let (sender, verdict) = oneshot::channel();
-        match self.check(attempt, Asker::Task(sender), Instant::now()) {
+        match self.check(attempt, protocol, Asker::Task(sender), Instant::now()) {
             Some(verdict) => verdict,
             None => verdict.await.unwrap_or(Verdict::Wrong),
         }
@@ -200,8 +263,8 @@ impl Logins {
         now: Instant,
         check: impl FnOnce() -> Option<T>,
     ) -> Result<T, Verdict> {
-        let who = self.key.of(attempt.user.as_bytes(), &attempt.password, attempt.stored());
-        let pair = (attempt.from.to_canonical(), attempt.user.compact());
+        let who = attempt.fingerprint();
+        let pair = attempt.pair();
         let mut state = self.state.lock();
         if state.proofs.admit(&pair, who, now) != Admission::Check {
             return Err(Verdict::TooMany);
@@ -219,7 +282,7 @@ impl Logins {
     /// Notes that a client has gone that [came](Self::client_came) with these credentials, and may come back.
     pub(crate) fn client_left(&self, who: Fingerprint, now: Instant) {
         let mut state = self.state.lock();
-        state.right.put(who, (), now);
+        state.cache.keep_until(who, now + LIFETIME);
         if let Entry::Occupied(mut clients) = state.connected.entry(who) {
             *clients.get_mut() -= 1;
             if *clients.get() == 0 {
@@ -232,37 +295,60 @@ impl Logins {
     pub(crate) async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         let (sender, done) = oneshot::channel();
         let job = move || {
-            if !sender.is_closed() {
-                drop(sender.send(work()));
+            if sender.is_closed() {
+                return Cost::Nothing;
             }
+            drop(sender.send(work()));
+            Cost::Hash
         };
-        // Operators share a turn with the clients of the node's own machine.
-        self.pool.run(std::net::Ipv4Addr::LOCALHOST.into(), Box::new(job));
+        self.pool.run(Lane::NewPasswords, Box::new(job));
         done.await.ok()
     }
 
     /// Does the hashing and tells all who wait for it.
-    fn find_out(&self, who: Fingerprint, attempt: &Attempt) {
-        if !self.is_awaited(who, Instant::now()) {
-            return;
+    fn find_out(&self, who: Fingerprint, attempt: &Attempt, now: Instant) -> Cost {
+        if !self.is_awaited(who) {
+            return Cost::Nothing;
         }
-        let is_right = auth::check_login(attempt.stored(), &attempt.password);
+        // Another node may have verified the credentials meanwhile.
+        let is_cached = self.state.lock().is_cached(who, now);
+        let is_right = is_cached || auth::check_login(attempt.stored(), &attempt.password);
         let verdict = if is_right { Verdict::Right(who) } else { Verdict::Wrong };
-        for asker in self.conclude(who, is_right, Instant::now()) {
+        for asker in self.conclude(who, is_right, now) {
             asker.tell(verdict);
         }
+        if is_cached { Cost::Nothing } else { Cost::Hash }
     }
 
-    /// Returns whether anybody still wants to know. If not, nobody has guessed anything.
-    fn is_awaited(&self, who: Fingerprint, now: Instant) -> bool {
+    /// Decides a login that is beyond a limit. A miss in the cache occupies the thread for one hash, so the cache cannot
+    /// be searched faster than the stored hash.
+    fn check_limited(&self, attempt: &Attempt, asker: Asker, on_miss: OnMiss, now: Instant) -> Cost {
+        if asker.is_gone() {
+            return Cost::Nothing;
+        }
+        let who = attempt.fingerprint();
+        let is_cached = self.state.lock().is_cached(who, now);
+        let stored = attempt.stored().filter(|_| on_miss == OnMiss::Check);
+        let verdict = if is_cached || auth::check_login(stored, &attempt.password) {
+            self.state.lock().accept(&attempt.pair(), who, now)
+        } else if on_miss == OnMiss::Check {
+            self.state.lock().guesses.note_wrong(&attempt.pair(), who, now);
+            Verdict::Wrong
+        } else {
+            Verdict::TooMany
+        };
+        asker.tell(verdict);
+        if is_cached { Cost::Nothing } else { Cost::Hash }
+    }
+
+    /// Returns true if a client still waits for the check, and cancels it otherwise.
+    fn is_awaited(&self, who: Fingerprint) -> bool {
         let mut state = self.state.lock();
         let waiting = state.waiting.get(&who);
         if waiting.is_some_and(|waiting| waiting.iter().any(|(_, asker)| !asker.is_gone())) {
             return true;
         }
-        for (pair, _) in state.waiting.remove(&who).unwrap_or_default() {
-            state.guesses.forgive(&pair, who, now);
-        }
+        state.waiting.remove(&who);
         false
     }
 
@@ -270,12 +356,12 @@ impl Logins {
     fn conclude(&self, who: Fingerprint, is_right: bool, now: Instant) -> Vec<Asker> {
         let mut state = self.state.lock();
         if is_right {
-            state.right.put(who, (), now);
+            state.cache.keep_until(who, now + LIFETIME);
         }
         let waiting = state.waiting.remove(&who).unwrap_or_default();
         for (pair, _) in &waiting {
             if is_right {
-                state.guesses.forgive(pair, who, now);
+                state.forgive(pair, who, now);
             } else {
                 state.guesses.note_wrong(pair, who, now);
             }

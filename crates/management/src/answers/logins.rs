@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use broker_core::{Broker, LoginCounts, LoginProtocol};
+use bytes::Bytes;
 use serde_json::{Value, json};
 
 use crate::view::LoginsOf;
@@ -43,5 +44,13 @@ fn counted(protocol: LoginProtocol, LoginCounts { succeeded, failed }: LoginCoun
     json!({
         "protocol": protocol.as_str(), "auth_attempts": succeeded + failed, "auth_attempts_failed": failed,
         "auth_attempts_succeeded": succeeded,
+    })
+}
+
+/// Answers a question for this node's cached logins. An invalid one gets an empty answer, which is an error to its sender.
+pub(crate) fn share_cache(broker: &Broker, question: &[u8]) -> Bytes {
+    broker.share_logins(question).unwrap_or_else(|error| {
+        tracing::warn!(%error, "refused another node's request for cached logins");
+        Bytes::new()
     })
 }

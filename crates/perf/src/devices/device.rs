@@ -82,7 +82,12 @@ async fn connect(fleet: &Fleet, broker: &Broker, number: usize, resumes: bool) -
     let session = Session { client_id: name(number), is_persistent: !fleet.args.clean, resumes, prefetch: 0 };
     let options =
         ConnectOptions { protocol: Protocol::Mqtt, heartbeat_s: fleet.args.heartbeat, time_max: fleet.time_max() };
-    Client::connect_with(broker, &session.client_id, options, &session).await
+    let mut broker = broker.clone();
+    if fleet.args.user_per_device {
+        broker.uri.user = format!("{}-{number}", broker.uri.user);
+        broker.uri.password = format!("{}-{number}", broker.uri.password);
+    }
+    Client::connect_with(&broker, &session.client_id, options, &session).await
 }
 
 /// Takes deliveries until the connection is lost.

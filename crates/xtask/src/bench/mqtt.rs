@@ -2,7 +2,10 @@
 //!
 //! Memory is measured on new clusters, since allocators keep what an earlier load has freed.
 
+mod users;
+
 use std::{
+    collections::BTreeMap,
     fs,
     io::{BufRead, BufReader},
     path::Path,
@@ -22,6 +25,7 @@ use super::{
 };
 use crate::{
     cluster::{Cluster, ClusterSpec, NODES},
+    cpu_time,
     process::{self, KillOnDrop},
     rabbitmq::RabbitMq,
 };
@@ -36,6 +40,22 @@ const OVERTIME_S: u32 = 15;
 const STARTUP: Duration = Duration::from_secs(20);
 /// How long the connections are idle before the memory is read again.
 const SETTLING: Duration = Duration::from_secs(4);
+/// The rate of first logins that the timeout allows for, when each needs a hash.
+const HASHES_PER_SECOND_MIN: u32 = 5;
+
+/// The loads of many connections.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fleet {
+    Idle,
+    OneUser,
+    UserPerDevice,
+}
+
+const FLEETS: [(&str, Fleet); 3] = [
+    ("idle connections", Fleet::Idle),
+    ("devices with persistent sessions", Fleet::OneUser),
+    ("devices with their own users and passwords", Fleet::UserPerDevice),
+];
 
 static RATES: [Work; 2] = [
     work::run("QoS 1: 1 + 1, 1 KiB, window 1,000", "--protocol mqtt --prefetch 1000"),
@@ -72,21 +92,35 @@ pub(super) fn run(root: &Path, binary: &Path, args: &BenchArgs) -> Result<()> {
 impl Bench<'_> {
     fn measure(&self) -> Result<()> {
         let mut series: Vec<Series> = RATES.iter().filter(|work| self.args.wants(work.name)).map(Series::new).collect();
-        let mut fleets = vec![("idle connections", false), ("devices with persistent sessions", true)];
+        let mut fleets = FLEETS.to_vec();
         fleets.retain(|(name, _)| self.args.wants(name));
         ensure!(series.len() + fleets.len() > 0, "no MQTT load has such a name; use QoS, idle or devices");
         if !series.is_empty() {
             self.rates(&mut series)?;
         }
-        for (name, has_sessions) in fleets {
+        let mut cpu_seconds = BTreeMap::new();
+        for (name, fleet) in fleets {
             println!("\n{} {name}", self.args.devices);
-            self.devices(&self.quorate()?, has_sessions)?;
+            let quorate = self.quorate()?;
+            if fleet == Fleet::UserPerDevice {
+                users::create(self.cluster.spec(), self.args.devices.get())?;
+            }
+            if let Some(seconds) = self.devices(&quorate, fleet)? {
+                cpu_seconds.insert(fleet, seconds);
+            }
             self.cluster.down()?;
-            if let Some((broker, _nodes)) = self.rabbitmq()?
-                && let Err(error) = self.devices(&broker, has_sessions)
+            // RabbitMQ has no costly password hash to compare with.
+            if fleet != Fleet::UserPerDevice
+                && let Some((broker, _nodes)) = self.rabbitmq()?
+                && let Err(error) = self.devices(&broker, fleet)
             {
                 println!("  {}: {error:#}", broker.name);
             }
+        }
+        if let Some(one) = cpu_seconds.get(&Fleet::OneUser)
+            && let Some(own) = cpu_seconds.get(&Fleet::UserPerDevice)
+        {
+            println!("\nCPU time to resume, own users : one user = {own:.2} s : {one:.2} s = {:.2}", own / one);
         }
         Ok(())
     }
@@ -105,16 +139,25 @@ impl Bench<'_> {
         Ok(())
     }
 
-    /// Connects all devices to the first node, and reads the memory. If they have sessions, it then kills that node.
-    fn devices(&self, broker: &Broker, has_sessions: bool) -> Result<()> {
+    /// Connects all devices to the first node, and reads the memory. If they have sessions, it then kills that node,
+    /// and returns the CPU seconds that the other nodes used until all devices had resumed.
+    fn devices(&self, broker: &Broker, fleet: Fleet) -> Result<Option<f64>> {
         let BenchArgs { devices, device_timeout, seconds, .. } = *self.args;
+        let has_sessions = fleet != Fleet::Idle;
+        let mut device_timeout = device_timeout.get();
+        let mut logins = "--concurrency 256";
+        if fleet == Fleet::UserPerDevice {
+            device_timeout = device_timeout.saturating_add(devices.get() / HASHES_PER_SECOND_MIN);
+            // Many more would wait for their hashes until their handshakes time out.
+            logins = "--concurrency 16 --user-per-device";
+        }
         let (first, others) = broker.uris.split_once(',').context("the cluster has only one node")?;
         let (name, file) = (&broker.name, self.cluster.spec().folder.join("devices.json"));
         fs::remove_file(&file).ok();
         let (mode, margin_s) = if has_sessions { ("--keep", 10) } else { ("--clean", 2) };
         let hold = SETTLING.as_secs() + margin_s;
         let line = format!(
-            "devices --count {devices} --concurrency 256 --timeout {device_timeout} \
+            "devices --count {devices} {logins} --timeout {device_timeout} \
              --failover-uri {others} --hold {hold} {mode}"
         );
         let mut command = Generator { broker, cluster: &self.cluster, seconds }.command(&line, first);
@@ -128,10 +171,15 @@ impl Bench<'_> {
         await_step()?;
         let after = idle_memory_kib(broker, SETTLING)?;
         let mut outage = None;
+        let mut cpu_seconds = None;
         if has_sessions {
+            let cpu_before = survivors_cpu_seconds(broker)?;
             let killed = Instant::now();
             process::signal(broker.pids[0], "KILL")?;
             outage = Some(await_step()? - killed);
+            let used = survivors_cpu_seconds(broker)? - cpu_before;
+            println!("  {name}: CPU time of the other nodes since the kill: {used:.2} s");
+            cpu_seconds = Some(used);
         }
         lines.map_while(Result::ok).for_each(|line| println!("  {name}: {line}"));
         let status = perf.0.wait()?;
@@ -146,7 +194,7 @@ impl Bench<'_> {
         let (own, all) = (each[0], each.iter().sum::<f64>());
         println!("  {name}: resident memory per connection: {own:.1} KiB on its node, {all:.1} KiB on all nodes");
         ensure!(status.success(), "failed: not all {devices} devices completed each step within {device_timeout} s");
-        Ok(())
+        Ok(cpu_seconds)
     }
 
     fn quorate(&self) -> Result<Broker> {
@@ -167,6 +215,12 @@ impl Bench<'_> {
 
 fn uris(addresses: impl Iterator<Item = String>) -> String {
     addresses.map(|address| format!("mqtt://guest:guest@{address}")).collect::<Vec<String>>().join(",")
+}
+
+/// Returns the CPU time that all nodes but the first have used so far.
+fn survivors_cpu_seconds(broker: &Broker) -> Result<f64> {
+    let seconds = |pid: &u32| cpu_time::of_process(*pid).with_context(|| format!("process {pid} has ended"));
+    broker.pids[1..].iter().map(seconds).sum()
 }
 
 /// Lets the nodes settle, and returns the resident memory of each.

@@ -6,7 +6,6 @@
 
 use std::{
     ffi::OsString,
-    fs,
     process::{self, Command},
 };
 
@@ -16,12 +15,10 @@ use rustix::{
     process::{Pid, WaitOptions, wait},
 };
 
+use crate::cpu_time;
+
 /// The start of the line that reports the time.
 pub(super) const REPORT: &str = "CPU seconds: ";
-/// The unit of times in `/proc`, which is the same on all platforms that we run on.
-const TICKS_PER_SECOND: f64 = 100.0;
-/// The places of `cutime` and `cstime` in `/proc/PID/stat`, counted from the field after the program's name.
-const CHILDREN_TIMES: [usize; 2] = [13, 14];
 
 /// Runs a program, prints its CPU seconds where the system reports them, and exits with its status.
 pub(super) fn measure(program: &OsString, arguments: &[OsString]) -> Result<()> {
@@ -37,21 +34,11 @@ pub(super) fn measure(program: &OsString, arguments: &[OsString]) -> Result<()> 
     };
     // These had ended, and the program had not waited for them.
     while let Ok(Some(_)) = wait(WaitOptions::NOHANG) {}
-    if let Some(seconds) = seconds_of_children() {
+    if let Some(seconds) = cpu_time::of_children() {
         println!("\n{REPORT}{seconds:.1}");
     }
     match status.exit_status() {
         Some(code) => process::exit(code),
         None => anyhow::bail!("{program:?} was killed by signal {}", status.terminating_signal().unwrap_or_default()),
     }
-}
-
-fn seconds_of_children() -> Option<f64> {
-    let stat = fs::read_to_string("/proc/self/stat").ok()?;
-    let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
-    let mut ticks = 0.0;
-    for place in CHILDREN_TIMES {
-        ticks += fields.get(place)?.parse::<f64>().ok()?;
-    }
-    Some(ticks / TICKS_PER_SECOND)
 }

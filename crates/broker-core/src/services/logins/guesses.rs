@@ -3,9 +3,10 @@
 //!
 //! Only that address is limited, and only for that user. A wrong password that comes again and again is one guess: a
 //! service whose settings are wrong tries the same one for ever, and must not keep others behind the same address out,
-//! which have the right one. What a [login is known by](super::Logins) is accepted whatever was guessed.
+//! which have the right one.
 
 use std::{
+    hash::Hash,
     net::IpAddr,
     time::{Duration, Instant},
 };
@@ -18,85 +19,100 @@ use super::recent::Recent;
 /// How many different wrong passwords are checked within [`PERIOD`]: more than somebody mistypes, or than differ in the
 /// settings of one service. That makes 21,600 a day.
 pub(super) const PASSWORDS_MAX: usize = 5;
+/// How many different wrong passwords for one user, from all addresses, are compared with the cache at once within
+/// [`PERIOD`]. Without this limit, a guesser with many addresses would never have to wait for a hash.
+pub(super) const PASSWORDS_OF_USER_MAX: usize = 4 * PASSWORDS_MAX;
 /// How many wrong proofs of SCRAM are checked within [`PERIOD`]. Each is another one, also when it is made with the same
 /// wrong password, so that there have to be more: enough for ten services that try every five seconds.
 pub(super) const PROOFS_MAX: usize = 40;
 /// For how long a guess counts. This is also the longest time for which a right password that is not known yet can be
 /// refused after others have stopped guessing, so it is short.
 pub(crate) const PERIOD: Duration = Duration::from_secs(20);
-/// Addresses and users that are remembered; the oldest are forgotten. To make a node forget them, somebody has to have
-/// as many others checked, which takes much longer than [`PERIOD`].
+/// Addresses and users that are remembered; the oldest are forgotten. Making a node forget one takes as many other
+/// logins, which cost more than the hashes of the guesses that this gains.
 const PAIRS_MAX: usize = 16_384;
 
 /// An address from which somebody logs in, and the user's name.
 pub(super) type Pair = (IpAddr, ShortStr);
 
-/// What becomes of a password that is not known to be right.
+/// The decision about a password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Admission {
     /// It is checked.
     Check,
     /// It was checked just now, and is wrong.
     KnownWrong,
-    /// It is refused without a check.
+    /// The limit is reached, but this password is among those that count, and has no verdict yet.
+    Counted,
+    /// The limit is reached.
     TooMany,
 }
 
-/// What was tried.
+/// The recent guesses for each key.
 #[derive(Debug)]
-pub(super) struct Guesses {
-    tried: Recent<Pair, Vec<(Fingerprint, Instant)>>,
+pub(super) struct Guesses<K = Pair> {
+    tried: Recent<K, Vec<Guess>>,
     max: usize,
 }
 
-impl Guesses {
+#[derive(Debug)]
+struct Guess {
+    who: Fingerprint,
+    at: Instant,
+    is_wrong: bool,
+}
+
+impl<K: Clone + Ord + Hash> Guesses<K> {
     /// Allows so many different guesses.
     pub(super) fn new(max: usize) -> Self {
         Guesses { tried: Recent::new(PERIOD, PAIRS_MAX), max }
     }
 
-    /// Decides what becomes of a password. One that is checked counts as wrong until it is [found right](Self::forgive),
-    /// so that many at once are no more than one after the other.
-    pub(super) fn admit(&mut self, pair: &Pair, guess: Fingerprint, now: Instant) -> Admission {
-        let mut tried = self.tried(pair, now);
-        let admission = match () {
-            () if tried.iter().any(|(known, _)| *known == guess) => Admission::KnownWrong,
-            () if tried.len() >= self.max => Admission::TooMany,
-            () => {
-                tried.push((guess, now));
+    /// Decides what becomes of a password. It counts until it is [found right](Self::forgive), even if its client does
+    /// not wait: the lack of an immediate answer has already shown that it is not the cached one.
+    pub(super) fn admit(&mut self, key: &K, who: Fingerprint, now: Instant) -> Admission {
+        let mut tried = self.tried(key, now);
+        let is_full = tried.len() >= self.max;
+        let admission = match tried.iter().find(|guess| guess.who == who) {
+            Some(guess) if guess.is_wrong => Admission::KnownWrong,
+            Some(_) if is_full => Admission::Counted,
+            Some(_) => Admission::Check,
+            None if is_full => Admission::TooMany,
+            None => {
+                tried.push(Guess { who, at: now, is_wrong: false });
                 Admission::Check
             }
         };
-        self.keep(pair, tried, now);
+        self.keep(key, tried, now);
         admission
     }
 
-    /// Notes a wrong password that was checked for somebody else at the same time.
-    pub(super) fn note_wrong(&mut self, pair: &Pair, guess: Fingerprint, now: Instant) {
-        let mut tried = self.tried(pair, now);
-        if tried.len() < self.max && !tried.iter().any(|(known, _)| *known == guess) {
-            tried.push((guess, now));
+    /// Notes that an admitted password is wrong.
+    pub(super) fn note_wrong(&mut self, key: &K, who: Fingerprint, now: Instant) {
+        let mut tried = self.tried(key, now);
+        if let Some(guess) = tried.iter_mut().find(|guess| guess.who == who) {
+            guess.is_wrong = true;
         }
-        self.keep(pair, tried, now);
+        self.keep(key, tried, now);
     }
 
-    /// Notes that a password is right after all, or that nobody has waited for the answer.
-    pub(super) fn forgive(&mut self, pair: &Pair, guess: Fingerprint, now: Instant) {
-        let mut tried = self.tried(pair, now);
-        tried.retain(|(known, _)| *known != guess);
-        self.keep(pair, tried, now);
+    /// Notes that a password is right.
+    pub(super) fn forgive(&mut self, key: &K, who: Fingerprint, now: Instant) {
+        let mut tried = self.tried(key, now);
+        tried.retain(|guess| guess.who != who);
+        self.keep(key, tried, now);
     }
 
     /// Takes out what still counts.
-    fn tried(&mut self, pair: &Pair, now: Instant) -> Vec<(Fingerprint, Instant)> {
-        let mut tried = self.tried.take(pair, now).unwrap_or_default();
-        tried.retain(|(_, at)| now.saturating_duration_since(*at) < PERIOD);
+    fn tried(&mut self, key: &K, now: Instant) -> Vec<Guess> {
+        let mut tried = self.tried.take(key, now).unwrap_or_default();
+        tried.retain(|guess| now.saturating_duration_since(guess.at) < PERIOD);
         tried
     }
 
-    fn keep(&mut self, pair: &Pair, tried: Vec<(Fingerprint, Instant)>, now: Instant) {
+    fn keep(&mut self, key: &K, tried: Vec<Guess>, now: Instant) {
         if !tried.is_empty() {
-            self.tried.put(pair.clone(), tried, now);
+            self.tried.put(key.clone(), tried, now);
         }
     }
 }
@@ -140,6 +156,7 @@ mod tests {
         let (wrong, right) = (passwords.next().unwrap(), passwords.next().unwrap());
         let here = pair(1, "app");
         assert_eq!(guesses.admit(&here, wrong, start), Admission::Check);
+        guesses.note_wrong(&here, wrong, start);
         for number in 1..1000 {
             let now = start + number * SECOND / 100;
             assert_eq!(guesses.admit(&here, wrong, now), Admission::KnownWrong);

@@ -1,6 +1,6 @@
 //! The threads on which passwords are hashed. Each hashing takes tens of milliseconds and 19 MiB, so there are few of
-//! them, and none serves clients. Those who wait have their turns by address: one that sends thousands of logins does
-//! not keep the others waiting.
+//! them, and none serves clients. Waiting jobs take turns by [`Lane`], so that thousands of logins in one lane do not
+//! keep the others waiting.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -11,11 +11,35 @@ use std::{
 
 use parking_lot::Mutex;
 
+use crate::services::attempts::LoginProtocol;
+
 /// Most threads, on machines with many processors. Together they need 150 MiB.
 const THREADS_MAX: usize = 8;
+/// One in so many turns of a lane goes to its newest job, so that a client need not wait for a whole burst before it.
+const NEWEST_EVERY: u64 = 4;
 
 /// Something to be done where it keeps nobody waiting.
-pub(super) type Job = Box<dyn FnOnce() + Send>;
+pub(super) type Job = Box<dyn FnOnce() -> Cost + Send>;
+
+/// The work that a job turned out to need.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cost {
+    /// It hashed a password, which ends its lane's turn.
+    Hash,
+    /// Its client had left, or its login was cached.
+    Nothing,
+}
+
+/// Jobs that share a turn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Lane {
+    /// Logins from one address. Behind a load balancer, only the protocol separates devices from services.
+    Logins(IpAddr, LoginProtocol),
+    /// Logins from one address that are beyond a limit on guessing.
+    Limited(IpAddr),
+    /// Passwords that are being set.
+    NewPasswords,
+}
 
 /// Jobs, and how many threads are at work on them.
 #[derive(Default)]
@@ -29,10 +53,16 @@ struct State {
     threads: usize,
 }
 
-/// Things that wait, each address in its turn.
+/// Items that wait, each lane in its turn.
 struct Queue<T> {
-    by_address: HashMap<IpAddr, VecDeque<T>>,
-    turns: VecDeque<IpAddr>,
+    lanes: HashMap<Lane, Backlog<T>>,
+    /// Each key of `lanes`, once.
+    turns: VecDeque<Lane>,
+}
+
+struct Backlog<T> {
+    items: VecDeque<T>,
+    turns_taken: u64,
 }
 
 /// One thread at work.
@@ -43,13 +73,13 @@ struct Thread {
 }
 
 impl Pool {
-    /// Has the job done for somebody at that address. The caller bounds how many wait.
+    /// Queues a job. The caller bounds how many wait.
     ///
     /// # Panics
     /// Outside a tokio runtime, whose pool of threads it borrows from.
-    pub(super) fn run(self: &Arc<Self>, address: IpAddr, job: Job) {
+    pub(super) fn run(self: &Arc<Self>, lane: Lane, job: Job) {
         let mut state = self.state.lock();
-        state.queue.push(address, job);
+        state.queue.push(lane, job);
         if state.threads >= threads_max() {
             return;
         }
@@ -63,14 +93,16 @@ impl Pool {
 
 impl Thread {
     fn work(mut self) {
-        while let Some(job) = self.next() {
-            job();
+        let mut unused_turn = None;
+        while let Some((lane, job)) = self.next(unused_turn) {
+            let cost = job();
+            unused_turn = (cost == Cost::Nothing).then_some(lane);
         }
     }
 
-    fn next(&mut self) -> Option<Job> {
+    fn next(&mut self, unused_turn: Option<Lane>) -> Option<(Lane, Job)> {
         let mut state = self.pool.state.lock();
-        let job = state.queue.pop();
+        let job = state.queue.pop(unused_turn);
         if job.is_none() {
             // Under the same lock: whoever brings a job now starts another thread.
             state.threads -= 1;
@@ -97,29 +129,41 @@ fn threads_max() -> usize {
 
 impl<T> Default for Queue<T> {
     fn default() -> Self {
-        Queue { by_address: HashMap::new(), turns: VecDeque::new() }
+        Queue { lanes: HashMap::new(), turns: VecDeque::new() }
     }
 }
 
 impl<T> Queue<T> {
-    fn push(&mut self, address: IpAddr, item: T) {
-        let items = self.by_address.entry(address).or_default();
-        if items.is_empty() {
-            self.turns.push_back(address);
-        }
-        items.push_back(item);
+    fn push(&mut self, lane: Lane, item: T) {
+        let backlog = self.lanes.entry(lane).or_insert_with(|| {
+            self.turns.push_back(lane);
+            Backlog { items: VecDeque::new(), turns_taken: 0 }
+        });
+        backlog.items.push_back(item);
     }
 
-    fn pop(&mut self) -> Option<T> {
-        let address = self.turns.pop_front()?;
-        let items = self.by_address.get_mut(&address)?;
-        let item = items.pop_front();
-        if items.is_empty() {
-            self.by_address.remove(&address);
-        } else {
-            self.turns.push_back(address);
+    /// Takes the next item of the lane that has not used its turn, or else of the next lane.
+    fn pop(&mut self, unused_turn: Option<Lane>) -> Option<(Lane, T)> {
+        if let Some(lane) = unused_turn
+            && let Some(item) = self.lanes.get_mut(&lane).and_then(|backlog| backlog.items.pop_front())
+        {
+            return Some((lane, item));
         }
-        item
+        loop {
+            let lane = self.turns.pop_front()?;
+            if let Some(item) = self.lanes.get_mut(&lane).and_then(Backlog::take_turn) {
+                self.turns.push_back(lane);
+                return Some((lane, item));
+            }
+            self.lanes.remove(&lane);
+        }
+    }
+}
+
+impl<T> Backlog<T> {
+    fn take_turn(&mut self) -> Option<T> {
+        self.turns_taken += 1;
+        if self.turns_taken.is_multiple_of(NEWEST_EVERY) { self.items.pop_back() } else { self.items.pop_front() }
     }
 }
 
@@ -127,17 +171,40 @@ impl<T> Queue<T> {
 mod tests {
     use super::*;
 
+    fn lane(host: u8, protocol: LoginProtocol) -> Lane {
+        Lane::Logins(IpAddr::from([10, 0, 0, host]), protocol)
+    }
+
     #[test]
-    fn one_address_does_not_keep_the_others_waiting() {
-        let [flood, other] = [1, 2].map(|host| IpAddr::from([10, 0, 0, host]));
+    fn a_burst_keeps_neither_other_addresses_nor_other_protocols_nor_a_latecomer_waiting() {
         let mut queue = Queue::default();
         for number in 0..1000 {
-            queue.push(flood, number);
+            queue.push(lane(1, LoginProtocol::Mqtt), number);
         }
-        queue.push(other, 5000);
-        queue.push(other, 5001);
-        assert_eq!(std::iter::from_fn(|| queue.pop()).take(5).collect::<Vec<_>>(), [0, 5000, 1, 5001, 2]);
-        assert_eq!(std::iter::from_fn(|| queue.pop()).count(), 997);
-        assert!(queue.by_address.is_empty() && queue.turns.is_empty());
+        queue.push(lane(2, LoginProtocol::Mqtt), 5000);
+        queue.push(lane(1, LoginProtocol::Amqp), 6000);
+        queue.push(lane(1, LoginProtocol::Mqtt), 7000);
+        let order: Vec<_> = std::iter::from_fn(|| queue.pop(None)).map(|(_, item)| item).collect();
+        assert_eq!(order[..7], [0, 5000, 6000, 1, 2, 7000, 3]);
+        assert_eq!(order.len(), 1003);
+        assert!(queue.lanes.is_empty() && queue.turns.is_empty());
+    }
+
+    #[test]
+    fn a_job_that_hashes_nothing_does_not_end_the_turn() {
+        let pool = Arc::new(Pool::default());
+        let order = Arc::new(Mutex::new(Vec::new()));
+        for (host, cost) in [(1, Cost::Nothing), (1, Cost::Hash), (1, Cost::Nothing), (2, Cost::Hash), (2, Cost::Hash)]
+        {
+            let order = Arc::clone(&order);
+            let job = move || {
+                order.lock().push(host);
+                cost
+            };
+            pool.state.lock().queue.push(lane(host, LoginProtocol::Mqtt), Box::new(job));
+        }
+        pool.state.lock().threads = 1;
+        Thread { pool, is_counted: true }.work();
+        assert_eq!(*order.lock(), [1, 1, 2, 1, 2]);
     }
 }

@@ -22,7 +22,8 @@ impl<K: Clone + Ord + Hash, V> Recent<K, V> {
     }
 
     /// Returns what is kept under the key.
-    pub(super) fn get(&self, key: &K, now: Instant) -> Option<&V> {
+    #[cfg(test)]
+    fn get(&self, key: &K, now: Instant) -> Option<&V> {
         let (at, value) = self.items.get(key)?;
         (now.saturating_duration_since(*at) < self.keep).then_some(value)
     }

@@ -4,11 +4,11 @@ use super::*;
 
 const FROM: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 1));
 
-fn hash(algorithm: Algorithm, password: &str) -> PasswordHash {
+pub(super) fn hash(algorithm: Algorithm, password: &str) -> PasswordHash {
     passwords::to_metadata(algorithm, auth::hash_password(algorithm, password.as_bytes()))
 }
 
-fn attempt(password: &'static str, stored: Option<&PasswordHash>) -> Attempt {
+pub(super) fn attempt(password: &'static str, stored: Option<&PasswordHash>) -> Attempt {
     let (user, password) = (ShortStr::from_static("app"), Bytes::from_static(password.as_bytes()));
     Attempt { from: FROM, user, password, stored: stored.cloned() }
 }
@@ -17,6 +17,24 @@ fn attempt(password: &'static str, stored: Option<&PasswordHash>) -> Attempt {
 fn asker() -> (Asker, oneshot::Receiver<Verdict>) {
     let (sender, receiver) = oneshot::channel();
     (Asker::Task(sender), receiver)
+}
+
+/// Begins a login whose client does not wait, and returns the verdict if it is immediate.
+pub(super) fn at_once(logins: &Logins, attempt: &Attempt, now: Instant) -> Option<Verdict> {
+    match logins.begin(attempt, asker().0, now) {
+        Begun::Decided(verdict) => return Some(verdict),
+        Begun::Alone(who) => assert_eq!(logins.find_out(who, attempt, now), Cost::Nothing),
+        Begun::Joined | Begun::Limited(..) => {}
+    }
+    None
+}
+
+/// Runs a login that must be beyond a limit.
+fn limited(logins: &Logins, attempt: &Attempt, now: Instant) -> (Verdict, Cost) {
+    let (asker, mut heard) = asker();
+    let Begun::Limited(asker, on_miss) = logins.begin(attempt, asker, now) else { panic!("it is not limited") };
+    let cost = logins.check_limited(attempt, asker, on_miss, now);
+    (heard.try_recv().unwrap(), cost)
 }
 
 #[test]
@@ -28,21 +46,21 @@ fn those_who_come_at_the_same_moment_wait_for_one_hashing_and_those_who_come_bac
     let Begun::Alone(who) = logins.begin(&attempt, first, now) else { panic!("nobody has come before") };
     let (others, mut heard): (Vec<_>, Vec<_>) = (0..1000).map(|_| asker()).unzip();
     for other in others {
-        assert_eq!(logins.begin(&attempt, other, now), Begun::Joined);
+        assert!(matches!(logins.begin(&attempt, other, now), Begun::Joined));
     }
     heard.push(first_heard);
-    logins.find_out(who, &attempt);
+    logins.find_out(who, &attempt, now);
     assert!(heard.iter_mut().all(|heard| heard.try_recv() == Ok(Verdict::Right(who))));
-    assert_eq!(logins.begin(&attempt, asker().0, now), Begun::Decided(Verdict::Right(who)));
+    assert_eq!(at_once(&logins, &attempt, now), Some(Verdict::Right(who)));
     logins.client_came(who);
     logins.client_came(who);
     logins.client_left(who, now);
-    let later = now + 5 * REMEMBERED_FOR;
-    assert_eq!(logins.begin(&attempt, asker().0, later), Begun::Decided(Verdict::Right(who)), "one is connected");
-    logins.client_left(who, now + 10 * REMEMBERED_FOR);
-    let back = now + 10 * REMEMBERED_FOR + REMEMBERED_FOR / 2;
-    assert_eq!(logins.begin(&attempt, asker().0, back), Begun::Decided(Verdict::Right(who)));
-    assert!(matches!(logins.begin(&attempt, asker().0, back + REMEMBERED_FOR), Begun::Alone(_)));
+    let later = now + 5 * LIFETIME;
+    assert_eq!(at_once(&logins, &attempt, later), Some(Verdict::Right(who)), "one is connected");
+    logins.client_left(who, now + 10 * LIFETIME);
+    let back = now + 10 * LIFETIME + LIFETIME / 2;
+    assert_eq!(at_once(&logins, &attempt, back), Some(Verdict::Right(who)));
+    assert!(matches!(logins.begin(&attempt, asker().0, back + LIFETIME), Begun::Alone(_)));
 }
 
 #[test]
@@ -51,7 +69,7 @@ fn a_changed_password_counts_at_once() {
     let before = attempt("s3cret", Some(&hash(Algorithm::Argon2id, "s3cret")));
     let Begun::Alone(who) = logins.begin(&before, asker().0, now) else { panic!("nobody has come before") };
     logins.conclude(who, true, now);
-    assert_eq!(logins.begin(&before, asker().0, now), Begun::Decided(Verdict::Right(who)));
+    assert_eq!(at_once(&logins, &before, now), Some(Verdict::Right(who)));
     let after = attempt("s3cret", Some(&hash(Algorithm::Argon2id, "another")));
     assert!(matches!(logins.begin(&after, asker().0, now), Begun::Alone(_)));
 }
@@ -66,7 +84,7 @@ fn a_cheap_hash_is_compared_at_once_and_a_wrong_password_takes_as_long_as_any() 
         assert!(matches!(logins.begin(&attempt("wrong", Some(&stored)), asker().0, now), Begun::Alone(_)));
     }
     assert!(matches!(logins.begin(&attempt("s3cret", None), asker().0, now), Begun::Alone(_)), "there is no such user");
-    assert_eq!(logins.begin(&attempt("", None), asker().0, now), Begun::Decided(Verdict::Wrong));
+    assert_eq!(at_once(&logins, &attempt("", None), now), Some(Verdict::Wrong));
 }
 
 #[test]
@@ -77,15 +95,55 @@ fn a_service_with_a_wrong_password_does_not_keep_others_behind_its_address_out()
     let Begun::Alone(who) = logins.begin(&wrong, asker().0, now) else { panic!("nobody has come before") };
     logins.conclude(who, false, now);
     for _ in 0..1000 {
-        assert_eq!(logins.begin(&wrong, asker().0, now), Begun::Decided(Verdict::Wrong));
+        assert_eq!(at_once(&logins, &wrong, now), Some(Verdict::Wrong));
     }
     let Begun::Alone(who) = logins.begin(&right, asker().0, now) else { panic!("it is another password") };
     logins.conclude(who, true, now);
-    // Now somebody guesses. Who is known gets in all the same.
-    let guesses =
-        ["1", "2", "3", "4", "5", "6"].map(|guess| logins.begin(&attempt(guess, Some(&stored)), asker().0, now));
-    assert_eq!(guesses.last(), Some(&Begun::Decided(Verdict::TooMany)));
-    assert_eq!(logins.begin(&right, asker().0, now), Begun::Decided(Verdict::Right(who)));
+    assert_eq!(at_once(&logins, &right, now), Some(Verdict::Right(who)));
+}
+
+#[test]
+fn beyond_the_limit_each_guess_costs_a_hash_and_a_cached_login_only_waits_its_turn() {
+    let now = Instant::now();
+    let logins = Logins::default();
+    let stored = hash(Algorithm::Argon2id, "s3cret");
+    let right = attempt("s3cret", Some(&stored));
+    let accepted = Verdict::Right(right.fingerprint());
+    logins.conclude(right.fingerprint(), true, now);
+    for guess in ["1", "2", "3", "4", "5"] {
+        assert_eq!(at_once(&logins, &attempt(guess, Some(&stored)), now), None);
+    }
+    assert_eq!(limited(&logins, &right, now), (accepted, Cost::Nothing));
+    assert_eq!(limited(&logins, &attempt("6", Some(&stored)), now), (Verdict::TooMany, Cost::Hash));
+    assert_eq!(at_once(&logins, &Attempt { from: [10, 0, 0, 2].into(), ..right.clone() }, now), Some(accepted));
+    assert_eq!(at_once(&logins, &right, now + GUESSING_PERIOD), Some(accepted));
+}
+
+#[test]
+fn guesses_from_many_addresses_end_immediate_answers_but_lock_nobody_out() {
+    let now = Instant::now();
+    let logins = Logins::default();
+    let right = attempt("s3cret", Some(&hash(Algorithm::Argon2id, "s3cret")));
+    let accepted = Verdict::Right(right.fingerprint());
+    for host in (0..=u8::MAX).take(guesses::PASSWORDS_OF_USER_MAX) {
+        let guess = Attempt { from: [10, 0, 1, host].into(), password: vec![host].into(), ..right.clone() };
+        assert_eq!(at_once(&logins, &guess, now), None);
+    }
+    assert_eq!(limited(&logins, &right, now), (accepted, Cost::Hash));
+    assert_eq!(limited(&logins, &right, now), (accepted, Cost::Nothing));
+    assert_eq!(limited(&logins, &attempt("wrong", right.stored.as_ref()), now), (Verdict::Wrong, Cost::Hash));
+}
+
+#[test]
+fn a_client_that_gave_up_on_the_last_allowed_guess_is_checked_when_it_returns() {
+    let now = Instant::now();
+    let logins = Logins::default();
+    let stored = hash(Algorithm::Argon2id, "s3cret");
+    for password in ["1", "2", "3", "4", "s3cret"] {
+        assert_eq!(at_once(&logins, &attempt(password, Some(&stored)), now), None);
+    }
+    let right = attempt("s3cret", Some(&stored));
+    assert_eq!(limited(&logins, &right, now), (Verdict::Right(right.fingerprint()), Cost::Hash));
 }
 
 #[test]
@@ -96,6 +154,6 @@ fn nothing_is_hashed_for_those_who_have_gone() {
     let (gone, heard) = asker();
     let Begun::Alone(who) = logins.begin(&attempt, gone, now) else { panic!("nobody has come before") };
     drop(heard);
-    logins.find_out(who, &attempt);
-    assert_eq!(logins.begin(&attempt, asker().0, now), Begun::Alone(who), "it was neither found right nor wrong");
+    logins.find_out(who, &attempt, now);
+    assert!(matches!(logins.begin(&attempt, asker().0, now), Begun::Alone(_)), "it was neither found right nor wrong");
 }
