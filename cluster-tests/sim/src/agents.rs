@@ -22,6 +22,7 @@ use replication::Metadata;
 
 use crate::{
     client::{Client, Gone},
+    mqtt,
     plan::Plan,
     world::{World, name},
 };
@@ -61,6 +62,10 @@ pub(crate) fn start(world: &Arc<World>, plan: &Arc<Plan>, at: usize, broker: &Ar
     }
     if plan.has_bank {
         return bank::start(agent);
+    }
+    if plan.has_mqtt {
+        tokio::task::spawn_local(mqtt::listener::run(Arc::clone(world), at, Arc::clone(broker)));
+        return;
     }
     if plan.has_backups {
         return backups::start(agent);

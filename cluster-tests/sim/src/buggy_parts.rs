@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use broker_core::Broker;
 use bytes::Bytes;
-use queue::{Command, Reply};
+use queue::{Command, KeyedCommand, Reply};
 use replication::{
     AlarmKind, Answer, ChunkReplies, DeadLetterBatch, Groups, Pace, Replication, SessionDelivery, Sessions,
 };
@@ -34,9 +34,11 @@ pub(crate) fn sessions(bug: Option<InjectedBug>, broker: &Arc<Broker>) -> Arc<dy
 /// Returns the receiver for what the node's sessions send to groups, with the bug if it is one of that.
 pub(crate) fn groups(bug: Option<InjectedBug>, replication: &Replication, broker: &Arc<Broker>) -> Arc<dyn Groups> {
     match bug {
-        Some(bug @ (InjectedBug::ConfirmBeforeCommit | InjectedBug::FanoutTargetDropped)) => {
-            Arc::new(BuggyGroups { bug, replication: replication.clone(), broker: Arc::downgrade(broker) })
-        }
+        Some(
+            bug @ (InjectedBug::ConfirmBeforeCommit
+            | InjectedBug::FanoutTargetDropped
+            | InjectedBug::PacketIdsNotStored),
+        ) => Arc::new(BuggyGroups { bug, replication: replication.clone(), broker: Arc::downgrade(broker) }),
         _ => Arc::new(replication.clone()),
     }
 }
@@ -147,7 +149,7 @@ impl Sessions for BuggySessions {
     }
 }
 
-/// Answers publishes before anything was done with them, or leaves out one of their queues.
+/// Answers publishes before anything was done with them, or leaves out a part of a command.
 struct BuggyGroups {
     bug: InjectedBug,
     replication: Replication,
@@ -158,6 +160,10 @@ impl Groups for BuggyGroups {
     fn submit(&self, group: GroupId, session: SessionId, token: u64, mut commands: Vec<Command>, blob: Blob) {
         if self.bug == InjectedBug::FanoutTargetDropped {
             commands.iter_mut().for_each(drop_last_target);
+            return self.replication.submit(group, session, token, commands, blob);
+        }
+        if self.bug == InjectedBug::PacketIdsNotStored {
+            commands.iter_mut().for_each(drop_notes);
             return self.replication.submit(group, session, token, commands, blob);
         }
         let are_publishes = commands.iter().all(|command| matches!(command, Command::Enqueue(_)));
@@ -176,12 +182,25 @@ impl Groups for BuggyGroups {
         self.replication.shards()
     }
 
+    fn member_ids(&self) -> Vec<NodeId> {
+        self.replication.member_ids()
+    }
+
     fn is_node_up(&self, node: NodeId) -> bool {
         self.replication.is_node_up(node)
     }
 
     fn pace(&self, group: GroupId, consumer: ConsumerKey, queue: QueueId, pace: Pace) {
         self.replication.pace(group, consumer, queue, pace);
+    }
+}
+
+/// Removes the changes to an MQTT session's state from a command.
+fn drop_notes(command: &mut Command) {
+    if let Command::Keyed { command, .. } = command
+        && let KeyedCommand::Update { notes, .. } = &mut **command
+    {
+        notes.clear();
     }
 }
 

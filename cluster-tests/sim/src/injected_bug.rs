@@ -36,6 +36,10 @@ pub(crate) enum InjectedBug {
     MissingIsConsumed,
     /// A leader rolls back a prepared transaction whose node is gone, without asking for the decision.
     AbortWithoutAsking,
+    /// The packet ids of unfinished exchanges at QoS 2 are not stored.
+    PacketIdsNotStored,
+    /// A connection that is taken over does not get the bytes that wait in its socket.
+    SocketNotDrained,
 }
 
 impl InjectedBug {

@@ -23,6 +23,7 @@ mod injected_bug;
 mod invariants;
 mod links;
 mod moves;
+mod mqtt;
 mod net;
 mod network;
 mod node;
@@ -120,6 +121,7 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
         forwarded,
         disaster,
         bank,
+        mqtt,
     } = outcome;
     if let (attempts @ 1.., moved) = moves {
         println!("seed {seed}: {moved} moves in {attempts} attempts");
@@ -135,6 +137,9 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
     }
     if let Some(bank) = bank {
         println!("seed {seed}: bank: {bank}");
+    }
+    if let Some(mqtt) = mqtt {
+        println!("seed {seed}: MQTT: {mqtt}");
     }
     if backups > 0 {
         println!("seed {seed}: {backups} backups restored");

@@ -7,6 +7,7 @@ mod disaster;
 mod disks;
 mod fanout;
 mod links;
+mod mqtt;
 mod streams;
 
 use std::time::Duration;
@@ -33,6 +34,7 @@ const BACKUP_SEEDS: std::ops::Range<u64> = 1_000_000..2_000_000;
 const MOVE_SEEDS: std::ops::Range<u64> = 2_000_000..3_000_000;
 const DISASTER_SEEDS: std::ops::Range<u64> = 3_000_000..4_000_000;
 const BANK_SEEDS: std::ops::Range<u64> = 4_000_000..5_000_000;
+const MQTT_SEEDS: std::ops::Range<u64> = 5_000_000..6_000_000;
 
 /// The plan of one run.
 #[derive(Clone, Debug)]
@@ -52,6 +54,8 @@ pub(crate) struct Plan {
     pub(crate) has_backups: bool,
     /// Set if the only clients are those of the bank.
     pub(crate) has_bank: bool,
+    /// Set if the only clients are MQTT devices.
+    pub(crate) has_mqtt: bool,
     /// Set if operators keep moving queues and streams between groups.
     pub(crate) has_moves: bool,
     pub(crate) fanout: Option<FanoutPlan>,
@@ -154,6 +158,10 @@ impl Plan {
             plan.draw_bank();
             return plan;
         }
+        if MQTT_SEEDS.contains(&seed) {
+            plan.draw_mqtt();
+            return plan;
+        }
         if plan.has_moves {
             plan.shards = plan.shards.max(2);
             // A group that a queue returns to has been idle meanwhile.
@@ -196,6 +204,7 @@ impl Plan {
             has_amqp10: seed % 3 == 1,
             has_backups: false,
             has_bank: false,
+            has_mqtt: false,
             has_moves: MOVE_SEEDS.contains(&seed),
             fanout: FanoutPlan::draw(seed),
             streams: StreamsPlan::draw(seed, work),

@@ -23,6 +23,7 @@ use crate::{
     expectations::{Expectation, Expectations},
     injected_bug::InjectedBug,
     moves,
+    mqtt::Fleet,
     network::Links,
     node::{self, NO_MEMBER, REVERTED, Setup},
     plan::{Fault, Plan},
@@ -63,6 +64,8 @@ pub(crate) struct Outcome {
     pub(crate) disaster: Option<String>,
     /// The work of the bank, if there was one.
     pub(crate) bank: Option<String>,
+    /// The work of the MQTT devices, if there were any.
+    pub(crate) mqtt: Option<String>,
     /// The number of messages that have crossed each shovel or federation link.
     pub(crate) forwarded: BTreeMap<&'static str, u64>,
 }
@@ -98,6 +101,7 @@ pub(crate) fn run(seed: u64, bug: Option<InjectedBug>, is_printed: bool) -> Resu
     Ok(Outcome {
         disaster: plan.disaster.as_ref().map(|plan| format!("{:?}: {}", plan.remedy, world.disaster.lock().summary())),
         bank: plan.has_bank.then(|| world.bank.summary()),
+        mqtt: run.fleet.as_ref().map(Fleet::summary),
         damage,
         forwarded: world.links.lock().counts(),
         backups,
@@ -123,6 +127,7 @@ struct Run {
     reverted: Option<usize>,
     expectations: Expectations,
     moves: moves::Seen,
+    fleet: Option<Fleet>,
     /// Which nodes have left the cluster.
     left: Vec<bool>,
     /// Until when each node feels a fault of the network that has ended.
@@ -171,6 +176,7 @@ impl Run {
             reverted: None,
             expectations: Expectations::default(),
             moves: moves::Seen::default(),
+            fleet: plan.has_mqtt.then(|| Fleet::new(plan)),
             left: vec![false; plan.nodes],
             shaken_until: vec![Duration::ZERO; plan.nodes],
             next: 0,
@@ -218,6 +224,9 @@ impl Run {
                 (0..self.plan.nodes).for_each(|node| self.start(node));
                 self.end_who_left();
                 unfinished = self.unfinished();
+                if let Some(fleet) = &mut self.fleet {
+                    unfinished.extend(fleet.advance(unfinished.is_empty()));
+                }
                 if unfinished.is_empty() {
                     break;
                 }
@@ -267,6 +276,9 @@ impl Run {
             witness::look(&self.world, &self.stores);
             self.expectations.look(&self.world, &self.plan);
             self.moves.look(&self.world, &self.plan);
+        }
+        if let Some(fleet) = &mut self.fleet {
+            fleet.poll(&self.world, &self.plan);
         }
         self.world.streams.take_violations().into_iter().for_each(|what| self.world.violation(what));
         self.world.bank.ledger.take_violations().into_iter().for_each(|what| self.world.violation(what));

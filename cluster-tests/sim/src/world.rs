@@ -17,7 +17,7 @@ use types::NodeId;
 
 use crate::{
     agents::backups::Jobs, bank::Bank, damage::Damage, disaster, injected_bug::InjectedBug, invariants::Raft,
-    links::Ledger, oracle::Oracle, plan::Plan, streams::Streams, trace::Trace,
+    links::Ledger, mqtt::listener::Ports, oracle::Oracle, plan::Plan, streams::Streams, trace::Trace,
 };
 
 /// The parts of a node's process that runs.
@@ -57,6 +57,7 @@ pub(crate) struct World {
     pub(crate) oracle: Mutex<Oracle>,
     pub(crate) streams: Streams,
     pub(crate) bank: Bank,
+    pub(crate) mqtt_ports: Ports,
     pub(crate) jobs: Mutex<Jobs>,
     pub(crate) links: Mutex<Ledger>,
     pub(crate) disaster: Mutex<disaster::Ledger>,
@@ -122,6 +123,7 @@ impl World {
             oracle: Mutex::default(),
             streams: Streams::new(plan),
             bank: Bank::default(),
+            mqtt_ports: Ports::default(),
             jobs: Mutex::default(),
             links: Mutex::default(),
             disaster: Mutex::default(),

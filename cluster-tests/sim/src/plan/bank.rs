@@ -14,6 +14,11 @@ const BURST: Duration = Duration::from_millis(60);
 impl Plan {
     pub(super) fn draw_bank(&mut self) {
         self.has_bank = true;
+        self.replace_usual_clients();
+    }
+
+    /// Prepares a short run in data format 4 for clients that bring their own queues and checks.
+    pub(super) fn replace_usual_clients(&mut self) {
         self.has_moves = !self.seed.is_multiple_of(3);
         self.repair.has_format_4 = true;
         self.shards = 3;

@@ -48,7 +48,7 @@ impl Run {
             if has_to_audit && !self.world.streams.audited.lock().contains(&at) {
                 what.push(format!("{} has not read its streams, stored an offset and joined their groups", name(at)));
             }
-            for queue in replication.read().queues().filter(|queue| !queue.is_stream()) {
+            for queue in replication.read().queues().filter(|queue| !queue.is_stream() && !queue.is_state()) {
                 let stats = replication.queue_stats(queue.group, queue.id);
                 // The bank's ready messages stay for its audit.
                 let ready = stats.as_ref().filter(|_| !self.plan.has_bank).map_or(0, |stats| stats.ready);
