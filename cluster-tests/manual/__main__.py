@@ -39,7 +39,7 @@ def prepare(example: examples.Example, work: Path) -> list[str]:
     found = [block for block in blocks.read(example.page) if block.language == example.language]
     if len(found) != 1:
         raise Failure(f"docs/{example.page} has {len(found)} blocks in this language instead of one")
-    if example.language == "python":
+    if example.prepare is examples.python:
         examples.check_pika_version(example.page)
     (work / example.file).write_text(found[0].text)
     return example.prepare(work / example.file)
@@ -61,7 +61,14 @@ def check_examples(broker: Path) -> bool:
             except Failure as failure:
                 prepared = fail(title, str(failure))
         (work / jobs.EXAMPLES).write_text(json.dumps(commands))
-        return sandbox.start(Path(folder), broker, jobs.EXAMPLES) and prepared
+        results = [prepared, sandbox.start(Path(folder), broker, jobs.EXAMPLES)]
+        if pages.DEVICES in commands:
+            # This page changes the node's settings, so it has its own sandbox.
+            own = Path(folder) / "devices"
+            (own / "work").mkdir(parents=True)
+            shutil.copy(work / jobs.EXAMPLES, own / "work")
+            results.append(sandbox.start(own, broker, jobs.DEVICE_EXAMPLE))
+        return all(results)
 
 
 def main() -> int:

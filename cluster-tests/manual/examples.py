@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from blocks import DOCS, ROOT
-from pages import CLIENTS, FAILOVER, ONCE, TUTORIAL
+from pages import CLIENTS, DEVICES, FAILOVER, ONCE, TUTORIAL
 from report import Failure, run
 
 DEPENDENCIES = ROOT / "cluster-tests/conformance/clients"
@@ -57,6 +57,16 @@ def python(source: Path) -> list[str]:
         requirements = DEPENDENCIES / "python/requirements.txt"
         run([interpreter, "-m", "pip", "install", "--quiet", "-r", requirements], timeout_s=INSTALL_TIMEOUT_S)
     return [str(interpreter), str(source)]
+
+
+def paho(source: Path) -> list[str]:
+    requirements = ROOT / "cluster-tests/conformance/protocols/mqtt/requirements.txt"
+    pinned = next(line for line in requirements.read_text().split() if line.startswith("paho-mqtt=="))
+    if pinned not in (DOCS / DEVICES).read_text():
+        raise Failure(f"docs/{DEVICES} does not name {pinned}")
+    interpreter, _ = python(source)
+    library = install("paho", requirements, "lib", [interpreter, "-m", "pip", "install", "--target", "lib", pinned])
+    return ["env", f"PYTHONPATH={library}", interpreter, str(source)]
 
 
 def java(source: Path) -> list[str]:
@@ -106,6 +116,7 @@ ALL = [
     Example("java", CLIENTS, "Hello.java", ["java", "mvn"], java),
     Example("go", CLIENTS, "hello.go", ["go"], go),
     Example("javascript", CLIENTS, "hello.mjs", ["node", "npm"], javascript),
+    Example("python", DEVICES, "device.py", [], paho),
     Example("java", ONCE, "Once.java", ["java", "mvn"], jms),
     Example("python", ONCE, "once.py", [], python),
     Example("java", FAILOVER, "Failover.java", ["java", "mvn"], java),

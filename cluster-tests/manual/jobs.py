@@ -6,6 +6,7 @@ from functools import partial
 from pathlib import Path
 
 import blocks
+import devices
 import failover
 import once
 import pages
@@ -15,6 +16,7 @@ from report import Failure, check, fail, retry, run, skip
 
 # The file in the working directory that has the command of each example, by page and title.
 EXAMPLES = "examples.json"
+DEVICE_EXAMPLE = "device example"
 
 
 class Reader:
@@ -67,6 +69,7 @@ def run_examples() -> bool:
     cluster = Cluster(3)
     cluster.found()
     commands: dict[str, dict[str, list[str]]] = json.loads(Path(EXAMPLES).read_text())
+    commands.pop(pages.DEVICES, None)
     survivors = commands.pop(pages.FAILOVER, {})
     shop_commands = commands.pop(pages.ONCE, {})
     greeters = [example for page in commands.values() for example in page.items()]
@@ -79,6 +82,10 @@ def run_examples() -> bool:
 def main(job: str) -> bool:
     try:
         sandbox.furnish()
+        if job == DEVICE_EXAMPLE:
+            return devices.check_program(json.loads(Path(EXAMPLES).read_text())[pages.DEVICES])
+        if job == pages.DEVICES:
+            return devices.check_bridge()
         return run_examples() if job == EXAMPLES else run_page(job)
     except Failure as failure:
         return fail(job, f"cannot set up: {failure}")

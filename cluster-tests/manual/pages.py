@@ -11,6 +11,7 @@ FOLDERS = ["tutorials", "how-to"]
 TUTORIAL = "tutorials/first-cluster.md"
 CLIENTS = "how-to/connect-a-client.md"
 FAILOVER = "how-to/survive-a-failover.md"
+DEVICES = "how-to/connect-devices.md"
 ONCE = "how-to/process-each-message-once.md"
 
 SKIPPED_PAGES = {
@@ -70,6 +71,7 @@ PAGES: dict[str, dict[str, Step]] = {
     CLIENTS: {},
     FAILOVER: {},
     ONCE: {},
+    DEVICES: {},
     "how-to/administer.md": {"QUORATE_CTL_USER=admin": shell(ADD_ADMIN)},
     "how-to/back-up-and-restore.md": {"create today.backup": shell(ADD_GREETINGS)},
     "how-to/change-the-cluster.md": {

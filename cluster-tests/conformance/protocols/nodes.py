@@ -52,12 +52,13 @@ class Nodes(Cluster):
             context.load_cert_chain(*self._certificate("client", user))
         return context
 
-    def metric(self, name: str, protocol: str) -> float:
-        """Returns the sum of the first node's series that have this name and protocol."""
-        with contextlib.closing(http.client.HTTPConnection(HOST, self.http, timeout=TIMEOUT_S)) as connection:
+    def metric(self, name: str, value: str, label: str = "protocol", node: int = 1) -> float:
+        """Returns the sum of a node's series that have this name, and this value of a label."""
+        port = self.port("http", node)
+        with contextlib.closing(http.client.HTTPConnection(HOST, port, timeout=TIMEOUT_S)) as connection:
             connection.request("GET", "/metrics")
             lines = connection.getresponse().read().decode().splitlines()
-        series = [line for line in lines if line.startswith(name + "{") and f'protocol="{protocol}"' in line]
+        series = [line for line in lines if line.startswith(name + "{") and f'{label}="{value}"' in line]
         return sum(float(line.split()[-1]) for line in series)
 
     @contextlib.contextmanager

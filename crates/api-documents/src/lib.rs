@@ -4,12 +4,14 @@
 //! and a node may run another version. A count that the node does not know is `None`, and is left out of the JSON.
 
 mod counts;
+mod mqtt;
 mod node;
 mod overview;
 mod queue;
 mod routing;
 
 pub use counts::{Counters, MessageCounts};
+pub use mqtt::{MqttSession, MqttSubscription, MqttWill};
 pub use node::{Listener, Node, NodeReport};
 pub use overview::{ObjectTotals, Overview};
 pub use queue::{DeliveryLimit, Queue, QueueDetails, QueueStatistics, StreamOffsets, StreamStorage};

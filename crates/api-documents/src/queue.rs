@@ -16,6 +16,9 @@ pub struct Queue {
     /// `classic`, `quorum` or `stream`.
     #[serde(rename = "type")]
     pub kind: String,
+    /// `mqtt-state` for the queue that holds MQTT's sessions, wills and retained messages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
     /// Whether it survives a restart.
     pub durable: bool,
     /// Whether it is deleted after its last consumer.

@@ -9,9 +9,11 @@ mod disks;
 mod links;
 mod migrate;
 mod moves;
+mod mqtt;
 mod queue_type;
 mod recovery;
 mod senders;
+mod state_queue;
 mod status;
 mod streams;
 mod top;
@@ -97,6 +99,9 @@ pub(crate) enum Topic {
     /// Shows streams, their publishers and consumers; manages stored offsets and super streams
     #[command(subcommand)]
     Streams(streams::Streams),
+    /// Lists, disconnects and discards MQTT sessions; reads and deletes retained messages
+    #[command(subcommand)]
+    Mqtt(mqtt::Mqtt),
     /// Manages exchanges
     #[command(subcommand)]
     Exchanges(Exchanges),
@@ -160,6 +165,7 @@ impl Topic {
             | Topic::Policies(_)
             | Topic::Queues(_)
             | Topic::Streams(_)
+            | Topic::Mqtt(_)
             | Topic::Exchanges(_)
             | Topic::Bindings(_)
             | Topic::Channels(_)

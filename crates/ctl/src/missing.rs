@@ -64,6 +64,8 @@ impl Missing {
         match parts.as_slice() {
             ["users" | "user-limits", user, ..] => thing(no_user(user)),
             ["queues", vhost, name, ..] => inside(vhost, format!("queue '{name}'")),
+            ["quorate", "mqtt", vhost, "sessions", id, ..] => inside(vhost, format!("MQTT session '{id}'")),
+            ["quorate", "mqtt", vhost, _] => Missing { vhost: Some((*vhost).to_owned()), ..thing(unknown()) },
             ["stream", "super-streams", vhost, name] => inside(vhost, format!("super stream '{name}'")),
             ["stream", _, vhost, name] => inside(vhost, format!("stream '{name}'")),
             ["quorate", "streams", vhost, name, _] => of_stream(vhost, name, unknown()),

@@ -24,6 +24,7 @@ mod links;
 mod may;
 mod messages;
 mod moves;
+mod mqtt;
 mod nodes;
 mod overview;
 mod parameters;
@@ -91,6 +92,7 @@ pub(crate) fn routes() -> Routes {
         messages::routes(),
         clients::routes(),
         streams::routes(),
+        mqtt::routes(),
         trace::routes(),
         may::routes(),
         policy_preview::routes(),

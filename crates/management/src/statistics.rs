@@ -18,6 +18,7 @@ mod series;
 mod show;
 mod sources;
 mod state;
+mod subscriptions;
 mod tracked;
 mod usage;
 mod utilisation;
@@ -41,6 +42,7 @@ use self::{
     memory::QueueMemory,
     show::{CHURN, CLUSTER, EXCHANGE, NODE, QUEUE, TRAFFIC, VHOST},
     state::State,
+    subscriptions::SubscriptionCounts,
     usage::Meter,
 };
 use crate::{json::merge, rebalance::Load};
@@ -59,6 +61,7 @@ pub(crate) const TICK_S: u64 = 5;
 /// What clients do and how full queues are, over the whole cluster.
 #[derive(Debug)]
 pub struct Statistics {
+    pub(crate) subscriptions: SubscriptionCounts,
     state: RwLock<State>,
     meter: Mutex<Meter>,
     /// The version of RabbitMQ whose API this is: tools choose by it what they ask.
@@ -78,7 +81,13 @@ impl Statistics {
 
     /// As [`Statistics::new`], for a node that names this version of RabbitMQ, and these mechanisms for AMQP clients.
     pub fn announcing(rabbitmq_version: String, mechanisms: Vec<String>) -> Arc<Self> {
-        Arc::new(Statistics { state: RwLock::default(), meter: Mutex::default(), rabbitmq_version, mechanisms })
+        Arc::new(Statistics {
+            state: RwLock::default(),
+            meter: Mutex::default(),
+            subscriptions: SubscriptionCounts::default(),
+            rabbitmq_version,
+            mechanisms,
+        })
     }
 
     /// Returns the version of RabbitMQ whose API this is.

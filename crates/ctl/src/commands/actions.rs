@@ -11,7 +11,7 @@ use super::{
         Bindings, Channels, Connections, Consumers, Definitions, Exchanges, Limits, Parameters, Permissions, Policies,
         Queues, TopicPermissions, Users, Vhosts,
     },
-    audit, backup, cluster, disks, links, migrate, moves, queue_type, senders, status, streams, top,
+    audit, backup, cluster, disks, links, migrate, moves, mqtt, queue_type, senders, state_queue, status, streams, top,
 };
 use crate::{
     client::{Client, part},
@@ -43,6 +43,7 @@ pub(super) fn act(client: &Client, topic: &Topic, format: Format) -> Result<Stri
         Topic::Parameters(command) => parameters(client, command, format),
         Topic::Queues(command) => queues(client, command, format),
         Topic::Streams(command) => streams::act(client, command, format),
+        Topic::Mqtt(command) => mqtt::act(client, command, format),
         Topic::Exchanges(command) => exchanges(client, command, format),
         Topic::Bindings(Bindings::List { vhost }) => show(
             &within("bindings", vhost.as_deref()),
@@ -307,7 +308,12 @@ fn queues(client: &Client, command: &Queues, format: Format) -> Result<String> {
                 "leader",
                 "members",
             ];
-            return shown(client, &within("queues", vhost.as_deref()), &paths, format);
+            let answer = client.get(&within("queues", vhost.as_deref()))?;
+            let queues = output::items(&answer);
+            if format == Format::Table {
+                state_queue::explain(queues);
+            }
+            return Ok(output::list(queues, &columns(&paths), format));
         }
         Queues::Declare { name, arguments, transient, auto_delete, vhost } => {
             let arguments = parsed("arguments", arguments)?;
@@ -319,6 +325,10 @@ fn queues(client: &Client, command: &Queues, format: Format) -> Result<String> {
         Queues::Peek { name, count, vhost } => return senders::peek(client, &path(vhost, name), *count, format),
         Queues::Purge { name, vhost } => client.delete(&format!("{}/contents", path(vhost, name)), None)?,
         Queues::Delete { name, if_unused, if_empty, vhost } => {
+            // The state queue never counts as unused or empty.
+            if !if_unused && !if_empty {
+                state_queue::warn_before_deletion(name);
+            }
             let query = format!("?if-unused={if_unused}&if-empty={if_empty}");
             client.delete(&(path(vhost, name) + &query), None)?;
         }

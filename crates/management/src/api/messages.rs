@@ -45,7 +45,7 @@ const SEEN: usize = 50;
 const SEEN_MAX: usize = 500;
 
 /// How much of a body is shown to somebody who looks at a queue, unless asked otherwise. Unit: bytes.
-const SEEN_BODY: usize = 50_000;
+pub(super) const SEEN_BODY: usize = 50_000;
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct Get {
@@ -188,7 +188,7 @@ async fn get(
 }
 
 /// Finds room for an answer that one large message has taken beyond the size of a small one.
-fn reserve_answer(
+pub(super) fn reserve_answer(
     app: &App,
     caller: &Caller,
     bytes: usize,
@@ -229,9 +229,9 @@ async fn look(
     let bytes_max = u64::try_from(bytes_max).unwrap_or(u64::MAX);
     let (seen, next) =
         app.broker.look_at_stamped(queue, look.from.unwrap_or(0), count, bytes_max).await.map_err(refused)?;
-    let show = Show { is_auto: true, truncate: Some(look.truncate.unwrap_or(SEEN_BODY)) };
+    let truncate = look.truncate.unwrap_or(SEEN_BODY);
     let mut text = br#"{"messages":["#.to_vec();
-    seen.iter().for_each(|message| append(&mut text, &record(message, show)));
+    seen.iter().for_each(|message| append(&mut text, &record(message, truncate)));
     text.extend(format!(r#"],"next":{}}}"#, json!(next)).as_bytes());
     reserve_answer(&app, &caller, text.len(), &mut reservation)?;
     Ok(json_text(StatusCode::OK, holding(text, reservation)))
@@ -307,7 +307,9 @@ fn fetched(message: &Fetched, stamp: &[u8], show: Show) -> Value {
     view
 }
 
-fn record(Stamped { message, stamp }: &Stamped, show: Show) -> Value {
+/// Describes a stored message, with at most `truncate` bytes of its body.
+pub(super) fn record(Stamped { message, stamp }: &Stamped, truncate: usize) -> Value {
+    let show = Show { is_auto: true, truncate: Some(truncate) };
     let mut view = json!({
         "payload_bytes": message.body.len(), "exchange": message.exchange.to_string(),
         "routing_key": message.routing_key.to_string(), "properties": properties::of_record(&message.properties),

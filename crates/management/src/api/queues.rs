@@ -15,18 +15,20 @@ use axum::{
     response::IntoResponse,
 };
 use broker_core::NewQueue;
-use metadata::{Command, QueueType, SetQueueType};
+use metadata::{Command, QueueType, STATE_QUEUE, SetQueueType};
 use serde::Deserialize;
 use serde_json::Value;
 use types::{QueueId, ShortStr};
 
 use self::order::QueueSelection;
+pub(super) use self::view::levels;
 use super::{
     audit::with_detail,
     body::{Body, LenientBool},
     caller::Caller,
     path::Names,
     rights::refused,
+    warnings::with_warnings,
 };
 use crate::{
     app::App,
@@ -165,13 +167,18 @@ async fn delete(
     let queue = find(&app, &caller, Access::Configure, &names).await?;
     let is_true = |condition: Option<String>| condition.as_deref() == Some("true");
     app.broker.delete_queue(queue, is_true(unless.if_unused), is_true(unless.if_empty)).await?;
-    no_content()
+    warn_of_state_queue(&names, "the MQTT session state, wills and retained messages of the virtual host were deleted")
 }
 
 async fn purge(State(app): State<App>, caller: Caller, Names(names): Names<2>) -> Outcome {
     let queue = find(&app, &caller, Access::Read, &names).await?;
     app.broker.purge_queue(queue).await?;
-    no_content()
+    warn_of_state_queue(&names, "a purge does not change amq.state: use `quorate ctl mqtt delete-retained`")
+}
+
+/// Answers 204, with the warning if the queue is the state queue of MQTT.
+fn warn_of_state_queue([_, name]: &[ShortStr; 2], warning: &str) -> Outcome {
+    with_warnings(no_content(), (*name == STATE_QUEUE).then(|| warning.to_owned()).as_slice())
 }
 
 async fn set_type(State(app): State<App>, Names([vhost, name]): Names<2>, Body(new): Body<NewType>) -> Outcome {

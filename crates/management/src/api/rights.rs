@@ -37,7 +37,7 @@ impl Caller {
             tokio::task::coop::consume_budget().await;
             match question {
                 Question::Resource(access, kind, name) => self.may_use(app, access, kind, (vhost, &name)).await?,
-                Question::Topic(_, source, key) => self.may_read_topic(app, vhost, &source, &key).await?,
+                Question::Topic(_, source, key) => self.may_use_topic(app, Access::Read, vhost, &source, &key).await?,
                 Question::Vhost(_) => {}
             }
         }
@@ -113,12 +113,17 @@ impl Caller {
         };
         self.may(app, Access::Write, kind, (vhost, name)).await?;
         self.may(app, Access::Read, Kind::Exchange, (vhost, source)).await?;
-        self.may_read_topic(app, vhost, source, key).await
+        self.may_use_topic(app, Access::Read, vhost, source, key).await
     }
 
-    async fn may_read_topic(
+    /// Checks the caller's topic permission for a routing key or a binding key.
+    ///
+    /// # Errors
+    /// As [`Caller::may`].
+    pub(super) async fn may_use_topic(
         &self,
         app: &App,
+        access: Access,
         vhost: &ShortStr,
         source: &ShortStr,
         key: &ShortStr,
@@ -128,7 +133,7 @@ impl Caller {
             return Err(Failure::access_refused(format!("the temporary topic '{key}' belongs to a connection")));
         }
         let is_topic = app.broker.read_metadata().is_topic_exchange(vhost.as_bytes(), source.as_bytes());
-        let question = Question::Topic(Access::Read, source.clone(), key.clone());
+        let question = Question::Topic(access, source.clone(), key.clone());
         let spelling = app.broker.security().external_spelling(user, source);
         let allows = async |identity: &identity::Identity| match identity.allows_as(
             vhost.as_bytes(),
@@ -140,9 +145,9 @@ impl Caller {
             None => identity.find_out(vhost.as_bytes(), &question).await,
         };
         match self.deciding() {
-            None => app.broker.check_topic(user, vhost, Access::Read, (source, key)),
+            None => app.broker.check_topic(user, vhost, access, (source, key)),
             Some(identity) if !is_topic || allows(identity).await => Ok(()),
-            Some(_) => Err(text::topic_refused(Access::Read, key.as_bytes(), source, vhost, user)),
+            Some(_) => Err(text::topic_refused(access, key.as_bytes(), source, vhost, user)),
         }
         .map_err(Failure::access_refused)
     }

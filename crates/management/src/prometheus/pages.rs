@@ -22,7 +22,7 @@ use super::{
     figures::Node,
     objects::{self, OF_CLIENTS},
     summary,
-    tables::limits,
+    tables::{limits, mqtt},
     text::Text,
     wanted::MetricSelection,
 };
@@ -59,6 +59,7 @@ pub(crate) async fn metrics(State(app): State<App>) -> Response {
             summary::write_own(&mut text, &node);
             let in_force = LimitUsage::in_force(&app.broker, |_, _| true);
             limits::LIMITS.write(&mut text, "rabbitmq_", &limits::fullest(&in_force));
+            mqtt::MQTT.write(&mut text, "", &mqtt::rows(&app));
             summary::write_global(&mut text, &node);
             summary::write_node(&mut text, "rabbitmq_", &MetricSelection::default(), &node);
             summary::write_sums(&mut text, &node);

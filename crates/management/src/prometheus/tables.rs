@@ -4,6 +4,7 @@ pub(crate) mod clients;
 pub(crate) mod limits;
 pub(crate) mod logs;
 pub(crate) mod messages;
+pub(crate) mod mqtt;
 pub(crate) mod node;
 pub(crate) mod objects;
 pub(crate) mod streams;
@@ -49,6 +50,7 @@ pub fn all() -> Vec<(&'static str, Vec<Metric>)> {
     vec![
         ("Node resources and queues", node::OWN.metrics().chain(node::OWN_ALARMS.metrics()).collect()),
         ("Limits and quotas", limits::LIMITS.metrics().collect()),
+        ("MQTT", mqtt::MQTT.metrics().collect()),
         ("Consumers of streams", streams::LARGEST_LAG.metrics().chain(streams::LAG.metrics()).collect()),
         ("RabbitMQ metrics: node", always.chain(node).collect()),
         ("RabbitMQ metrics: messages", global.collect()),

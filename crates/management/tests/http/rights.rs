@@ -119,6 +119,7 @@ const TABLE: &[(Access, &[&str])] = &[
     (
         Vhost,
         &[
+            "DELETE /api/quorate/mqtt/{vhost}/sessions/{client_id}/connection",
             "GET /api/aliveness-test/{vhost}",
             "GET /api/vhosts/{vhost}",
             "GET /api/vhosts/{vhost}/connections",
@@ -148,6 +149,8 @@ const TABLE: &[(Access, &[&str])] = &[
     (
         VhostOrMonitoring,
         &[
+            "GET /api/quorate/mqtt/{vhost}/sessions",
+            "GET /api/quorate/mqtt/{vhost}/sessions/{client_id}",
             "GET /api/health/checks/quorum-queues-without-elected-leaders/vhost/{vhost}",
             "GET /api/health/checks/quorum-queues-without-elected-leaders/vhost/{vhost}/pattern/{pattern}",
             "GET /api/vhost-limits/{vhost}",
@@ -166,6 +169,9 @@ const TABLE: &[(Access, &[&str])] = &[
     (
         Permitted,
         &[
+            "DELETE /api/quorate/mqtt/{vhost}/sessions/{client_id}",
+            "GET /api/quorate/mqtt/{vhost}/retained",
+            "DELETE /api/quorate/mqtt/{vhost}/retained",
             "PUT /api/exchanges/{vhost}/{name}",
             "DELETE /api/exchanges/{vhost}/{name}",
             "PUT /api/queues/{vhost}/{name}",

@@ -13,6 +13,7 @@ interface Ports {
   amqp: number;
   http: number;
   peer: number;
+  mqtt: number;
 }
 
 export class Cluster {
@@ -26,9 +27,14 @@ export class Cluster {
 
   /** Starts the nodes, with `settings` in TOML. `run.mjs` ends them, by the ids that are left in the folder. */
   static async start(binary: string, folder: string, settings?: Record<NodeName, string>): Promise<Cluster> {
-    const free = await freePorts(9);
-    const portsOf = (at: number): Ports => ({ amqp: free[at] ?? 0, http: free[at + 1] ?? 0, peer: free[at + 2] ?? 0 });
-    const cluster = new Cluster(binary, folder, { n1: portsOf(0), n2: portsOf(3), n3: portsOf(6) });
+    const free = await freePorts(12);
+    const portsOf = (at: number): Ports => ({
+      amqp: free[at] ?? 0,
+      http: free[at + 1] ?? 0,
+      peer: free[at + 2] ?? 0,
+      mqtt: free[at + 3] ?? 0,
+    });
+    const cluster = new Cluster(binary, folder, { n1: portsOf(0), n2: portsOf(4), n3: portsOf(8) });
     for (const name of NAMES) writeFileSync(join(folder, `${name}.toml`), settings?.[name] ?? "[node]");
     for (const name of NAMES) cluster.run(name);
     for (const name of NAMES) await cluster.ready(name);
@@ -36,7 +42,7 @@ export class Cluster {
   }
 
   run(name: NodeName): void {
-    const { amqp, http, peer } = this.ports[name];
+    const { amqp, http, peer, mqtt } = this.ports[name];
     const nodes = NAMES.map((one) => `${one}=127.0.0.1:${this.ports[one].peer}`).join(",");
     const child = spawn(this.binary, ["server", "--config", `${name}.toml`], {
       cwd: this.folder,
@@ -48,6 +54,7 @@ export class Cluster {
         QUORATE_LISTEN_AMQP: `127.0.0.1:${amqp}`,
         QUORATE_LISTEN_HTTP: `127.0.0.1:${http}`,
         QUORATE_LISTEN_PEER: `127.0.0.1:${peer}`,
+        QUORATE_LISTEN_MQTT: `127.0.0.1:${mqtt}`,
         QUORATE_CLUSTER_NODES: nodes,
       },
     });
@@ -80,6 +87,10 @@ export class Cluster {
 
   amqp(name: NodeName, vhost = "/"): string {
     return `amqp://guest:guest@127.0.0.1:${this.ports[name].amqp}/${encodeURIComponent(vhost)}`;
+  }
+
+  mqttPort(name: NodeName): number {
+    return this.ports[name].mqtt;
   }
 
   /** Asks the API as an administrator. Names in the path are encoded by who calls. */

@@ -9,6 +9,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import type { Disks } from "../../web/src/core/disks";
 import { expectAccessible, openBrowser, openWindow, signIn, visit } from "./browser";
 import { Cluster, until } from "./cluster";
+import { connectDevice } from "./device";
 import { HOSTILE, NAMES } from "./names";
 import { startNginx } from "./nginx";
 
@@ -487,6 +488,45 @@ test("an AMQP 1.0 client of another node is seen with its sessions and links", a
   client.close();
   await new Promise((resolve) => client.once("connection_close", resolve));
   await cluster.api("DELETE", "queues/%2F/links");
+});
+
+test("an MQTT device is found and removed, and amq.state warns before its deletion", async () => {
+  const id = HOSTILE.markup;
+  const topics = Array.from({ length: 51 }, (_, at) => `state/${100 + at}`);
+  const device = connectDevice(cluster.mqttPort("n2"), id, "commands/+", topics);
+  await until(
+    "the messages are retained",
+    async () => ((await cluster.api("GET", "quorate/mqtt/%2F/retained")) as { items: unknown[] }).items.length === 51,
+  );
+  await visit(page, ["mqtt"]);
+  await page.getByRole("link", { name: id }).click();
+  await page.getByText("commands/+").waitFor();
+  await page.getByText("last/will").waitFor();
+  await expectText("a session");
+  await expectAccessible(page, "a session");
+  await act("Disconnect…");
+  await until("the device is disconnected", () => Promise.resolve(device.closed));
+  await page.getByText("Offline since").waitFor();
+  await act("Discard session…", { "This cannot be undone": id });
+  await page.getByText("No sessions to show.").waitFor();
+
+  await visit(page, ["retained"]);
+  await page.getByRole("button", { name: "Next ›" }).click();
+  await page.getByRole("link", { name: "state/150" }).click();
+  expect(await page.getByLabel("Message 1").textContent()).toBe(id);
+  await expectText("a retained message");
+  await expectAccessible(page, "a retained message");
+  await page.getByLabel("Topic filter").fill("state/+");
+  await page.keyboard.press("Enter");
+  await act("Delete all matches…", { "This cannot be undone": "state/+" });
+  await page.getByText("51 retained messages deleted.").waitFor();
+
+  await visit(page, ["queues", "/", "amq.state"]);
+  await page.getByRole("button", { name: "Delete…" }).click();
+  await page.getByRole("dialog").getByText("All MQTT clients will be disconnected.").waitFor();
+  await page.getByLabel("This cannot be undone").fill("amq.state");
+  await page.keyboard.press("Enter");
+  await page.getByText("Queue amq.state deleted.").waitFor();
 });
 
 test("names stay text on every page, and fit on it", { timeout: 90_000 }, async () => {

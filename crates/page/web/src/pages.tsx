@@ -12,10 +12,13 @@ import { Exchange } from "./pages/exchange";
 import { Exchanges } from "./pages/exchanges";
 import { Links } from "./pages/links";
 import { May } from "./pages/may";
+import { MqttSession } from "./pages/mqtt-session";
+import { MqttSessions } from "./pages/mqtt-sessions";
 import { Overview } from "./pages/overview";
 import { Policies } from "./pages/policies";
 import { Queue } from "./pages/queue";
 import { Queues } from "./pages/queues";
+import { Retained } from "./pages/retained";
 import { Trace } from "./pages/trace";
 import { User } from "./pages/user";
 import { Users } from "./pages/users";
@@ -35,6 +38,8 @@ const PAGES = new Map<string, Shown>([
   ["exchanges", { title: "Exchanges", page: <Exchanges /> }],
   ["connections", { title: "Connections", page: <Connections /> }],
   ["channels", { title: "Channels", page: <Channels /> }],
+  ["mqtt", { title: "MQTT sessions", page: <MqttSessions /> }],
+  ["retained", { title: "Retained messages", page: <Retained /> }],
   ["trace", { title: "Where is my message?", page: <Trace /> }],
   ["policies", { title: "Policies", page: <Policies /> }],
   ["links", { title: "Shovels and federation", page: <Links /> }],
@@ -59,6 +64,7 @@ const THINGS = new Map<string, (name: string) => ComponentChildren>([
 export function pageOf([kind = "", first, second]: readonly string[]): Shown {
   if (first !== undefined && second !== undefined) {
     if (kind === "queues") return { title: second, page: <Queue vhost={first} name={second} /> };
+    if (kind === "mqtt") return { title: second, page: <MqttSession vhost={first} id={second} /> };
     if (kind === "exchanges") return { title: second, page: <Exchange vhost={first} name={second} /> };
   }
   const thing = first === undefined ? undefined : THINGS.get(kind);

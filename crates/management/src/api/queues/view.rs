@@ -40,7 +40,8 @@ pub(super) fn several(app: App, queues: Vec<QueueId>, query: &ListQuery) -> impl
             drafts = some.map(|queue| draft(&app, &machine, &places, queue)).collect::<Vec<_>>().into_iter();
         }
         let draft = drafts.next()?;
-        let levels = if query.has_no_stats && !query.has_totals { None } else { levels(&app, &draft) };
+        let levels =
+            if query.has_no_stats && !query.has_totals { None } else { levels(&app, draft.group, draft.queue) };
         Some(json!(finish(&app, draft, levels, &query)))
     })
 }
@@ -58,7 +59,7 @@ pub(super) async fn alone(app: &App, queue: QueueId, query: &ListQuery) -> Optio
     }
     // A request to a group without a leader would wait until the HTTP request times out. A move may delay one, too.
     let is_running = !places.is_unavailable(draft.group);
-    let mut levels = levels(app, &draft);
+    let mut levels = levels(app, draft.group, draft.queue);
     let mut is_stream_elsewhere = false;
     if is_running
         && draft.view.moving.is_none()
@@ -97,6 +98,7 @@ fn draft(app: &App, machine: &Machine, places: &Places, queue: &metadata::Queue)
         name: queue.name.to_string(),
         vhost: queue.vhost.to_string(),
         kind: queue.type_name().to_owned(),
+        role: queue.is_state().then(|| "mqtt-state".to_owned()),
         durable: queue.durable,
         auto_delete: queue.auto_delete,
         exclusive: queue.owner.is_some(),
@@ -128,12 +130,12 @@ fn draft(app: &App, machine: &Machine, places: &Places, queue: &metadata::Queue)
 }
 
 /// Returns how full this node's replica is, or else what other nodes have reported; `None` if neither is known yet.
-fn levels(app: &App, draft: &Draft) -> Option<Levels> {
+pub(in crate::api) fn levels(app: &App, group: GroupId, queue: QueueId) -> Option<Levels> {
     if app.statistics.is_starting() {
         return None;
     }
-    let sampled = app.statistics.known_levels(draft.group, draft.queue);
-    let Some(stats) = app.view.queue_stats(draft.group, draft.queue) else { return sampled };
+    let sampled = app.statistics.known_levels(group, queue);
+    let Some(stats) = app.view.queue_stats(group, queue) else { return sampled };
     Some(Levels { head_timestamp: sampled.and_then(|sampled| sampled.head_timestamp), ..Levels::from(&stats) })
 }
 

@@ -87,6 +87,7 @@ export interface Move {
 }
 
 export interface Queue extends Totals {
+  role?: "mqtt-state";
   name: string;
   vhost: string;
   type: string;

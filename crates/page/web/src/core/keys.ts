@@ -9,6 +9,8 @@ export const PLACES: readonly (readonly [key: string, name: string, place: strin
   ["x", "Exchanges", "exchanges"],
   ["c", "Connections", "connections"],
   ["h", "Channels", "channels"],
+  ["m", "MQTT sessions", "mqtt"],
+  ["r", "Retained messages", "retained"],
   ["w", "Where is my message?", "trace"],
   ["p", "Policies", "policies"],
   ["l", "Links", "links"],

@@ -97,7 +97,7 @@ export function Messages({ queue: { vhost, name, type, messages_ready: ready } }
       )}
       <ol class="messages">
         {shown.map((message, at) => (
-          <Shown key={at} message={message} number={at + 1} vhost={vhost} queue={name} />
+          <MessageCard key={at} message={message} number={at + 1} vhost={vhost} queue={name} />
         ))}
       </ol>
       {state.kind === "seen" && state.next !== undefined && state.next !== null && (
@@ -109,7 +109,17 @@ export function Messages({ queue: { vhost, name, type, messages_ready: ready } }
   );
 }
 
-function Shown({ message, number, vhost, queue }: { message: Message; number: number; vhost: string; queue: string }) {
+export function MessageCard({
+  message,
+  number,
+  vhost,
+  queue,
+}: {
+  message: Message;
+  number: number;
+  vhost: string;
+  queue: string;
+}) {
   const { headers, ...properties } = Array.isArray(message.properties) ? {} : message.properties;
   const content = message.payload_encoding === "base64" ? bytesOf(message.payload) : message.payload;
   const held =

@@ -25,6 +25,7 @@ import { LostOfQueue } from "./disks";
 import { Messages } from "./messages";
 import { ChangeGroup } from "./moves";
 import { Publish } from "./publish";
+import { StateQueue } from "./state-queue";
 import { StreamDetails } from "./stream";
 
 const HISTORY = { lengths_age: 600, lengths_incr: 5, msg_rates_age: 600, msg_rates_incr: 5 };
@@ -53,25 +54,34 @@ export function Queue({ vhost, name }: { vhost: string; name: string }) {
               </Notice>
             )}
             <LostOfQueue vhost={vhost} name={name} done={queue.reload} />
-            <Actions queue={data} live={queue} />
-            <Numbers queue={data} />
-            <Curves queue={data} />
-            <About queue={data} />
-            {kind === "stream" ? (
-              <StreamDetails stream={data} />
+            {data.role === "mqtt-state" ? (
+              <>
+                <StateQueue queue={data} reload={queue.reload} />
+                <About queue={data} />
+              </>
             ) : (
-              <Consumers of={data.consumer_details ?? []} total={data.consumers} />
+              <>
+                <Actions queue={data} live={queue} />
+                <Numbers queue={data} />
+                <Curves queue={data} />
+                <About queue={data} />
+                {kind === "stream" ? (
+                  <StreamDetails stream={data} />
+                ) : (
+                  <Consumers of={data.consumer_details ?? []} total={data.consumers} />
+                )}
+                <Loaded of={bindings}>
+                  {(list) => (
+                    <Bindings
+                      of={{ kind: "queue", vhost, name, isStream: kind === "stream" }}
+                      bindings={list}
+                      changed={bindings.reload}
+                    />
+                  )}
+                </Loaded>
+                <Messages queue={data} />
+              </>
             )}
-            <Loaded of={bindings}>
-              {(list) => (
-                <Bindings
-                  of={{ kind: "queue", vhost, name, isStream: kind === "stream" }}
-                  bindings={list}
-                  changed={bindings.reload}
-                />
-              )}
-            </Loaded>
-            <Messages queue={data} />
           </>
         )}
       </Loaded>

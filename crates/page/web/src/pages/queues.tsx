@@ -17,6 +17,7 @@ const FIELDS = [
   "name",
   "vhost",
   "type",
+  "role",
   "state",
   "durable",
   "auto_delete",
@@ -63,7 +64,7 @@ const COLUMNS: readonly Column<Queue>[] = [
       </>
     ),
   },
-  { title: "Type", sort: "type", cell: (queue) => queue.type },
+  { title: "Type", sort: "type", cell: (queue) => (queue.role === "mqtt-state" ? "MQTT state" : queue.type) },
   { title: "State", sort: "state", cell: (queue) => <State state={queue.state} /> },
   {
     title: "Ready",

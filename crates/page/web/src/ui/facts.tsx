@@ -33,7 +33,7 @@ export function Badge({
 }
 
 const STATES = new Map<string, "good" | "warning" | "error">([
-  ...["running", "idle", "up", "single active"].map((state) => [state, "good"] as const),
+  ...["running", "idle", "up", "connected", "single active"].map((state) => [state, "good"] as const),
   ...["flow", "blocked", "blocking", "starting", "closing", "joining", "draining", "leaving"].map(
     (state) => [state, "warning"] as const,
   ),

@@ -174,7 +174,7 @@ export function Search({ what, hasExpressions = false }: { what: string; hasExpr
           const wanted = event.currentTarget.value;
           setText(wanted);
           clearTimeout(timer.current);
-          timer.current = setTimeout(() => ask({ name: wanted, page: undefined }), TYPING_MS);
+          timer.current = setTimeout(() => ask({ name: wanted, page: undefined, after: undefined }), TYPING_MS);
         }}
       />
       {hasExpressions && (

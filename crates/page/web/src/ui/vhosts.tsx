@@ -1,8 +1,10 @@
 /** The choice of a virtual host, for lists and forms. */
 
+import type { ComponentChildren } from "preact";
 import { useLive } from "../core/live";
 import { ask, here } from "../core/router";
 import { Choice } from "./field";
+import { Loaded } from "./notice";
 
 const CALM_MS = 60_000;
 
@@ -34,6 +36,37 @@ export function VhostFilter() {
         </option>
       ))}
     </select>
+  );
+}
+
+/** Shows a list that the API has only for one virtual host, below the choice of that. */
+export function InVhost({ children }: { children: (vhost: string) => ComponentChildren }) {
+  const live = useLive<{ name: string }[]>("vhosts", { columns: "name" }, CALM_MS);
+  const vhosts = live.data?.map(({ name }) => name) ?? [];
+  const chosen = here.value.query.get("vhost") ?? existing("/", vhosts);
+  return (
+    <Loaded of={live}>
+      {() => (
+        <>
+          {vhosts.length > 1 && (
+            <div class="tools">
+              <select
+                aria-label="Virtual host"
+                value={chosen}
+                onChange={(event) => ask({ vhost: event.currentTarget.value, after: undefined })}
+              >
+                {vhosts.map((name) => (
+                  <option key={name} value={name}>
+                    {name}
+                  </option>
+                ))}
+              </select>
+            </div>
+          )}
+          {children(chosen)}
+        </>
+      )}
+    </Loaded>
   );
 }
 
