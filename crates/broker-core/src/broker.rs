@@ -7,6 +7,7 @@ mod connections;
 mod dropped;
 mod features;
 mod keys;
+mod labeller;
 mod local_client;
 mod local_queues;
 mod logins;
@@ -34,7 +35,7 @@ pub use self::{
     features::Feature,
     local_client::{ClientError, Fetched, LocalClient, Settlement},
     logins::{LoginRefused, Principal},
-    messages::{Moved, Seen},
+    messages::{FoundMessage, FoundPage, Moved, Search, SearchCursor, Seen},
     super_streams::NewSuperStream,
 };
 use crate::{
@@ -59,6 +60,7 @@ pub struct Broker {
     /// Queues that are on their way out of metadata.
     ended: Arc<EndedQueues>,
     dead_letters: Arc<Inbox>,
+    labellers: Arc<labeller::Labellers>,
     drop_log: dropped::DropLog,
     events: Events,
     watches: watches::Watches,
@@ -83,6 +85,7 @@ impl Broker {
             services: Arc::new(Services::new(config, security)),
             ended: Arc::default(),
             dead_letters: Arc::default(),
+            labellers: Arc::default(),
             drop_log: dropped::DropLog::default(),
             events: Events::default(),
             watches: watches::Watches::default(),
@@ -221,6 +224,10 @@ impl Sessions for Broker {
         }
     }
 
+    fn labels_wanted(&self, group: GroupId, queue: QueueId) {
+        self.labellers.wake(&self.services, group, queue);
+    }
+
     fn messages_dropped(&self, queue: QueueId, reason: DeathReason, count: u64) {
         let is_quorum = self.services.attached().is_some_and(|backend| backend.is_quorum(queue));
         metrics::messages_dropped(reason, is_quorum, count);
@@ -273,6 +280,7 @@ impl MetadataObserver for Broker {
         self.follow_senders(machine, events);
         // Before a message can be routed to a new queue.
         self.services.deduplicating().follow(machine, events);
+        self.services.group_warnings().follow(events);
         self.services.tables().apply(events);
         self.services.deleted_queues().apply(events);
         if events.iter().any(concerns_access) {

@@ -12,6 +12,7 @@ pub(crate) mod backend;
 mod deduplicating;
 mod deleted_queues;
 pub(crate) mod external;
+mod group_warnings;
 mod login_error;
 pub(crate) mod logins;
 pub(crate) mod mailbox;
@@ -46,6 +47,7 @@ pub(crate) use self::{
     backend::Backend,
     deduplicating::DeduplicatingQueues,
     deleted_queues::DeletedQueues,
+    group_warnings::GroupWarnings,
     login_error::LoginError,
     logins::Logins,
     mailbox::Mailbox,
@@ -82,6 +84,7 @@ pub(crate) struct Services {
     metadata_barrier: Arc<MetadataBarrier>,
     deleted_queues: DeletedQueues,
     deduplicating: DeduplicatingQueues,
+    group_warnings: GroupWarnings,
     logins: Arc<Logins>,
     attempts: Attempts,
     pressure: pressure::Pressure,
@@ -117,6 +120,7 @@ impl Services {
             metadata_barrier: Arc::default(),
             deleted_queues: DeletedQueues::default(),
             deduplicating: DeduplicatingQueues::default(),
+            group_warnings: GroupWarnings::default(),
             logins: Arc::default(),
             attempts: Attempts::default(),
             pressure: pressure::Pressure::default(),
@@ -193,6 +197,10 @@ impl Services {
     /// Returns the queues that drop duplicates.
     pub(crate) fn deduplicating(&self) -> &DeduplicatingQueues {
         &self.deduplicating
+    }
+
+    pub(crate) fn group_warnings(&self) -> &GroupWarnings {
+        &self.group_warnings
     }
 
     /// Returns which virtual hosts are traced.

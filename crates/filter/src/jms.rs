@@ -34,21 +34,26 @@ pub(crate) enum Header {
     DeliveryCount,
 }
 
+const IDENTIFIERS: [(Header, &str); 10] = [
+    (Header::DeliveryMode, "JMSDeliveryMode"),
+    (Header::Priority, "JMSPriority"),
+    (Header::MessageId, "JMSMessageID"),
+    (Header::Timestamp, "JMSTimestamp"),
+    (Header::CorrelationId, "JMSCorrelationID"),
+    (Header::Type, "JMSType"),
+    (Header::UserId, "JMSXUserID"),
+    (Header::GroupId, "JMSXGroupID"),
+    (Header::GroupSeq, "JMSXGroupSeq"),
+    (Header::DeliveryCount, "JMSXDeliveryCount"),
+];
+
 impl Header {
     pub(crate) fn named(identifier: &str) -> Option<Self> {
-        Some(match identifier {
-            "JMSDeliveryMode" => Header::DeliveryMode,
-            "JMSPriority" => Header::Priority,
-            "JMSMessageID" => Header::MessageId,
-            "JMSTimestamp" => Header::Timestamp,
-            "JMSCorrelationID" => Header::CorrelationId,
-            "JMSType" => Header::Type,
-            "JMSXUserID" => Header::UserId,
-            "JMSXGroupID" => Header::GroupId,
-            "JMSXGroupSeq" => Header::GroupSeq,
-            "JMSXDeliveryCount" => Header::DeliveryCount,
-            _ => return None,
-        })
+        IDENTIFIERS.iter().find(|(_, known)| *known == identifier).map(|(header, _)| *header)
+    }
+
+    pub(crate) fn identifier(self) -> Option<&'static str> {
+        IDENTIFIERS.iter().find(|(header, _)| *header == self).map(|(_, identifier)| *identifier)
     }
 
     pub(crate) fn value<'a>(self, view: &'a View<'_>) -> Scalar<'a> {

@@ -105,6 +105,7 @@
 //! that length and the number of operators, one evaluation scans at most 32 MiB in all patterns and string comparisons
 //! together; an operator that would exceed this is unknown. The constants are in [`limits`].
 
+mod column;
 mod dialect;
 mod error;
 mod evaluate;
@@ -121,5 +122,6 @@ mod property;
 mod scalar;
 mod view;
 
+pub use column::{Column, Lookup};
 pub use error::{EntryErrorKind, ExpressionError, ExpressionErrorKind, PropertyFilterError};
 pub use filter::Filter;

@@ -21,7 +21,8 @@ const SECOND_FLAGS: u8 = 0x10;
 /// The header or annotation that asks exchanges of the type `x-delayed-message` for a delay.
 pub(crate) const DELAY_HEADER: &str = "x-delay";
 const DELIVERY_TIME_HEADER: &str = "x-opt-delivery-time";
-const HEADERS: [&[u8]; 4] = [b"CC", b"BCC", DELIVERY_TIME_HEADER.as_bytes(), DELAY_HEADER.as_bytes()];
+const HEADERS: [&[u8]; 5] = [b"CC", b"BCC", DELIVERY_TIME_HEADER.as_bytes(), DELAY_HEADER.as_bytes(), GROUP_HEADER];
+pub(crate) const GROUP_HEADER: &[u8] = b"JMSXGroupID";
 
 /// The requests of a message to the broker. Most messages have none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -42,6 +43,8 @@ pub struct Options {
     pub user_id: Option<ShortStr>,
     /// The queue for replies.
     pub reply_to: Option<ShortStr>,
+    /// It has a `JMSXGroupID`, and so expects to be delivered in the order of its group.
+    pub has_group: bool,
 }
 
 /// The reason why a message is refused. The texts are RabbitMQ's.
@@ -63,7 +66,7 @@ pub enum InvalidOptions {
 impl Options {
     pub(crate) fn of_amqp091(properties: &Bytes) -> Result<Self, InvalidOptions> {
         let Ok(view) = PropertiesView::new(properties) else { return Ok(Options::default()) };
-        let [cc, bcc, delivery_time, delay] = view.find_headers(&HEADERS).unwrap_or_default();
+        let [cc, bcc, delivery_time, delay, group] = view.find_headers(&HEADERS).unwrap_or_default();
         let mut options = Options {
             ttl_ms: view.expiration().map(|expiration| expiration::parse(expiration.as_bytes())).transpose()?,
             priority: view.priority(),
@@ -71,6 +74,7 @@ impl Options {
             delay_ms: delay.and_then(|delay| delay_ms(&delay.decode())),
             more_keys: Vec::new(),
             has_bcc: bcc.is_some(),
+            has_group: group.is_some(),
             user_id: view.user_id(),
             reply_to: view.reply_to(),
         };
@@ -92,7 +96,8 @@ impl Options {
     pub(crate) fn of_amqp10(message: Encoded<'_>) -> Option<Self> {
         let sections = message.sections().ok()?;
         let [_durable, priority, ttl] = Section::items(sections.header).fields().ok()?;
-        let [_message_id, user_id, _to, _subject, reply_to] = Section::items(sections.properties).fields().ok()?;
+        let [_message_id, user_id, _to, _subject, reply_to, _, _, _, _, _, group_id] =
+            Section::items(sections.properties).fields().ok()?;
         let [cc, delivery_time, delay] =
             Section::items(sections.annotations).lookup([CC_ANNOTATION, DELIVERY_TIME_HEADER, DELAY_HEADER]).ok()?;
         let keys = cc.and_then(Value::as_sequence).into_iter().flatten();
@@ -106,6 +111,7 @@ impl Options {
             delay_ms: delay.and_then(|delay| delay_ms(&convert::scalar(message, delay)?)),
             more_keys: keys.filter_map(|key| message.short_str(key.ok()?)).map(|key| key.bytes()).collect(),
             has_bcc: false,
+            has_group: group_id != Value::Null,
             user_id: message.short_str(user_id).filter(|user| !user.is_empty()),
             reply_to: convert::reply_to(message, reply_to),
         })

@@ -150,6 +150,17 @@ impl<'a> View<'a> {
         }
     }
 
+    /// Returns the property `group-id` of AMQP 1.0, or else the header `JMSXGroupID` or `group-id`. The `app_id` of AMQP 0-9-1
+    /// does not count, although it is converted to that property.
+    pub fn group_id(self) -> Option<FieldValue> {
+        let property = |message: Encoded<'_>| {
+            let [.., group_id] = Section::items(message.sections().ok()?.properties).fields::<11>().ok()?;
+            Some(FieldValue::LongStr(Bytes::copy_from_slice(group_id.as_bytes()?)))
+        };
+        let own = if self.format == Format::Amqp10 { self.with_amqp10(property) } else { None };
+        own.or_else(|| self.header(options::GROUP_HEADER)).or_else(|| self.header(b"group-id"))
+    }
+
     pub(crate) fn with_amqp10<T>(self, read: impl FnOnce(Encoded<'_>) -> T) -> T {
         match self.body {
             [rest] => read(Encoded { head: self.properties, rest }),

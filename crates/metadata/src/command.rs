@@ -115,6 +115,13 @@ pub enum Command {
         /// All its arguments. They are not checked.
         arguments: FieldTable,
     },
+    /// Stops or resumes the deliveries of a queue, if it exists. Refused for a stream. From data format 4 on.
+    PauseQueue {
+        /// The queue.
+        queue: QueueId,
+        /// Set to stop them.
+        is_paused: bool,
+    },
 }
 
 /// The first vhost and the first user of a new cluster, for [`Command::Bootstrap`].

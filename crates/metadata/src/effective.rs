@@ -5,6 +5,7 @@
 //! setting, RabbitMQ's rules decide: the argument wins, except where a policy must be able to change a declared queue.
 
 pub(crate) mod deduplication;
+pub(crate) mod groups;
 mod queue;
 mod sources;
 
@@ -13,6 +14,7 @@ use types::{FieldValue, ShortStr};
 use crate::{AppliedPolicies, Exchange, exchange::ALTERNATE};
 
 pub use deduplication::{Deduplication, KeySource};
+pub use groups::{GroupKey, MessageGroups};
 pub(crate) use queue::settings as queue_settings;
 
 /// The settings that are in force for a queue.
@@ -50,6 +52,8 @@ pub struct QueueSettings {
     pub delayed_retry: Option<DelayedRetry>,
     /// How duplicates are recognised. It takes effect with data format 4.
     pub deduplication: Option<Deduplication>,
+    /// Its message groups. They take effect with data format 4.
+    pub groups: Option<MessageGroups>,
     /// Set if an MQTT session drops messages at QoS 0 while it is offline. It takes effect with data format 4.
     pub drops_qos0_offline: bool,
     /// How long a consumer may hold a message. Unit: milliseconds. `None`: this queue sets no limit (0 is taken as

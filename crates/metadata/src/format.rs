@@ -2,7 +2,7 @@
 
 use crate::{
     ClusterCommand, Command, Machine, Quota, SetUserLimit, SetVhostLimit, UserLimit, VhostLimit,
-    effective::deduplication,
+    effective::{deduplication, groups},
 };
 
 /// The feature level of data format 4.
@@ -21,13 +21,19 @@ impl Command {
     /// Returns the name of a feature of data format 4 that the command uses, apart from quotas.
     pub fn format_4_feature(&self) -> Option<&'static str> {
         match self {
+            Command::PauseQueue { .. } => Some("pausing a queue"),
             Command::SetQueueType(_) => Some("changing the type of a queue"),
             Command::PutPolicy(policy) if policy.definition.get("max-priority").is_some() => {
                 Some("the policy key max-priority")
             }
             Command::PutPolicy(policy) => {
-                let mut keys = deduplication::SETTINGS.into_iter().flat_map(deduplication::Setting::keys);
-                keys.any(|key| policy.definition.get(key).is_some()).then_some("deduplication")
+                let is_set = |setting: deduplication::Setting| {
+                    setting.keys().iter().any(|key| policy.definition.get(key).is_some())
+                };
+                if groups::SETTINGS.into_iter().any(is_set) {
+                    return Some("a policy for message groups");
+                }
+                deduplication::SETTINGS.into_iter().any(is_set).then_some("deduplication")
             }
             _ => None,
         }

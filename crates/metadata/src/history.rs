@@ -31,5 +31,6 @@ pub(crate) fn queue(id: QueueId, group: GroupId, exchange: &Exchange) -> Queue {
         is_history: true,
         first_group: None,
         is_retyped: false,
+        is_paused: false,
     }
 }

@@ -56,8 +56,8 @@ pub use command::{
     Unbind, VhostDefaults,
 };
 pub use effective::{
-    DeadLetterFallback, DeadLetterStrategy, Deduplication, DelayedRetry, DelayedRetryKind, ExchangeSettings, KeySource,
-    LeaderLocator, Overflow, QueueSettings,
+    DeadLetterFallback, DeadLetterStrategy, Deduplication, DelayedRetry, DelayedRetryKind, ExchangeSettings, GroupKey,
+    KeySource, LeaderLocator, MessageGroups, Overflow, QueueSettings,
 };
 pub use event::Event;
 pub use exchange::{Exchange, ExchangeKind};

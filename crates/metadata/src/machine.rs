@@ -134,6 +134,7 @@ impl Machine {
             Command::SetQueueArguments { queue, arguments } => {
                 Ok(self.set_queue_arguments(*queue, arguments, &mut events))
             }
+            Command::PauseQueue { queue, is_paused } => self.pause_queue(*queue, *is_paused, &mut events),
             Command::Cluster(c) => commands::cluster::apply(self, c, now, &mut events),
             Command::Attributed(creator, command) => return self.apply_attributed(creator, command, now),
         };
@@ -181,6 +182,7 @@ impl Machine {
             | Command::DeleteGlobalParameter { .. }
             | Command::Attributed(..)
             | Command::Rebind(_)
+            | Command::PauseQueue { .. }
             | Command::SetQueueArguments { .. }
             | Command::Cluster(_) => None,
         }
@@ -224,6 +226,7 @@ impl Machine {
             | Command::DeleteGlobalParameter { .. }
             | Command::Attributed(..)
             | Command::Rebind(_)
+            | Command::PauseQueue { .. }
             | Command::SetQueueArguments { .. }
             | Command::Cluster(_) => None,
         }

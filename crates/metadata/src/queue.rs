@@ -53,6 +53,8 @@ pub struct Queue {
     pub declared_type: QueueType,
     /// Set once an operator has changed the type. Clients may then declare the queue as classic or as quorum.
     pub is_retyped: bool,
+    /// Set while an operator has stopped its deliveries. From data format 4 on.
+    pub is_paused: bool,
     /// The group that holds the queue's messages: a replicated group, or the memory of a node.
     pub group: GroupId,
     /// The group in which the queue was declared, once it has moved.

@@ -2,6 +2,7 @@
 
 mod config;
 mod fan_out;
+mod index;
 mod keyed;
 mod moves;
 mod restart;
@@ -16,7 +17,10 @@ use queue::{
 use types::{NodeId, QueueId, SeqRange, SessionId, Timestamp};
 
 use self::config::{config_from_wire, config_to_wire};
-pub use self::fan_out::has_fan_out;
+pub use self::{
+    fan_out::has_fan_out,
+    index::{place_from_wire, place_to_wire},
+};
 use crate::{DecodeError, generated::shard as wire, stream_command};
 
 /// A chunk does not note a cost below this: hundreds of such chunks fit into one log entry. Unit: bytes.
@@ -132,6 +136,14 @@ fn command_to_wire(command: &Command) -> wire::Command {
         }
         Command::Evict { queue } => W::Evict(wire::Queue { queue: queue.0 }),
         &Command::RevokeLease { queue, holder } => W::RevokeLease(wire::RevokeLease { queue: queue.0, holder }),
+        Command::AttachSelective { queue, number, options, selector } => W::AttachSelective(wire::AttachSelective {
+            attach: Some(attach_to_wire(*queue, *number, options)),
+            column: selector.column.clone(),
+            values: selector.values.clone(),
+        }),
+        Command::Label { queue, labels } => W::Label(index::labels_to_wire(*queue, labels)),
+        Command::Find { queue, from } => W::Find(wire::AtPlace { queue: queue.0, place: place_to_wire(*from) }),
+        Command::Take { queue, place } => W::Take(wire::AtPlace { queue: queue.0, place: place_to_wire(*place) }),
         Command::Tick => W::Tick(wire::Nothing {}),
         Command::Touch { queue } => W::Touch(wire::Queue { queue: queue.0 }),
         Command::SettleDead { queue, ranges } => W::SettleDead(held_to_wire(*queue, 0, ranges)),
@@ -309,6 +321,10 @@ fn command_from_wire(command: wire::Command) -> Result<Command, DecodeError> {
         }
         W::Evict(c) => Command::Evict { queue: QueueId(c.queue) },
         W::RevokeLease(c) => Command::RevokeLease { queue: QueueId(c.queue), holder: c.holder },
+        W::AttachSelective(c) => index::selective_from_wire(c).ok_or(missing)?,
+        W::Label(c) => index::labels_from_wire(c).ok_or(missing)?,
+        W::Find(c) => Command::Find { queue: QueueId(c.queue), from: place_from_wire(&c.place).ok_or(missing)? },
+        W::Take(c) => Command::Take { queue: QueueId(c.queue), place: place_from_wire(&c.place).ok_or(missing)? },
         W::Tick(_) => Command::Tick,
         W::Touch(c) => Command::Touch { queue: QueueId(c.queue) },
         W::SettleDead(c) => held_from_wire(&c).map(|(queue, _, ranges)| Command::SettleDead { queue, ranges })?,

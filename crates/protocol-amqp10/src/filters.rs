@@ -32,6 +32,8 @@ pub(crate) struct Filters {
     pub(crate) binding_key: Option<ShortStr>,
     /// The text of the JMS selector; empty if there is none.
     pub(crate) jms_selector: Bytes,
+    /// Set if the queue applies that selector, instead of the session.
+    pub(crate) selects_in_queue: bool,
     /// Set if there is a SQL or a property filter.
     pub(crate) has_expressions: bool,
     pub(crate) no_local: bool,
@@ -72,6 +74,9 @@ impl Filters {
 
     /// Returns the selector, unless it would match every message.
     pub(crate) fn selector(&self) -> Option<Arc<Selector>> {
+        if self.selects_in_queue {
+            return None;
+        }
         let filter = Filter::all(self.conditions.iter().cloned());
         (!filter.is_empty() || self.no_local).then(|| Arc::new(Selector { filter, skips_own: self.no_local }))
     }

@@ -77,13 +77,14 @@ impl Receiving {
         }
     }
 
-    fn check_no_selector(&self) -> Step {
+    /// Leaves the selector to the queue, which keeps the other messages.
+    fn select_in_queue(&mut self) -> Step {
         self.check_filters(false)?;
-        if self.filters.selector().is_some() {
-            let description =
-                "a consumer of a queue cannot have a selector or a filter; use a topic, a stream or a browser";
+        if self.filters.has_expressions || self.filters.no_local {
+            let description = "a consumer of a queue can have a JMS selector, but no other filter; use a topic, a stream or a browser";
             return Err(errors::not_implemented(description));
         }
+        self.filters.selects_in_queue = !self.filters.jms_selector.is_empty();
         Ok(())
     }
 }
@@ -136,13 +137,13 @@ impl Amqp10Connection {
             self.accept_receiver(link, Some(queue.name), Role::Direct(Direct::browser(browse)));
             return Ok(());
         } else {
-            link.check_no_selector()?;
+            link.select_in_queue()?;
         }
         self.consume(link, queue.name)
     }
 
     fn attach_dynamic_source(&mut self, mut link: Receiving) -> Step {
-        link.check_no_selector()?;
+        link.select_in_queue()?;
         if link.source.address.is_some() {
             return Err(errors::invalid("a dynamic source must not have an address"));
         }
@@ -152,6 +153,9 @@ impl Amqp10Connection {
                 link.source.address = Some(address::of_queue(&queue));
                 this.consume(link, queue)
             });
+        }
+        if link.filters.selects_in_queue {
+            return Err(errors::not_implemented("a link for direct replies cannot have a selector"));
         }
         if link.attach.snd_settle_mode != SenderSettleMode::Settled {
             return Err(errors::invalid("a link for direct replies needs the snd-settle-mode settled"));
@@ -166,6 +170,12 @@ impl Amqp10Connection {
         for (property, argument) in ARGUMENTS {
             arguments.0.extend(properties.get(property).map(|value| (ShortStr::from_static(argument), value.clone())));
         }
+        if link.filters.selects_in_queue {
+            arguments.push(
+                ShortStr::from_static("x-selector"),
+                types::FieldValue::LongStr(link.filters.jms_selector.clone()),
+            );
+        }
         let subscribe = Subscribe {
             queue: queue.clone(),
             consumer_tag: ShortStr::truncated(&link.attach.name),
@@ -176,6 +186,7 @@ impl Amqp10Connection {
             no_wait: false,
             explicit_credit: true,
             lease: None,
+            is_of_topic: false,
             selector: link.filters.selector(),
         };
         self.call(id, Call::Subscribe(subscribe), move |this, response| {

@@ -33,6 +33,8 @@ pub(crate) struct Subscription {
     /// `None` until the broker has named a temporary queue.
     pub(crate) queue: Option<ShortStr>,
     is_of_topic: bool,
+    /// Set if no other subscription can want the messages that its selector does not match.
+    has_own_queue: bool,
 }
 
 impl StompConnection {
@@ -55,14 +57,19 @@ impl StompConnection {
             self.declared.declare(frame, &queue)?.into_iter().for_each(|one| self.call(Call::DeclareQueue(one)));
         }
         self.call(Call::SetPrefetch(Prefetch { count: count.unwrap_or(0), is_shared: false }));
+        let mut arguments = headers::arguments(frame, &ARGUMENTS)?;
+        if let Some(selector) = frame.header("selector") {
+            arguments.push(ShortStr::from_static("x-selector"), FieldValue::LongStr(selector.to_vec().into()));
+        }
         let subscription = Subscription {
             mode,
+            has_own_queue: is_bound && frame.header("x-queue-name").is_none(),
             has_plain_slash: destination.has_plain_slash,
             queue: Some(queue.clone()),
             is_of_topic: destination.kind == Kind::Topic,
         };
         // The consumer comes first, so that an auto-delete queue is deleted if its binding is refused.
-        self.consume(tag, subscription, headers::arguments(frame, &ARGUMENTS)?);
+        self.consume(tag, subscription, arguments);
         if is_bound {
             self.call(Call::Bind(Binding {
                 source: destination.exchange,
@@ -108,6 +115,7 @@ impl StompConnection {
             queue: subscription.queue.clone().unwrap_or_default(),
             consumer_tag: tag.clone(),
             no_ack: subscription.mode == AckMode::Auto,
+            is_of_topic: subscription.has_own_queue,
             arguments,
             ..Subscribe::default()
         }));

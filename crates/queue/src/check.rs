@@ -82,6 +82,11 @@ fn check_queue(queue: &Queue) -> Result<(), String> {
     queue.consumers.check_active(queue.config.single_active_consumer)?;
     check_conservation(queue)?;
     check_positions(queue)?;
+    match &queue.index {
+        Some(index) => index.check(queue)?,
+        None if queue.config.grouping.is_some() => return Err("it has groups, but no index".to_owned()),
+        None => {}
+    }
     if let Some(last) = queue.stream.as_ref().and_then(|stream| stream.runs().next_back())
         && (last.end() != queue.next_position || queue.config.retention().is_none())
     {

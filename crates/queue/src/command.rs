@@ -129,6 +129,7 @@ pub enum Command {
         ranges: Vec<SeqRange>,
     },
     /// Fetches one message (`basic.get`). Reply: `Got`, `Empty`, or a refusal `NoSuchQueue`, `SingleActiveConsumer`.
+    /// `Unfinished` replaces `Empty` while messages wait to be put into their groups.
     Get {
         /// The queue.
         queue: QueueId,
@@ -363,6 +364,40 @@ pub enum Command {
         /// The name of the lease.
         holder: u64,
     },
+    /// Does as `Attach` in a queue, for a consumer that gets only some messages. It is refused with `TooManyNames` beyond
+    /// [`COLUMNS_MAX`](crate::COLUMNS_MAX). From data format 4 on.
+    AttachSelective {
+        /// The queue.
+        queue: QueueId,
+        /// The consumer's number in the session; not zero.
+        number: u32,
+        /// The consumer's limits, priority and modes.
+        options: ConsumerOptions,
+        /// The messages that it gets.
+        selector: Box<crate::Selector>,
+    },
+    /// Enters the result of a [job](crate::Machine::label_job) in a queue's index. From data format 4 on. Reply: `Done`.
+    Label {
+        /// The queue.
+        queue: QueueId,
+        /// The result.
+        labels: Box<crate::Labels>,
+    },
+    /// Finds a page of ready and delayed messages; changes nothing. From data format 4 on. Reply: `Peeked`, with places.
+    Find {
+        /// The queue.
+        queue: QueueId,
+        /// The start of the page.
+        from: crate::Place,
+    },
+    /// Fetches a message as `Get` does, but by its place, and from a paused queue too. A delayed one that is returned waits again.
+    /// From data format 4 on. Reply: `Got`; `Empty` if it has left; `Unfinished` if it lies deep, and this has to be repeated.
+    Take {
+        /// The queue.
+        queue: QueueId,
+        /// As `Find` has given it.
+        place: crate::Place,
+    },
 }
 
 /// Identifies the messages of a [`Command::EnqueueOnce`].
@@ -524,6 +559,10 @@ impl Command {
             | Command::DropLost { queue, .. }
             | Command::Decline { queue, .. }
             | Command::Evict { queue }
+            | Command::AttachSelective { queue, .. }
+            | Command::Label { queue, .. }
+            | Command::Find { queue, .. }
+            | Command::Take { queue, .. }
             | Command::RevokeLease { queue, .. }
             | Command::Purge { queue }
             | Command::Inspect { queue }

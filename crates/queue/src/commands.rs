@@ -12,6 +12,7 @@ pub(crate) mod enqueue;
 mod enqueue_dead;
 mod enqueue_once;
 mod evict;
+mod find;
 mod forget;
 mod get;
 mod inspect;
@@ -74,7 +75,18 @@ pub(crate) fn apply(machine: &mut Machine, scope: &Scope, command: &Command, out
             enqueue_dead::apply(machine, scope, enqueue, source, out)
         }
         Command::Enqueue(enqueue) => enqueue::apply(machine, scope, enqueue, out),
-        Command::Attach { queue, number, options } => attach::apply(machine, scope, *queue, *number, *options, out),
+        Command::Attach { queue, number, options } => {
+            attach::apply(machine, scope, (*queue, *number), *options, None, out)
+        }
+        Command::AttachSelective { queue, number, options, selector } => {
+            attach::apply(machine, scope, (*queue, *number), *options, Some(selector), out)
+        }
+        Command::Label { queue, labels } => {
+            machine.with_queue(*queue, out, |state, _| state.label(labels));
+            Reply::Done
+        }
+        Command::Find { queue, from } => find::page(machine, *queue, *from, out),
+        Command::Take { queue, place } => find::take(machine, scope, *queue, *place, out),
         Command::Detach { queue, number } => detach::apply(machine, scope, *queue, *number, out),
         Command::Reserve { queue, number, up_to } => reserve::grant(machine, scope, *queue, *number, *up_to, out),
         &Command::Recall { queue, number, keep_up_to } => {

@@ -37,6 +37,10 @@ pub struct QueueConfig {
     pub deduplication: Option<Deduplication>,
     /// The messages that it takes while it has no consumer. From data format 4 on.
     pub offline: Offline,
+    /// `None` if it has no message groups. From data format 4 on.
+    pub grouping: Option<Box<Grouping>>,
+    /// Set if neither consumers nor `basic.get` are given messages. From data format 4 on.
+    pub is_paused: bool,
 }
 
 /// How long a queue drops further messages with the [key](crate::DeduplicationKey) of one that it has taken.
@@ -117,4 +121,15 @@ pub enum Offline {
     DropQos0,
     /// All are dropped.
     DropAll,
+}
+
+/// The message groups of a queue.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Grouping {
+    /// Names the part of a message that is its key. Only the leader interprets it.
+    pub key: types::ShortStr,
+    /// Set if a group's messages are delivered in order, and are with one consumer at a time.
+    pub is_ordered: bool,
+    /// Set if groups are served in turn.
+    pub is_fair: bool,
 }

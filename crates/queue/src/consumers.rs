@@ -73,6 +73,8 @@ struct Indexes {
     ranks: BTreeMap<Rank, u32>,
     /// The slot of each consumer that can time out, under a time that is not later than its timeout.
     timeouts: BTreeSet<(Timestamp, u32)>,
+    /// For a queue's index: the `order` of each consumer that has entered or left its ring, and whether it has entered.
+    ring_changes: Option<Vec<(u64, bool)>>,
 }
 
 impl Consumer {

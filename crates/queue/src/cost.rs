@@ -16,6 +16,8 @@ const MESSAGE_COST: usize = 4;
 const TIMED_MESSAGE_COST: usize = 32;
 /// The cost of changing one key of keyed state or of deduplication. Unit: bytes.
 const KEY_COST: usize = 256;
+/// The cost of a label, or of one of its values. Unit: bytes.
+const LABEL_COST: usize = 96;
 /// The cost of a scan of retained messages or of recent commits. Unit: bytes.
 const SCAN_COST: usize = 32 * 1024;
 
@@ -48,6 +50,10 @@ impl Command {
                 | KeyedCommand::List { .. } => SCAN_COST,
                 KeyedCommand::Claim(_) | KeyedCommand::Release { .. } | KeyedCommand::Disconnect { .. } => KEY_COST,
             },
+            Command::Label { labels, .. } => {
+                labels.messages.iter().map(|label| LABEL_COST * label.values.len().max(1)).sum()
+            }
+            Command::Take { .. } => KEY_COST,
             _ => 0,
         };
         variable.saturating_add(COMMAND_COST)

@@ -3,6 +3,7 @@
 //! A lane is a backlog and, apart from it, loose messages: those that were delivered and came back, and those that
 //! expire before messages ahead of them. The lane that most queues have as their only one lies in the queue itself.
 
+mod by_position;
 mod loose;
 mod peek;
 
@@ -163,6 +164,12 @@ impl Lanes {
             self.tidy(lane_priority);
         }
         result
+    }
+
+    /// Returns whether a full queue drops one of these messages before one of those, which came later.
+    pub(crate) fn is_dropped_before(&self, later: &Lanes) -> bool {
+        let lowest = |lanes: &Lanes| lanes.descending().last().map(|lane| lane.backlog.priority());
+        lowest(self).is_some_and(|own| lowest(later).is_none_or(|other| own <= other))
     }
 
     /// When the first message expires.

@@ -18,6 +18,7 @@ mod config;
 mod consumers;
 mod cost;
 mod held;
+mod index;
 mod keyed;
 mod lanes;
 mod leases;
@@ -48,7 +49,10 @@ pub use command::{
     Producer, Provenance,
 };
 pub use commands::restart::Restart;
-pub use config::{DeadLetterStrategy, Deduplication, DelayedRetry, Offline, Overflow, QueueConfig, RetryKind};
+pub use config::{
+    DeadLetterStrategy, Deduplication, DelayedRetry, Grouping, Offline, Overflow, QueueConfig, RetryKind,
+};
+pub use index::{COLUMNS_MAX, Label, LabelJob, LabelRound, Labels, Scan, Selector};
 pub use keyed::{
     Claim, ClientInfo, ClientPage, DISCARDED_NOTE, Earlier, Handover, INHERITED_NOTE, KeyedCommand, NewRetained,
     NewWill, Quota, SessionUser, WillInfo,
@@ -61,6 +65,7 @@ pub use outcome::{
     CancelReason, Cancelled, ChunkReply, ChunkResult, DeadLetter, DeadLetters, DeathReason, Delivered, Delivery,
     EndReason, Got, Outcome, Peeked, QueueEnded, Refusal, Reply, SlotRange,
 };
+pub use queue::Place;
 pub use references::{Reference, ReferenceCounts};
 pub use snapshot::RestoreError;
 pub use stats::{ConsumerInfo, DeadLetterStats, NodePresence, QueueStats, STORED_OVERHEAD};

@@ -254,20 +254,26 @@ impl Machine {
             is_node_loss: self.is_node_loss,
             has_format_4,
             duplicates: &mut out.duplicates,
+            buried: queue.index.is_some().then(Vec::new),
         };
         context.releaser.watch_departures(queue.has_keys_of_messages());
         if queue.due_at <= self.time {
             queue.due(&mut context, budget);
             queue.drop_overflow(&mut context);
             queue.drop_departed_keys(&mut context);
+            queue.forget_buried(&mut context);
         }
         let result = queue.end.is_none().then(|| work(queue, &mut context));
         queue.drop_overflow(&mut context);
         queue.drop_departed_keys(&mut context);
+        queue.forget_buried(&mut context);
         context.releaser.finish();
         if !queue.marked && queue.wants_attention() {
             queue.marked = true;
             self.waiting.push(id);
+        }
+        if queue.needs_labels() {
+            out.unlabelled.insert(id);
         }
         if queue.due_at != queue.registered {
             self.deadlines.change(id, queue.registered, queue.due_at);

@@ -4,7 +4,7 @@
 //! Every replica computes the same outcome. Only the leader acts on it, but for the dead entries, whose blobs every
 //! replica may delete.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use types::{ConsumerKey, MessageRef, QueueId, SeqRange, SessionId, ShortStr, Timestamp};
 
@@ -30,6 +30,8 @@ pub struct Outcome {
     pub ended: Vec<QueueEnded>,
     /// Indexes of log entries whose blob no queue needs any more.
     pub dead: Vec<u64>,
+    /// Queues that have a [job](crate::Machine::label_job) for the leader.
+    pub unlabelled: BTreeSet<QueueId>,
 }
 
 /// The answers to one chunk.
@@ -125,6 +127,8 @@ pub enum Reply {
         last_seq: u64,
         /// Number of ready messages.
         ready: u64,
+        /// Set if the queue may have more for the consumer when its leader has labelled them.
+        is_labelling: bool,
     },
     /// The answer to `Locate`: runs of consecutive positions, in the order of delivery. They end before the first message
     /// that the consumer does not hold.
@@ -145,7 +149,8 @@ pub enum Reply {
         /// The reason.
         cause: crate::RollbackCause,
     },
-    /// The answer to [`TransactionStep::Finish`](crate::TransactionStep::Finish) when it has used up its budget.
+    /// The answer to [`TransactionStep::Finish`](crate::TransactionStep::Finish) when it has used up its budget, and to
+    /// a `Get` or `Take` that has to be repeated.
     Unfinished,
     /// The answer to [`KeyedCommand::List`](crate::KeyedCommand::List).
     Clients(Box<crate::ClientPage>),
@@ -197,6 +202,10 @@ pub struct Peeked {
     pub next_key: Option<ShortStr>,
     /// The number of messages for each pattern that a scan has reached. `next_key` belongs to the last of those.
     pub counts: Vec<u32>,
+    /// For `Find`, the place of each message.
+    pub places: Vec<crate::Place>,
+    /// The place from which the next `Find` goes on; `None` after the last.
+    pub next_place: Option<crate::Place>,
 }
 
 /// Why a command was refused.

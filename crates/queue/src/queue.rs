@@ -2,12 +2,15 @@
 //!
 //! Each message that comes in gets the next position, and returns to that position when a consumer gives it back.
 
+mod arrivals;
 mod death;
 mod declined;
 mod deduplication;
 mod delayed;
 mod due;
 mod enqueue;
+mod find;
+mod indexed;
 mod legacy_stream;
 mod limits;
 mod lost;
@@ -16,6 +19,7 @@ mod serve;
 mod settle;
 
 pub(crate) use enqueue::{Admission, PRIORITY_DEFAULT};
+pub use find::Place;
 pub(crate) use prepared::{Lock, LockKey};
 pub(crate) use settle::Verdict;
 
@@ -66,6 +70,12 @@ pub(crate) struct Queue {
     pub(crate) keys: Option<Box<deduplication::Keys>>,
     /// `None` while no attached consumer has declined a message.
     pub(crate) declined: Option<Box<declined::Declined>>,
+    /// `None` without groups and selectors. With it, `lanes` only has the messages that wait for their labels.
+    pub(crate) index: Option<Box<crate::index::Index>>,
+    /// The held messages that were delayed, by position: when each is due, and whether it was never ready.
+    #[expect(clippy::box_collection, reason = "most queues have none, and their size counts")]
+    pub(crate) taken_early: Option<Box<BTreeMap<u64, (Timestamp, bool)>>>,
+    pub(crate) arrivals: arrivals::Arrivals,
     /// The consumers, with the messages that they hold.
     pub(crate) consumers: Consumers,
     /// How often each thing has happened to the queue's messages.
@@ -88,7 +98,7 @@ pub(crate) struct Queue {
 }
 
 // A hundred thousand idle queues are some fifty megabytes.
-const _: () = assert!(size_of::<Queue>() <= 448);
+const _: () = assert!(size_of::<Queue>() <= 480);
 
 /// How often each thing has happened to a queue's messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -139,6 +149,8 @@ pub(crate) struct Work<'a> {
     pub(crate) has_format_4: bool,
     /// Counts messages that are dropped as duplicates.
     pub(crate) duplicates: &'a mut u64,
+    /// Collects the positions of messages that die, if the queue has an index.
+    pub(crate) buried: Option<Vec<u64>>,
 }
 
 impl Queue {
@@ -156,6 +168,9 @@ impl Queue {
             prepared: None,
             keys: None,
             declined: None,
+            index: None,
+            taken_early: None,
+            arrivals: arrivals::Arrivals::default(),
             consumers: Consumers::default(),
             counters: Counters::default(),
             marked: false,
@@ -167,6 +182,9 @@ impl Queue {
             unacked: 0,
             unacked_bytes: 0,
         };
+        if queue.config.grouping.is_some() {
+            queue.start_index();
+        }
         queue.due_at = queue.next_due();
         queue
     }
@@ -180,6 +198,15 @@ impl Queue {
         let before = std::mem::replace(&mut self.config, Arc::new(config.clone()));
         self.elect();
         self.retain(&mut 0, work);
+        if before.grouping != config.grouping {
+            self.start_index();
+            self.tidy_index(work.now);
+        }
+        if before.is_paused
+            && let Some(index) = &mut self.index
+        {
+            index.set_all_pending(true);
+        }
         let kind = |config: &QueueConfig| config.deduplication.as_ref().map(std::mem::discriminant);
         if kind(&before) != kind(config) {
             self.keys = None;
@@ -209,7 +236,7 @@ impl Queue {
 
     /// Number of ready messages.
     pub(crate) fn ready(&self) -> u64 {
-        self.lanes.messages()
+        self.lanes.messages() + self.index.as_ref().map_or(0, |index| index.ready.messages())
     }
 
     /// Whether the queue needs [`Queue::attend`] at the end of the entry.
@@ -228,13 +255,22 @@ impl Queue {
 
     /// Whether there are both ready messages and consumers that may have them.
     pub(crate) fn wants_service(&self) -> bool {
-        (self.ready() > 0 && !self.consumers.is_ring_empty()) || self.next_declined().is_some()
+        if let Some(index) = &self.index {
+            return index.has_pending() || self.consumers.has_ring_changes();
+        }
+        let has_match = (self.ready() > 0 && !self.consumers.is_ring_empty()) || self.next_declined().is_some();
+        has_match && !self.config.is_paused
     }
 
     /// Drops all ready and withheld messages and returns how many there were; drops waiting dead letters too.
     pub(crate) fn purge(&mut self, releaser: &mut Releaser<'_>) -> u64 {
         self.forget_refusals(|_| true);
         let purged = self.ready() + self.purge_withheld(releaser);
+        if let Some(index) = &mut self.index {
+            index.ready.clear(|slots| releaser.remove(slots));
+            index.absent.retain(|position, _| !self.lanes.has(*position));
+            index.forget_ready(&self.consumers);
+        }
         self.lanes.clear(|slots| releaser.remove(slots));
         // The dead letters of keyed state are wills.
         if self.keyed.is_none()
@@ -247,11 +283,21 @@ impl Queue {
     }
 
     /// Adds a consumer. There must be none with that key.
-    pub(crate) fn attach(&mut self, key: ConsumerKey, options: ConsumerOptions, work: &mut Work<'_>) {
+    pub(crate) fn attach(
+        &mut self,
+        key: ConsumerKey,
+        options: ConsumerOptions,
+        selector: Option<(u8, &[u64])>,
+        work: &mut Work<'_>,
+    ) {
         let mut consumer = Consumer::attached(key, options);
         // Until it is elected.
         consumer.halted = self.config.single_active_consumer;
-        self.consumers.insert_next(consumer);
+        let slot = self.consumers.insert_next(consumer);
+        if let Some(index) = &mut self.index {
+            index.subscribe(self.consumers.get(slot), selector);
+            self.consumers.watch_rings(true);
+        }
         work.sessions.insert(key.session, work.id);
         self.elect();
     }
@@ -318,11 +364,15 @@ impl Queue {
 
     /// Detaches a consumer. When it was the last one, the queue's time to expire starts, and an auto-delete queue ends.
     fn detach_slot(&mut self, slot: u32, now: Timestamp) {
-        let Consumer { key, attached: was_attached, .. } = *self.consumers.get(slot);
+        let Consumer { key, order, attached: was_attached, .. } = *self.consumers.get(slot);
         self.leases.iter_mut().for_each(|leases| leases.start(key, now));
         if let Some(keyed) = &mut self.keyed {
             keyed.clients.disown(key, now);
             self.due_at = self.due_at.min(keyed.next_due());
+        }
+        if let Some(index) = &mut self.index {
+            index.unsubscribe(order, now);
+            self.due_at = self.due_at.min(index.columns_due());
         }
         self.consumers.detach(slot);
         self.forget_refusals(|consumer| consumer == key);

@@ -74,6 +74,24 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
             .flat_map(move |(_, block)| block.rows_from(block.search(key).unwrap_or_else(|at| at)))
     }
 
+    /// The rows whose first column is `first`, ascending.
+    pub(crate) fn with_first(&self, first: u64) -> impl Iterator<Item = [u64; N]> + '_ {
+        self.iter_from(first).take_while(move |row| row[0] == first)
+    }
+
+    /// As [`Rows::iter_from`], but without the first `skipped` rows. It passes over whole blocks.
+    pub(crate) fn iter_from_nth(&self, first: u64, skipped: u64) -> impl Iterator<Item = [u64; N]> + '_ {
+        let key = (first, 0);
+        let start = self.blocks.range(..=key).next_back();
+        let before = start.map_or(0, |(_, block)| block.search(key).unwrap_or_else(|at| at));
+        let mut left = usize::try_from(skipped).unwrap_or(usize::MAX).saturating_add(before);
+        self.blocks.range(start.map_or(key, |(bound, _)| *bound)..).flat_map(move |(_, block)| {
+            let here = left.min(block.len());
+            left -= here;
+            block.rows_from(here)
+        })
+    }
+
     /// The row with that key.
     pub(crate) fn get(&self, key: Key) -> Option<[u64; N]> {
         let (_, block) = self.blocks.range(..=key).next_back()?;

@@ -46,6 +46,15 @@
 //! refusal  = tag 39 | position | node | serial | number (4)
 //! excluded = tag 40 | list of node, serial and number (4), then the messages that these consumers do not get
 //! declined = tag 41 | message
+//! arrivals = tag 43 | first time | list of position and time (4)
+//! early    = tag 44 | position | due | 1 or 0: it was never ready (4)
+//! index    = tag 45 | epoch | round | version | next turn (4), then its
+//! column   = tag 46 | length | definition | number | scanned to | consumers | end
+//! selector = tag 47 | order | node | serial | number | priority, zigzag | turn | 1 or 0 | column | list of terms
+//! line     = tag 48 | id | turn | 1 or 0 | term | 1 or 0: it is draining
+//! labels   = tag 49 | position | priority | group | list of terms
+//! absent   = tag 50 | position | version | 1 or 0: its group's owner holds it
+//! labelled = tag 51 | message
 //! consumer = tag 4 | place in the ring + 1 or 0 | node | serial | number | flags | prefetch | initial credit | credit
 //!                  | next seq | order (2) | priority, zigzag (2) | 1 or 0 | timeout (2), then its
 //! mark     = tag 13 | seq | since when it and those after it are held (2)
@@ -72,11 +81,13 @@ mod declined;
 mod decode;
 mod deduplication;
 mod encode;
+mod index;
 mod keyed;
 mod legacy_runs;
 mod letters;
 mod moves;
 mod receipts;
+mod times;
 mod transactions;
 mod values;
 mod varint;
@@ -135,6 +146,15 @@ const TAG_REFUSAL: u8 = 39;
 const TAG_EXCLUDED: u8 = 40;
 const TAG_DECLINED: u8 = 41;
 const TAG_HOLDER: u8 = 42;
+const TAG_ARRIVALS: u8 = 43;
+const TAG_EARLY: u8 = 44;
+const TAG_INDEX: u8 = 45;
+const TAG_COLUMN: u8 = 46;
+const TAG_SELECTOR: u8 = 47;
+const TAG_LINE: u8 = 48;
+const TAG_LABELS: u8 = 49;
+const TAG_ABSENT: u8 = 50;
+const TAG_LABELLED: u8 = 51;
 
 const FLAG_ATTACHED: u64 = 1;
 const FLAG_NO_ACK: u64 = 2;

@@ -119,26 +119,34 @@ impl Machine {
     }
 
     /// The size that counts against quotas: the bodies of a queue's messages in all states, [`STORED_OVERHEAD`] for each
-    /// of them and for each deduplication key, and the sessions of client ids. Unit: bytes.
+    /// of them and for each deduplication key and indexed value, and the sessions of client ids. Unit: bytes.
     pub fn stored_bytes(&self, queue: QueueId) -> u64 {
         let stats = self.stats(queue).unwrap_or_default();
         let messages = stats.ready + stats.unacked + stats.delayed + stats.dead_letters.waiting;
         let bodies = stats.ready_bytes + stats.unacked_bytes + stats.delayed_bytes + stats.dead_letters.waiting_bytes;
         let keyed = self.queues.get(&queue).and_then(|state| state.keyed.as_ref());
         let sessions = keyed.map_or(0, |keyed| keyed.clients.weight());
-        let overhead = (messages + stats.deduplication_keys) * STORED_OVERHEAD;
+        let index = self.queues.get(&queue).and_then(|state| state.index.as_ref());
+        let terms = index.map_or(0, |index| index.terms.len());
+        let overhead = (messages + stats.deduplication_keys + terms) * STORED_OVERHEAD;
         bodies + overhead + self.prepared_bytes(queue) + crate::number::count(sessions)
     }
 
     /// The oldest message of a queue that is ready or unacknowledged. Only each consumer's earliest delivery is looked at.
     pub fn head_message(&self, queue: QueueId) -> Option<MessageRef> {
-        let state = self.queues.get(&queue)?;
-        let held =
-            state.consumers.iter().filter_map(|consumer| consumer.held.iter().next()).map(|(_, message)| *message);
-        let oldest = held
-            .chain(state.all_lanes().filter_map(crate::lanes::Lanes::oldest))
-            .min_by_key(|message| message.position)?;
-        Some(oldest.message())
+        Some(self.queues.get(&queue)?.oldest()?.message())
+    }
+
+    /// The time at which that message first became ready: too early by at most a second, or by a 32nd of its age. `None` if
+    /// there is none, or it came before data format 4. Takes time in the number of consumers.
+    pub fn head_arrival(&self, queue: QueueId) -> Option<Timestamp> {
+        let state = self.queues.get(&queue).filter(|state| !state.is_empty())?;
+        state.arrival_of(state.oldest()?.position)
+    }
+
+    /// The messages that the leader is to label next, if a queue has any.
+    pub fn label_job(&self, queue: QueueId) -> Option<crate::LabelJob> {
+        self.queues.get(&queue)?.label_job()
     }
 
     /// The time of the last `basic.get` that this replica has applied to a queue; zero without one.

@@ -97,6 +97,12 @@ pub trait Groups: Send + Sync + 'static {
         None
     }
 
+    /// Returns the next messages of a queue that are to be labelled, with their records as `Peeked` or `Repairing`. `None` if there
+    /// are none, or this node does not lead the group.
+    fn label_job(&self, _group: GroupId, _queue: QueueId) -> BoxFuture<Option<(queue::LabelJob, Answer)>> {
+        Box::pin(std::future::ready(None))
+    }
+
     /// Returns the members of the cluster.
     fn member_ids(&self) -> Vec<NodeId> {
         Vec::new()
@@ -131,6 +137,11 @@ pub trait Groups: Send + Sync + 'static {
 
     /// Returns the [oldest message](queue::Machine::head_message) of a queue in this node's replica of a group.
     fn head_message(&self, _group: GroupId, _queue: QueueId) -> Option<MessageRef> {
+        None
+    }
+
+    /// Returns the [arrival time](queue::Machine::head_arrival) of that message.
+    fn head_arrival(&self, _group: GroupId, _queue: QueueId) -> Option<types::Timestamp> {
         None
     }
 
@@ -229,6 +240,9 @@ pub trait Sessions: Send + Sync + 'static {
     /// the same group. After a change of leader, the new leader's broker gets those that were not settled.
     fn dead_letters(&self, group: GroupId, letters: DeadLetterBatch);
 
+    /// Reports that a queue which this node leads has a [job](Groups::label_job). The broker submits its result to the group.
+    fn labels_wanted(&self, _group: GroupId, _queue: QueueId) {}
+
     /// Reports messages that died in a queue without a dead letter exchange, in a group that this node leads.
     fn messages_dropped(&self, _queue: QueueId, _reason: DeathReason, _count: u64) {}
 
@@ -295,6 +309,10 @@ pub struct PeekedRecords {
     pub next_key: Option<types::ShortStr>,
     /// See [`queue::Peeked::counts`].
     pub counts: Vec<u32>,
+    /// See [`queue::Peeked::places`].
+    pub places: Vec<queue::Place>,
+    /// See [`queue::Peeked::next_place`].
+    pub next_place: Option<queue::Place>,
 }
 
 /// Messages for one consumer of this node, with their records.

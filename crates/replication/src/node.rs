@@ -403,6 +403,19 @@ impl Groups for Replication {
         self.0.members.replica_count(group)
     }
 
+    fn label_job(&self, group: GroupId, queue: QueueId) -> BoxFuture<Option<(queue::LabelJob, crate::Answer)>> {
+        let pending = if group == GroupId::local(self.0.identity.node) {
+            self.0.local_effects.label_job(&self.0.local_machine.lock(), queue)
+        } else {
+            let shard = self.0.shards.read().get(&group).cloned();
+            shard.and_then(|shard| shard.machine.lock().label_job(queue))
+        };
+        Box::pin(async move {
+            let (job, records) = pending?;
+            Some((job, records.await.ok()?))
+        })
+    }
+
     fn member_ids(&self) -> Vec<NodeId> {
         self.0.members.nodes()
     }
@@ -432,6 +445,10 @@ impl Groups for Replication {
             Some(machine.queues_after(after).take(PAGE).map(|queue| (queue, machine.stored_bytes(queue))).collect())
         });
         page.unwrap_or_default()
+    }
+
+    fn head_arrival(&self, group: GroupId, queue: QueueId) -> Option<types::Timestamp> {
+        self.read_replica(group, |machine| machine.head_arrival(queue))
     }
 
     fn head_message(&self, group: GroupId, queue: QueueId) -> Option<MessageRef> {

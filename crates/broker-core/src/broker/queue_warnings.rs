@@ -27,7 +27,8 @@ impl QueueWarnings {
         });
         for queue in created.filter(|queue| queue.home == services.config().home()) {
             let settings = machine.effective_queue(queue);
-            self.check_arguments(queue, settings.deduplication.is_some() && !machine.has_format_4());
+            self.check_arguments(queue, &settings, machine.has_format_4());
+            self.check_group_key(services, queue, &settings);
             self.check_dead_letters(queue, &settings);
             // Replication has yet to hear of a group that was added for this queue.
             let placed = machine.cluster().placements.get(&queue.group).map(|placement| placement.wanted.len());
@@ -41,7 +42,9 @@ impl QueueWarnings {
             if let Event::QueueSettingsChanged { queue, .. } = event
                 && let Some(queue) = machine.queue_by_id(*queue)
             {
-                self.check_dead_letters(queue, &machine.effective_queue(queue));
+                let settings = machine.effective_queue(queue);
+                self.check_dead_letters(queue, &settings);
+                self.check_group_key(services, queue, &settings);
             }
         }
     }
@@ -58,13 +61,28 @@ impl QueueWarnings {
         }
     }
 
-    fn check_arguments(&self, queue: &Queue, lacks_format: bool) {
-        let too_early = lacks_format.then_some(("x-message-deduplication", "it needs the feature flag data_format_4"));
+    fn check_arguments(&self, queue: &Queue, settings: &QueueSettings, has_format_4: bool) {
+        let of_format_4 = [
+            ("x-message-deduplication", settings.deduplication.is_some()),
+            ("x-message-groups", settings.groups.is_some()),
+        ];
+        let too_early = of_format_4.into_iter().filter(|(_, is_set)| *is_set && !has_format_4);
+        let too_early = too_early.map(|(argument, _)| (argument, "it needs the feature flag data_format_4"));
         for (argument, reason) in queue.arguments_without_effect().chain(too_early) {
             if let Some(times) = self.happened(argument) {
                 let (vhost, queue) = (queue.vhost.to_string_lossy(), queue.name.to_string_lossy());
                 warn!(?vhost, ?queue, argument, reason, times, "an argument of a new queue has no effect");
             }
+        }
+    }
+
+    fn check_group_key(&self, services: &Services, queue: &Queue, settings: &QueueSettings) {
+        if settings.groups.as_ref().is_some_and(|groups| groups.key == "sender")
+            && !services.senders().is_recording()
+            && let Some(times) = self.happened("senders.record")
+        {
+            let (vhost, queue) = (queue.vhost.to_string_lossy(), queue.name.to_string_lossy());
+            warn!(?vhost, ?queue, times, "message groups by sender have no effect: set senders.record");
         }
     }
 

@@ -18,6 +18,8 @@ pub(crate) struct MessageOptions {
     delay_ms: Option<u32>,
     /// Who sent it, as it says; the session checks that.
     pub(crate) user_id: Option<ShortStr>,
+    /// Set if it has a `JMSXGroupID`.
+    pub(crate) has_group: bool,
     edits: Edits,
 }
 
@@ -31,8 +33,8 @@ impl MessageOptions {
             edits.reply_to = Some(name.clone());
         }
         let options = for_queues(&asked);
-        let Options { more_keys, delay_ms, user_id, .. } = asked;
-        Ok(MessageOptions { options, more_keys, delay_ms, user_id, edits })
+        let Options { more_keys, delay_ms, user_id, has_group, .. } = asked;
+        Ok(MessageOptions { options, more_keys, delay_ms, user_id, has_group, edits })
     }
 
     /// Returns how long the message says that it lives. Unit: milliseconds.

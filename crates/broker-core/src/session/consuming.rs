@@ -84,3 +84,6 @@ impl Consuming {
         }
     }
 }
+
+/// How often a get or a drain asks again while its queue's messages are being labelled. In a busy queue some always are.
+pub(crate) const LABEL_WAITS_MAX: u8 = 32;

@@ -211,6 +211,15 @@ impl Session {
                 self.detached(cx, caller, detaching, &reply);
                 Ok(())
             }
+            Step::Get(getting) if reply == Reply::Unfinished && getting.label_waits < consuming::LABEL_WAITS_MAX => {
+                declaring.begin(
+                    cx,
+                    endpoint,
+                    caller,
+                    Step::Get(Getting { label_waits: getting.label_waits + 1, ..getting }),
+                );
+                Ok(())
+            }
             Step::Get(Getting { name, place, .. }) => self.got_none(cx, place.queue, &name, &reply),
             Step::Browse(_, browse) => Err(Failure::of_queue(&reply, &browse.queue, &cx.shared.client.vhost)),
             Step::Purge { name, no_wait, is_again, .. } => {
@@ -288,7 +297,7 @@ impl Session {
         reply: &Reply,
     ) -> Result<(), Failure> {
         match reply {
-            Reply::Empty => {
+            Reply::Empty | Reply::Unfinished => {
                 cx.shared.client.tally.with_queue(self.endpoint.number, queue).add(Count::GetEmpty, 1);
                 self.endpoint.send(cx, Response::Empty);
                 Ok(())

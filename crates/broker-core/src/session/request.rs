@@ -322,7 +322,7 @@ pub struct Subscribe {
     pub exclusive: bool,
     /// Set to end the exclusive consumer of another session first. Needs data format 4.
     pub takes_over: bool,
-    /// The consumer's arguments, such as `x-priority` and `x-stream-offset`.
+    /// The consumer's arguments, such as `x-priority` and `x-stream-offset`. A queue keeps what `x-selector` does not match.
     pub arguments: FieldTable,
     /// Set for no response.
     pub no_wait: bool,
@@ -332,6 +332,8 @@ pub struct Subscribe {
     pub lease: Option<Lease>,
     /// The messages that it wants. A stream keeps the others, and a queue drops them.
     pub selector: Option<Arc<Selector>>,
+    /// Set if the queue is its own subscription to a topic. A selector in its arguments then drops the other messages too.
+    pub is_of_topic: bool,
 }
 
 /// Chooses messages by their content and their publisher.

@@ -350,6 +350,7 @@ impl Fake {
                 DeadLetterBatch { queue: dead.queue, letters, term: 1, in_flight: dead.in_flight.clone() },
             );
         }
+        outcome.unlabelled.iter().for_each(|queue| self.broker().labels_wanted(group, *queue));
         if !outcome.ended.is_empty() {
             self.broker().queues_ended(group, outcome.ended.clone());
         }
@@ -401,6 +402,8 @@ impl Fake {
             Reply::Peeked(peeked) => Answer::Peeked(PeekedRecords {
                 next_key: peeked.next_key.clone(),
                 counts: peeked.counts.clone(),
+                places: peeked.places.clone(),
+                next_place: peeked.next_place,
                 records: peeked.messages.iter().map(|message| self.record(group, *message)).collect(),
                 next: peeked.next,
             }),
@@ -523,6 +526,14 @@ impl Group {
 }
 
 impl Groups for Fake {
+    fn label_job(&self, group: GroupId, queue: QueueId) -> BoxFuture<Option<(queue::LabelJob, Answer)>> {
+        let job = self.state.lock().groups.entry(group).or_default().machine.label_job(queue);
+        Box::pin(std::future::ready(job.map(|job| {
+            let messages = job.messages.iter().map(|(_, message)| *message).collect();
+            (job, self.answer(group, &Reply::Peeked(queue::Peeked { messages, ..Default::default() })))
+        })))
+    }
+
     fn submit(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>, blob: Blob) {
         let submitted = Submitted { group, session, token, commands, blob };
         let mut state = self.state.lock();

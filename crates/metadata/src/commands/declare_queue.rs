@@ -70,6 +70,7 @@ fn new_queue(c: &DeclareQueue, id: QueueId, arguments: FieldTable, declared_type
         is_history: false,
         first_group: None,
         is_retyped: false,
+        is_paused: false,
     }
 }
 

@@ -70,6 +70,7 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
         delivery_limit: delivery_limit(&sources, queue.declared_type),
         delayed_retry: delayed_retry(&ordering),
         deduplication: super::deduplication::of(&sources),
+        groups: super::groups::of(&ordering),
         consumer_timeout_ms: milliseconds(&sources, CONSUMER_TIMEOUT, the_arguments).filter(|ms| *ms > 0),
         consumer_disconnected_timeout_ms: milliseconds(&shared, DISCONNECTED_TIMEOUT, the_arguments),
         auto_delete: queue.auto_delete,

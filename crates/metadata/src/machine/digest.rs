@@ -161,6 +161,9 @@ fn put_queue(out: &mut BytesMut, queue: &Queue) {
     }
     put_table(out, &queue.arguments);
     put_bytes(out, queue.declared_type.as_str().as_bytes());
+    if queue.is_paused {
+        out.put_u8(2);
+    }
     if queue.is_retyped {
         out.put_u8(1);
     }

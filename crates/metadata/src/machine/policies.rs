@@ -11,7 +11,7 @@ use types::{FieldTable, FieldValue, QueueId, ShortStr};
 use super::{Machine, VhostState, with_prefix};
 use crate::{
     AppliedPolicies, Change, DeclareQueue, Event, Exchange, ExchangeSettings, Policy, Queue, QueueSettings, QueueType,
-    Reply,
+    Refusal, Reply, Resource,
     commands::declare_queue,
     compact, effective,
     policy::{Policies, Subject, common_prefix},
@@ -111,6 +111,27 @@ impl Machine {
         queue.arguments = compact::table(arguments);
         events.push(Event::QueueSettingsChanged { queue: id, group: queue.group });
         Reply::Done(Change::Updated)
+    }
+
+    pub(super) fn pause_queue(
+        &mut self,
+        id: QueueId,
+        is_paused: bool,
+        events: &mut Vec<Event>,
+    ) -> Result<Reply, Refusal> {
+        let Some(queue) = self.queues.get_mut(&id).filter(|queue| queue.is_paused != is_paused) else {
+            return Ok(Reply::Done(Change::Unchanged));
+        };
+        let resource = Resource::queue(&queue.vhost, &queue.name);
+        if queue.is_stream() {
+            return Err(Refusal::InvalidProperty { resource, property: "stream" });
+        }
+        if queue.is_state() {
+            return Err(Refusal::ReservedName(resource));
+        }
+        queue.is_paused = is_paused;
+        events.push(Event::QueueSettingsChanged { queue: id, group: queue.group });
+        Ok(Reply::Done(Change::Updated))
     }
 
     /// Adds or replaces a policy of a vhost that exists.

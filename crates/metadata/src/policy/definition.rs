@@ -81,7 +81,8 @@ pub fn policy_keys() -> impl Iterator<Item = &'static str> {
 fn all_keys() -> impl Iterator<Item = Key> {
     let keys_of =
         |setting: deduplication::Setting| setting.keys().map(|key| Key(key, None, setting.is_valid, setting.problem));
-    KEYS.into_iter().chain(deduplication::SETTINGS.into_iter().flat_map(keys_of))
+    KEYS.into_iter()
+        .chain(deduplication::SETTINGS.into_iter().chain(crate::effective::groups::SETTINGS).flat_map(keys_of))
 }
 
 /// Checks a definition.

@@ -1,13 +1,14 @@
 //! Encodes and decodes the settings of queues.
 
-use queue::{DeadLetterStrategy, Deduplication, DelayedRetry, Offline, Overflow, QueueConfig, RetryKind};
+use queue::{DeadLetterStrategy, Deduplication, DelayedRetry, Grouping, Offline, Overflow, QueueConfig, RetryKind};
 
 use crate::{
     DecodeError,
     generated::shard::{
         self as wire,
         queue_config::{
-            DeadLetter, Deduplication as WireDeduplication, Offline as WireOffline, Overflow as WireOverflow, Retry,
+            DeadLetter, Deduplication as WireDeduplication, Grouping as WireGrouping, Offline as WireOffline,
+            Overflow as WireOverflow, Retry,
         },
     },
 };
@@ -45,8 +46,14 @@ pub(super) fn config_to_wire(config: &QueueConfig) -> wire::QueueConfig {
         max_priority: config.max_priority.map(u32::from),
         single_active_consumer: config.single_active_consumer,
         auto_delete: config.auto_delete,
+        is_paused: config.is_paused,
         delivery_limit: config.delivery_limit,
         retry: retry.into(),
+        grouping: config.grouping.as_deref().map(|&Grouping { ref key, is_ordered, is_fair }| WireGrouping {
+            key: key.bytes(),
+            is_ordered,
+            is_fair,
+        }),
         offline: offline.into(),
         retry_min_ms: config.delayed_retry.map_or(0, |retry| retry.min_ms),
         retry_max_ms: config.delayed_retry.and_then(|retry| retry.max_ms),
@@ -83,6 +90,7 @@ pub(super) fn config_from_wire(config: wire::QueueConfig) -> Result<QueueConfig,
         max_length_bytes: config.max_length_bytes,
         overflow,
         dead_letter,
+        grouping: config.grouping.map(grouping_from_wire).transpose()?,
         offline: match WireOffline::try_from(config.offline).map_err(unknown)? {
             WireOffline::Keep => Offline::Keep,
             WireOffline::DropQos0 => Offline::DropQos0,
@@ -92,10 +100,16 @@ pub(super) fn config_from_wire(config: wire::QueueConfig) -> Result<QueueConfig,
         max_priority: max_priority.map_err(|_| DecodeError::new("queue settings"))?,
         single_active_consumer: config.single_active_consumer,
         auto_delete: config.auto_delete,
+        is_paused: config.is_paused,
         delivery_limit: config.delivery_limit,
         delayed_retry: kind.map(|kind| DelayedRetry { kind, min_ms: config.retry_min_ms, max_ms: config.retry_max_ms }),
         deduplication: config
             .deduplication
             .map(|WireDeduplication { keys_max, ttl_ms }| Deduplication::new(keys_max, ttl_ms)),
     })
+}
+
+fn grouping_from_wire(WireGrouping { key, is_ordered, is_fair }: WireGrouping) -> Result<Box<Grouping>, DecodeError> {
+    let key = types::ShortStr::from_bytes(key).map_err(|_| DecodeError::new("queue settings"))?;
+    Ok(Box::new(Grouping { key: key.compact(), is_ordered, is_fair }))
 }

@@ -77,6 +77,7 @@ pub(super) fn to_wire(command: &Command) -> W {
         Command::PutGlobalParameter(c) => W::PutGlobalParameter(admin::global_parameter_to_wire(c)),
         Command::DeleteGlobalParameter { name } => W::DeleteGlobalParameter(wire::Name { name: name.bytes() }),
         Command::Attributed(creator, inner) => super::quotas::attributed_to_wire(creator, inner),
+        &Command::PauseQueue { queue, is_paused } => W::PauseQueue(wire::PauseQueue { queue: queue.0, is_paused }),
         Command::Rebind(changes) => W::Rebind(rebind_to_wire(changes)),
         Command::SetQueueArguments { queue, arguments } => {
             W::SetQueueArguments(wire::SetQueueArguments { queue: queue.0, arguments: fields::to_wire(arguments) })
@@ -227,6 +228,7 @@ fn read(command: W) -> Option<Command> {
         W::PutGlobalParameter(c) => Command::PutGlobalParameter(admin::global_parameter_from_wire(c)?),
         W::DeleteGlobalParameter(c) => Command::DeleteGlobalParameter { name: name(c.name)? },
         W::Attributed(c) => super::quotas::attributed_from_wire(c)?,
+        W::PauseQueue(c) => Command::PauseQueue { queue: QueueId(c.queue), is_paused: c.is_paused },
         W::Rebind(c) => Command::Rebind(c.changes.into_iter().map(binding_change).collect::<Option<_>>()?),
         W::SetQueueArguments(c) => {
             Command::SetQueueArguments { queue: QueueId(c.queue), arguments: fields::from_wire(c.arguments)? }

@@ -9,9 +9,9 @@ use super::Scope;
 pub(super) fn apply(
     machine: &mut Machine,
     scope: &Scope,
-    queue: QueueId,
-    number: u32,
+    (queue, number): (QueueId, u32),
     options: ConsumerOptions,
+    selector: Option<&crate::Selector>,
     out: &mut Outcome,
 ) -> Reply {
     let key = scope.consumer(number);
@@ -27,7 +27,10 @@ pub(super) fn apply(
         if consumers.exclusive() || (options.exclusive && consumers.attached() > 0) {
             return Err(Refusal::ExclusiveUse);
         }
-        state.attach(key, options, work);
+        if let Some(selector) = selector {
+            return state.attach_selective(key, options, selector, work);
+        }
+        state.attach(key, options, None, work);
         Ok(())
     });
     match attached {

@@ -12,9 +12,5 @@ pub(super) fn apply(machine: &mut Machine, scope: &Scope, queue: QueueId, no_ack
         return Reply::Refused(Refusal::SingleActiveConsumer);
     }
     let got = machine.with_queue(queue, out, |state, work| state.get(scope.session, no_ack, work));
-    match got {
-        Some(Some(got)) => Reply::Got(got),
-        Some(None) => Reply::Empty,
-        None => Reply::Refused(Refusal::NoSuchQueue),
-    }
+    got.unwrap_or(Reply::Refused(Refusal::NoSuchQueue))
 }

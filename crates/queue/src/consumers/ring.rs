@@ -105,7 +105,38 @@ impl Consumers {
         }
     }
 
+    /// Starts or stops noting the changes of the rings. It also stops when the last consumer is removed.
+    pub(crate) fn watch_rings(&mut self, is_watched: bool) {
+        let changes = &mut self.indexes.get_or_insert_default().ring_changes;
+        if is_watched != changes.is_some() {
+            *changes = is_watched.then(Vec::new);
+        }
+    }
+
+    pub(crate) fn has_ring_changes(&self) -> bool {
+        self.indexes
+            .as_ref()
+            .and_then(|indexes| indexes.ring_changes.as_ref())
+            .is_some_and(|changes| !changes.is_empty())
+    }
+
+    pub(crate) fn take_ring_changes(&mut self) -> Vec<(u64, bool)> {
+        self.ring_changes().map(std::mem::take).unwrap_or_default()
+    }
+
+    fn ring_changes(&mut self) -> Option<&mut Vec<(u64, bool)>> {
+        self.indexes.as_mut()?.ring_changes.as_mut()
+    }
+
+    fn note_ring_change(&mut self, slot: u32, has_entered: bool) {
+        let order = self.get(slot).order;
+        if let Some(changes) = self.ring_changes() {
+            changes.push((order, has_entered));
+        }
+    }
+
     fn enter_ring(&mut self, slot: u32) {
+        self.note_ring_change(slot, true);
         let ring = self.ring_mut(slot);
         ring.len += 1;
         let next = if ring.len == 1 { slot } else { ring.head };
@@ -117,6 +148,7 @@ impl Consumers {
     }
 
     fn leave_ring(&mut self, slot: u32) {
+        self.note_ring_change(slot, false);
         let links = self.links(slot);
         self.links_mut(links.previous).next = links.next;
         self.links_mut(links.next).previous = links.previous;

@@ -34,15 +34,22 @@ impl Queue {
         will: Option<Will>,
         work: &mut Work<'_>,
     ) -> Reply {
-        let Takeover { changes_user, is_clean } = match self.vacate(owner, claim, will.as_ref(), work) {
+        let release = |work: &mut Work<'_>| will.iter().flat_map(Will::records).for_each(|record| record.release(work));
+        let keyed = self.keyed.get_or_insert_default();
+        keyed.retention.quota = claim.quota;
+        if let Some(repeated) = keyed.clients.of_owner(owner) {
+            release(work);
+            return repeated.claimed();
+        }
+        let Takeover { changes_user, is_clean } = match self.vacate(claim, will.as_ref(), work) {
             Ok(takeover) => takeover,
-            Err(reply) => {
-                will.iter().flat_map(Will::records).for_each(|record| record.release(work));
-                if reply == Reply::Refused(Refusal::InUse) {
+            Err(refusal) => {
+                release(work);
+                if refusal == Refusal::InUse {
                     // A new leader would take an attached consumer without an id for a displaced one.
                     self.detach(&owner, work);
                 }
-                return reply;
+                return Reply::Refused(refusal);
             }
         };
         let keyed = self.keyed.get_or_insert_default();
@@ -94,19 +101,10 @@ impl Queue {
     /// Ends the last connection of a client id, and publishes its will unless the claim cancels that.
     ///
     /// # Errors
-    /// The reply to a claim that is repeated or refused, or has to wait.
-    fn vacate(
-        &mut self,
-        owner: ConsumerKey,
-        claim: &Claim,
-        will: Option<&Will>,
-        work: &mut Work<'_>,
-    ) -> Result<Takeover, Reply> {
+    /// `InUse` if the claim has to wait.
+    fn vacate(&mut self, claim: &Claim, will: Option<&Will>, work: &mut Work<'_>) -> Result<Takeover, Refusal> {
         let keyed = self.keyed.get_or_insert_default();
-        keyed.retention.quota = claim.quota;
-        if let Some(client) = keyed.clients.of_owner(owner) {
-            return Err(client.claimed());
-        }
+
         let users = keyed.clients.user_of(&claim.id, work.now).zip(user_of(claim, work));
         let change = users.filter(|(old, new)| old.name != new.name);
         let changes_user = change.is_some();
@@ -114,17 +112,17 @@ impl Queue {
         let is_clean = claim.is_clean || handover == Handover::Discard;
         let cancels_will = !is_clean && change.is_none_or(|(old, new)| old.will_key == new.will_key);
         if handover == Handover::Refuse {
-            return Err(Reply::Refused(Refusal::ExclusiveUse));
+            return Err(Refusal::ExclusiveUse);
         }
         if !keyed.clients.has_room_for(&claim.id, will) {
-            return Err(Reply::Refused(Refusal::TooManyNames));
+            return Err(Refusal::TooManyNames);
         }
         let awaited = if work.has_format_4 { &claim.awaited_nodes[..] } else { &[] };
         if let Some(consumer) = keyed.clients.owner_of(&claim.id)
             && awaited.contains(&consumer.session.node)
         {
             work.cancelled.push(Cancelled { consumer, queue: work.id, reason: CancelReason::Contested });
-            return Err(Reply::Refused(Refusal::InUse));
+            return Err(Refusal::InUse);
         }
         self.cancel_owner(&claim.id, CancelReason::TakenOver, work);
         if !cancels_will {
@@ -132,7 +130,7 @@ impl Queue {
         }
         let is_routing = self.will_in_flight_since(&claim.id).is_some_and(|at| work.now < at.plus_ms(WILL_WAIT_MS));
         if is_routing && !awaited.is_empty() {
-            return Err(Reply::Refused(Refusal::InUse));
+            return Err(Refusal::InUse);
         }
         Ok(Takeover { changes_user, is_clean })
     }

@@ -55,6 +55,12 @@ impl Loose {
         self.remove(self.0.as_ref()?.first_key()?)
     }
 
+    /// Removes the message at a position.
+    pub(super) fn take(&mut self, position: u64) -> Option<Taken> {
+        let row = self.0.as_ref()?.with_first(position).next()?;
+        self.remove((position, row[1]))
+    }
+
     /// Removes the message that [`Loose::first_to_expire`] names.
     pub(super) fn pop_first_to_expire(&mut self) -> Option<Taken> {
         self.remove(self.0.as_ref()?.earliest()?.1)

@@ -1,6 +1,6 @@
 //! Finds ready messages for `Peek`, in the order in which they came, whatever their priority.
 
-use super::{Lane, Lanes};
+use super::Lanes;
 use crate::{held::Taken, outcome::Peeked};
 
 /// Most messages that one [`Command::Peek`](crate::Command::Peek) finds. Their records may lie in as many log entries,
@@ -19,11 +19,9 @@ impl Lanes {
 
     /// Finds the messages from a position on, as many as [`PEEKED_MAX`] and `bytes_max` allow, but at least one.
     pub(crate) fn peek<'a>(all: impl Iterator<Item = &'a Lanes>, from: u64, bytes_max: u64) -> Peeked {
-        let mut found: Vec<Taken> = all.flat_map(Lanes::descending).flat_map(|lane| lane.first(from)).collect();
-        found.sort_unstable_by_key(|message| message.position);
         let mut peeked = Peeked::default();
         let mut bytes = 0;
-        for message in found {
+        for message in Lanes::in_order(all, from) {
             bytes += u64::from(message.size);
             let is_first = peeked.messages.is_empty();
             if peeked.messages.len() == PEEKED_MAX || (bytes > bytes_max && !is_first) {
@@ -33,15 +31,5 @@ impl Lanes {
             peeked.messages.push(message.message());
         }
         peeked
-    }
-}
-
-impl Lane {
-    /// The messages that the lane has from a position on, in no order. They include the first [`PEEKED_MAX`] and one
-    /// more, if there are as many.
-    fn first(&self, from: u64) -> Vec<Taken> {
-        let messages =
-            self.backlog.runs_from(from).flat_map(|piece| (0..piece.count).map(move |at| Taken::of_piece(&piece, at)));
-        messages.take(PEEKED_MAX + 1).chain(self.loose.iter_from(from).take(PEEKED_MAX + 1)).collect()
     }
 }

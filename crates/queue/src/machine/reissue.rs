@@ -29,6 +29,7 @@ impl Machine {
             }
         }
         out.dead_letters.extend(self.letters_in_flight());
+        out.unlabelled.extend(self.queues.iter().filter(|(_, state)| state.needs_labels()).map(|(id, _)| *id));
     }
 
     /// Returns the dead letters that were sent to the leader's node and are not answered, by queue.

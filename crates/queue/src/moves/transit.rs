@@ -140,6 +140,7 @@ impl Machine {
         self.moves.tables.insert(id, Arc::new(Tables { sources, receipts }));
         for queue in queues.into_values() {
             out.dead_letters.extend(queue.letters.as_ref().and_then(|letters| letters.told(id, &queue.config)));
+            out.unlabelled.extend(queue.needs_labels().then_some(id));
             self.restore_queue(id, Arc::unwrap_or_clone(queue));
         }
     }

@@ -13,6 +13,12 @@ pub(super) fn bury(
     reason: DeathReason,
     work: &mut Work<'_>,
 ) {
+    // A message that was labelled is never part of a run again.
+    if let Some(buried) = &mut work.buried
+        && let Portion::One(message) = messages
+    {
+        buried.push(message.position);
+    }
     match config.dead_letter {
         Some(_) => {
             work.releaser.depart(messages.reference());
@@ -28,9 +34,9 @@ pub(super) fn bury(
 impl Queue {
     /// Lets ready messages die whose time to live is over, at most `budget` of them.
     pub(super) fn expire(&mut self, budget: &mut u64, work: &mut Work<'_>) {
-        let Queue { lanes, counters, letters, config, declined, .. } = self;
+        let Queue { lanes, counters, letters, config, declined, index, .. } = self;
         let declined = declined.iter_mut().flat_map(|declined| declined.waiting.values_mut());
-        for lanes in declined.chain([lanes]) {
+        for lanes in declined.chain(index.as_mut().map(|index| &mut index.ready)).chain([lanes]) {
             while *budget > 0 {
                 let expired = lanes.take_expired(work.now, *budget, |portion| {
                     counters.expired += portion.count();

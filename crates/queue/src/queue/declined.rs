@@ -39,6 +39,12 @@ impl Queue {
 
     /// Makes a returned message ready for the consumers that have not declined it.
     pub(super) fn make_ready(&mut self, message: Taken) {
+        if let Some(index) = &mut self.index {
+            if !index.make_ready(message) {
+                self.lanes.insert(message);
+            }
+            return;
+        }
         let Some(declined) = &mut self.declined else {
             self.lanes.insert(message);
             return;
@@ -64,7 +70,7 @@ impl Queue {
 
     /// Returns the lanes of all ready messages.
     pub(crate) fn all_lanes(&self) -> impl Iterator<Item = &Lanes> {
-        self.declined_lanes().chain([&self.lanes])
+        self.declined_lanes().chain(self.index.as_ref().map(|index| &index.ready)).chain([&self.lanes])
     }
 
     /// Returns a set of consumers that has messages, and another consumer that can take one.

@@ -5,12 +5,13 @@ use types::Timestamp;
 
 use super::{Queue, Work, death::bury};
 use crate::{
-    DeathReason, DelayedRetry, RetryKind,
+    DeathReason, DelayedRetry, PEEKED_MAX, Place, RetryKind,
     backlog::{Piece, Sizes},
     held::Taken,
     lanes::Portion,
     machine::NEVER,
-    rows::Rows,
+    number,
+    rows::{Key, Rows},
 };
 
 const COLUMNS: usize = 2 + Taken::COLUMNS;
@@ -72,6 +73,42 @@ impl Delayed {
         self.next_arrival += 1;
     }
 
+    /// Returns the messages from a place on, without the withheld ones. If that one has left, a few earlier ones may come again.
+    pub(super) fn places_from(&self, from: Place) -> impl Iterator<Item = (Place, Taken)> + '_ {
+        let (mut last_due, mut nth) = match from {
+            Place::Ready(_) => (Timestamp(0), 0),
+            Place::Delayed { due, nth, .. } => {
+                (due, self.locate(from).map_or_else(|| nth.saturating_sub(shift_max()), |(at, _)| at))
+            }
+        };
+        let same = self.parked.iter_from_nth(last_due.0, nth).take_while(move |row| row[0] == last_due.0);
+        let later = self.parked.iter_from(last_due.0.saturating_add(1));
+        same.chain(later).map(from_row).take_while(|(due, _)| *due != NEVER).map(move |(due, message)| {
+            if std::mem::replace(&mut last_due, due) != due {
+                nth = 0;
+            }
+            nth += 1;
+            (Place::Delayed { due, nth: nth - 1, record: message.message() }, message)
+        })
+    }
+
+    /// Removes a message. Returns it, and whether it was never ready.
+    pub(super) fn remove(&mut self, place: Place) -> Option<(Taken, bool)> {
+        let (_, key) = self.locate(place)?;
+        let (_, message) = from_row(self.parked.remove(key)?);
+        self.bytes -= u64::from(message.size);
+        Some((message, message.position == TAIL))
+    }
+
+    /// Returns the present `nth` of a place, and its row's key. Places cannot name that key, since a restore renumbers the rows.
+    fn locate(&self, place: Place) -> Option<(u64, Key)> {
+        let Place::Delayed { due, nth, record } = place else { return None };
+        let first = nth.saturating_sub(shift_max());
+        let mut rows = (first..=nth).zip(self.parked.iter_from_nth(due.0, first));
+        let (at, row) = rows.find(|(_, row)| row[0] == due.0 && from_row(*row).1.message() == record)?;
+        Some((at, (row[0], row[1])))
+    }
+
     fn pop_due(&mut self, now: Timestamp) -> Option<(Timestamp, Taken)> {
         if self.next_due() > now {
             return None;
@@ -80,6 +117,11 @@ impl Delayed {
         self.bytes -= u64::from(message.size);
         Some((due, message))
     }
+}
+
+/// Returns how far a place is looked for.
+fn shift_max() -> u64 {
+    number::count(2 * PEEKED_MAX)
 }
 
 fn from_row([due, _arrival, message @ ..]: [u64; COLUMNS]) -> (Timestamp, Taken) {
@@ -149,7 +191,8 @@ impl Queue {
     /// Adds a message to the tail whose delay is over. Its time to live starts at `due`.
     fn arrive(&mut self, message: &Taken, due: Timestamp, work: &mut Work<'_>) {
         let own_ttl_ms = Some(message.expires_at).filter(|ttl| *ttl != NEVER).map(|ttl| ttl.0);
-        let ttl_ms = self.config.message_ttl_ms.into_iter().chain(own_ttl_ms).min();
+        let ttl_ms = self.ttl_ms(own_ttl_ms);
+        self.note_arrival(work);
         let piece = Piece {
             index: message.index,
             first_slot: message.slot,

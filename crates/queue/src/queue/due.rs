@@ -8,6 +8,7 @@ use crate::{EndReason, lanes::Lanes, machine::NEVER};
 impl Queue {
     /// Does what is due, as far as the budget goes, and notes when something is due next.
     pub(crate) fn due(&mut self, work: &mut Work<'_>, budget: &mut u64) {
+        self.tidy_index(work.now);
         self.time_out(work);
         self.unpark(budget, work);
         self.expire(budget, work);
@@ -29,7 +30,7 @@ impl Queue {
         let delayed = self.delayed.as_ref().map_or(NEVER, |delayed| delayed.next_due());
         let retries = self.letters.as_ref().map_or(NEVER, |letters| letters.next_due());
         let expiry = self.all_lanes().map(Lanes::next_expiry).fold(self.retention_due(), Timestamp::min);
-        let expiry = expiry.min(self.keys_due());
+        let expiry = expiry.min(self.keys_due()).min(self.index.as_ref().map_or(NEVER, |index| index.columns_due()));
         let keyed = self.keyed.as_ref().map_or(NEVER, |keyed| keyed.next_due());
         self.lease_end().min(expiry).min(keyed).min(delayed).min(retries).min(self.consumers.next_timeout())
     }

@@ -10,6 +10,9 @@ const PRIORITY_MAX: u8 = 31;
 /// The priority of messages without one, in a queue without `max_priority`.
 pub(crate) const PRIORITY_DEFAULT: u8 = 4;
 
+/// Replaces a time to live of zero in a queue with an index, where no consumer can take a message at once. Unit: milliseconds.
+const UNLABELLED_TTL_MS: u64 = 1000;
+
 impl QueueConfig {
     /// The priority that a message has in this queue.
     fn effective_priority(&self, asked: Option<u8>) -> u8 {
@@ -77,7 +80,8 @@ impl Queue {
         if let Some(retention) = self.config.retention() {
             return pieces.for_each(|piece| self.append_to_stream(&piece, &retention, work));
         }
-        let ttl_ms = self.config.message_ttl_ms.into_iter().chain(options.ttl_ms).min();
+        let ttl_ms = self.ttl_ms(options.ttl_ms);
+        self.note_arrival(work);
         let expires_at = ttl_ms.map_or(NEVER, |ttl_ms| work.now.plus_ms(ttl_ms));
         let priority = self.config.effective_priority(options.priority);
         let pieces = pieces.map(|piece| Piece { expires_at, priority, ..piece });
@@ -110,6 +114,12 @@ impl Queue {
                 self.append(piece);
             }
         }
+    }
+
+    /// Returns the time to live of a message that has its own. Unit: milliseconds.
+    pub(super) fn ttl_ms(&self, own_ms: Option<u64>) -> Option<u64> {
+        let ttl_ms = self.config.message_ttl_ms.into_iter().chain(own_ms).min()?;
+        Some(if ttl_ms == 0 && self.index.is_some() { UNLABELLED_TTL_MS } else { ttl_ms })
     }
 
     /// Puts messages at the queue's tail.

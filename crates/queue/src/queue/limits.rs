@@ -24,7 +24,9 @@ impl Queue {
         }
         self.serve(work);
         while self.is_over() {
-            let Queue { lanes, declined, letters, counters, config, .. } = self;
+            let Queue { lanes, declined, index, letters, counters, config, .. } = self;
+            let labelled = index.as_mut().map(|index| &mut index.ready);
+            let lanes = labelled.filter(|labelled| labelled.is_dropped_before(lanes)).unwrap_or(lanes);
             let lanes = declined.as_mut().and_then(|declined| declined.first_lanes()).unwrap_or(lanes);
             let excess = config.max_length.map_or(0, |max| lanes.messages().saturating_sub(max));
             lanes.take(Side::Lowest, excess.max(1), |portion| {
@@ -71,8 +73,8 @@ impl Queue {
 
     /// The length that counts against the limits: messages, and the bytes of their bodies.
     fn length(&self) -> (u64, u64) {
-        let (mut messages, mut bytes) = (self.lanes.messages(), self.lanes.bytes());
-        for lanes in self.declined_lanes() {
+        let (mut messages, mut bytes) = (0, 0);
+        for lanes in self.all_lanes() {
             messages += lanes.messages();
             bytes += lanes.bytes();
         }
@@ -95,6 +97,9 @@ impl Queue {
     /// Returns whether the messages of prepared transactions fit, without those that consumers could take at once.
     pub(super) fn has_room_for_reserved(&self) -> bool {
         let Some(prepared) = self.prepared.as_ref().filter(|_| self.is_over()) else { return true };
+        if !self.delivers_at_once() {
+            return false;
+        }
         let mut taken = 0_u64;
         for consumer in self.consumers.ring() {
             taken = taken.saturating_add(consumer.capacity());

@@ -13,7 +13,9 @@ impl Queue {
 
     /// Calls `on_run` with the log index and the count of all that [`Queue::withhold_entries`] can take.
     pub(crate) fn for_each_waiting(&self, mut on_run: impl FnMut(u64, u32)) {
-        self.lanes.for_each_reference(|reference| on_run(reference.index, reference.count));
+        for lanes in self.index.iter().map(|index| &index.ready).chain([&self.lanes]) {
+            lanes.for_each_reference(|reference| on_run(reference.index, reference.count));
+        }
         for letter in self.letters.iter().flat_map(|letters| letters.waiting()) {
             on_run(letter.index, 1);
         }
@@ -22,13 +24,15 @@ impl Queue {
     /// Withholds the ready messages and the waiting dead letters of the log entries for which `is_lost` holds.
     pub(crate) fn withhold_entries(&mut self, is_lost: impl Fn(u64) -> bool) {
         // A message that is found may come after later ones, which only a redelivery may do.
+        let mut delayed = self.delayed.take();
         let mut park = |message: Taken| {
-            self.delayed.get_or_insert_default().park(NEVER, Taken { redelivered: true, ..message }, false);
+            delayed.get_or_insert_default().park(NEVER, Taken { redelivered: true, ..message }, false);
         };
-        self.lanes.take_entries(&is_lost, |portion| match portion {
+        self.take_entries(&is_lost, |portion| match portion {
             Portion::One(message) => park(*message),
             Portion::Piece(piece) => (0..piece.count).for_each(|at| park(Taken::of_piece(piece, at))),
         });
+        self.delayed = delayed;
         if let Some(letters) = &mut self.letters {
             letters.withhold(is_lost);
         }
@@ -46,7 +50,7 @@ impl Queue {
             delayed.park(if is_released { work.now } else { due }, message, is_new);
         }
         self.unpark(&mut u64::MAX.clone(), work);
-        self.lower_due(self.lanes.next_expiry());
+        self.lower_due(self.next_due());
     }
 
     /// Drops the withheld messages. Returns their number.
@@ -69,10 +73,11 @@ impl Queue {
     /// Drops the messages of the log entries for which `is_lost` holds, except those that consumers hold. Returns their number.
     pub(crate) fn drop_lost(&mut self, is_lost: impl Fn(u64) -> bool, work: &mut Work<'_>) -> u64 {
         self.forget_refusals(|_| true);
-        let mut queued = self.lanes.take_entries(&is_lost, |portion| work.releaser.remove(portion.reference()));
+        let mut queued = self.take_entries(&is_lost, |portion| work.releaser.remove(portion.reference()));
         for (due, message, is_new) in self.delayed.take().iter().flat_map(|delayed| delayed.iter()) {
             if is_lost(message.index) {
                 work.releaser.remove(Reference::of_message(&message));
+                self.forget_labels(message.position);
                 queued += 1;
             } else {
                 self.delayed.get_or_insert_default().park(due, message, is_new);
@@ -88,5 +93,21 @@ impl Queue {
         }
         self.lower_due(self.next_due());
         dropped
+    }
+
+    /// Takes the ready messages of some log entries, except declined ones that wait apart. Returns their number.
+    fn take_entries(&mut self, is_taken: impl Fn(u64) -> bool, mut on_portion: impl FnMut(Portion<'_>)) -> u64 {
+        let Some(index) = &mut self.index else { return self.lanes.take_entries(is_taken, on_portion) };
+        let mut positions = Vec::new();
+        let mut note = |portion: Portion<'_>| {
+            if let Portion::One(message) = portion {
+                positions.push(message.position);
+            }
+            on_portion(portion);
+        };
+        let count = index.ready.take_entries(&is_taken, &mut note) + self.lanes.take_entries(&is_taken, &mut note);
+        positions.into_iter().for_each(|position| index.forget(position));
+        index.set_all_pending(true);
+        count
     }
 }

@@ -4,7 +4,7 @@ use types::{ConsumerKey, SessionId};
 
 use super::{Queue, Work};
 use crate::{
-    Delivered, Delivery, Got, Reference,
+    Delivered, Delivery, Got, Reference, Reply,
     backlog::Piece,
     consumers::{Consumer, Consumers},
     held::{HeldMessages, Taken},
@@ -17,49 +17,94 @@ impl Queue {
     /// Gives ready messages to the consumers that may have them: one to each in turn, or as many as it can take to a
     /// consumer that is alone. Each consumer gets at most one delivery.
     pub(crate) fn serve(&mut self, work: &mut Work<'_>) {
+        if self.index.is_some() {
+            return self.serve_from_index(work);
+        }
+        if self.config.is_paused {
+            return;
+        }
         self.serve_declined(work);
-        let Work { id, now, deliveries, releaser, .. } = work;
         let mut served = Vec::new();
-        while self.ready() > 0
+        while self.lanes.messages() > 0
             && let Some((slot, alone)) = self.consumers.next_in_ring()
         {
-            let ready = self.ready();
-            let consumer = self.consumers.get(slot);
-            let most = if alone { consumer.capacity().min(ready) } else { 1 };
-            if consumer.delivery.is_none() {
-                self.due_at = self.due_at.min(self.consumers.mark_time(slot, *now));
-            }
-            let consumer = self.consumers.get_mut(slot);
-            let at = *consumer.delivery.get_or_insert_with(|| {
-                served.push(slot);
-                let (first_seq, is_held) = (consumer.held.next_seq(), !consumer.options.no_ack);
-                deliveries.push(Delivery {
-                    consumer: consumer.key,
-                    queue: *id,
-                    first_seq,
-                    is_held,
-                    messages: Vec::new(),
-                });
-                deliveries.len() - 1
-            });
-            self.give(slot, most, &mut deliveries[at].messages, releaser);
+            let most = if alone { self.consumers.get(slot).capacity().min(self.lanes.messages()) } else { 1 };
+            let at = self.open_delivery(slot, &mut served, work);
+            self.give(slot, most, &mut work.deliveries[at].messages, &mut work.releaser);
             self.consumers.turn_ring(slot);
         }
+        self.close_deliveries(served);
+    }
+
+    /// Returns where a consumer's delivery is in the outcome. A new one is noted in `served`.
+    #[inline]
+    pub(super) fn open_delivery(&mut self, slot: u32, served: &mut Vec<u32>, work: &mut Work<'_>) -> usize {
+        if let Some(at) = self.consumers.get(slot).delivery {
+            return at;
+        }
+        served.push(slot);
+        self.due_at = self.due_at.min(self.consumers.mark_time(slot, work.now));
+        let consumer = self.consumers.get_mut(slot);
+        work.deliveries.push(Delivery {
+            consumer: consumer.key,
+            queue: work.id,
+            first_seq: consumer.held.next_seq(),
+            is_held: !consumer.options.no_ack,
+            messages: Vec::new(),
+        });
+        *consumer.delivery.insert(work.deliveries.len() - 1)
+    }
+
+    pub(super) fn close_deliveries(&mut self, served: Vec<u32>) {
         for slot in served {
             self.consumers.get_mut(slot).delivery = None;
         }
     }
 
-    /// How many messages the consumer that is next in turn could be given.
-    pub(super) fn next_capacity(&self) -> u64 {
-        self.consumers.next_in_ring().map_or(0, |(slot, _)| self.consumers.get(slot).capacity())
+    /// Returns whether a consumer with capacity gets any new message at once.
+    pub(super) fn delivers_at_once(&self) -> bool {
+        self.index.is_none() && !self.config.is_paused
     }
 
-    /// Gives the first ready message to a session's `basic.get`; `None` when there is none.
-    pub(crate) fn get(&mut self, session: SessionId, no_ack: bool, work: &mut Work<'_>) -> Option<Got> {
+    /// How many new messages the consumer that is next in turn could be given.
+    pub(super) fn next_capacity(&self) -> u64 {
+        match self.consumers.next_in_ring() {
+            Some((slot, _)) if self.delivers_at_once() => self.consumers.get(slot).capacity(),
+            Some(_) | None => 0,
+        }
+    }
+
+    /// Gives the first ready message to a session's `basic.get`.
+    pub(crate) fn get(&mut self, session: SessionId, no_ack: bool, work: &mut Work<'_>) -> Reply {
         self.touch(work.now);
         self.polled_at = work.now;
-        let message = self.take_one()?;
+        if self.config.is_paused {
+            return Reply::Empty;
+        }
+        let message = match self.take_labelled(session) {
+            None if self.config.grouping.is_none() => self.take_one(),
+            None if self.lanes.messages() > 0 => return Reply::Unfinished,
+            labelled => labelled,
+        };
+        message.map_or(Reply::Empty, |message| Reply::Got(self.hand_to_getter(session, message, no_ack, work)))
+    }
+
+    fn take_labelled(&mut self, session: SessionId) -> Option<Taken> {
+        let index = self.index.as_mut()?;
+        let slot = self.consumers.find(&ConsumerKey { session, number: ConsumerKey::GET });
+        // A session's first message creates its record.
+        let order = slot.map_or(self.consumers.next_order, |slot| self.consumers.get(slot).order);
+        let position = index.next_for_getter(order)?;
+        index.deliver(position, order)
+    }
+
+    pub(super) fn hand_to_getter(
+        &mut self,
+        session: SessionId,
+        message: Taken,
+        no_ack: bool,
+        work: &mut Work<'_>,
+    ) -> Got {
         let remaining = self.all_lanes().map(Lanes::messages).sum();
         let key = ConsumerKey { session, number: ConsumerKey::GET };
         let slot = self.consumers.find(&key).unwrap_or_else(|| self.consumers.insert_next(Consumer::getter(session)));
@@ -71,13 +116,14 @@ impl Queue {
             held.skip(1);
             work.releaser.remove(Reference::of_message(&message));
             self.counters.settled += 1;
+            self.forget_labels(message.position);
         } else {
             held.push(message);
             self.unacked += 1;
             self.unacked_bytes += u64::from(message.size);
         }
         let Taken { redelivered, delivery_count, .. } = message;
-        Some(Got { seq, message: message.message(), redelivered, delivery_count, remaining })
+        Got { seq, message: message.message(), redelivered, delivery_count, remaining }
     }
 
     fn take_one(&mut self) -> Option<Taken> {
@@ -101,6 +147,24 @@ impl Queue {
             left -= taken;
         }
         let Gift { given, bytes, no_ack, .. } = gift;
+        self.count_given(given, bytes, no_ack);
+    }
+
+    /// Gives a consumer a message that has left its lane.
+    pub(super) fn give_one(
+        &mut self,
+        slot: u32,
+        message: &Taken,
+        messages: &mut Vec<Delivered>,
+        releaser: &mut Releaser<'_>,
+    ) {
+        let mut gift = Gift::new(&mut self.consumers, slot, messages, releaser);
+        gift.one(message);
+        let Gift { given, bytes, no_ack, .. } = gift;
+        self.count_given(given, bytes, no_ack);
+    }
+
+    fn count_given(&mut self, given: u64, bytes: u64, no_ack: bool) {
         self.counters.delivered += given;
         if no_ack {
             self.counters.settled += given;

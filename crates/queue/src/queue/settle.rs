@@ -74,7 +74,7 @@ impl Queue {
 
     pub(super) fn give_up_range(&mut self, slot: u32, range: SeqRange, verdict: Verdict, work: &mut Work<'_>) {
         self.orphan_locked(slot, range);
-        if verdict == Verdict::Settle {
+        if verdict == Verdict::Settle && self.index.is_none() && self.taken_early.is_none() {
             return self.settle_range(slot, range, work);
         }
         let consumer = self.consumers.get_mut(slot);
@@ -88,13 +88,19 @@ impl Queue {
     pub(super) fn dispose(&mut self, message: &Taken, consumer: ConsumerKey, verdict: Verdict, work: &mut Work<'_>) {
         self.unacked -= 1;
         self.unacked_bytes -= u64::from(message.size);
+        let delay = self.end_early_take(message.position);
         let is_dead_letter = matches!(verdict, Verdict::Decline { .. }) && self.config.dead_letter.is_some();
         if verdict == Verdict::Settle {
             self.counters.settled += 1;
+            self.forget_labels(message.position);
             work.releaser.remove(Reference::of_message(message));
         } else if verdict == Verdict::Discard || is_dead_letter {
             self.counters.discarded += 1;
             bury(&mut self.letters, &self.config, &Portion::One(message), DeathReason::Rejected, work);
+        } else if let Some((due, is_new)) = delay {
+            self.counters.returned += 1;
+            self.lower_due(due);
+            self.delayed.get_or_insert_default().park(due, *message, is_new);
         } else {
             self.counters.returned += 1;
             self.take_back(message, consumer, verdict, work);
@@ -107,7 +113,11 @@ impl Queue {
         let redelivered = message.redelivered || verdict != Verdict::Recall;
         let message = Taken { redelivered, delivery_count, ..*message };
         let is_over_limit = self.config.delivery_limit.is_some_and(|limit| delivery_count > limit);
+        if let Some(index) = &mut self.index {
+            index.returned(message.position);
+        }
         if verdict == Verdict::Withhold {
+            self.forget_labels(message.position);
             self.delayed.get_or_insert_default().park(NEVER, message, false);
         } else if failed && is_over_limit && !work.is_node_loss {
             self.counters.given_up += 1;

@@ -1,7 +1,7 @@
 //! A queue's settings as numbers in a snapshot. An optional setting is two numbers: 1 or 0, and the value.
 
 use super::values::{Parsed, Values};
-use crate::{DeadLetterStrategy, Deduplication, DelayedRetry, Offline, Overflow, QueueConfig, RetryKind};
+use crate::{DeadLetterStrategy, Deduplication, DelayedRetry, Grouping, Offline, Overflow, QueueConfig, RetryKind};
 
 const FLAG_SINGLE_ACTIVE_CONSUMER: u64 = 1;
 const FLAG_AUTO_DELETE: u64 = 2;
@@ -10,8 +10,11 @@ const FLAG_PRIORITY_BY_POLICY: u64 = 4;
 const FLAG_DEDUPLICATION: u64 = 8;
 const FLAG_DROPS_QOS0_OFFLINE: u64 = 16;
 const FLAG_DROPS_ALL_OFFLINE: u64 = 32;
+const FLAG_PAUSED: u64 = 64;
+/// Two flags and the bytes of the key follow last.
+const FLAG_GROUPING: u64 = 128;
 /// The first flag that is not in use.
-const FLAGS_END: u64 = 64;
+const FLAGS_END: u64 = 256;
 
 /// Writes the settings as numbers.
 pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
@@ -34,6 +37,8 @@ pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
     let flags = [
         (config.single_active_consumer, FLAG_SINGLE_ACTIVE_CONSUMER),
         (config.auto_delete, FLAG_AUTO_DELETE),
+        (config.is_paused, FLAG_PAUSED),
+        (config.grouping.is_some(), FLAG_GROUPING),
         (config.is_priority_by_policy, FLAG_PRIORITY_BY_POLICY),
         (config.deduplication.is_some(), FLAG_DEDUPLICATION),
         (config.offline == Offline::DropQos0, FLAG_DROPS_QOS0_OFFLINE),
@@ -57,6 +62,10 @@ pub(super) fn to_values(config: &QueueConfig) -> Vec<u64> {
         None => {}
     }
     values.extend(options.into_iter().flat_map(|option| option.map_or([0, 0], |value| [1, value])));
+    if let Some(Grouping { key, is_ordered, is_fair }) = config.grouping.as_deref() {
+        values.extend([u64::from(*is_ordered), u64::from(*is_fair), crate::number::count(key.len())]);
+        values.extend(key.as_bytes().iter().copied().map(u64::from));
+    }
     values
 }
 
@@ -109,7 +118,16 @@ pub(super) fn from_values(values: &mut Values<'_>) -> Parsed<QueueConfig> {
         } else {
             Some(Deduplication::new(values.option()?, values.option()?))
         },
+        is_paused: flags & FLAG_PAUSED != 0,
+        grouping: (flags & FLAG_GROUPING != 0).then(|| grouping(values)).transpose()?,
     })
+}
+
+fn grouping(values: &mut Values<'_>) -> Parsed<Box<Grouping>> {
+    let is_ordered = values.flag()?;
+    let is_fair = values.flag()?;
+    let key = types::ShortStr::from_bytes(values.list(Values::byte)?.into()).map_err(|_| "a key is too long")?;
+    Ok(Box::new(Grouping { key, is_ordered, is_fair }))
 }
 
 fn narrow<T: TryFrom<u64>>(value: Option<u64>) -> Parsed<Option<T>> {

@@ -210,6 +210,14 @@ impl Reader {
                     let partial = self.queue.as_mut().ok_or("messages without a queue")?;
                     declined::read(tag, &mut values, &mut partial.queue, &mut self.machine)?;
                 }
+                super::TAG_ARRIVALS | super::TAG_EARLY => {
+                    let partial = self.queue.as_mut().ok_or("times without a queue")?;
+                    super::times::read(tag, &mut values, &mut partial.queue)?;
+                }
+                super::TAG_INDEX..=super::TAG_LABELLED => {
+                    let partial = self.queue.as_mut().ok_or("an index without a queue")?;
+                    super::index::read(tag, &mut values, &mut partial.queue, &mut self.machine)?;
+                }
                 TAG_LETTERS => self.letters(&mut values)?,
                 TAG_LETTER => self.letter(&mut values)?,
                 TAG_RETRY => self.retry(&mut values)?,
@@ -471,6 +479,10 @@ impl Reader {
             return Err("a deduplication key is there twice");
         }
         restore_consumers(&mut partial)?;
+        if let Some(index) = &mut partial.queue.index {
+            index.rebuild(&partial.queue.consumers);
+            partial.queue.consumers.watch_rings(true);
+        }
         self.machine.restore_queue(partial.id, partial.queue);
         Ok(())
     }

@@ -209,6 +209,8 @@ fn write_queue(segments: &mut Segments<'_>, id: QueueId, queue: &Queue) {
     super::keyed::write(segments, queue);
     super::deduplication::write(segments, queue);
     super::declined::write(segments, queue);
+    super::times::write(segments, queue);
+    super::index::write(segments, queue);
     let ring: BTreeMap<ConsumerKey, u64> = queue.consumers.ring().map(|consumer| consumer.key).zip(1..).collect();
     for consumer in queue.consumers.iter() {
         let is_active = queue.consumers.active() == Some(consumer.key);

@@ -24,6 +24,11 @@ impl Values<'_> {
         u32::try_from(self.value()?).map_err(|_| "a number is too large")
     }
 
+    /// Reads a number of 8 bits.
+    pub(super) fn byte(&mut self) -> Parsed<u8> {
+        u8::try_from(self.value()?).map_err(|_| "a number is too large")
+    }
+
     /// Reads a number that is counted on from, at most [`COUNTER_MAX`].
     pub(super) fn counter(&mut self) -> Parsed<u64> {
         let value = self.value()?;

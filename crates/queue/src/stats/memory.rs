@@ -29,7 +29,10 @@ impl Machine {
         let letters = queue.letters.as_ref().map_or(0, |letters| letters.allocated());
         let keyed = queue.keyed.as_ref().map_or(0, |keyed| keyed.retention.allocated() + keyed.clients.weight());
         let keys = queue.keys.as_ref().map_or(0, |keys| keys.allocated());
-        Some(number::count(Self::EMPTY_QUEUE_BYTES + ready + consumers + stream + delayed + letters + keyed + keys))
+        let index = queue.index.as_ref().map_or(0, |index| index.allocated());
+        Some(number::count(
+            Self::EMPTY_QUEUE_BYTES + ready + consumers + stream + delayed + letters + keyed + keys + index,
+        ))
     }
 }
 

@@ -131,6 +131,8 @@ impl Queue {
         Peeked {
             next_key: None,
             counts: Vec::new(),
+            places: Vec::new(),
+            next_place: None,
             messages: all[..count].iter().map(|message| message.reference).collect(),
             next: all.get(count).map(|message| message.place),
         }
@@ -264,7 +266,7 @@ impl Queue {
             consumer.credit
         });
         self.withdraw(key, keep_up_to, true, now);
-        Reply::Stopped { last_seq, ready: self.ready.len() as u64 }
+        Reply::Stopped { last_seq, ready: self.ready.len() as u64, is_labelling: false }
     }
 
     fn competitors(&self, key: ConsumerKey) -> Vec<&Consumer> {
@@ -282,7 +284,7 @@ impl Queue {
         });
         let marks = self.competitors(key).iter().any(|other| other.next_seq > 1);
         self.withdraw(key, keep_up_to, marks, now);
-        Reply::Stopped { last_seq, ready: self.ready.len() as u64 }
+        Reply::Stopped { last_seq, ready: self.ready.len() as u64, is_labelling: false }
     }
 
     fn withdraw(&mut self, key: ConsumerKey, keep_up_to: u64, marks: bool, now: u64) {
@@ -772,7 +774,7 @@ impl Model {
                 let now = self.now;
                 match self.at(*queue, effects) {
                     Some(queue) => queue.recall(chunk.consumer(*number), *keep_up_to, now),
-                    None => Reply::Stopped { last_seq: 0, ready: 0 },
+                    None => Reply::Stopped { last_seq: 0, ready: 0, is_labelling: false },
                 }
             }
             Command::StopDeliveries { queue, number, keep_up_to } => {
@@ -788,6 +790,8 @@ impl Model {
                     next: None,
                     next_key: None,
                     counts: Vec::new(),
+                    places: Vec::new(),
+                    next_place: None,
                 })
             }
             Command::Replace { queue, number, seq, slot, .. } => {
@@ -809,7 +813,13 @@ impl Model {
             | Command::NodeLoss => {
                 unreachable!("tests/lost.rs tests these")
             }
-            Command::Transaction(_) | Command::Decline { .. } | Command::Evict { .. } => {
+            Command::AttachSelective { .. }
+            | Command::Label { .. }
+            | Command::Find { .. }
+            | Command::Take { .. }
+            | Command::Transaction(_)
+            | Command::Decline { .. }
+            | Command::Evict { .. } => {
                 unreachable!("tests/moves/ tests these")
             }
             Command::Locate { .. } | Command::EnqueueOnce(..) => unreachable!("tests/receipts.rs tests these"),

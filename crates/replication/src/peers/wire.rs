@@ -1,6 +1,7 @@
 //! Conversions between the messages on the wire and the types that the replication layer works with.
 
 mod clients;
+mod peeked;
 
 use std::time::Duration;
 
@@ -222,9 +223,7 @@ fn answer(answer: Answer) -> p::Answer {
             remaining: got.remaining,
             record,
         }),
-        Answer::Peeked(PeekedRecords { records, next, next_key, counts }) => {
-            W::Peeked(p::Peeked { records, next, counts, next_key: next_key.map(|key| key.bytes()) })
-        }
+        Answer::Peeked(page) => W::Peeked(peeked::to_wire(page)),
         Answer::Repairing { retry_after } => W::RepairingMs(millis(retry_after)),
         Answer::Reply(Reply::Claimed { earlier, notes }) => {
             let (names, values) = notes.into_iter().map(|(name, value)| (name.bytes(), value)).unzip();
@@ -245,7 +244,9 @@ fn answer(answer: Answer) -> p::Answer {
         Answer::Reply(Reply::Purged { messages }) => W::Purged(messages),
         Answer::Reply(Reply::Depth { messages, consumers }) => W::Depth(p::Depth { messages, consumers }),
         Answer::Reply(Reply::Subscribed { next_offset }) => W::Subscribed(next_offset),
-        Answer::Reply(Reply::Stopped { last_seq, ready }) => W::Stopped(p::Stopped { last_seq, ready }),
+        Answer::Reply(Reply::Stopped { last_seq, ready, is_labelling }) => {
+            W::Stopped(p::Stopped { last_seq, ready, is_labelling })
+        }
         Answer::Reply(Reply::Positions(runs)) => {
             W::Positions(p::Positions { runs: runs.iter().flat_map(|run| [run.first, run.last]).collect() })
         }
@@ -277,14 +278,7 @@ fn answer_from(answer: p::Answer) -> Result<Answer, DecodeError> {
             };
             return Ok(Answer::Got(fetched, got.record));
         }
-        W::Peeked(p::Peeked { records, next, next_key, counts }) => {
-            return Ok(Answer::Peeked(PeekedRecords {
-                records,
-                next,
-                counts,
-                next_key: next_key.map(short).transpose()?,
-            }));
-        }
+        W::Peeked(page) => return peeked::from_wire(page).map(Answer::Peeked),
         W::RepairingMs(ms) => return Ok(Answer::Repairing { retry_after: Duration::from_millis(ms) }),
         W::Claimed(p::Claimed { earlier, names, values }) => {
             let notes = names.into_iter().zip(values).map(|(name, value)| Ok((short(name)?, value)));
@@ -308,7 +302,7 @@ fn answer_from(answer: p::Answer) -> Result<Answer, DecodeError> {
         W::Purged(messages) => Reply::Purged { messages },
         W::Depth(depth) => Reply::Depth { messages: depth.messages, consumers: depth.consumers },
         W::Subscribed(next_offset) => Reply::Subscribed { next_offset },
-        W::Stopped(p::Stopped { last_seq, ready }) => Reply::Stopped { last_seq, ready },
+        W::Stopped(p::Stopped { last_seq, ready, is_labelling }) => Reply::Stopped { last_seq, ready, is_labelling },
         W::Positions(p::Positions { runs }) => {
             let (runs, []) = runs.as_chunks() else { return Err(unknown) };
             Reply::Positions(runs.iter().map(|&[first, last]| SeqRange { first, last }).collect())

@@ -21,7 +21,7 @@ use types::{ConsumerKey, GroupId, NodeId, QueueId};
 pub(crate) use self::{
     behind::{Behind, MESSAGE_OVERHEAD, PART_BYTES},
     bodies::{Blobs, Bodies},
-    waiting::{Effect, EffectQueue},
+    waiting::{Effect, EffectQueue, PendingJob},
 };
 use self::{bodies::Unavailable, confirms::Replier};
 use crate::{
@@ -82,6 +82,7 @@ impl Effects {
                     self.resume_stalled();
                     self.resume_letters(letters).await;
                 }
+                Effect::Read(messages, done) => replier.confirm_during(self.read(messages, done)).await,
                 Effect::Barrier(done) => done.send(()).unwrap_or_default(),
             }
         }
@@ -97,6 +98,7 @@ impl Effects {
     }
 
     async fn act(&mut self, mut outcome: Outcome, replier: &Replier) {
+        outcome.unlabelled.iter().for_each(|queue| self.sessions.labels_wanted(self.group, *queue));
         outcome.deliveries.retain_mut(|delivery| self.is_due(delivery));
         self.bodies.expect(wanted(&outcome));
         self.answer(std::mem::take(&mut outcome.replies), replier).await;
@@ -238,6 +240,12 @@ impl Effects {
         (AnswerResult::Applied(answers), bytes)
     }
 
+    async fn read(&mut self, messages: Vec<types::MessageRef>, done: tokio::sync::oneshot::Sender<Answer>) {
+        self.bodies.expect(messages.iter().map(|message| message.index));
+        // The reader is gone only if the node stops.
+        done.send(self.peeked(self.node, Peeked { messages, ..Peeked::default() }).await).ok();
+    }
+
     /// Loads the records of a page for a session of `node`.
     async fn peeked(&mut self, node: NodeId, peeked: Peeked) -> Answer {
         let mut records = Vec::with_capacity(peeked.messages.len());
@@ -250,7 +258,14 @@ impl Effects {
                 Err(Unavailable::Awaited | Unavailable::Lost) => records.push(Bytes::new()),
             }
         }
-        Answer::Peeked(PeekedRecords { records, next: peeked.next, next_key: peeked.next_key, counts: peeked.counts })
+        Answer::Peeked(PeekedRecords {
+            records,
+            next: peeked.next,
+            next_key: peeked.next_key,
+            counts: peeked.counts,
+            places: peeked.places,
+            next_place: peeked.next_place,
+        })
     }
 
     /// Returns whether the sessions of a node know [`Answer::Repairing`].

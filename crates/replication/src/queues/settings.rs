@@ -2,7 +2,8 @@
 //! that.
 
 use queue::{
-    Command, DeadLetterStrategy, Deduplication, DelayedRetry, Offline, Overflow, QueueConfig, Retention, RetryKind,
+    Command, DeadLetterStrategy, Deduplication, DelayedRetry, Grouping, Offline, Overflow, QueueConfig, Retention,
+    RetryKind,
 };
 use types::{GroupId, QueueId, Timestamp};
 
@@ -92,6 +93,13 @@ pub fn queue_config(machine: &metadata::Machine, queue: QueueId) -> QueueConfig 
     };
     QueueConfig {
         offline,
+        is_paused: queue.is_paused,
+        grouping: match settings.groups {
+            Some(metadata::MessageGroups { key, is_ordered, is_fair }) if machine.has_format_4() => {
+                Some(Box::new(Grouping { key, is_ordered, is_fair }))
+            }
+            Some(_) | None => None,
+        },
         deduplication: deduplication.map(|wanted| Deduplication::new(wanted.keys_max, wanted.ttl_ms)),
         message_ttl_ms: settings.message_ttl_ms,
         expires_ms: settings.expires_ms,

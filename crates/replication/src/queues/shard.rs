@@ -17,7 +17,7 @@ use crate::{
     queues::{
         deadlines::{self, Deadlines},
         disconnected::Disconnected,
-        effects::{Effect, EffectQueue, MESSAGE_OVERHEAD, PART_BYTES},
+        effects::{Effect, EffectQueue, MESSAGE_OVERHEAD, PART_BYTES, PendingJob},
         reply_cache::ReplyCache,
         timeout_cache::TimeoutCache,
         traffic::Traffic,
@@ -184,6 +184,12 @@ impl ShardMachine {
             return;
         }
         reissue(&self.queues, &self.timeouts, &self.effects, node);
+    }
+
+    /// Returns the next messages of a queue that are to be labelled, if this node leads the group.
+    pub(crate) fn label_job(&self, queue: QueueId) -> Option<PendingJob> {
+        self.batcher.leading()?;
+        self.effects.label_job(&self.queues, queue)
     }
 
     /// Resumes the deliveries and dead letters that wait for a repair, if this node leads the group.

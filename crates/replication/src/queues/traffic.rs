@@ -26,7 +26,9 @@ impl Traffic {
                 if has_stream { Traffic::Streams } else { Traffic::Queues }
             }
             Command::Stream(stream::Command::Append(_)) => Traffic::Streams,
-            Command::Settle { .. } | Command::Credit { .. } | Command::Reserve { .. } => Traffic::Queues,
+            Command::Settle { .. } | Command::Credit { .. } | Command::Reserve { .. } | Command::Label { .. } => {
+                Traffic::Queues
+            }
             _ => Traffic::Other,
         };
         chunks.iter().flat_map(|chunk| &chunk.commands).map(of_command).max().unwrap_or(Traffic::Other)

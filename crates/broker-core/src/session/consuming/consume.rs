@@ -40,7 +40,7 @@ impl Consuming {
         cx: &mut Context<'_, impl Protocol>,
         endpoint: &mut Endpoint,
         last_queue: &LastQueue,
-        consume: Subscribe,
+        mut consume: Subscribe,
     ) -> Result<Step, Failure> {
         self.check_new(cx.shared, &consume)?;
         if consume.queue == reply_to::QUEUE {
@@ -61,6 +61,12 @@ impl Consuming {
         };
         let arguments = Arguments::read(&consume.arguments, &name, &cx.shared.client.vhost)?;
         let view = SenderView::asked(cx.shared, &consume.arguments, &name)?;
+        let selector = super::select::read(&mut consume, is_stream, || failure::queue(&name, &cx.shared.client.vhost))?;
+        if selector.is_some() && !super::stop::has_format_4(cx.shared) {
+            return Err(Failure::precondition(
+                "a selector on a queue needs the feature flag data_format_4: upgrade all nodes, and enable it",
+            ));
+        }
         if is_stream {
             let reader = Reader::new(&consume, self.prefetch, &failure::queue(&name, &cx.shared.client.vhost))?;
             let number = self.add_consumer(cx.shared, endpoint, (&consume, view), place, None);
@@ -68,7 +74,7 @@ impl Consuming {
                 (consumer.reader, consumer.is_settled_here) = (Some(reader), false);
             }
             let options = ConsumerOptions { exclusive: consume.exclusive, ..ConsumerOptions::default() };
-            return Ok(Step::Attach { number, place, name, options, consume: Box::new(consume) });
+            return Ok(Step::Attach { number, place, name, options, selector, consume: Box::new(consume) });
         }
         if settings.single_active_consumer && consume.exclusive {
             return Err(Failure::exclusive_use(&name, &cx.shared.client.vhost));
@@ -91,7 +97,7 @@ impl Consuming {
         if let Some(consumer) = self.consumers.change(number) {
             consumer.timeout_ms = timeout_ms;
         }
-        Ok(Step::Attach { number, place, name, options, consume: Box::new(consume) })
+        Ok(Step::Attach { number, place, name, options, selector, consume: Box::new(consume) })
     }
 
     /// Checks a consumer apart from its queue.
@@ -170,6 +176,11 @@ impl Consuming {
             self.forget_consumer(cx.shared, endpoint, number);
             return Err(match reply {
                 Reply::Refused(Refusal::ExclusiveUse) => Failure::exclusive_use(name, &cx.shared.client.vhost),
+                Reply::Refused(Refusal::TooManyNames) => Failure::precondition(format!(
+                    "the consumers of {} have {} different selectors already; those that only test the same properties for equality count as one",
+                    failure::queue(name, &cx.shared.client.vhost),
+                    queue::COLUMNS_MAX
+                )),
                 other => Failure::of_queue(other, name, &cx.shared.client.vhost),
             });
         }

@@ -43,6 +43,6 @@ impl Consuming {
         let options = ConsumerOptions { no_ack: true, initial_credit, ..ConsumerOptions::default() };
         let number = self.add_consumer(cx.shared, endpoint, (&consume, view), place, credit);
         let name = consume.queue.compact();
-        Ok(Step::Attach { number, place, name, options, consume: Box::new(consume) })
+        Ok(Step::Attach { selector: None, number, place, name, options, consume: Box::new(consume) })
     }
 }

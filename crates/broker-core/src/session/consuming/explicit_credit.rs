@@ -31,6 +31,8 @@ pub(crate) struct ExplicitCredit {
     is_lowered: bool,
     wants_echo: bool,
     drain: Drain,
+    /// How often the present drain was repeated for messages without labels.
+    label_waits: u8,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -52,6 +54,16 @@ impl ExplicitCredit {
         let may = self.sent < self.limit;
         self.sent += u64::from(may);
         may
+    }
+
+    /// Has a drain that was just answered ask again.
+    pub(super) fn await_labels(&mut self) {
+        if let Drain::Arriving { has_more, .. } = &mut self.drain
+            && self.label_waits < super::LABEL_WAITS_MAX
+        {
+            self.label_waits += 1;
+            *has_more = true;
+        }
     }
 
     fn left(&self) -> u64 {
@@ -148,6 +160,7 @@ impl Consuming {
             }
             (credit.limit, credit.drain) = (new.limit, new.drain.map_or(Drain::None, Drain::Wanted));
             credit.wants_echo |= new.echo;
+            credit.label_waits = 0;
         }
         endpoint.has_work(shared);
     }

@@ -51,7 +51,7 @@ pub(crate) fn get(
         return Err(Failure::exclusive_use(&name, &cx.shared.client.vhost));
     }
     endpoint.holds_in(place.group);
-    Ok(Step::Get(Getting { place, name, no_ack: get.no_ack, is_again: false }))
+    Ok(Step::Get(Getting { place, name, no_ack: get.no_ack, is_again: false, label_waits: 0 }))
 }
 
 /// Returns the step that empties a queue.

@@ -1,8 +1,55 @@
-//! Finds the records of a mail that a consumer's selector applies to.
+//! Reads a consumer's selector, and finds the records of a mail that it applies to.
 
+use std::sync::Arc;
+
+use filter::{Filter, Lookup};
 use replication::{SessionDelivery, StreamPage};
+use types::FieldValue;
 
-use super::{super::selection::Selection, Consuming};
+use super::{
+    super::{
+        request::{Selector, Subscribe},
+        selection::Selection,
+    },
+    Consuming,
+};
+use crate::{Failure, message::labels};
+
+/// The names of a consumer's JMS selector: our own, that of Qpid, and that of Tanzu RabbitMQ.
+const ARGUMENTS: [&str; 3] = ["x-selector", "x-filter-jms-selector", "x-jms-selector"];
+/// The longest selector that a queue stores as text. Unit: bytes.
+const DEFINITION_BYTES_MAX: usize = 16 * 1024;
+
+/// Reads the selector in a consumer's arguments. Returns it if the queue has to apply it, and else gives it to the consumer.
+pub(super) fn read(
+    consume: &mut Subscribe,
+    is_stream: bool,
+    queue: impl Fn() -> String,
+) -> Result<Option<Box<queue::Selector>>, Failure> {
+    let Some((name, value)) = ARGUMENTS.into_iter().find_map(|name| Some((name, consume.arguments.get(name)?))) else {
+        return Ok(None);
+    };
+    let invalid = |why: String| Failure::invalid_argument(name, &queue(), &why);
+    let FieldValue::LongStr(text) = value else {
+        return Err(invalid(format!("expected a string, got {}", value.type_name())));
+    };
+    // Qpid's clients send an empty one with every consumer.
+    if text.trim_ascii().is_empty() {
+        return Ok(None);
+    }
+    if is_stream || consume.is_of_topic {
+        let filter = Filter::jms_selector(text).map_err(|error| invalid(error.to_string()))?;
+        consume.selector = Some(Arc::new(Selector { filter, skips_own: false }));
+        return Ok(None);
+    }
+    let lookup = Lookup::of(text).map_err(|error| invalid(error.to_string()))?;
+    if lookup.column.len() > DEFINITION_BYTES_MAX {
+        return Err(invalid(format!(
+            "a selector that does not only test for equality must be shorter than {DEFINITION_BYTES_MAX} bytes"
+        )));
+    }
+    Ok(Some(Box::new(labels::selector_of(lookup))))
+}
 
 impl Consuming {
     pub(crate) fn selection_of_delivery(&self, delivery: &SessionDelivery) -> Option<Box<Selection>> {

@@ -108,9 +108,11 @@ impl Consuming {
     ) {
         let Some(consumer) = self.consumers.get_mut(number) else { return };
         let Some(Stop { kind, keep_up_to, .. }) = consumer.stop else { return };
-        let (last_seq, ready) = match replies {
+        let (last_seq, ready, is_labelling) = match replies {
             ChunkReplies::Applied(answers) => match answers.get(at) {
-                Some(&Answer::Reply(Reply::Stopped { last_seq, ready })) => (last_seq, ready),
+                Some(&Answer::Reply(Reply::Stopped { last_seq, ready, is_labelling })) => {
+                    (last_seq, ready, is_labelling)
+                }
                 // The queue is gone, and the consumer ends with it.
                 _ => return,
             },
@@ -122,6 +124,9 @@ impl Consuming {
         };
         consumer.stop = Some(Stop { kind, keep_up_to, last_seq: Some(last_seq) });
         consumer.answer_flow(cx, endpoint, keep_up_to, last_seq, ready);
+        if is_labelling && let Some(credit) = &mut consumer.explicit {
+            credit.await_labels();
+        }
         self.credit_due.push(number);
         endpoint.has_work(cx.shared);
     }

@@ -61,6 +61,8 @@ pub(crate) enum Step {
         name: ShortStr,
         /// Its wishes.
         options: ConsumerOptions,
+        /// The messages that its queue is to give it; `None`: all.
+        selector: Option<Box<queue::Selector>>,
         /// What the client said.
         consume: Box<Subscribe>,
     },
@@ -154,6 +156,8 @@ pub(crate) struct Getting {
     pub(crate) no_ack: bool,
     /// Set if the answer to an earlier attempt was lost. The message of that attempt was given back.
     pub(crate) is_again: bool,
+    /// The number of attempts that have found only messages without labels.
+    pub(crate) label_waits: u8,
 }
 
 /// A cancellation of a consumer in progress.
@@ -257,6 +261,10 @@ impl Step {
             Step::Delete(Deleting { place, if_unused, if_empty, .. }) => {
                 let (if_unused, if_empty) = (*if_unused, *if_empty);
                 (place, Command::DeleteQueue { queue: place.queue, if_unused, if_empty })
+            }
+            Step::Attach { number, place, options, selector: Some(selector), .. } => {
+                let selector = selector.clone();
+                (place, Command::AttachSelective { queue: place.queue, number: *number, options: *options, selector })
             }
             Step::Attach { number, place, options, .. } => {
                 (place, Command::Attach { queue: place.queue, number: *number, options: *options })

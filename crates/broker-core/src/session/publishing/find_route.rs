@@ -221,6 +221,9 @@ fn apply_options(
     if let Some(user_id) = &options.user_id {
         shared.client.check_user_id(user_id).map_err(Failure::into_denial)?;
     }
+    if options.has_group {
+        shared.client.services.group_warnings().check(&shared.client.services, &route);
+    }
     let (asks, properties) = options.finish(publish.view(), route.is_delayed());
     Ok(Routed { route, asks, properties })
 }

@@ -10,7 +10,10 @@ use routing::Properties;
 use sha2::{Digest, Sha256};
 use types::{FieldTable, FieldValue, QueueId};
 
-use crate::{Client, message::route::Route};
+use crate::{
+    Client,
+    message::{labels::bytes_of, route::Route},
+};
 
 /// The headers in which frameworks count the retries of a message that they publish again. Each retry has its own key.
 const RETRY_COUNTERS: [&str; 6] =
@@ -68,14 +71,6 @@ fn value_of(source: &KeySource, message: View<'_>, headers: &FieldTable) -> Opti
         KeySource::MessageId => message.message_id().map(|id| id.bytes()).or_else(|| header(b"x-message-id")),
     };
     value.filter(|value| !value.is_empty())
-}
-
-/// An integer equals its decimal text, since clients and protocols choose different types for it.
-fn bytes_of(value: &FieldValue) -> Option<Bytes> {
-    match value {
-        FieldValue::LongStr(bytes) | FieldValue::Bytes(bytes) => Some(bytes.clone()),
-        other => other.as_i64().map(|number| number.to_string().into()),
-    }
 }
 
 fn hash(user: &[u8], value: &[u8], headers: &FieldTable) -> DeduplicationKey {

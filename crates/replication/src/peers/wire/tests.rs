@@ -49,7 +49,7 @@ fn answers() -> impl Strategy<Value = Answer> {
         1 => Just(Answer::Reply(Reply::Empty)),
         1 => (0..3_u32).prop_map(|n| Answer::Reply(Reply::Claimed { earlier: queue::Earlier::from_number(n).unwrap(), notes: vec![(ShortStr::from_static("n"), "v".into())] })),
         1 => any::<(u64, u64)>().prop_map(|(first, last)| Answer::Reply(Reply::Positions(vec![SeqRange { first, last }]))),
-        1 => any::<(u64, u64)>().prop_map(|(last_seq, ready)| Answer::Reply(Reply::Stopped { last_seq, ready })),
+        1 => any::<(u64, u64)>().prop_map(|(last_seq, ready)| Answer::Reply(Reply::Stopped { last_seq, ready, is_labelling: false })),
         1 => any::<u64>().prop_map(|next_offset| Answer::Reply(Reply::Subscribed { next_offset })),
         1 => any::<u64>().prop_map(|messages| Answer::Reply(Reply::Purged { messages })),
         1 => (any::<u64>(), any::<u32>())
@@ -58,7 +58,7 @@ fn answers() -> impl Strategy<Value = Answer> {
         1 => got,
         1 => (0..5000_u64).prop_map(|ms| Answer::Repairing { retry_after: Duration::from_millis(ms) }),
         1 => (vec(bytes(), 0..3), any::<Option<u64>>())
-            .prop_map(|(records, next)| Answer::Peeked(PeekedRecords { records, next, counts: vec![1, 0], next_key: next.map(|n| ShortStr::truncated(&n.to_string())) })),
+            .prop_map(|(records, next)| Answer::Peeked(PeekedRecords { records, next, counts: vec![1, 0], places: vec![queue::Place::Ready(3)], next_place: next.map(queue::Place::Ready), next_key: next.map(|n| ShortStr::truncated(&n.to_string())) })),
     ]
 }
 

@@ -8,6 +8,8 @@ use queue::{ChunkReply, DeadLetters, HeldPart, Outcome};
 use tokio::sync::{Notify, oneshot};
 use types::{ConsumerKey, NodeId, QueueId, SessionId};
 
+use crate::api::Answer;
+
 /// Number of waiting outcomes from which on no more entries are applied. There is one per log entry, so together they
 /// refer to the message bodies of no more entries than that.
 const WAITING_MAX: usize = 128;
@@ -31,6 +33,8 @@ pub(crate) enum Effect {
     More(ConsumerKey, QueueId, Option<HeldPart>),
     /// Message bodies that consumers may wait for were repaired, or given up. With the dead letters in flight.
     Repaired(Vec<DeadLetters>),
+    /// Loads records for a task of this node.
+    Read(Vec<types::MessageRef>, oneshot::Sender<Answer>),
     /// Reports that all effects before it were carried out.
     Barrier(oneshot::Sender<()>),
 }
@@ -50,7 +54,18 @@ struct Waiting {
     busy: bool,
 }
 
+/// A job, and the future of its records.
+pub(crate) type PendingJob = (queue::LabelJob, oneshot::Receiver<Answer>);
+
 impl EffectQueue {
+    /// Has the records of a queue's next job loaded. The machine must be locked, so that no effect deletes them first.
+    pub(crate) fn label_job(&self, machine: &queue::Machine, queue: QueueId) -> Option<PendingJob> {
+        let job = machine.label_job(queue)?;
+        let (sender, records) = oneshot::channel();
+        self.push(Effect::Read(job.messages.iter().map(|(_, message)| *message).collect(), sender));
+        Some((job, records))
+    }
+
     pub(crate) fn push(&self, effect: Effect) {
         self.waiting.lock().effects.push_back(effect);
         self.wake.notify_one();
@@ -97,7 +112,7 @@ impl EffectQueue {
                 may_overtake = outcome.cancelled.is_empty();
                 *outcome != Outcome::default()
             }
-            Effect::Pause(..) | Effect::More(..) | Effect::Barrier(_) => true,
+            Effect::Pause(..) | Effect::More(..) | Effect::Read(..) | Effect::Barrier(_) => true,
             _ => {
                 may_overtake = false;
                 true

@@ -34,10 +34,13 @@ impl Holdings {
         for command in commands {
             match *command {
                 Command::Attach { queue, number, .. }
+                | Command::AttachSelective { queue, number, .. }
                 | Command::Stream(stream::Command::Subscribe { stream: queue, number, .. }) => {
                     this.lock().add(holder, queue, number);
                 }
-                Command::Get { queue, .. } => this.lock().add(holder, queue, ConsumerKey::GET),
+                Command::Get { queue, .. } | Command::Take { queue, .. } => {
+                    this.lock().add(holder, queue, ConsumerKey::GET)
+                }
                 Command::Detach { queue, number } => {
                     this.lock().consumers.get_mut(&(queue, holder)).map(|consumers| consumers.remove(&number));
                 }
@@ -108,6 +111,7 @@ pub(super) fn undo<'a>(holdings: &mut [Holding], unsent: impl DoubleEndedIterato
         for command in commands.iter().rev() {
             match *command {
                 Command::Attach { queue, number, .. }
+                | Command::AttachSelective { queue, number, .. }
                 | Command::Stream(stream::Command::Subscribe { stream: queue, number, .. }) => {
                     consumers.get_mut(&(origin.session, queue)).map(|consumers| consumers.remove(&number));
                 }

@@ -1,0 +1,207 @@
+//! Turns a JMS selector into a look-up of values in a column, so that many selectors share one evaluation for each message.
+//!
+//! `id = 'a' OR id = 'b'` looks up two values in the column `id`, and `a = 1 AND b = 2` one in the column of both properties.
+//! Any selector that is not made of such equalities is a column of its own, in which the messages that it matches have a value.
+//!
+//! Queues store definitions and hashes of values, so both are part of data format 4:
+//! ```text
+//! definition = 'S' selector | 'E' ( 'h' header or 'p' property, as a part )*
+//! value      = ( 's' string, 'n' decimal number or 'b' boolean, as a part )*
+//! part       = kind | length (4, big-endian) | bytes
+//! ```
+
+use std::collections::BTreeMap;
+
+use message::amqp10::Sections;
+
+use crate::{
+    ExpressionError, Filter,
+    dialect::Dialect,
+    expression::Expression,
+    jms::Header,
+    name::Name,
+    number::Number,
+    parser,
+    scalar::{Comparison, Literal, Scalar},
+    view::{Plan, View},
+};
+
+/// The most values of a look-up. Each delivery to its consumer looks at all of them.
+const VALUES_MAX: usize = 1024;
+/// The most properties of a column.
+const NAMES_MAX: usize = 4;
+/// The longest string that is looked up. With the other limits it bounds the size of a look-up. Unit: bytes.
+const STRING_BYTES_MAX: usize = 1024;
+
+/// The values that some properties must all have.
+type Equalities<'a> = BTreeMap<&'a Name, Scalar<'a>>;
+
+/// A selector as the values that match it in a column.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Lookup {
+    /// The definition of the [`Column`].
+    pub column: Vec<u8>,
+    /// The values.
+    pub values: Vec<Vec<u8>>,
+}
+
+/// An expression that has a value for some messages.
+#[derive(Debug)]
+pub struct Column(Kind);
+
+#[derive(Debug)]
+enum Kind {
+    Selector(Filter),
+    Properties(Vec<Name>, Plan),
+}
+
+impl Lookup {
+    /// Returns the look-up for a JMS selector.
+    ///
+    /// # Errors
+    /// As [`Filter::jms_selector`].
+    pub fn of(selector: &[u8]) -> Result<Lookup, ExpressionError> {
+        let condition = parser::parse(selector, Dialect::Jms)?;
+        let general = || Lookup { column: [b"S", selector].concat(), values: vec![Vec::new()] };
+        Ok(Lookup::by_equality(&condition.root).unwrap_or_else(general))
+    }
+
+    fn by_equality(root: &Expression) -> Option<Lookup> {
+        let alternatives = alternatives(root)?;
+        let first = alternatives.first()?;
+        if !alternatives.iter().all(|other| other.keys().eq(first.keys())) {
+            return None;
+        }
+        let mut column = vec![b'E'];
+        for name in first.keys() {
+            match name {
+                Name::Jms(header) => put(&mut column, b'h', header.identifier()?.as_bytes())?,
+                Name::Key(key) => put(&mut column, b'p', key)?,
+                Name::Priority | Name::Field(_) => return None,
+            }
+        }
+        let values =
+            alternatives.iter().map(|equalities| encode(equalities.values().copied())).collect::<Option<_>>()?;
+        Some(Lookup { column, values })
+    }
+}
+
+impl Column {
+    /// Compiles the definition of a [`Lookup`]. Returns `None` for other bytes.
+    pub fn compile(definition: &[u8]) -> Option<Column> {
+        if let Some(selector) = definition.strip_prefix(b"S") {
+            return Some(Column(Kind::Selector(Filter::jms_selector(selector).ok()?)));
+        }
+        let mut rest = definition.strip_prefix(b"E")?;
+        let mut names = Vec::new();
+        while let Some(kind) = rest.split_off_first() {
+            let len = u32::from_be_bytes(rest.split_off(..4)?.try_into().ok()?);
+            let text = rest.split_off(..usize::try_from(len).ok()?)?;
+            names.push(if *kind == b'h' {
+                Name::Jms(Header::named(str::from_utf8(text).ok()?)?)
+            } else {
+                Name::Key(text.into())
+            });
+        }
+        let plan = Plan::new(names.iter());
+        Some(Column(Kind::Properties(names, plan)))
+    }
+
+    /// Returns the value of a message, if it has one.
+    pub fn value(&self, sections: &Sections<'_>) -> Option<Vec<u8>> {
+        match &self.0 {
+            // A JMS selector cannot refer to the time.
+            Kind::Selector(filter) => filter.matches(sections, 0).then(Vec::new),
+            Kind::Properties(names, plan) => {
+                let view = View::read(plan, sections).ok()?;
+                encode(names.iter().map(|name| view.get(name, Dialect::Jms)))
+            }
+        }
+    }
+}
+
+/// Returns an expression as a disjunction of equalities, if it is one within the limits.
+fn alternatives(expression: &Expression) -> Option<Vec<Equalities<'_>>> {
+    let mut all = Vec::new();
+    match expression {
+        Expression::Compare(Comparison::Equal, operands) => {
+            let ([Expression::Name(name), Expression::Literal(literal)]
+            | [Expression::Literal(literal), Expression::Name(name)]) = &**operands
+            else {
+                return None;
+            };
+            let value = match literal {
+                Literal::Bytes(bytes) => Scalar::Bytes(bytes),
+                Literal::Bool(truth) => Scalar::Bool(*truth),
+                Literal::Number(number @ Number::Integer(_)) => Scalar::Number(*number),
+                Literal::Number(_) => return None,
+            };
+            all.push(Equalities::from([(name, value)]));
+        }
+        Expression::InStrings(operand, strings) => {
+            let Expression::Name(name) = &**operand else { return None };
+            all.extend(strings.iter().map(|string| Equalities::from([(name, Scalar::Bytes(string))])));
+        }
+        Expression::Or(terms) => {
+            for term in terms {
+                all.extend(alternatives(term)?);
+                if all.len() > VALUES_MAX {
+                    return None;
+                }
+            }
+        }
+        Expression::And(terms) => {
+            all.push(Equalities::new());
+            for term in terms {
+                all = product(&all, &alternatives(term)?)?;
+            }
+        }
+        _ => return None,
+    }
+    (all.len() <= VALUES_MAX).then_some(all)
+}
+
+fn product<'a>(left: &[Equalities<'a>], right: &[Equalities<'a>]) -> Option<Vec<Equalities<'a>>> {
+    if left.len() * right.len() > VALUES_MAX {
+        return None;
+    }
+    let join = |one: &Equalities<'a>, other: &Equalities<'a>| {
+        let both: Equalities<'a> = one.iter().chain(other).map(|(name, value)| (*name, *value)).collect();
+        (both.len() == one.len() + other.len() && both.len() <= NAMES_MAX).then_some(both)
+    };
+    left.iter().flat_map(|one| right.iter().map(move |other| join(one, other))).collect()
+}
+
+fn encode<'a>(scalars: impl Iterator<Item = Scalar<'a>>) -> Option<Vec<u8>> {
+    let mut out = Vec::new();
+    for scalar in scalars {
+        match scalar {
+            Scalar::Bytes(bytes) => put(&mut out, b's', bytes)?,
+            Scalar::Bool(truth) => put(&mut out, b'b', &[truth.into()])?,
+            Scalar::Number(number) => put(&mut out, b'n', whole(number)?.as_bytes())?,
+            Scalar::Null | Scalar::Opaque => return None,
+        }
+    }
+    Some(out)
+}
+
+/// Returns the digits of a number that equals an integer.
+fn whole(number: Number) -> Option<String> {
+    let float = match number {
+        Number::Integer(integer) => return Some(integer.to_string()),
+        Number::Float(float) => f64::from(float),
+        Number::Double(float) => float,
+    };
+    // Adding zero turns a negative zero into a positive one.
+    (float.fract() == 0.0).then(|| format!("{:.0}", float + 0.0))
+}
+
+fn put(out: &mut Vec<u8>, kind: u8, bytes: &[u8]) -> Option<()> {
+    if bytes.len() > STRING_BYTES_MAX {
+        return None;
+    }
+    out.push(kind);
+    out.extend(u32::try_from(bytes.len()).ok()?.to_be_bytes());
+    out.extend(bytes);
+    Some(())
+}

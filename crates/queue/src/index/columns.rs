@@ -1,0 +1,141 @@
+//! Columns: the expressions that the leader evaluates for each message, on behalf of selectors.
+
+use bytes::Bytes;
+use types::Timestamp;
+
+use super::{Index, LOW_BITS, Label, LabelJob, Scan, low_bits};
+use crate::{Grouping, held::Taken, lanes::Lanes, machine::NEVER};
+
+/// The most columns of a queue. Each costs an evaluation for every message.
+pub const COLUMNS_MAX: u8 = 128;
+/// How long a column outlives its last consumer. Frameworks create a consumer for each receive. Unit: milliseconds.
+const IDLE_MS: u64 = 60_000;
+/// The most labels and values of one job. Applying that many takes some ten milliseconds.
+const JOB_LABELS_MAX: usize = 8192;
+/// The most log entries whose bodies a job has in memory.
+const JOB_ENTRIES_MAX: usize = 64;
+/// The size of the bodies at which a job ends. Unit: bytes.
+const JOB_BYTES: u64 = 8 * 1024 * 1024;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Column {
+    pub(crate) definition: Bytes,
+    /// The ready messages below this position have their terms; `u64::MAX` when all have.
+    pub(crate) scanned_to: u64,
+    pub(crate) consumers: u64,
+    /// When it is dropped; never while it has consumers.
+    pub(crate) ends_at: Timestamp,
+}
+
+/// Returns the term for a value in a column. Its highest bit tells it from those of owners.
+pub(super) fn term(column: u8, value: u64) -> u64 {
+    u64::from(column | COLUMNS_MAX) << LOW_BITS | low_bits(value)
+}
+
+impl Index {
+    /// Counts a consumer of a column, and returns the column's number; `None` if there is no room for it.
+    pub(crate) fn use_column(&mut self, definition: &Bytes) -> Option<u8> {
+        if let Some((number, column)) = self.columns.iter_mut().find(|(_, column)| column.definition == definition) {
+            column.consumers += 1;
+            column.ends_at = NEVER;
+            return Some(*number);
+        }
+        if self.columns.len() == usize::from(COLUMNS_MAX) {
+            self.drop_columns(self.columns_due());
+        }
+        let number = (0..COLUMNS_MAX).find(|number| !self.columns.contains_key(number))?;
+        let definition = Bytes::copy_from_slice(definition);
+        self.columns.insert(number, Column { definition, scanned_to: 0, consumers: 1, ends_at: NEVER });
+        Some(number)
+    }
+
+    pub(super) fn leave_column(&mut self, number: u8, now: Timestamp) {
+        let Some(column) = self.columns.get_mut(&number) else { return };
+        column.consumers = column.consumers.saturating_sub(1);
+        if column.consumers == 0 {
+            column.ends_at = now.plus_ms(IDLE_MS);
+        }
+    }
+
+    pub(crate) fn columns_due(&self) -> Timestamp {
+        self.columns.values().map(|column| column.ends_at).min().unwrap_or(NEVER)
+    }
+
+    /// Drops the idle columns that end by then. Their terms stay with their messages, and match no other column's, since the
+    /// hash of a value covers the definition.
+    pub(crate) fn drop_columns(&mut self, time: Timestamp) {
+        let before = self.columns.len();
+        self.columns.retain(|_, column| column.ends_at > time || column.ends_at == NEVER);
+        // The job in flight may name a number that is given out again.
+        self.round.number += u64::from(self.columns.len() < before);
+    }
+
+    pub(crate) fn is_scanning(&self) -> bool {
+        self.columns.values().any(|column| column.scanned_to < u64::MAX)
+    }
+
+    /// Returns the next job. New messages and the scans take turns, so that a new selector holds up no other consumer.
+    pub(crate) fn job(&self, unlabelled: &Lanes, grouping: Option<&Grouping>) -> LabelJob {
+        let mut job = LabelJob { round: self.round, ..LabelJob::default() };
+        let define = |(number, column): (&u8, &Column)| (*number, column.definition.clone());
+        let cursors = self.columns.values().map(|column| column.scanned_to).filter(|at| *at < u64::MAX);
+        let turn = (self.round.number / 3).checked_rem(crate::number::count(cursors.clone().count()));
+        let cursor = turn.and_then(|turn| cursors.clone().nth(crate::number::narrow(turn)));
+        match cursor {
+            Some(from) if unlabelled.messages() == 0 || self.round.number % 3 < 2 => {
+                job.columns = self.columns.iter().filter(|(_, column)| column.scanned_to == from).map(define).collect();
+                let end = job.fill(Lanes::in_order([&self.ready], from));
+                job.scan = Some(Scan { columns: job.columns.iter().map(|(number, _)| *number).collect(), end });
+            }
+            Some(_) | None => {
+                job.group_key = grouping.map(|grouping| grouping.key.clone());
+                job.columns = self.columns.iter().map(define).collect();
+                job.fill(Lanes::in_order([unlabelled], 0));
+            }
+        }
+        job
+    }
+
+    /// Adds the terms that a step of a scan has found.
+    pub(crate) fn scanned(&mut self, scan: &Scan, labels: &[Label]) {
+        self.version += 1;
+        for number in &scan.columns {
+            if let Some(column) = self.columns.get_mut(number) {
+                column.scanned_to = scan.end;
+            }
+        }
+        for &Label { position, ref values, .. } in labels {
+            let Some(entry) = self.entry(position) else { continue };
+            if values.is_empty() || self.absent.contains_key(&position) {
+                continue;
+            }
+            self.unlink(entry, false);
+            for new in values.iter().map(|&(column, value)| term(column, value)) {
+                let of_dropped_column = self.terms_of(position).find(|old| old >> LOW_BITS == new >> LOW_BITS);
+                if let Some(old) = of_dropped_column {
+                    self.terms.remove((position, old));
+                }
+                self.terms.insert([position, new]);
+            }
+            self.link(entry);
+        }
+    }
+}
+
+impl LabelJob {
+    /// Takes as many messages as a job may have. Returns the position of the next; `u64::MAX` if there is none.
+    fn fill(&mut self, messages: impl Iterator<Item = Taken>) -> u64 {
+        let most = JOB_LABELS_MAX / self.columns.len().max(1);
+        let mut entries = 0;
+        let mut bytes = 0;
+        for message in messages {
+            entries += usize::from(self.messages.last().is_none_or(|(_, last)| last.index != message.index));
+            if self.messages.len() == most || entries > JOB_ENTRIES_MAX || bytes >= JOB_BYTES {
+                return message.position;
+            }
+            bytes += u64::from(message.size);
+            self.messages.push((message.position, message.message()));
+        }
+        u64::MAX
+    }
+}

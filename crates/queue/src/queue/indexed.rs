@@ -1,0 +1,133 @@
+//! Keeps a queue's [index](crate::index), and serves consumers from it.
+
+use std::collections::BTreeSet;
+
+use types::{ConsumerKey, Timestamp};
+
+use super::{Queue, Work};
+use crate::{ConsumerOptions, LabelJob, LabelRound, Labels, Refusal, Selector, index::Index};
+
+impl Queue {
+    /// Returns whether the leader has to label messages.
+    #[inline]
+    pub(crate) fn needs_labels(&self) -> bool {
+        self.index.as_ref().is_some_and(|index| self.lanes.messages() > 0 || index.is_scanning())
+    }
+
+    pub(crate) fn label_job(&self) -> Option<LabelJob> {
+        let index = self.index.as_ref()?;
+        self.needs_labels().then(|| index.job(&self.lanes, self.config.grouping.as_deref()))
+    }
+
+    pub(crate) fn label(&mut self, labels: &Labels) {
+        let Some(index) = self.index.as_mut().filter(|index| index.round == labels.round) else { return };
+        index.round.number += 1;
+        if let Some(scan) = &labels.scan {
+            return index.scanned(scan, &labels.messages);
+        }
+        for label in &labels.messages {
+            // It may have expired, or have been dropped or fetched, since the job was made.
+            if let Some(message) = self.lanes.remove(label.position) {
+                index.add(message, label);
+            }
+        }
+    }
+
+    /// Adds a consumer. There must be none with that key.
+    pub(crate) fn attach_selective(
+        &mut self,
+        key: ConsumerKey,
+        options: ConsumerOptions,
+        selector: &Selector,
+        work: &mut Work<'_>,
+    ) -> Result<(), Refusal> {
+        if self.index.is_none() {
+            self.start_index();
+        }
+        let column =
+            self.index.as_mut().and_then(|index| index.use_column(&selector.column)).ok_or(Refusal::TooManyNames)?;
+        self.attach(key, options, Some((column, &selector.values)), work);
+        Ok(())
+    }
+
+    /// Gives the queue a new index with the selectors of its last one. All messages are labelled anew.
+    pub(super) fn start_index(&mut self) {
+        // Any number that the queue gives out only once will do.
+        let round = LabelRound { epoch: self.consumers.next_order, number: 0 };
+        self.consumers.next_order += 1;
+        let mut index = Box::new(Index::new(round, self.config.grouping.as_deref()));
+        if let Some(old) = self.index.take() {
+            self.lanes.absorb(old.ready);
+            index.columns = old.columns;
+            index.subscribers = old.subscribers;
+            index.next_turn = old.next_turn;
+            index.rebuild(&self.consumers);
+        } else {
+            self.consumers
+                .iter()
+                .filter(|consumer| consumer.attached)
+                .for_each(|consumer| index.subscribe(consumer, None));
+        }
+        if let Some(declined) = &mut self.declined {
+            std::mem::take(&mut declined.waiting).into_values().for_each(|lanes| self.lanes.absorb(lanes));
+        }
+        self.consumers.watch_rings(true);
+        self.index = Some(index);
+    }
+
+    /// Drops the columns that were idle for long enough, and the index if nothing needs it any more.
+    pub(super) fn tidy_index(&mut self, now: Timestamp) {
+        let Some(index) = &mut self.index else { return };
+        index.drop_columns(now);
+        if index.columns.is_empty() && self.config.grouping.is_none() {
+            self.lanes.absorb(std::mem::take(&mut index.ready));
+            self.consumers.watch_rings(false);
+            self.index = None;
+        }
+    }
+
+    /// Drops the labels of the messages that have died.
+    #[inline]
+    pub(crate) fn forget_buried(&mut self, work: &mut Work<'_>) {
+        if let Some(index) = &mut self.index
+            && let Some(buried) = &mut work.buried
+        {
+            buried.drain(..).for_each(|position| index.forget(position));
+        }
+    }
+
+    pub(super) fn forget_labels(&mut self, position: u64) {
+        if let Some(index) = &mut self.index {
+            index.forget(position);
+        }
+    }
+
+    pub(super) fn serve_from_index(&mut self, work: &mut Work<'_>) {
+        self.forget_buried(work);
+        let Some(mut index) = self.index.take() else { return };
+        for (consumer, has_capacity) in self.consumers.take_ring_changes() {
+            index.set_taking(consumer, has_capacity);
+        }
+        if self.config.is_paused {
+            index.set_all_pending(false);
+        }
+        let none = BTreeSet::new();
+        let mut served = Vec::new();
+        while let Some((key, position)) = index.next_match(self.declined.as_ref().map_or(&none, |all| &all.refusals)) {
+            let slot = self.consumers.find(&key).expect("a subscriber is attached");
+            let order = self.consumers.get(slot).order;
+            let message = index.deliver(position, order).expect("an offered message is ready");
+            let at = self.open_delivery(slot, &mut served, work);
+            self.give_one(slot, &message, &mut work.deliveries[at].messages, &mut work.releaser);
+            self.consumers.settle_ring(slot);
+            let consumer = self.consumers.get(slot);
+            if consumer.options.no_ack {
+                index.forget(position);
+            }
+            index.rotate(order, consumer.capacity() > 0);
+        }
+        self.consumers.take_ring_changes();
+        self.close_deliveries(served);
+        self.index = Some(index);
+    }
+}

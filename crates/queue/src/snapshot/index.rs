@@ -1,0 +1,102 @@
+//! Writes and reads a queue's index.
+
+use bytes::Bytes;
+
+use super::{
+    TAG_ABSENT, TAG_COLUMN, TAG_INDEX, TAG_LABELLED, TAG_LABELS, TAG_LINE, TAG_SELECTOR, VERSION,
+    decode::{message, refer},
+    encode::Segments,
+    values::{Parsed, Values},
+    varint,
+};
+use crate::{
+    LabelRound, Machine,
+    index::{Absence, Column, Index, Line, Subscriber},
+    queue::Queue,
+};
+
+pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
+    let Some(index) = &queue.index else { return };
+    out.item(TAG_INDEX, &[index.round.epoch, index.round.number, index.version, index.next_turn]);
+    for (number, column) in &index.columns {
+        out.bytes(TAG_COLUMN, &column.definition);
+        out.values(&[u64::from(*number), column.scanned_to, column.consumers, column.ends_at.0.wrapping_add(1)]);
+    }
+    for (order, subscriber) in &index.subscribers {
+        out.item(TAG_SELECTOR, &[*order]);
+        out.consumer(subscriber.key);
+        out.values(&[varint::zigzag(subscriber.priority), subscriber.turn]);
+        out.values(&subscriber.column.map_or([0, 0], |column| [1, column.into()]));
+        out.list(subscriber.terms.iter().copied(), Segments::word);
+    }
+    for (id, line) in &index.lines {
+        out.item(
+            TAG_LINE,
+            &[*id, line.turn, line.term.is_some().into(), line.term.unwrap_or(0), line.is_draining.into()],
+        );
+    }
+    for entry @ [position, ..] in index.entries.iter() {
+        out.item(TAG_LABELS, &entry);
+        out.list(Vec::from_iter(index.terms_of(position)), Segments::word);
+    }
+    for (position, absence) in &index.absent {
+        out.item(TAG_ABSENT, &[*position, absence.version, absence.is_owned.into()]);
+    }
+    for message in index.ready.descending().flat_map(|lane| lane.loose.iter()) {
+        out.item(TAG_LABELLED, &[]);
+        out.message(&message);
+    }
+}
+
+pub(super) fn read(tag: u8, values: &mut Values<'_>, queue: &mut Queue, machine: &mut Machine) -> Parsed<()> {
+    if tag == TAG_INDEX {
+        let round = LabelRound { epoch: values.value()?, number: values.counter()? };
+        let index = queue.index.insert(Box::new(Index::new(round, queue.config.grouping.as_deref())));
+        index.version = values.counter()?;
+        index.next_turn = values.counter()?;
+        return Ok(());
+    }
+    let index = queue.index.as_mut().ok_or("labels without an index")?;
+    let is_new = match tag {
+        TAG_COLUMN => {
+            let definition = Bytes::copy_from_slice(values.bytes()?);
+            let number = values.byte()?;
+            let column = Column {
+                definition,
+                scanned_to: values.value()?,
+                consumers: values.counter()?,
+                ends_at: values.expiry()?,
+            };
+            index.columns.insert(number, column).is_none()
+        }
+        TAG_SELECTOR => index.subscribers.insert(values.counter()?, subscriber(values)?).is_none(),
+        TAG_LINE => {
+            index.lines.insert(values.value()?, Line::new(values.value()?, values.option()?, values.flag()?)).is_none()
+        }
+        TAG_LABELS => {
+            let position = values.counter()?;
+            let is_new = index.entries.insert([position, values.byte()?.into(), values.value()?]);
+            is_new && values.list(Values::word)?.into_iter().all(|term| index.terms.insert([position, term]))
+        }
+        TAG_ABSENT => index
+            .absent
+            .insert(values.value()?, Absence { version: values.value()?, is_owned: values.flag()? })
+            .is_none(),
+        _ => {
+            let message = message(values, VERSION)?;
+            refer(machine, message.index, 1)?;
+            index.ready.insert(message)
+        }
+    };
+    if is_new { Ok(()) } else { Err("a part of an index is there twice") }
+}
+
+fn subscriber(values: &mut Values<'_>) -> Parsed<Subscriber> {
+    Ok(Subscriber {
+        key: values.consumer()?,
+        priority: varint::unzigzag(values.value()?),
+        turn: values.value()?,
+        column: values.option()?.map(u8::try_from).transpose().map_err(|_| "a number is too large")?,
+        terms: values.list(Values::word)?,
+    })
+}
