@@ -67,6 +67,9 @@ pub struct RunArgs {
     /// Give each message an id, and declare queues that drop duplicates among this many ids.
     #[arg(long, value_name = "KEYS", value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     pub deduplicate: Option<u32>,
+    /// Publish to this many message groups in turn, and declare queues that keep each group in order.
+    #[arg(long, value_name = "N", conflicts_with = "deduplicate", value_parser = clap::value_parser!(u32).range(1..))]
+    pub groups: Option<u32>,
     /// Unconfirmed publishes per publisher; 0 publishes without confirms, 1 waits for each.
     #[arg(long, default_value_t = 1000, value_name = "N")]
     pub confirm_window: u32,
@@ -274,6 +277,17 @@ impl RunArgs {
             return vec![u32::from(consumer) % self.queues];
         }
         (0..self.queues).filter(|queue| queue % consumers == u32::from(consumer)).collect()
+    }
+
+    /// The number of groups within which a publisher's messages keep their order.
+    pub(crate) fn group_count(&self) -> u64 {
+        self.groups.map_or(1, u64::from)
+    }
+
+    /// The group of a publisher's message.
+    #[inline]
+    pub(crate) fn group_of(&self, sequence: u64) -> u64 {
+        self.groups.map_or(0, |groups| sequence % u64::from(groups))
     }
 
     /// The MQTT client id of a consumer: its first topic, so that runs with different topics share no session.

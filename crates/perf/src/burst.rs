@@ -20,6 +20,8 @@ use types::ShortStr;
 use crate::{
     identity::{STAMP_BYTES, Stamp},
     mqtt,
+    topology::table,
+    units::index,
 };
 
 /// Most bytes of one burst, unless one publish is larger.
@@ -27,6 +29,9 @@ const BURST_BYTES_MAX: usize = 256 * 1024;
 
 /// A message id until it is filled in.
 const BLANK_ID: &str = "0000000000000000";
+
+/// A group's key until it is filled in. It has room for any `u32`.
+const BLANK_GROUP: &str = "0000000000";
 
 /// The delivery mode of a message that need not survive a restart.
 const TRANSIENT: u8 = 1;
@@ -65,19 +70,29 @@ pub(crate) struct Burst {
 impl Burst {
     /// Encodes the copies for a channel.
     pub(crate) fn new(template: &Template<'_>, channel: u16) -> Self {
-        let encode = |body: &[u8]| encode_publish(template, channel, None, body);
+        let encode = |body: &[u8]| encode_publish(template, channel, BasicProperties::default(), body);
         Burst::of(template, encode(&[]).len() + FRAME_HEADER_BYTES, encode)
     }
 
     /// Does as [`Burst::new`], with each message's identity as its id.
     pub(crate) fn with_ids(template: &Template<'_>, channel: u16) -> Self {
-        let encode = |body: &[u8]| encode_publish(template, channel, Some(ShortStr::from_static(BLANK_ID)), body);
+        let properties =
+            BasicProperties { message_id: Some(ShortStr::from_static(BLANK_ID)), ..BasicProperties::default() };
+        let encode = |body: &[u8]| encode_publish(template, channel, properties.clone(), body);
         let head_len = encode(&[]).len();
         // The id is the last property, before the end of its frame.
         Burst {
             id_at: Some(head_len - 1 - BLANK_ID.len()),
             ..Burst::of(template, head_len + FRAME_HEADER_BYTES, encode)
         }
+    }
+
+    /// Does as [`Burst::new`], with the header `group-id`. Each copy needs [`Burst::set_group`] before it is launched.
+    pub(crate) fn with_groups(template: &Template<'_>, channel: u16) -> Self {
+        let properties =
+            BasicProperties { headers: Some(table("group-id", BLANK_GROUP)), ..BasicProperties::default() };
+        let encode = |body: &[u8]| encode_publish(template, channel, properties.clone(), body);
+        Burst::of(template, encode(&[]).len() + FRAME_HEADER_BYTES, encode)
     }
 
     /// Encodes the copies as messages of AMQP 1.0. They are not launched, but sent one by one.
@@ -147,6 +162,16 @@ impl Burst {
         self.bytes[end - 2..end].copy_from_slice(&id.to_be_bytes());
     }
 
+    /// Writes the group of the copy at `place`. The delivery mode and the end of the frame follow it, with one byte each.
+    #[inline]
+    pub(crate) fn set_group(&mut self, place: usize, mut group: u64) {
+        let end = place * self.publish_len + self.body_at - FRAME_HEADER_BYTES - 2;
+        for digit in self.bytes[end - BLANK_GROUP.len()..end].iter_mut().rev() {
+            *digit = b"0123456789"[index(group % 10)];
+            group /= 10;
+        }
+    }
+
     /// Returns the copy at `place`.
     #[inline]
     pub(crate) fn copy(&self, place: usize) -> &[u8] {
@@ -182,11 +207,11 @@ impl Burst {
     }
 }
 
-fn encode_publish(template: &Template<'_>, channel: u16, message_id: Option<ShortStr>, body: &[u8]) -> BytesMut {
+fn encode_publish(template: &Template<'_>, channel: u16, properties: BasicProperties, body: &[u8]) -> BytesMut {
     let method =
         basic::PublishRef { exchange: b"", routing_key: template.queue.as_bytes(), mandatory: false, immediate: false };
     let delivery_mode = Some(if template.persistent { PERSISTENT } else { TRANSIENT });
-    let properties = BasicProperties { delivery_mode, message_id, ..BasicProperties::default() }.to_bytes();
+    let properties = BasicProperties { delivery_mode, ..properties }.to_bytes();
     let mut bytes = BytesMut::new();
     let content = Content { properties: &properties, body: &[body] };
     encode_message(&mut bytes, channel, template.frame_max, &method, &content);
@@ -275,6 +300,16 @@ mod tests {
                 assert_eq!(Stamp::read(&body), expected);
             }
         }
+    }
+
+    #[test]
+    fn a_group_is_written_into_its_header() {
+        let mut burst = Burst::with_groups(&template(0), 1);
+        burst.set_group(1, u32::MAX.into());
+        burst.set_group(1, 907);
+        let properties =
+            BasicProperties { headers: Some(table("group-id", "0000000907")), ..BasicProperties::default() };
+        assert_eq!(burst.copy(1), &encode_publish(&template(0), 1, properties, &[])[..]);
     }
 
     #[test]

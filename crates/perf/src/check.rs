@@ -21,6 +21,9 @@ const MQTT_BODY_BYTES_MAX: usize = 255 * 1024 * 1024;
 /// The longest name in AMQP (0-9-1 §4.2.5.3). Unit: bytes.
 const NAME_BYTES_MAX: usize = 255;
 
+/// The most combinations of group, publisher and consumer. The check of order takes eight bytes for each.
+const ORDERS_MAX: u64 = 100_000_000;
+
 impl RunArgs {
     /// Refuses arguments that cannot work.
     ///
@@ -34,6 +37,15 @@ impl RunArgs {
         let can_deduplicate = self.protocol == Protocol::Amqp091 && self.size >= crate::identity::STAMP_BYTES;
         if self.deduplicate.is_some() && !can_deduplicate {
             anyhow::bail!("--deduplicate needs AMQP 0-9-1, and a --size of at least 16");
+        }
+        if self.groups.is_some() {
+            ensure!(self.protocol == Protocol::Amqp091, "--groups needs AMQP 0-9-1");
+            let orders = self.group_count() * u64::from(self.publishers) * u64::from(self.consumers);
+            ensure!(
+                orders <= ORDERS_MAX,
+                "--groups times --publishers times --consumers must not exceed {}",
+                grouped(ORDERS_MAX)
+            );
         }
         if self.protocol == Protocol::Mqtt {
             self.check_mqtt()?;
@@ -196,6 +208,8 @@ mod tests {
             (&format!("declare --queue-pattern {long}%d --count 11"), "names of 256 bytes"),
             (&format!("run --uri amqp://h/{long}ab"), "the virtual host name has 256 bytes"),
             ("run --drain --consumers 0", "--drain needs a consumer"),
+            ("run --groups 2 --protocol amqp10", "--groups needs AMQP 0-9-1"),
+            ("run --groups 1000000 --consumers 101", "must not exceed 100,000,000"),
             ("run --size 513M", "--size must not exceed 512M"),
             ("run --broker-pids 4294967295", "there is no process 4294967295 on this host"),
             ("run --threads 600", "600 is not in 1..=512"),

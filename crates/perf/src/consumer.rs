@@ -32,6 +32,7 @@ use crate::{
     link::Link,
     mqtt::{self, Mqtt},
     stats::{Interval, Recorder},
+    units::index,
     worker::{Role, Worker},
 };
 
@@ -105,7 +106,7 @@ struct Flow {
     unacked: u32,
     last_tag: u64,
     receivers: Receivers,
-    /// The lowest sequence number, by publisher, that would follow what was delivered here.
+    /// The lowest sequence number, by publisher and group, that would follow what was delivered here.
     follows: Vec<u64>,
     /// Subscriptions that the broker has not confirmed; the first time that there are none, the consumer is ready.
     unsubscribed: usize,
@@ -125,7 +126,7 @@ impl Flow {
             unacked: 0,
             last_tag: 0,
             receivers: Receivers::new(args),
-            follows: vec![0; usize::from(args.publishers)],
+            follows: vec![0; usize::from(args.publishers) * index(args.group_count())],
             unsubscribed: 0,
             is_ready: false,
             ending: false,
@@ -167,9 +168,8 @@ impl Flow {
             if let Some(amqp10) = amqp10 {
                 self.receivers.finish(amqp10.client.session());
                 amqp10.transmit(link);
-            } else if self.unacked > 0 && self.ack_every > 0 {
-                link.push_method(CHANNEL, &basic::Ack { delivery_tag: self.last_tag, multiple: true });
-                self.unacked = 0;
+            } else {
+                self.acknowledge_rest(link);
             }
         }
     }
@@ -192,6 +192,8 @@ impl Flow {
                 (Some(amqp10), _) if read => self.take_events(amqp10, link)?,
                 (_, Some(mqtt)) if read => self.take_packets(mqtt, link)?,
                 (None, None) if read => self.take_input(link)?,
+                // A group that is to pass to another consumer waits for these acks.
+                (None, None) if self.context.args.groups.is_some() => self.acknowledge_rest(link),
                 _ => {}
             }
             // What the socket does not take now waits in the link; the next poll goes on with it.
@@ -296,6 +298,13 @@ impl Flow {
         }
     }
 
+    fn acknowledge_rest(&mut self, link: &mut Link) {
+        if self.unacked > 0 && self.ack_every > 0 {
+            link.push_method(CHANNEL, &basic::Ack { delivery_tag: self.last_tag, multiple: true });
+            self.unacked = 0;
+        }
+    }
+
     fn subscribed(&mut self) {
         self.unsubscribed = self.unsubscribed.saturating_sub(1);
         if self.unsubscribed == 0 && !self.is_ready {
@@ -350,7 +359,9 @@ impl<'a> Batch<'a> {
         let (_, page) = self
             .page
             .get_or_insert_with(|| (identity.publisher, self.context.book.ledger(identity.publisher).received.lock()));
-        let follows = &mut follows[usize::from(identity.publisher)];
+        let args = &self.context.args;
+        let first_group = u64::from(identity.publisher) * args.group_count();
+        let follows = &mut follows[index(first_group + args.group_of(identity.sequence))];
         page.note(identity.sequence, redelivered, identity.sequence >= *follows);
         *follows = (*follows).max(identity.sequence + 1);
         if identity.run == self.context.run {

@@ -133,6 +133,7 @@ impl Flow {
         };
         let burst = match args.protocol {
             Protocol::Amqp091 if args.deduplicate.is_some() => Burst::with_ids(&template, CHANNEL),
+            Protocol::Amqp091 if args.groups.is_some() => Burst::with_groups(&template, CHANNEL),
             Protocol::Amqp091 => Burst::new(&template, CHANNEL),
             Protocol::Amqp10 => Burst::for_amqp10(&template),
             Protocol::Mqtt => Burst::for_mqtt(&template),
@@ -261,6 +262,9 @@ impl Flow {
             }
             if self.context.args.protocol == Protocol::Mqtt {
                 self.burst.set_packet_id(loaded, mqtt::packet_id(self.window.last_tag()));
+            }
+            if self.context.args.groups.is_some() {
+                self.burst.set_group(loaded, self.context.args.group_of(sequence));
             }
             loaded += 1;
         }

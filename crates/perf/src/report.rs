@@ -322,6 +322,7 @@ fn headline(args: &RunArgs) -> String {
     }
     let queue_type = args.queue_type.argument().map_or(String::new(), |name| format!("{name} "));
     parts.push(number(args.queues.into(), &format!("{queue_type}queue")));
+    parts.extend(args.groups.map(|groups| number(groups.into(), "group")));
     parts.push(format!("{} B", grouped(crate::units::count(args.size))));
     if args.publishes() {
         parts.push(if args.transient { "transient".into() } else { "persistent".into() });

@@ -102,6 +102,7 @@ async fn declare_queues(args: &RunArgs) -> Result<()> {
         for name in queue_names(args).skip(first).step_by(brokers.len()) {
             match args.deduplicate {
                 Some(keys) => topology::declare_deduplicating(&mut client, &name, args.queue_type, keys).await?,
+                None if args.groups.is_some() => topology::declare_ordered(&mut client, &name, args.queue_type).await?,
                 None => topology::declare(&mut client, &name, args.queue_type).await?,
             }
         }

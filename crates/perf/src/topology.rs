@@ -79,6 +79,13 @@ pub(crate) async fn declare_deduplicating(
     declare_ok(client, name, &declare).await.map(drop)
 }
 
+/// Does as [`declare`], for a queue with ordered message groups.
+pub(crate) async fn declare_ordered(client: &mut Client, name: &str, queue_type: QueueType) -> Result<()> {
+    let mut declare = durable(name, queue_type)?;
+    declare.arguments.push(ShortStr::from_static("x-message-groups"), FieldValue::LongStr("ordered".into()));
+    declare_ok(client, name, &declare).await.map(drop)
+}
+
 /// The method that declares a durable queue of a type.
 ///
 /// # Errors

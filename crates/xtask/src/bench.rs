@@ -39,7 +39,7 @@ use self::{
     load::Generator,
     outcome::{Figure, Outcome, Spread},
     references::References,
-    work::{Load, WORKS, Work},
+    work::{Load, PLAIN, WORKS, Work},
 };
 use crate::{
     cargo,
@@ -148,13 +148,15 @@ struct Series {
     work: &'static Work,
     ours: Vec<Outcome>,
     theirs: Vec<Outcome>,
+    /// Our outcomes of [`PLAIN`] in the same rounds, if the load is compared with that.
+    plain: Vec<Outcome>,
     /// The outcomes of the load's references, by name.
     references: BTreeMap<String, Vec<Outcome>>,
 }
 
 impl Series {
     fn new(work: &'static Work) -> Self {
-        Series { work, ours: Vec::new(), theirs: Vec::new(), references: BTreeMap::new() }
+        Series { work, ours: Vec::new(), theirs: Vec::new(), plain: Vec::new(), references: BTreeMap::new() }
     }
 
     /// Returns our figure divided by the other broker's of the same round.
@@ -312,6 +314,9 @@ fn measure_alone(cluster: &Cluster, binary: &Path, args: &BenchArgs, series: &mu
                         one.work,
                         args.seconds,
                     )?);
+                } else if matches!(one.work.load, Load::Groups) {
+                    let broker = Broker { name: PLAIN.name.to_owned(), ..Broker::found(cluster, binary, args.tls)? };
+                    one.plain.push(broker.measure(cluster, PLAIN, args.seconds)?);
                 } else if let Some(other) = &args.against_binary {
                     one.theirs.push(Broker::found_other(cluster, other)?.measure(cluster, one.work, args.seconds)?);
                 }

@@ -44,6 +44,7 @@ impl Generator<'_> {
         let uris = &self.broker.uris;
         let outcome = match load {
             Load::Run(arguments) => self.run(arguments, self.seconds),
+            Load::Groups => self.run("--size 1024 --groups 1000 --consumers 8", self.seconds),
             Load::Part(part) => {
                 let most = self.run("--warmup 1", 3)?.rate.unwrap_or_default();
                 self.run(&format!("--rate {:.0}", (most * part).max(1.0)), self.seconds)

@@ -8,6 +8,7 @@ use super::{
     Series,
     outcome::{Figure, Outcome, Spread},
     ratios,
+    work::PLAIN,
 };
 
 /// A column: its title, how to get its figure, and how many decimals it is shown with.
@@ -41,7 +42,7 @@ pub(super) fn render(series: &[Series], comparison: &str) -> String {
         format!("{table}\n")
     };
     let tables = TABLES.map(render).into_iter().chain(references(series, comparison));
-    tables.chain(protocols(series)).collect::<Vec<_>>().join("\n")
+    tables.chain(protocols(series)).chain(series.iter().filter_map(relative_to_plain)).collect::<Vec<_>>().join("\n")
 }
 
 /// Formats the loads that have references, with a column for each broker and each reference.
@@ -73,6 +74,12 @@ fn protocols(series: &[Series]) -> Option<String> {
         amqp091.work.name,
         ratio.text(2)
     ))
+}
+
+/// Compares our rate with that of the plain load, if the two took turns.
+fn relative_to_plain(series: &Series) -> Option<String> {
+    let ratio = ratios(&series.ours, &series.plain, |outcome| outcome.rate)?;
+    Some(format!("Quorate's rate with {}, relative to \"{}\": {}.\n", series.work.name, PLAIN.name, ratio.text(2)))
 }
 
 fn cell(series: &Series, figure: Figure, decimals: usize) -> Option<String> {

@@ -28,6 +28,8 @@ pub(super) enum Load {
     Run(&'static str),
     /// One publisher and one consumer at this part of the rate that the same broker has reached just before.
     Part(f64),
+    /// One publisher and eight consumers on a queue with ordered groups. Other brokers and older builds lack those.
+    Groups,
     /// `quorate perf stream` with these arguments.
     Stream(&'static str),
     /// One call at a time, with the caller and the server on different nodes.
@@ -68,7 +70,7 @@ impl Work {
 
     /// Returns whether the load needs a new cluster of its own.
     pub(super) fn needs_cluster(&self) -> bool {
-        self.cores.is_some() || matches!(self.load, Load::Idle | Load::Return | Load::Agents(_))
+        self.cores.is_some() || matches!(self.load, Load::Groups | Load::Idle | Load::Return | Load::Agents(_))
     }
 }
 
@@ -80,8 +82,11 @@ pub(super) const fn run(name: &'static str, arguments: &'static str) -> Work {
     work(name, Load::Run(arguments))
 }
 
+/// The work with which [`Load::Groups`] is compared.
+pub(super) static PLAIN: &Work = &WORKS[0];
+
 /// All standard loads. The first takes a new cluster past its first log files; those that leave a disk with much to tidy come late.
-pub(super) static WORKS: [Work; 31] = [
+pub(super) static WORKS: [Work; 32] = [
     Work { references: &[Reference::Nats { window: 1000 }], ..run("1 + 1, 1 KiB", "--size 1024") },
     run("AMQP 1.0, 1 KiB", "--size 1024 --protocol amqp10"),
     run("1 + 1, 1 KiB, 1,000/s", "--size 1024 --rate 1000"),
@@ -111,6 +116,7 @@ pub(super) static WORKS: [Work; 31] = [
     work("stream, 1,000 readers", Load::Stream("--readers 1000 --messages 3000")),
     run("1 + 1, 1 MiB", "--size 1M --confirm-window 16 --prefetch 16 --ack-every 1"),
     run("20 + 4, 8 MiB", "--publishers 20 --consumers 4 --size 8M --confirm-window 1 --prefetch 4 --ack-every 1"),
+    work("1,000 groups", Load::Groups),
     Work { cores: Some(8), ..work("many: with the defaults of 8 cores", Load::Many) },
     work("idle: 10,000 queues, 1,000 connections", Load::Idle),
     work("10,000 clients return after a kill", Load::Return),
