@@ -12,6 +12,7 @@ mod holders;
 pub mod linear;
 mod lost;
 mod order;
+mod ordered_groups;
 mod phantom;
 mod redelivered;
 pub mod replicas;
@@ -121,6 +122,11 @@ pub fn all(plan: &Plan, events: impl Iterator<Item = Result<Event>>) -> Result<V
         Box::new(order::Order::new(plan)),
         Box::new(single::Single::new(plan)),
     ];
+    for (place, queue) in (0..).zip(&plan.queues) {
+        if let Some(checker) = ordered_groups::OrderedGroups::new(place, queue) {
+            checkers.push(Box::new(checker));
+        }
+    }
     let mut counts = Counts::default();
     for event in events {
         let event = event?;

@@ -1,5 +1,7 @@
 //! The plan of a scenario's clients: which queues there are, who publishes to them, and who consumes.
 
+use std::num::NonZeroU64;
+
 use bytes::Bytes;
 use types::{FieldTable, FieldValue, ShortStr};
 
@@ -37,6 +39,8 @@ pub struct QueuePlan {
     pub letters_to: Option<u16>,
     /// Whether only one consumer at a time gets messages.
     pub is_single: bool,
+    /// The number of ordered groups, to which each publisher sends in turn. Such a plan has no clients of AMQP 1.0.
+    pub groups: Option<NonZeroU64>,
 }
 
 /// How a publisher works.

@@ -13,6 +13,7 @@ mod kills;
 mod letters;
 mod links;
 mod members;
+mod message_groups;
 mod mixed;
 mod moves;
 mod mqtt;
@@ -243,4 +244,5 @@ pub const ALL: &[Scenario] = &[
     bank::PAUSE,
     bank::PARTITION,
     bank::ALL,
+    message_groups::ORDERED,
 ];

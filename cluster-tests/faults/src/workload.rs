@@ -106,7 +106,7 @@ impl Load {
             for (number, one) in queue.publishers.iter().copied().enumerate() {
                 let (plan, is_amqp10) = (Arc::clone(plan), load.speaks_amqp10(place, number));
                 let work = move |seat: Seat| {
-                    publisher::run(seat.speaking(is_amqp10), &plan.queues[usize::from(place)].name, place, one)
+                    publisher::run(seat.speaking(is_amqp10), &plan.queues[usize::from(place)], place, one)
                 };
                 load.begin(number, work)?;
             }

@@ -9,6 +9,7 @@ mod declarer;
 pub(crate) mod disaster;
 mod fanout;
 mod links;
+mod message_groups;
 mod mover;
 mod publisher;
 mod streams;
@@ -62,6 +63,9 @@ pub(crate) fn start(world: &Arc<World>, plan: &Arc<Plan>, at: usize, broker: &Ar
     }
     if plan.has_bank {
         return bank::start(agent);
+    }
+    if plan.has_message_groups {
+        return message_groups::start(agent);
     }
     if plan.has_mqtt {
         tokio::task::spawn_local(mqtt::listener::run(Arc::clone(world), at, Arc::clone(broker)));

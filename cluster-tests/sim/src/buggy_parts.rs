@@ -4,9 +4,9 @@ use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use broker_core::Broker;
 use bytes::Bytes;
-use queue::{Command, KeyedCommand, Reply};
+use queue::{Command, KeyedCommand, LabelJob, Reply};
 use replication::{
-    AlarmKind, Answer, ChunkReplies, DeadLetterBatch, Groups, Pace, Replication, SessionDelivery, Sessions,
+    AlarmKind, Answer, BoxFuture, ChunkReplies, DeadLetterBatch, Groups, Pace, Replication, SessionDelivery, Sessions,
 };
 use storage::{Change, Checkpoint, Completion, Error, GroupState, LogRecord, LogStore, sim::SimStore};
 use types::{Blob, ConsumerKey, GroupId, NodeId, QueueId, SessionId};
@@ -37,7 +37,8 @@ pub(crate) fn groups(bug: Option<InjectedBug>, replication: &Replication, broker
         Some(
             bug @ (InjectedBug::ConfirmBeforeCommit
             | InjectedBug::FanoutTargetDropped
-            | InjectedBug::PacketIdsNotStored),
+            | InjectedBug::PacketIdsNotStored
+            | InjectedBug::GroupLabelDropped),
         ) => Arc::new(BuggyGroups { bug, replication: replication.clone(), broker: Arc::downgrade(broker) }),
         _ => Arc::new(replication.clone()),
     }
@@ -136,6 +137,10 @@ impl Sessions for BuggySessions {
         self.0.dead_letters(group, letters);
     }
 
+    fn labels_wanted(&self, group: GroupId, queue: QueueId) {
+        self.0.labels_wanted(group, queue);
+    }
+
     fn queues_ended(&self, group: GroupId, queues: Vec<queue::QueueEnded>) {
         self.0.queues_ended(group, queues);
     }
@@ -166,6 +171,10 @@ impl Groups for BuggyGroups {
             commands.iter_mut().for_each(drop_notes);
             return self.replication.submit(group, session, token, commands, blob);
         }
+        if self.bug == InjectedBug::GroupLabelDropped {
+            commands.iter_mut().for_each(drop_last_group);
+            return self.replication.submit(group, session, token, commands, blob);
+        }
         let are_publishes = commands.iter().all(|command| matches!(command, Command::Enqueue(_)));
         let answers = commands.iter().map(|_| Answer::Reply(Reply::Done)).collect();
         self.replication.submit(group, session, token, commands, blob);
@@ -182,6 +191,10 @@ impl Groups for BuggyGroups {
         self.replication.shards()
     }
 
+    fn label_job(&self, group: GroupId, queue: QueueId) -> BoxFuture<Option<(LabelJob, Answer)>> {
+        self.replication.label_job(group, queue)
+    }
+
     fn member_ids(&self) -> Vec<NodeId> {
         self.replication.member_ids()
     }
@@ -192,6 +205,15 @@ impl Groups for BuggyGroups {
 
     fn pace(&self, group: GroupId, consumer: ConsumerKey, queue: QueueId, pace: Pace) {
         self.replication.pace(group, consumer, queue, pace);
+    }
+}
+
+/// Removes the group from the last of a command's labels, if it has several.
+fn drop_last_group(command: &mut Command) {
+    if let Command::Label { labels, .. } = command
+        && let [_, .., last] = labels.messages.as_mut_slice()
+    {
+        last.group = 0;
     }
 }
 

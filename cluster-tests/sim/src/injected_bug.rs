@@ -40,6 +40,8 @@ pub(crate) enum InjectedBug {
     PacketIdsNotStored,
     /// A connection that is taken over does not get the bytes that wait in its socket.
     SocketNotDrained,
+    /// The leader labels the last of several messages without its group.
+    GroupLabelDropped,
 }
 
 impl InjectedBug {

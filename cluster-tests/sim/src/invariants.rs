@@ -17,6 +17,7 @@ mod monotonic;
 pub(crate) mod no_phantom;
 pub(crate) mod nothing_is_given_up;
 pub(crate) mod one_holder;
+pub(crate) mod ordered_groups;
 pub(crate) mod redelivery_is_flagged;
 mod replicas_are_equal;
 mod state_machine_safety;

@@ -22,6 +22,7 @@ mod expectations;
 mod injected_bug;
 mod invariants;
 mod links;
+mod message_groups;
 mod moves;
 mod mqtt;
 mod net;

@@ -8,11 +8,14 @@ use std::{
     time::Duration,
 };
 
-use crate::invariants::{
-    acked_never_returns, annotations_are_kept, confirmed_is_kept,
-    declared_is_there::{self, Told},
-    fifo::Fifo,
-    no_phantom, one_holder, redelivery_is_flagged,
+use crate::{
+    invariants::{
+        acked_never_returns, annotations_are_kept, confirmed_is_kept,
+        declared_is_there::{self, Told},
+        fifo::Fifo,
+        no_phantom, one_holder, redelivery_is_flagged,
+    },
+    message_groups::key_of,
 };
 
 /// A queue as clients know it. When it is declared anew after a delete, it is another one, with the next generation.
@@ -145,7 +148,8 @@ impl Oracle {
         redelivery_is_flagged::check(&id, message, redelivered)?;
         acked_never_returns::check(&id, message)?;
         one_holder::check(&id, message, to, was_calm)?;
-        if !redelivered {
+        // Groups overtake each other.
+        if !redelivered && key_of(&id).is_none() {
             self.fifo.first_delivery(&id, to)?;
         }
         message.deliveries += 1;

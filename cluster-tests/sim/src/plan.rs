@@ -35,6 +35,7 @@ const MOVE_SEEDS: std::ops::Range<u64> = 2_000_000..3_000_000;
 const DISASTER_SEEDS: std::ops::Range<u64> = 3_000_000..4_000_000;
 const BANK_SEEDS: std::ops::Range<u64> = 4_000_000..5_000_000;
 const MQTT_SEEDS: std::ops::Range<u64> = 5_000_000..6_000_000;
+const MESSAGE_GROUP_SEEDS: std::ops::Range<u64> = 6_000_000..7_000_000;
 
 /// The plan of one run.
 #[derive(Clone, Debug)]
@@ -56,6 +57,8 @@ pub(crate) struct Plan {
     pub(crate) has_bank: bool,
     /// Set if the only clients are MQTT devices.
     pub(crate) has_mqtt: bool,
+    /// Set if the only clients are those of message groups and selectors.
+    pub(crate) has_message_groups: bool,
     /// Set if operators keep moving queues and streams between groups.
     pub(crate) has_moves: bool,
     pub(crate) fanout: Option<FanoutPlan>,
@@ -162,6 +165,11 @@ impl Plan {
             plan.draw_mqtt();
             return plan;
         }
+        if MESSAGE_GROUP_SEEDS.contains(&seed) {
+            plan.has_message_groups = true;
+            plan.replace_usual_clients();
+            return plan;
+        }
         if plan.has_moves {
             plan.shards = plan.shards.max(2);
             // A group that a queue returns to has been idle meanwhile.
@@ -205,6 +213,7 @@ impl Plan {
             has_backups: false,
             has_bank: false,
             has_mqtt: false,
+            has_message_groups: false,
             has_moves: MOVE_SEEDS.contains(&seed),
             fanout: FanoutPlan::draw(seed),
             streams: StreamsPlan::draw(seed, work),

@@ -16,8 +16,18 @@ use replication::{Metadata as _, Replication};
 use types::NodeId;
 
 use crate::{
-    agents::backups::Jobs, bank::Bank, damage::Damage, disaster, injected_bug::InjectedBug, invariants::Raft,
-    links::Ledger, mqtt::listener::Ports, oracle::Oracle, plan::Plan, streams::Streams, trace::Trace,
+    agents::backups::Jobs,
+    bank::Bank,
+    damage::Damage,
+    disaster,
+    injected_bug::InjectedBug,
+    invariants::{Raft, ordered_groups::OrderedGroups},
+    links::Ledger,
+    mqtt::listener::Ports,
+    oracle::Oracle,
+    plan::Plan,
+    streams::Streams,
+    trace::Trace,
 };
 
 /// The parts of a node's process that runs.
@@ -55,6 +65,7 @@ struct Leaving {
 pub(crate) struct World {
     pub(crate) trace: Trace,
     pub(crate) oracle: Mutex<Oracle>,
+    pub(crate) ordered_groups: Mutex<OrderedGroups>,
     pub(crate) streams: Streams,
     pub(crate) bank: Bank,
     pub(crate) mqtt_ports: Ports,
@@ -121,6 +132,7 @@ impl World {
         Arc::new(World {
             trace: Trace::new(is_printed),
             oracle: Mutex::default(),
+            ordered_groups: Mutex::default(),
             streams: Streams::new(plan),
             bank: Bank::default(),
             mqtt_ports: Ports::default(),

@@ -31,12 +31,16 @@ const DISASTERS_FROM: &str = "3000000";
 const BANK_FROM: &str = "4000000";
 /// The first seed whose plan has MQTT devices.
 const MQTT_FROM: &str = "5000000";
+/// The first seed whose plan has message groups and selectors.
+const MESSAGE_GROUPS_FROM: &str = "6000000";
 /// A short seed that moves both queues and streams.
 const MOVES_SEED: &str = "2000005";
 /// A seed of the bank with moves, in which leaders have to finish a transaction.
 const BANK_SEED: &str = "4000004";
 /// A short seed with MQTT devices, moves, partitions and kills.
 const MQTT_SEED: &str = "5000014";
+/// A short seed with message groups, moves and backups.
+const MESSAGE_GROUPS_SEED: &str = "6000002";
 /// A seed in which a shovel reorders messages unless its new owner waits for the old one.
 const HANDOVER_SEED: &str = "334";
 
@@ -115,13 +119,14 @@ pub(crate) fn ordinary_seeds() -> Result<()> {
     shell::run(sim()?.args(["batch", "--seeds", TEST_SEEDS, "--jobs", "1"]))
 }
 
-/// Runs the second part of [`bounded`]: the seeds with backups, moves, the bank, MQTT, a link's handover, and the
-/// deliberate bugs.
+/// Runs the second part of [`bounded`]: the seeds with backups, moves, the bank, MQTT, message groups, a link's
+/// handover, and the deliberate bugs.
 pub(crate) fn special_seeds(root: &Path) -> Result<()> {
     shell::run(sim()?.args(["batch", "--from", BACKUPS_FROM, "--seeds", "1", "--jobs", "1"]))?;
     shell::run(sim()?.args(["batch", "--from", MOVES_SEED, "--seeds", "1", "--jobs", "1"]))?;
     shell::run(sim()?.args(["batch", "--from", BANK_SEED, "--seeds", "1", "--jobs", "1"]))?;
     shell::run(sim()?.args(["run", "--seed", MQTT_SEED]))?;
+    shell::run(sim()?.args(["run", "--seed", MESSAGE_GROUPS_SEED]))?;
     shell::run(sim()?.args(["batch", "--from", DISASTERS_FROM, "--seeds", "2", "--jobs", "1"]))?;
     shell::run(sim()?.args(["run", "--seed", HANDOVER_SEED]))?;
     mutations(root)
@@ -135,6 +140,7 @@ pub(crate) fn full(root: &Path) -> Result<()> {
     shell::run(sim()?.args(["batch", "--from", DISASTERS_FROM, "--seeds", "128"]))?;
     shell::run(sim()?.args(["batch", "--from", BANK_FROM, "--seeds", "128"]))?;
     shell::run(sim()?.args(["batch", "--from", MQTT_FROM, "--seeds", "128"]))?;
+    shell::run(sim()?.args(["batch", "--from", MESSAGE_GROUPS_FROM, "--seeds", "128"]))?;
     shell::run(sim()?.args(["batch", "--seeds", FULL_SEEDS]))
 }
 

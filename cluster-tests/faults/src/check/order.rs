@@ -17,6 +17,8 @@ pub(super) struct Order {
     single: Vec<bool>,
     /// Queues of dead letters, which come in the order in which they died.
     letters: HashSet<u16>,
+    /// Queues with groups, which overtake each other.
+    grouped: HashSet<u16>,
     /// The last first delivery, by consumer, queue and publisher's channel.
     last: HashMap<(Channel, u16, Channel), u64>,
     /// The same for all consumers of a queue together.
@@ -33,6 +35,7 @@ impl Order {
         Order {
             single: plan.queues.iter().map(|queue| queue.is_single).collect(),
             letters: plan.queues.iter().filter_map(|queue| queue.letters_to).collect(),
+            grouped: (0..).zip(&plan.queues).filter_map(|(place, queue)| queue.groups.and(Some(place))).collect(),
             last: HashMap::new(),
             last_of_all: HashMap::new(),
             doubted: Vec::new(),
@@ -51,7 +54,7 @@ impl Checker for Order {
         let (Op::Deliver, false, Some((queue, id))) = (event.op, event.redelivered, event.queue.zip(event.id)) else {
             return;
         };
-        if self.letters.contains(&queue) {
+        if self.letters.contains(&queue) || self.grouped.contains(&queue) {
             return;
         }
         let publisher = (id.0, id.1);

@@ -92,7 +92,7 @@ fn keep_moving(stage: &mut Stage, api: &Api) -> Result<usize> {
 }
 
 /// Orders each queue to a random other group.
-fn order_round(stage: &mut Stage, api: &Api) -> Result<Vec<Move>> {
+pub(super) fn order_round(stage: &mut Stage, api: &Api) -> Result<Vec<Move>> {
     let (groups, mut moves) = (api.shards()?, Vec::new());
     for queue in &stage.plan.queues {
         let from = api.group_of(&queue.name)?;

@@ -3,6 +3,7 @@
 
 use std::{
     collections::BTreeMap,
+    num::NonZeroU64,
     sync::atomic::Ordering,
     time::{Duration, Instant},
 };
@@ -15,7 +16,7 @@ use super::{
 };
 use crate::{
     history::{Id, Op, Phase},
-    plan::PublisherPlan,
+    plan::{PublisherPlan, QueuePlan},
 };
 
 /// The most unconfirmed messages: many seconds of publishing, so that the window is not what holds a publisher up.
@@ -26,17 +27,19 @@ const CONFIRM_TIME_MAX: Duration = Duration::from_secs(6);
 struct Publisher {
     place: u16,
     plan: PublisherPlan,
+    groups: Option<NonZeroU64>,
     /// The number of the last message, counted over all connections.
     sequence: u64,
     unconfirmed: BTreeMap<u64, (Id, Instant)>,
     blocked: bool,
 }
 
-pub(super) fn run(mut seat: Seat, queue: &str, place: u16, plan: PublisherPlan) -> Result<()> {
+pub(super) fn run(mut seat: Seat, queue: &QueuePlan, place: u16, plan: PublisherPlan) -> Result<()> {
     seat.recorder.context.queue = Some(place);
-    let mut this = Publisher { place, plan, sequence: 0, unconfirmed: BTreeMap::new(), blocked: false };
+    let mut this =
+        Publisher { place, plan, groups: queue.groups, sequence: 0, unconfirmed: BTreeMap::new(), blocked: false };
     while seat.is_publishing() {
-        let Some(client) = Publishing::connect(&mut seat, queue, false)? else { continue };
+        let Some(client) = Publishing::connect(&mut seat, &queue.name, false)? else { continue };
         let session = this.session(&mut seat, client);
         this.set_blocked(&seat, false);
         for (tag, (id, _)) in std::mem::take(&mut this.unconfirmed) {
@@ -106,7 +109,10 @@ impl Publisher {
         body.resize(self.plan.size.max(body.len()), b'.');
         seat.record(Op::Publish, Phase::Invoke, |event| (event.id, event.tag) = (Some(id), tag))?;
         self.unconfirmed.insert(tag, (id, Instant::now()));
-        client.publish(self.plan.priority, &body)
+        match self.groups {
+            Some(groups) => client.publish_in_group(self.sequence % groups, &body),
+            None => client.publish(self.plan.priority, &body),
+        }
     }
 
     fn take(&mut self, seat: &mut Seat, answer: Answer) -> Result<()> {

@@ -3,12 +3,13 @@
 
 use std::{collections::VecDeque, time::Instant};
 
-use amqp_codec::Method;
+use amqp_codec::{BasicProperties, Method, properties::PERSISTENT};
 use amqp10_client::{
     Error, Event, Header, LinkId, Settling,
     codec::{Outcome, Role},
 };
 use anyhow::{Context, Result, bail};
+use types::{FieldTable, FieldValue, ShortStr};
 
 use super::{Seat, consumer::id_of};
 use crate::{
@@ -80,6 +81,17 @@ impl Publishing {
                 Ok(())
             }
         }
+    }
+
+    /// Publishes a persistent message of a group to the queue.
+    pub(super) fn publish_in_group(&mut self, group: u64, body: &[u8]) -> Result<()> {
+        let Publishing::Amqp091 { client, queue, is_mandatory } = self else {
+            bail!("only publishers of AMQP 0-9-1 set groups")
+        };
+        let key = FieldValue::LongStr(group.to_string().into());
+        let headers = Some(FieldTable(vec![(ShortStr::from_static("group-id"), key)]));
+        let properties = BasicProperties { delivery_mode: Some(PERSISTENT), headers, ..BasicProperties::default() };
+        client.publish_to(("", queue), *is_mandatory, &properties, body)
     }
 
     /// Publishes a message that no queue takes.

@@ -17,7 +17,7 @@ impl Plan {
         self.replace_usual_clients();
     }
 
-    /// Draws the time of a device's next action: after a pause of up to `pause_max`, or just before the next fault.
+    /// Draws the time of a client's next action: after a pause of up to `pause_max`, or just before the next fault.
     pub(crate) fn next_action_at(&self, now: Duration, pause_max: Duration, random: &mut SmallRng) -> Duration {
         let periods = self.work.div_duration_f64(PERIOD).max(1.0);
         let mut pause = pause_max.mul_f64(periods * random.random::<f64>());
