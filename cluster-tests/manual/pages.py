@@ -72,6 +72,9 @@ PAGES: dict[str, dict[str, Step]] = {
     FAILOVER: {},
     ONCE: {},
     DEVICES: {},
+    "how-to/work-on-a-stuck-queue.md": {
+        "queues list": shell("quorate ctl queues declare jobs; quorate ctl queues declare jobs.dead")
+    },
     "how-to/administer.md": {"QUORATE_CTL_USER=admin": shell(ADD_ADMIN)},
     "how-to/back-up-and-restore.md": {"create today.backup": shell(ADD_GREETINGS)},
     "how-to/change-the-cluster.md": {

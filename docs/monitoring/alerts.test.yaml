@@ -178,6 +178,17 @@ tests:
             exp_annotations: { summary: "Queues on a have 208k ready messages, and the backlog is growing. Check their consumers." }
   - interval: 1m
     input_series:
+      - { series: 'quorate_oldest_message_age_seconds{job="quorate",instance="a"}', values: '0+60x90' }
+    alert_rule_test:
+      - eval_time: 60m
+        alertname: QuorateQueueStuck
+      - eval_time: 70m
+        alertname: QuorateQueueStuck
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, instance: a }
+            exp_annotations: { summary: "A queue on a has consumers, but its oldest message has waited for over an hour." }
+  - interval: 1m
+    input_series:
       - { series: 'quorate_replication_clock_off_ms{job="quorate",instance="a"}', values: '0 1500x10' }
     alert_rule_test:
       - eval_time: 0m

@@ -1142,6 +1142,16 @@ spec:
       for: 30m
       labels:
         severity: warning
+    - alert: QuorateQueueStuck
+      annotations:
+        summary: >-
+          A queue on {{ $labels.pod }} has consumers, but its oldest message has waited
+          for over an hour.
+      expr: >-
+        quorate_oldest_message_age_seconds{namespace="messaging",pod=~"mq-quorate-[0-9]+"} > 3600
+      for: 5m
+      labels:
+        severity: warning
     - alert: QuorateClockOff
       annotations:
         summary: The clock of {{ $labels.pod }} is more than a second off. Check NTP on its host.

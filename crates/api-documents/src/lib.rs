@@ -4,6 +4,7 @@
 //! and a node may run another version. A count that the node does not know is `None`, and is left out of the JSON.
 
 mod counts;
+mod messages;
 mod mqtt;
 mod node;
 mod overview;
@@ -11,6 +12,7 @@ mod queue;
 mod routing;
 
 pub use counts::{Counters, MessageCounts};
+pub use messages::{MessageReport, MessageResult};
 pub use mqtt::{MqttSession, MqttSubscription, MqttWill};
 pub use node::{Listener, Node, NodeReport};
 pub use overview::{ObjectTotals, Overview};

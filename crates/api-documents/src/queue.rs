@@ -59,6 +59,9 @@ pub struct Queue {
     /// The replica count of that group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub group_size: Option<usize>,
+    /// Set while an operator has paused its deliveries.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub paused: bool,
     /// A move to another group that is in progress.
     #[serde(rename = "move")]
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -132,6 +135,8 @@ pub struct QueueStatistics {
     pub consumer_capacity: f64,
     /// The `timestamp` property of the oldest message.
     pub head_message_timestamp: Option<u64>,
+    /// The time since the oldest message became ready, in seconds.
+    pub head_message_age: Option<u64>,
     /// The time of the last activity of an idle queue.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idle_since: Option<String>,

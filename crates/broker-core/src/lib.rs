@@ -54,8 +54,8 @@ mod vhost_templates;
 
 pub use self::message::way::{Fate, Fullness, Inquiry, Leg, LegKind, NearBinding, Note, Place, PlaceKind, Way, Weight};
 pub use broker::{
-    AdminError, Broker, ClientError, Feature, Fetched, LocalClient, LoginRefused, Moved, NewQueue, NewSuperStream,
-    Principal, Seen, Settlement,
+    AdminError, Broker, ClientError, Feature, Fetched, FoundMessage, FoundPage, LocalClient, LoginRefused, Moved,
+    NewQueue, NewSuperStream, Principal, Search, SearchCursor, Seen, Settlement,
     client_ids::{RetainedPage, hash_client_id},
 };
 pub use client::{Client, ClientEvent, Demand, Gate, ProtocolConnection, ProtocolLabel, TopicRight, UNREAD_MAX};

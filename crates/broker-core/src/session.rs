@@ -13,7 +13,7 @@ mod answers;
 mod call;
 mod caller;
 mod close;
-mod commit;
+pub(crate) mod commit;
 mod consuming;
 mod declaring;
 mod describe;

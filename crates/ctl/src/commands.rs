@@ -7,6 +7,7 @@ mod backup;
 mod cluster;
 mod disks;
 mod links;
+mod messages;
 mod migrate;
 mod moves;
 mod mqtt;
@@ -96,6 +97,9 @@ pub(crate) enum Topic {
     /// Manages queues
     #[command(subcommand)]
     Queues(Queues),
+    /// Searches, deletes and moves the messages of a queue; returns dead letters
+    #[command(subcommand)]
+    Messages(messages::Messages),
     /// Shows streams, their publishers and consumers; manages stored offsets and super streams
     #[command(subcommand)]
     Streams(streams::Streams),
@@ -166,6 +170,7 @@ impl Topic {
             | Topic::Queues(_)
             | Topic::Streams(_)
             | Topic::Mqtt(_)
+            | Topic::Messages(_)
             | Topic::Exchanges(_)
             | Topic::Bindings(_)
             | Topic::Channels(_)

@@ -1,4 +1,4 @@
-//! Reports the progress of a backup, restore or scrub on standard error, and formats sizes and times for such reports.
+//! Reports the progress of a long command on standard error, and formats sizes and times for such reports.
 
 use std::{
     io::{self, IsTerminal},
@@ -24,17 +24,19 @@ impl Progress {
 
     /// Reports, if that is due, that `done` of `total` parts with so many bytes are done. A total of zero is unknown.
     pub fn update(&mut self, bytes: u64, done: u64, total: u64) {
+        self.report(|progress| {
+            let percent = done.saturating_mul(100).checked_div(total).map(|percent| format!("{percent:>3} %  "));
+            percent.unwrap_or_default() + &progress.summary(bytes)
+        });
+    }
+
+    /// Prints a line, if that is due.
+    pub(crate) fn report(&mut self, line: impl FnOnce(&Self) -> String) {
         if self.shown_at.elapsed() < Duration::from_millis(if self.is_terminal { 250 } else { 10_000 }) {
             return;
         }
         self.shown_at = Instant::now();
-        let percent = done.saturating_mul(100).checked_div(total).map(|percent| format!("{percent:>3} %  "));
-        eprint!(
-            "{}{:<50}{}",
-            percent.unwrap_or_default(),
-            self.summary(bytes),
-            if self.is_terminal { '\r' } else { '\n' }
-        );
+        eprint!("{:<57}{}", line(self), if self.is_terminal { '\r' } else { '\n' });
     }
 
     /// Returns the size, the time and the rate.

@@ -32,6 +32,8 @@ mod rights;
 mod scaling;
 #[path = "http/streams.rs"]
 mod streams;
+#[path = "http/stuck.rs"]
+mod stuck;
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 

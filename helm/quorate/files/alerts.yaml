@@ -75,6 +75,11 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations: { summary: "Queues on INSTANCE have {{ humanize $value }} ready messages, and the backlog is growing. Check their consumers." }
+      - alert: QuorateQueueStuck
+        expr: quorate_oldest_message_age_seconds{NODES} > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "A queue on INSTANCE has consumers, but its oldest message has waited for over an hour." }
       - alert: QuorateClockOff
         expr: quorate_replication_clock_off_ms{NODES} > 0
         for: 1m

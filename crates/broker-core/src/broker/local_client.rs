@@ -1,6 +1,7 @@
 //! A client without a socket, which acts for a user of the HTTP API. It has a session as any other client, so that
 //! permissions, limits, policies and confirms hold for it as they do for others.
 
+mod paused;
 mod restore;
 mod results;
 
@@ -9,10 +10,15 @@ use std::{collections::VecDeque, net::SocketAddr, sync::Arc, time::Duration};
 use bytes::Bytes;
 use identity::Identity;
 use message::{BasicProperties, Format};
+use origin::Stamped;
+use queue::Got;
 use tokio::time::Instant;
-use types::{FieldTable, FieldValue, SeqRange, ShortStr, limits::MESSAGE_BYTES_MAX_DEFAULT};
+use types::{FieldTable, FieldValue, MessageRef, QueueId, SeqRange, ShortStr, limits::MESSAGE_BYTES_MAX_DEFAULT};
 
-use self::results::{Outcome, Results};
+use self::{
+    paused::PausedQueues,
+    results::{Outcome, Results},
+};
 use super::Broker;
 use crate::{
     LoginProtocol,
@@ -21,7 +27,7 @@ use crate::{
     listing::Tuning,
     session::{
         Connection, Delivery,
-        request::{Call, Disposition, Get, Publish, Request, Settled},
+        request::{Call, Disposition, Get, Publish, Request, Settled, SettledList},
     },
 };
 
@@ -41,10 +47,19 @@ pub struct LocalClient {
     connection: Connection,
     results: Results,
     /// The fetched messages that are not settled, with their tags, which ascend.
-    held: VecDeque<(u64, Settled)>,
+    held: VecDeque<(u64, Hold)>,
+    paused: PausedQueues,
     last_tag: u64,
     last_publish: u64,
     last_stamp: Bytes,
+}
+
+/// The holder of a fetched message.
+#[derive(Clone, Copy, Debug)]
+enum Hold {
+    Session(Settled),
+    /// With its delivery number in [`PausedQueues`].
+    Paused(QueueId, u64),
 }
 
 /// A message that a client has fetched.
@@ -145,6 +160,7 @@ impl Broker {
             connection: Connection::new(Client::new(self, PROTOCOL, peer, SocketAddr::new(peer.ip(), 0))),
             results: Results::default(),
             held: VecDeque::new(),
+            paused: PausedQueues::default(),
             last_tag: 0,
             last_publish: 0,
             last_stamp: Bytes::new(),
@@ -205,17 +221,30 @@ impl LocalClient {
         }
     }
 
-    /// Fetches the next message of a queue, which is to be settled; `None` when it has none.
+    /// Fetches the next message of a queue, paused or not, which is to be settled; `None` when it has none.
     ///
     /// # Errors
     /// When it is refused, or no majority answers.
     pub async fn get(&mut self, queue: ShortStr) -> Result<Option<Fetched>, ClientError> {
-        self.request(Request::Call(Call::Get(Get { queue, no_ack: false })));
-        let Outcome::Fetched { delivery, stamp, remaining } = self.outcome().await? else { return Ok(None) };
-        let Delivery { consumer, queue, seq, redelivered, delivery_count, message, .. } = *delivery;
+        self.request(Request::Call(Call::Get(Get { queue: queue.clone(), no_ack: false })));
+        if let Outcome::Fetched { delivery, stamp, remaining } = self.outcome().await? {
+            let Delivery { consumer, queue, seq, redelivered, delivery_count, message, .. } = *delivery;
+            let got = Got { seq, message: MessageRef::default(), redelivered, delivery_count, remaining };
+            let hold = Hold::Session(Settled { consumer, queue, range: SeqRange::one(seq) });
+            return self.hold(hold, got, Stamped { message, stamp }).map(Some);
+        }
+        // The session has checked the client's rights.
+        let Some(queue) = self.paused.open(self.connection.client(), &queue)? else { return Ok(None) };
+        let services = Arc::clone(&self.connection.client().services);
+        let taken = self.paused.take(&services, queue).await?;
+        taken.map(|(got, message)| self.hold(Hold::Paused(queue, got.seq), got, message)).transpose()
+    }
+
+    fn hold(&mut self, hold: Hold, got: Got, Stamped { message, stamp }: Stamped) -> Result<Fetched, ClientError> {
+        let Got { redelivered, delivery_count, remaining, .. } = got;
         self.last_tag += 1;
         self.last_stamp = stamp;
-        self.held.push_back((self.last_tag, Settled { consumer, queue, range: SeqRange::one(seq) }));
+        self.held.push_back((self.last_tag, hold));
         let mut properties = BasicProperties::decode(message.properties).map_err(|_| ClientError::Unavailable)?;
         if delivery_count > 0 {
             let (name, headers) =
@@ -223,7 +252,7 @@ impl LocalClient {
             headers.0.retain(|(other, _)| *other != name);
             headers.push(name, FieldValue::I64(delivery_count.into()));
         }
-        Ok(Some(Fetched {
+        Ok(Fetched {
             delivery_tag: self.last_tag,
             redelivered,
             exchange: message.exchange,
@@ -231,7 +260,7 @@ impl LocalClient {
             message_count: u32::try_from(remaining).unwrap_or(u32::MAX),
             properties,
             body: message.body,
-        }))
+        })
     }
 
     /// Returns the stamp of the message that was fetched last, which names its sender.
@@ -254,7 +283,15 @@ impl LocalClient {
             Settlement::Nack { requeue: true } => Disposition::Requeue { failed: false },
             Settlement::Nack { requeue: false } => Disposition::Discard,
         };
-        let deliveries = self.held.drain(..count).map(|(_, settled)| settled).collect();
+        let mut deliveries = SettledList::new();
+        let mut taken = Vec::new();
+        for (_, hold) in self.held.drain(..count) {
+            match hold {
+                Hold::Session(settled) => deliveries.push(settled),
+                Hold::Paused(queue, seq) => taken.push((queue, seq)),
+            }
+        }
+        self.paused.settle(&taken, settlement).await?;
         self.request(Request::Settle { disposition, deliveries, transactional: false });
         self.wait(|client| (client.connection.client().in_flight_bytes == 0).then_some(())).await
     }

@@ -3,13 +3,13 @@
 //! A transaction may be much larger than what may be in flight, so its messages are sent in parts. Plain messages are stored
 //! before anything is settled: a failure in between repeats work, and loses none.
 
-mod atomic;
+pub(crate) mod atomic;
 mod enlist;
 
 use replication::ChunkReplies;
 use types::GroupId;
 
-use self::atomic::{AtomicCommit, Progress};
+use self::atomic::{AtomicCommit, Plan, Progress};
 use super::{
     Protocol, Response,
     caller::Caller,
@@ -65,7 +65,16 @@ impl Session {
             return self.fail(cx, &Failure::rolled_back(FailureKind::PreconditionFailed, reason), caller);
         }
         self.declaring.operations.set(caller, Step::Commit);
-        let atomic = AtomicCommit::new(&cx.shared.client.services, self.publishing.transaction.get_or_insert_default());
+        let transaction = self.publishing.transaction.get_or_insert_default();
+        let plan = Plan {
+            queues: transaction.atomic_queues(),
+            settlements: transaction.take_enlisted(),
+            departed: transaction.departed_subscribers(&cx.shared.client.services),
+            required: std::mem::take(&mut transaction.required),
+            size: transaction.size(),
+            fits_one_entry: transaction.fits_one_entry(),
+        };
+        let atomic = AtomicCommit::new(&cx.shared.client.services, plan);
         let commit =
             Commit { phase: Phase::Prepare, atomic, settlements, plain_due: 0, has_sent_plain: false, failure: None };
         self.drive(cx, Box::new(commit));
@@ -91,11 +100,15 @@ impl Session {
     /// Takes a group's answer to an atomic step.
     pub(super) fn step_answered(&mut self, cx: &mut Context<'_, impl Protocol>, group: GroupId, replies: ChunkReplies) {
         let Some(mut commit) = self.committing.take() else { return };
-        match commit.atomic.answered(cx.shared, &mut self.endpoint, group, replies) {
+        match commit.atomic.answered(group, replies) {
             Ok(Progress::Continues) => {}
             Ok(Progress::PreparesAgain) => commit.phase = Phase::Prepare,
-            Err(failure) => commit.failure = commit.failure.or(Some(failure)),
+            Err(error) => {
+                let client = &cx.shared.client;
+                commit.failure.get_or_insert_with(|| error.into_failure(&client.services, &client.vhost));
+            }
         }
+        self.submit_steps(cx.shared, &mut commit);
         self.drive(cx, commit);
         self.resume(cx);
     }
@@ -103,7 +116,7 @@ impl Session {
     /// Leaves a commit to the groups' leaders, since the session ends at once.
     pub(super) fn abandon_commit(&mut self, shared: &mut Shared) {
         if let Some(commit) = self.committing.take() {
-            commit.atomic.end(shared, &self.endpoint);
+            commit.atomic.end(|group, step| self.endpoint.tell(shared, group, step));
         }
         self.publishing.forget_transaction(shared);
     }
@@ -124,11 +137,13 @@ impl Session {
             commit.phase = match commit.phase {
                 Phase::Prepare if !is_stopped => Phase::PlainMessages,
                 Phase::PlainMessages if !is_stopped => {
-                    commit.atomic.decide(cx.shared, &mut self.endpoint);
+                    commit.atomic.decide();
+                    self.submit_steps(cx.shared, &mut commit);
                     Phase::Decide
                 }
                 Phase::Decide if !is_stopped => {
-                    commit.atomic.finish(cx.shared, &mut self.endpoint);
+                    commit.atomic.finish();
+                    self.submit_steps(cx.shared, &mut commit);
                     self.settle_committed(cx, &mut commit);
                     Phase::Finish
                 }
@@ -149,11 +164,22 @@ impl Session {
             if part == Part::Plain {
                 self.submit_plain(cx.shared, commit);
             } else if commit.atomic.has_two_phases() {
-                commit.atomic.prepare(cx.shared, &mut self.endpoint);
+                self.prepare_drafted(cx.shared, commit);
             }
         }
         if part == Part::Atomic {
-            commit.atomic.prepare(cx.shared, &mut self.endpoint);
+            self.prepare_drafted(cx.shared, commit);
+        }
+    }
+
+    fn prepare_drafted(&mut self, shared: &mut Shared, commit: &mut Commit) {
+        commit.atomic.prepare(self.endpoint.take_messages(shared));
+        self.submit_steps(shared, commit);
+    }
+
+    fn submit_steps(&mut self, shared: &mut Shared, commit: &mut Commit) {
+        for (group, step, blob) in commit.atomic.take_steps() {
+            self.endpoint.submit_step(shared, group, step, blob);
         }
     }
 
@@ -175,7 +201,7 @@ impl Session {
     }
 
     fn end_commit(&mut self, cx: &mut Context<'_, impl Protocol>, commit: Commit) {
-        commit.atomic.end(cx.shared, &self.endpoint);
+        commit.atomic.end(|group, step| self.endpoint.tell(cx.shared, group, step));
         self.publishing.forget_transaction(cx.shared);
         let Some(caller) = self.declaring.operations.take_commit() else { return };
         match commit.failure {

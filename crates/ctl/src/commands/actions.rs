@@ -11,7 +11,8 @@ use super::{
         Bindings, Channels, Connections, Consumers, Definitions, Exchanges, Limits, Parameters, Permissions, Policies,
         Queues, TopicPermissions, Users, Vhosts,
     },
-    audit, backup, cluster, disks, links, migrate, moves, mqtt, queue_type, senders, state_queue, status, streams, top,
+    audit, backup, cluster, disks, links, messages, migrate, moves, mqtt, queue_type, senders, state_queue, status,
+    streams, top,
 };
 use crate::{
     client::{Client, part},
@@ -43,6 +44,7 @@ pub(super) fn act(client: &Client, topic: &Topic, format: Format) -> Result<Stri
         Topic::Parameters(command) => parameters(client, command, format),
         Topic::Queues(command) => queues(client, command, format),
         Topic::Streams(command) => streams::act(client, command, format),
+        Topic::Messages(command) => messages::act(client, command, format),
         Topic::Mqtt(command) => mqtt::act(client, command, format),
         Topic::Exchanges(command) => exchanges(client, command, format),
         Topic::Bindings(Bindings::List { vhost }) => show(
@@ -307,6 +309,8 @@ fn queues(client: &Client, command: &Queues, format: Format) -> Result<String> {
                 "policy",
                 "leader",
                 "members",
+                "state",
+                "head_message_age",
             ];
             let answer = client.get(&within("queues", vhost.as_deref()))?;
             let queues = output::items(&answer);
@@ -323,6 +327,8 @@ fn queues(client: &Client, command: &Queues, format: Format) -> Result<String> {
         Queues::Move { name, to, wait, vhost } => return moves::order(client, &path(vhost, name), to, *wait),
         Queues::SetType(change) => return queue_type::act(client, change),
         Queues::Peek { name, count, vhost } => return senders::peek(client, &path(vhost, name), *count, format),
+        Queues::Pause { name, vhost } => client.put(&format!("{}/pause", path(vhost, name)), &json!({}))?,
+        Queues::Resume { name, vhost } => client.put(&format!("{}/resume", path(vhost, name)), &json!({}))?,
         Queues::Purge { name, vhost } => client.delete(&format!("{}/contents", path(vhost, name)), None)?,
         Queues::Delete { name, if_unused, if_empty, vhost } => {
             // The state queue never counts as unused or empty.

@@ -302,6 +302,18 @@ pub(crate) enum Queues {
     },
     /// Changes the type of durable queues between classic and quorum, while they are in use
     SetType(super::queue_type::SetType),
+    /// Pauses a queue's deliveries; publishing and expiry continue
+    Pause {
+        name: String,
+        #[arg(long, default_value = VHOST)]
+        vhost: String,
+    },
+    /// Resumes a queue's deliveries
+    Resume {
+        name: String,
+        #[arg(long, default_value = VHOST)]
+        vhost: String,
+    },
     /// Deletes all ready messages in a queue
     Purge {
         name: String,

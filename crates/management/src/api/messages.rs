@@ -1,6 +1,8 @@
 //! Messages: published and taken as AMQP clients do, looked at, and moved.
 
+mod change;
 pub(super) mod properties;
+mod search;
 
 use auth::{Access, Kind};
 use axum::{
@@ -16,6 +18,7 @@ use serde_json::{Value, json};
 use types::ShortStr;
 
 use super::{
+    audit::with_detail,
     body::{Body, Whole},
     caller::Caller,
     path::{Names, exchange as named},
@@ -98,6 +101,14 @@ pub(super) fn routes() -> Routes {
         .get(Permitted, "Browses a queue's messages without changing them: `?from=POSITION&count=N`", look)
         .at("/quorate/queues/{vhost}/{name}/move")
         .post(Permitted, "Moves messages to another queue without losing any", move_on)
+        .at("/quorate/queues/{vhost}/{name}/messages/search")
+        .get(Permitted, "Searches ready and delayed messages: `?selector=TEXT&cursor=NEXT&count=N`", search::list)
+        .at("/quorate/queues/{vhost}/{name}/messages/delete")
+        .post(Permitted, "Deletes the messages that match a selector", change::delete)
+        .at("/quorate/queues/{vhost}/{name}/messages/move")
+        .post(Permitted, "Moves the messages that match a selector to another queue", change::move_to)
+        .at("/quorate/queues/{vhost}/{name}/messages/return")
+        .post(Permitted, "Returns dead letters to the queues that they came from", change::return_to_origin)
 }
 
 async fn publish(
@@ -257,7 +268,8 @@ async fn move_on(
     match app.broker.move_messages(source, target, count).await.map_err(refused)? {
         Moved { messages: 0, stopped: Some(why) } => Err(failed(why)),
         Moved { messages, stopped } => {
-            found(&json!({ "moved": messages, "stopped": stopped.map(|why| why.to_string()) }))
+            let answer = found(&json!({ "moved": messages, "stopped": stopped.map(|why| why.to_string()) }));
+            with_detail(answer, format!("done={messages} to={:?}", order.to))
         }
     }
 }

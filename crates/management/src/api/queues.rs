@@ -82,6 +82,10 @@ pub(super) fn routes() -> Routes {
         .delete(Permitted, "Deletes a queue; `?if-unused=true` and `?if-empty=true` set conditions", delete)
         .at("/queues/{vhost}/{name}/contents")
         .delete(Permitted, "Purges a queue's ready messages", purge)
+        .at("/queues/{vhost}/{name}/pause")
+        .put(Permitted, "Pauses a queue's deliveries", pause)
+        .at("/queues/{vhost}/{name}/resume")
+        .put(Permitted, "Resumes a queue's deliveries", resume)
         .at("/queues/{vhost}/{name}/type")
         .put(
             Administrator,
@@ -179,6 +183,20 @@ async fn purge(State(app): State<App>, caller: Caller, Names(names): Names<2>) -
 /// Answers 204, with the warning if the queue is the state queue of MQTT.
 fn warn_of_state_queue([_, name]: &[ShortStr; 2], warning: &str) -> Outcome {
     with_warnings(no_content(), (*name == STATE_QUEUE).then(|| warning.to_owned()).as_slice())
+}
+
+async fn pause(State(app): State<App>, caller: Caller, Names(names): Names<2>) -> Outcome {
+    set_paused(&app, &caller, &names, true).await
+}
+
+async fn resume(State(app): State<App>, caller: Caller, Names(names): Names<2>) -> Outcome {
+    set_paused(&app, &caller, &names, false).await
+}
+
+async fn set_paused(app: &App, caller: &Caller, names: &[ShortStr; 2], is_paused: bool) -> Outcome {
+    let queue = find(app, caller, Access::Configure, names).await?;
+    app.broker.change(Command::PauseQueue { queue, is_paused }).await?;
+    no_content()
 }
 
 async fn set_type(State(app): State<App>, Names([vhost, name]): Names<2>, Body(new): Body<NewType>) -> Outcome {

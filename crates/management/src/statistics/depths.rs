@@ -6,7 +6,7 @@ use metadata::Machine;
 use queue::QueueStats;
 use types::{GroupId, QueueId};
 
-use super::memory::QueueMemory;
+use super::{Levels, memory::QueueMemory};
 
 /// How many messages a queue has, or several together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -22,6 +22,8 @@ pub(crate) struct Depth {
     /// The part of `ready` that streams retain, whether or not it has been read. Only sums have it.
     pub(crate) in_streams: u64,
     pub(crate) in_streams_bytes: u64,
+    /// The age of the oldest message in queues that have consumers. Only sums have it. Unit: seconds.
+    pub(crate) oldest_age: u64,
 }
 
 /// The sums of a node's replicas.
@@ -60,6 +62,7 @@ impl Depth {
         self.persistent_bytes += other.persistent_bytes;
         self.in_streams += other.in_streams;
         self.in_streams_bytes += other.in_streams_bytes;
+        self.oldest_age = self.oldest_age.max(other.oldest_age);
     }
 }
 
@@ -85,6 +88,14 @@ impl Depths {
         }
     }
 
+    /// Notes the age of a queue's oldest message. Without consumers, as in a queue of dead letters, messages are meant to wait.
+    pub(crate) fn note_age(&mut self, group: GroupId, levels: &Levels) {
+        if let Some(age) = levels.head_age().filter(|_| levels.consumers > 0) {
+            let sum = self.groups.entry(group).or_default();
+            sum.oldest_age = sum.oldest_age.max(age);
+        }
+    }
+
     /// Returns the sum of some groups.
     pub(crate) fn of_groups(&self, groups: &BTreeSet<GroupId>) -> Depth {
         let mut sum = Depth::default();
@@ -103,6 +114,17 @@ mod tests {
     use types::NodeId;
 
     use super::*;
+
+    #[test]
+    fn the_oldest_age_is_that_of_queues_with_consumers() {
+        const DAY_S: u64 = 86_400;
+        let mut depths = Depths::default();
+        for (group, consumers, days) in [(1, 1, 3), (1, 1, 1), (2, 1, 2), (2, 0, 9)] {
+            let head_arrival = Some(replication::clock::now().0 - days * DAY_S * 1000);
+            depths.note_age(GroupId(group), &Levels { ready: 1, consumers, head_arrival, ..Levels::default() });
+        }
+        assert_eq!(depths.of_groups(&BTreeSet::from([GroupId(1), GroupId(2)])).oldest_age / DAY_S, 3);
+    }
 
     #[test]
     fn groups_are_summed_up_apart_and_only_replicated_messages_outlive_a_restart() {

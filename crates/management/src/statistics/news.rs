@@ -64,6 +64,17 @@ pub(crate) struct Levels {
     /// The `timestamp` property of the oldest message, if it has one and was read.
     #[serde(rename = "t", default, skip_serializing_if = "Option::is_none")]
     pub(crate) head_timestamp: Option<u64>,
+    /// The time at which the oldest message became ready. Unit: milliseconds since the Unix epoch.
+    #[serde(rename = "ha", default, skip_serializing_if = "Option::is_none")]
+    pub(crate) head_arrival: Option<u64>,
+}
+
+impl Levels {
+    /// Returns the age of the oldest message. Unit: seconds.
+    pub(crate) fn head_age(&self) -> Option<u64> {
+        let arrival = self.head_arrival.filter(|_| self.ready + self.unacked > 0)?;
+        Some(replication::clock::now().0.saturating_sub(arrival) / 1000)
+    }
 }
 
 impl From<&Activity> for Counts {
@@ -93,6 +104,7 @@ impl From<&QueueStats> for Levels {
             dead_letter_bytes: stats.dead_letters.waiting_bytes,
             memory: 0,
             head_timestamp: None,
+            head_arrival: None,
         }
     }
 }

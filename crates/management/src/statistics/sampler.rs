@@ -150,6 +150,8 @@ fn own(view: &dyn NodeAccess, broker: &Broker, groups: BTreeSet<u32>) -> Own {
             && let Some(message) = broker.groups().head_message(*group, *queue)
         {
             heads.push(Position { queue: *queue, group: *group, message });
+            levels.head_arrival = broker.groups().head_arrival(*group, *queue).map(|time| time.0);
+            depths.note_age(*group, levels);
         }
         add_memory(view, broker, (*group, *queue), levels, &mut depths);
     }

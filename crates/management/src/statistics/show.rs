@@ -207,6 +207,7 @@ pub(crate) fn figure(path: &[String]) -> Option<impl Fn(&At<'_>, &Levels) -> f64
     let places = fields.iter().find(|(field, _)| *field == name).map(|(_, places)| *places);
     let level: Option<fn(&Levels) -> u64> = match name {
         "consumers" => Some(|levels| levels.consumers.into()),
+        "head_message_age" => Some(|levels| levels.head_age().unwrap_or(0)),
         "memory" => Some(|levels| levels.memory),
         "message_bytes" => Some(|levels| levels.ready_bytes + levels.unacked_bytes),
         "message_bytes_ready" => Some(|levels| levels.ready_bytes),

@@ -15,10 +15,10 @@ use crate::{
 
 /// The audit log of this thread.
 #[derive(Clone, Default)]
-struct Log(Arc<Mutex<Vec<u8>>>);
+pub(crate) struct Log(Arc<Mutex<Vec<u8>>>);
 
 impl Log {
-    fn start() -> (Log, DefaultGuard) {
+    pub(crate) fn start() -> (Log, DefaultGuard) {
         let log = Log::default();
         let layer = tracing_subscriber::fmt::layer().with_writer(log.clone()).without_time().with_ansi(false);
         let layer = layer.with_filter(filter_fn(|metadata| metadata.target() == telemetry::audit::TARGET));
@@ -26,7 +26,7 @@ impl Log {
     }
 
     /// The lines since the last look, without the client's port.
-    fn lines(&self) -> Vec<String> {
+    pub(crate) fn lines(&self) -> Vec<String> {
         let text = String::from_utf8(std::mem::take(&mut *self.0.lock().unwrap())).unwrap();
         let without_port = |line: &str| {
             let words = line.trim().split(' ').map(|word| match word.strip_prefix("remote=127.0.0.1:") {

@@ -7,18 +7,18 @@ use crate::{
     queues::{call, start},
 };
 
-const TO_DEFAULT: &str = "POST /api/exchanges/%2F/amq.default/publish";
+pub(crate) const TO_DEFAULT: &str = "POST /api/exchanges/%2F/amq.default/publish";
 
-fn message(key: &str, payload: &str) -> Value {
+pub(crate) fn message(key: &str, payload: &str) -> Value {
     json!({"routing_key": key, "properties": {}, "payload": payload, "payload_encoding": "string"})
 }
 
-async fn declare(server: &Server, name: &str, arguments: Value) {
+pub(crate) async fn declare(server: &Server, name: &str, arguments: Value) {
     let body = json!({"durable": true, "arguments": arguments});
     assert_eq!(call(server, &format!("PUT /api/queues/%2F/{name}"), &body).await.0, 201);
 }
 
-async fn take(server: &Server, queue: &str, count: u64, ackmode: &str) -> Vec<Value> {
+pub(crate) async fn take(server: &Server, queue: &str, count: u64, ackmode: &str) -> Vec<Value> {
     let body = json!({"count": count, "ackmode": ackmode, "encoding": "auto"});
     let (status, taken) = call(server, &format!("POST /api/queues/%2F/{queue}/get"), &body).await;
     assert_eq!(status, 200, "{taken}");

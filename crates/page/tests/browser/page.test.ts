@@ -131,6 +131,53 @@ test("a queue is added, published to, looked into, moved, purged and deleted", a
   await page.getByRole("heading", { name: "Queues", level: 1 }).waitFor();
 });
 
+test("a dead letter is found by a header and returned to its paused queue", async () => {
+  const dying = { "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "jobs.dead" };
+  await cluster.api("PUT", "queues/%2F/jobs.dead", { durable: true });
+  await cluster.api("PUT", "queues/%2F/jobs", { durable: true, arguments: dying });
+  for (const tenant of ["other", "acme", "third"]) {
+    const message = { routing_key: "jobs", properties: { headers: { tenant } }, payload: `job of ${tenant}` };
+    await cluster.api("POST", "exchanges/%2F/amq.default/publish", { ...message, payload_encoding: "string" });
+  }
+  const get = (queue: string, ackmode: string) =>
+    cluster.api("POST", `queues/%2F/${queue}/get`, { count: 9, ackmode, encoding: "auto" });
+  await get("jobs", "reject_requeue_false");
+  await until(
+    "they are dead",
+    async () => ((await cluster.api("GET", "queues/%2F/jobs.dead")) as { messages: number }).messages === 3,
+  );
+  await visit(page, ["queues", "/", "jobs"]);
+  await act("Pause…");
+  await page.getByText("Deliveries are paused.").waitFor();
+
+  await visit(page, ["queues", "/", "jobs.dead"]);
+  await page.getByText(/^\d+.*Oldest message$/).waitFor();
+  const section = page.getByRole("region", { name: "Find messages" });
+  const find = async (selector: string, expected: string): Promise<void> => {
+    await section.getByLabel("Selector").fill(selector);
+    await section.getByRole("button", { name: "Find", exact: true }).click();
+    await section.getByText(expected).waitFor();
+  };
+  await find("tenant =", "invalid selector");
+  await find("tenant = 'acme'", "1 found in 3 messages.");
+  expect(await section.getByLabel("Message 1").textContent()).toBe("job of acme");
+  await section.getByRole("button", { name: "Return all matches…" }).click();
+  await page.getByLabel("Dry run").check();
+  await page.getByRole("dialog").locator("button[type=submit]").click();
+  await page.getByRole("dialog").waitFor({ state: "detached" });
+  await section.getByText("1 message would be returned.").waitFor();
+  await expectAccessible(page, "found messages");
+  await picture("search");
+  await act("Return message…");
+  await section.getByText("1 message returned.").waitFor();
+  expect(await get("jobs", "ack_requeue_false")).toMatchObject([{ payload: "job of acme", routing_key: "jobs" }]);
+
+  await find("", "2 found in 2 messages.");
+  await act("Delete all matches…", { "This cannot be undone": "jobs.dead" });
+  await section.getByText("2 messages deleted.").waitFor();
+  for (const name of ["jobs", "jobs.dead"]) await cluster.api("DELETE", `queues/%2F/${name}`);
+});
+
 test("a queue changes its group, and the proposed moves are applied", { timeout: 60_000 }, async () => {
   const names = ["a", "b", "c", "d", "e", "f"].map((letter) => `crowded-${letter}`);
   const groupOf = async (name: string) => ((await cluster.api("GET", `queues/%2F/${name}`)) as { group: number }).group;

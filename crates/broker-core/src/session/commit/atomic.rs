@@ -1,15 +1,15 @@
-//! The steps that a commit sends to replicated groups, and the meaning of their answers.
+//! The steps that a commit sends to replicated groups, and the meaning of their answers. Its owner, a session or an
+//! operator's move, submits them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use queue::{
-    Changes, Command, Decision, Finish, Refusal, Reply, RollbackCause, Settlement, TransactionHeader, TransactionId,
-    TransactionStep,
+    Changes, Command, Decision, Enqueue, Finish, Refusal, Reply, RollbackCause, Settlement, TransactionHeader,
+    TransactionId, TransactionStep,
 };
 use replication::{Answer, ChunkReplies};
-use types::{Blob, GroupId, QueueId};
+use types::{Blob, GroupId, QueueId, ShortStr};
 
-use super::super::{endpoint::Endpoint, publishing::Transaction, shared::Shared};
 use crate::{
     failure::{self, Failure, FailureKind},
     services::Services,
@@ -22,7 +22,7 @@ const BYTES_PER_MS: usize = 1024;
 
 /// The atomic part of a commit in progress.
 #[derive(Debug)]
-pub(super) struct AtomicCommit {
+pub(crate) struct AtomicCommit {
     state: State,
     header: TransactionHeader,
     queues: BTreeMap<GroupId, Vec<QueueId>>,
@@ -34,6 +34,35 @@ pub(super) struct AtomicCommit {
     costs: BTreeMap<GroupId, usize>,
     /// The number of steps without an answer.
     due: usize,
+    /// The steps that the owner has not taken yet.
+    steps: Vec<(GroupId, Command, Blob)>,
+}
+
+/// The atomic changes of a transaction, except its messages.
+#[derive(Debug)]
+pub(crate) struct Plan {
+    pub(crate) queues: BTreeMap<GroupId, Vec<QueueId>>,
+    pub(crate) settlements: BTreeMap<GroupId, Vec<Settlement>>,
+    /// The queues that were deleted, and get no messages.
+    pub(crate) departed: BTreeSet<QueueId>,
+    /// The queues that must get their messages.
+    pub(crate) required: BTreeSet<QueueId>,
+    /// The weight of the messages. Unit: bytes.
+    pub(crate) size: usize,
+    pub(crate) fits_one_entry: bool,
+}
+
+/// The reason why a commit did not succeed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CommitError {
+    /// A queue has rolled it back.
+    Refused(QueueId, RollbackCause),
+    /// A leader has aborted it before the decision.
+    Aborted,
+    /// It is rolled back, since a group has not answered its preparation.
+    Unprepared,
+    /// It takes effect whole or not at all.
+    InDoubt,
 }
 
 #[derive(Debug)]
@@ -53,15 +82,15 @@ enum State {
 
 /// The effect of an answer that is no failure.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Progress {
+pub(crate) enum Progress {
     Continues,
     /// A commit of one phase has become one of two.
     PreparesAgain,
 }
 
 impl AtomicCommit {
-    pub(super) fn new(services: &Services, transaction: &mut Transaction) -> Self {
-        let queues = transaction.atomic_queues();
+    pub(crate) fn new(services: &Services, plan: Plan) -> Self {
+        let Plan { queues, settlements, departed, required, size, fits_one_entry } = plan;
         let unique = services.registry().unheard();
         let mut groups: Vec<GroupId> = queues.keys().copied().collect();
         // A decision on this node saves a hop.
@@ -70,33 +99,39 @@ impl AtomicCommit {
             id: TransactionId { node: unique.node, serial: unique.serial },
             groups,
             generation: services.metadata().read().cluster().generation,
-            timeout_ms: TIMEOUT_MS + u64::try_from(transaction.size() / BYTES_PER_MS).unwrap_or(0),
+            timeout_ms: TIMEOUT_MS + u64::try_from(size / BYTES_PER_MS).unwrap_or(0),
         };
-        let is_one_phase = queues.len() <= 1 && transaction.fits_one_entry();
+        let is_one_phase = queues.len() <= 1 && fits_one_entry;
         AtomicCommit {
             state: if is_one_phase { State::OnePhase(None) } else { State::Preparing },
             header,
             queues,
-            settlements: transaction.take_enlisted(),
-            departed: transaction.departed_subscribers(services),
-            required: std::mem::take(&mut transaction.required),
+            settlements,
+            departed,
+            required,
             costs: BTreeMap::new(),
             due: 0,
+            steps: Vec::new(),
         }
     }
 
-    pub(super) fn is_waiting(&self) -> bool {
+    /// Returns the steps to submit, each in a chunk of its own. Their answers go to [`Self::answered`].
+    pub(crate) fn take_steps(&mut self) -> impl Iterator<Item = (GroupId, Command, Blob)> {
+        self.steps.drain(..)
+    }
+
+    pub(crate) fn is_waiting(&self) -> bool {
         self.due > 0
     }
 
-    pub(super) fn has_two_phases(&self) -> bool {
+    pub(crate) fn has_two_phases(&self) -> bool {
         !matches!(self.state, State::OnePhase(_))
     }
 
-    /// Takes the messages in the outbox and the settlements. With two phases they are sent now.
-    pub(super) fn prepare(&mut self, shared: &mut Shared, endpoint: &mut Endpoint) {
+    /// Takes messages and the settlements. With two phases they are sent now.
+    pub(crate) fn prepare(&mut self, messages: Vec<(GroupId, Enqueue, Blob)>) {
         let mut parts = BTreeMap::<GroupId, (Changes, Blob)>::new();
-        for (group, mut enqueue, blob) in endpoint.take_messages(shared) {
+        for (group, mut enqueue, blob) in messages {
             enqueue.runs.retain(|run| !self.departed.contains(&run.queue));
             let queues = enqueue.runs.iter().map(|run| run.queue);
             let required: BTreeSet<QueueId> = queues.filter(|queue| self.required.contains(queue)).collect();
@@ -111,89 +146,75 @@ impl AtomicCommit {
             if let State::OnePhase(kept) = &mut self.state {
                 *kept = Some((group, changes, blob));
             } else {
-                self.send(shared, endpoint, group, TransactionStep::Prepare(self.header.clone(), changes), blob);
+                self.send(group, TransactionStep::Prepare(self.header.clone(), changes), blob);
             }
         }
     }
 
     /// Sends the step with which the transaction commits.
-    pub(super) fn decide(&mut self, shared: &mut Shared, endpoint: &mut Endpoint) {
+    pub(crate) fn decide(&mut self) {
         if let State::OnePhase(kept) = &self.state {
             if let Some((group, changes, blob)) = kept.clone() {
-                self.send(shared, endpoint, group, TransactionStep::Commit(changes), blob);
+                self.send(group, TransactionStep::Commit(changes), blob);
             }
             return;
         }
         self.state = State::Deciding;
         let decision = Decision { id: self.header.id, queues: self.queues.clone() };
-        self.send(shared, endpoint, self.header.groups[0], TransactionStep::Decide(decision), Blob::default());
+        self.send(self.header.groups[0], TransactionStep::Decide(decision), Blob::default());
     }
 
     /// Has all groups make their prepared changes.
-    pub(super) fn finish(&mut self, shared: &mut Shared, endpoint: &mut Endpoint) {
+    pub(crate) fn finish(&mut self) {
         if self.has_two_phases() {
             self.state = State::Finishing;
             for group in self.header.groups.clone() {
-                self.send(shared, endpoint, group, self.finish_step(group, true), Blob::default());
+                self.send(group, self.finish_step(group, true), Blob::default());
             }
         }
     }
 
     /// Aborts the transaction or drops its decision, where that is safe. The groups' leaders do what is left or lost.
-    pub(super) fn end(&self, shared: &Shared, endpoint: &Endpoint) {
+    pub(crate) fn end(&self, tell: impl Fn(GroupId, Command)) {
         match self.state {
             State::Preparing => {
                 for group in &self.header.groups {
-                    endpoint.tell(shared, *group, self.finish_step(*group, false).into());
+                    tell(*group, self.finish_step(*group, false).into());
                 }
             }
             State::Finishing if !self.is_waiting() => {
-                endpoint.tell(shared, self.header.groups[0], TransactionStep::Forget(self.header.id).into());
+                tell(self.header.groups[0], TransactionStep::Forget(self.header.id).into());
             }
             State::OnePhase(_) | State::Deciding | State::Finishing | State::LeftToLeaders => {}
         }
     }
 
     /// Takes the answer to a step.
-    pub(super) fn answered(
-        &mut self,
-        shared: &mut Shared,
-        endpoint: &mut Endpoint,
-        group: GroupId,
-        replies: ChunkReplies,
-    ) -> Result<Progress, Failure> {
+    pub(crate) fn answered(&mut self, group: GroupId, replies: ChunkReplies) -> Result<Progress, CommitError> {
         self.due -= 1;
         let was_applied = replies != ChunkReplies::Unavailable;
         let reply = match reply_of(replies) {
             Some(Reply::Done) => return Ok(Progress::Continues),
-            Some(Reply::RolledBack { queue, cause }) => return Err(refused_by(shared, queue, cause)),
+            Some(Reply::RolledBack { queue, cause }) => return Err(CommitError::Refused(queue, cause)),
             other => other,
         };
         match &self.state {
             State::Finishing | State::LeftToLeaders if was_applied => {
-                self.send(shared, endpoint, group, self.finish_step(group, true), Blob::default());
+                self.send(group, self.finish_step(group, true), Blob::default());
             }
             State::Finishing | State::LeftToLeaders => self.state = State::LeftToLeaders,
             State::OnePhase(Some((_, changes, blob))) if reply == Some(Reply::Refused(Refusal::SeveralGroups)) => {
                 let prepare = TransactionStep::Prepare(self.header.clone(), changes.clone());
-                self.send(shared, endpoint, group, prepare, blob.clone());
+                self.send(group, prepare, blob.clone());
                 self.state = State::Preparing;
                 return Ok(Progress::PreparesAgain);
             }
             State::Deciding if reply == Some(Reply::Refused(Refusal::Aborted)) => {
                 self.state = State::Preparing;
-                let reason = "this node was too slow or cut off: reconnect and repeat it";
-                return Err(Failure::rolled_back(FailureKind::Internal, reason));
+                return Err(CommitError::Aborted);
             }
-            State::Preparing => {
-                let reason = "one of its queues has not answered: reconnect and repeat it";
-                return Err(Failure::rolled_back(FailureKind::Internal, reason));
-            }
-            State::OnePhase(_) | State::Deciding => {
-                return Err(Failure::internal(
-                    "the commit was not answered, and takes effect whole or not at all: reconnect and consume again",
-                ));
-            }
+            State::Preparing => return Err(CommitError::Unprepared),
+            State::OnePhase(_) | State::Deciding => return Err(CommitError::InDoubt),
         }
         Ok(Progress::Continues)
     }
@@ -203,18 +224,11 @@ impl AtomicCommit {
         TransactionStep::Finish(Finish { id: self.header.id, is_commit, queues: self.queues[&group].clone(), budget })
     }
 
-    fn send(
-        &mut self,
-        shared: &mut Shared,
-        endpoint: &mut Endpoint,
-        group: GroupId,
-        step: TransactionStep,
-        blob: Blob,
-    ) {
+    fn send(&mut self, group: GroupId, step: TransactionStep, blob: Blob) {
         let command = Command::from(step);
         *self.costs.entry(group).or_default() += command.cost();
         self.due += 1;
-        endpoint.submit_step(shared, group, command, blob);
+        self.steps.push((group, command, blob));
     }
 }
 
@@ -223,11 +237,25 @@ fn reply_of(replies: ChunkReplies) -> Option<Reply> {
     if let Answer::Reply(reply) = answers.pop()? { Some(reply) } else { None }
 }
 
-fn refused_by(shared: &Shared, queue: QueueId, cause: RollbackCause) -> Failure {
-    let services = &shared.client.services;
+impl CommitError {
+    /// Returns the failure of a client in that vhost.
+    pub(super) fn into_failure(self, services: &Services, vhost: &ShortStr) -> Failure {
+        let rolled_back = |reason| Failure::rolled_back(FailureKind::Internal, reason);
+        match self {
+            CommitError::Refused(queue, cause) => refused_by(services, vhost, queue, cause),
+            CommitError::Aborted => rolled_back("this node was too slow or cut off: reconnect and repeat it"),
+            CommitError::Unprepared => rolled_back("one of its queues has not answered: reconnect and repeat it"),
+            CommitError::InDoubt => Failure::internal(
+                "the commit was not answered, and takes effect whole or not at all: reconnect and consume again",
+            ),
+        }
+    }
+}
+
+fn refused_by(services: &Services, vhost: &ShortStr, queue: QueueId, cause: RollbackCause) -> Failure {
     let listed = services.metadata().read().queue_by_id(queue).map(|queue| queue.name.clone());
     let name = listed.or_else(|| services.deleted_queues().name_of(queue).map(|(_, name)| name));
-    let queue = name.map_or_else(|| "a queue".to_owned(), |name| failure::queue(&name, &shared.client.vhost));
+    let queue = name.map_or_else(|| "a queue".to_owned(), |name| failure::queue(&name, vhost));
     match cause {
         RollbackCause::Missing => {
             Failure::rolled_back(FailureKind::PreconditionFailed, &format!("{queue} has been deleted"))

@@ -43,6 +43,16 @@ pub(crate) fn purge_queue(context: &Context<'_>) -> Result<Output> {
     Ok(Output::Nothing)
 }
 
+pub(crate) fn pause_queue(context: &Context<'_>) -> Result<Output> {
+    context.client.put(&(queue(context) + "/pause"), &serde_json::json!({}))?;
+    Ok(Output::Nothing)
+}
+
+pub(crate) fn resume_queue(context: &Context<'_>) -> Result<Output> {
+    context.client.put(&(queue(context) + "/resume"), &serde_json::json!({}))?;
+    Ok(Output::Nothing)
+}
+
 fn queue(context: &Context<'_>) -> String {
     context.call.path("queues/{vhost}/{0}")
 }

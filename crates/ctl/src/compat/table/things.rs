@@ -36,6 +36,7 @@ const QUEUES: Listing = Listing {
         key("message_bytes_unacknowledged"),
         at("message_bytes_persistent", "message_bytes"),
         key("head_message_timestamp"),
+        key("head_message_age"),
         key("consumers"),
         key("consumer_utilisation"),
         key("consumer_capacity"),
@@ -188,6 +189,10 @@ pub(super) const COMMANDS: &[Command] = &[
     command("delete_queue", &["queue_name"], "Deleting queue '{0}' on vhost '{vhost}' ...", Run(things::delete_queue))
         .options(&[Opt::flag("if-empty").short('e'), Opt::flag("if-unused").short('u')])
         .missing(USAGE, "Queue not found"),
+    command("pause_queue", &["queue"], "Pausing queue '{0}' in vhost '{vhost}' ...", Run(things::pause_queue))
+        .missing(UNAVAILABLE, "not_found"),
+    command("resume_queue", &["queue"], "Resuming queue '{0}' in vhost '{vhost}' ...", Run(things::resume_queue))
+        .missing(UNAVAILABLE, "not_found"),
     command("purge_queue", &["queue"], "Purging queue '{0}' in vhost '{vhost}' ...", Run(things::purge_queue))
         .missing(UNAVAILABLE, "not_found"),
     command(

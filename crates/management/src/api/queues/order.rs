@@ -128,7 +128,7 @@ fn key(machine: &Machine, places: &Places, queue: &Queue, path: &[String]) -> So
         "auto_delete" => truth(queue.auto_delete),
         "exclusive" => truth(queue.owner.is_some()),
         "node" | "leader" => word(places.leader(queue.group)),
-        "state" => SortKey::Text(places.state(queue.group).to_owned()),
+        "state" => SortKey::Text(places.state_of_queue(queue.group, queue.is_paused).to_owned()),
         "policy" | "operator_policy" => {
             let applied = machine.applied_to_queue(queue);
             let name = applied.and_then(|all| if field == "policy" { all.policy_name() } else { all.operator_name() });

@@ -45,11 +45,19 @@ impl Places {
     }
 
     /// Returns RabbitMQ's word for how a queue is.
-    pub(super) fn state(&self, group: GroupId) -> &'static str {
+    fn state(&self, group: GroupId) -> &'static str {
         match self.groups.get(&group.0) {
             Some(place) if place.online.len() * 2 <= place.members.len() => "minority",
             _ if self.leader(group).is_none() => "down",
             _ => "running",
+        }
+    }
+
+    /// Returns that word, or LavinMQ's for an available queue that is paused.
+    pub(super) fn state_of_queue(&self, group: GroupId, is_paused: bool) -> &'static str {
+        match self.state(group) {
+            "running" if is_paused => "paused",
+            state => state,
         }
     }
 
@@ -62,7 +70,7 @@ impl Places {
     pub(super) fn add(&self, group: GroupId, view: &mut Queue) {
         view.leader = self.leader(group).map(str::to_owned);
         view.node.clone_from(&view.leader);
-        view.state = self.state(group).into();
+        view.state = self.state_of_queue(group, view.paused).into();
         if let Some(place) = self.groups.get(&group.0) {
             view.members.clone_from(&place.members);
             view.online.clone_from(&place.online);

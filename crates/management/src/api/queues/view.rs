@@ -104,6 +104,7 @@ fn draft(app: &App, machine: &Machine, places: &Places, queue: &metadata::Queue)
         exclusive: queue.owner.is_some(),
         arguments: fields::to_json(&queue.arguments),
         effective_policy_definition: json!({}),
+        paused: queue.is_paused,
         moving: moves::view(machine, queue),
         ..Queue::default()
     };
@@ -136,7 +137,13 @@ pub(in crate::api) fn levels(app: &App, group: GroupId, queue: QueueId) -> Optio
     }
     let sampled = app.statistics.known_levels(group, queue);
     let Some(stats) = app.view.queue_stats(group, queue) else { return sampled };
-    Some(Levels { head_timestamp: sampled.and_then(|sampled| sampled.head_timestamp), ..Levels::from(&stats) })
+    let has_messages = stats.ready + stats.unacked > 0;
+    let head_arrival = if has_messages { app.broker.groups().head_arrival(group, queue) } else { None };
+    Some(Levels {
+        head_timestamp: sampled.and_then(|sampled| sampled.head_timestamp),
+        head_arrival: head_arrival.map(|time| time.0),
+        ..Levels::from(&stats)
+    })
 }
 
 /// Adds counts and statistics, as far as they are known and requested.
@@ -170,6 +177,7 @@ fn statistics(app: &App, draft: &Draft, levels: &Levels) -> QueueStatistics {
         consumer_utilisation: utilisation,
         consumer_capacity: utilisation,
         head_message_timestamp: levels.head_timestamp.filter(|_| messages > 0),
+        head_message_age: levels.head_age(),
         idle_since: idle_since(app, draft.queue),
         ..QueueStatistics::default()
     };

@@ -145,6 +145,11 @@ pub(crate) const OWN: Family<Node> = Family {
             "Body size of unacknowledged messages in queues that the node leads",
             |node| of(node, |depth| depth.unacked_bytes),
         ),
+        gauge(
+            "quorate_oldest_message_age_seconds",
+            "Age of the oldest message in queues with consumers that the node leads",
+            |node| of(node, |depth| depth.oldest_age),
+        ),
         gauge("quorate_memory_used_bytes", "Resident memory of the node", |node| known(node.memory_used)),
         gauge("quorate_memory_limit_bytes", "Memory use above which publishers are blocked", |node| {
             known(node.memory_limit)

@@ -56,6 +56,7 @@ pub(crate) const QUEUES: Family<Depth> = Family {
 /// The sampled statistics of one queue.
 pub(crate) struct QueueSample {
     pub(crate) head_timestamp: Option<u64>,
+    pub(crate) head_age: Option<u64>,
     pub(crate) utilisation: f64,
     pub(crate) memory: Option<u64>,
 }
@@ -69,6 +70,11 @@ pub(crate) const QUEUE_SAMPLES: Family<QueueSample> = Family {
             "rabbitmq_queue_head_message_timestamp",
             "The timestamp property of the oldest message, if it has one; only per queue",
             |queue| queue.head_timestamp.map_or(Unknown, Whole),
+        ),
+        gauge(
+            "quorate_queue_head_message_age_seconds",
+            "Time since the oldest message became ready; only per queue",
+            |queue| queue.head_age.map_or(Unknown, Whole),
         ),
         gauge(
             "rabbitmq_queue_consumer_capacity",

@@ -110,6 +110,9 @@ export interface Queue extends Totals {
   online?: string[];
   consumer_details?: Consumer[];
   head_message_timestamp?: number | null;
+  /** In seconds. */
+  head_message_age?: number | null;
+  paused?: boolean;
   idle_since?: string;
   memory?: number;
   /** Of a stream. */

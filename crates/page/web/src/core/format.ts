@@ -78,3 +78,8 @@ export function text(value: unknown): string {
   if (value === null || value === undefined) return "–";
   return typeof value === "string" ? value : JSON.stringify(value);
 }
+
+/** Formats an age that is given in seconds. */
+export function age(seconds: number | null | undefined): string {
+  return duration(seconds === undefined || seconds === null ? undefined : seconds * 1000);
+}

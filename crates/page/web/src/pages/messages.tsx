@@ -1,5 +1,6 @@
 /** The messages of a queue, looked at without being taken. */
 
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { RequestError, request } from "../core/client";
 import type { Queue } from "../core/documents";
@@ -114,11 +115,13 @@ export function MessageCard({
   number,
   vhost,
   queue,
+  children,
 }: {
   message: Message;
   number: number;
   vhost: string;
   queue: string;
+  children?: ComponentChildren;
 }) {
   const { headers, ...properties } = Array.isArray(message.properties) ? {} : message.properties;
   const content = message.payload_encoding === "base64" ? bytesOf(message.payload) : message.payload;
@@ -154,6 +157,7 @@ export function MessageCard({
           message.sender !== undefined && ["Sender", <Pairs of={message.sender} />],
         ]}
       />
+      {children}
     </li>
   );
 }

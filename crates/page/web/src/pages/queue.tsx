@@ -2,7 +2,7 @@ import { useMemo } from "preact/hooks";
 import { request } from "../core/client";
 import type { Binding, Queue as Document } from "../core/documents";
 import { retention } from "../core/features";
-import { bytes, count, plural, rate, time } from "../core/format";
+import { age, bytes, count, plural, rate, time } from "../core/format";
 import { type Live, useLive } from "../core/live";
 import { date } from "../core/meaning";
 import { progress } from "../core/moves";
@@ -25,6 +25,7 @@ import { LostOfQueue } from "./disks";
 import { Messages } from "./messages";
 import { ChangeGroup } from "./moves";
 import { Publish } from "./publish";
+import { Search } from "./search";
 import { StateQueue } from "./state-queue";
 import { StreamDetails } from "./stream";
 
@@ -53,6 +54,9 @@ export function Queue({ vhost, name }: { vhost: string; name: string }) {
                 counts below may be out of date.
               </Notice>
             )}
+            {data.paused === true && (
+              <Notice kind="warning">Deliveries are paused. Publishing and expiry continue.</Notice>
+            )}
             <LostOfQueue vhost={vhost} name={name} done={queue.reload} />
             {data.role === "mqtt-state" ? (
               <>
@@ -80,6 +84,9 @@ export function Queue({ vhost, name }: { vhost: string; name: string }) {
                   )}
                 </Loaded>
                 <Messages queue={data} />
+                {kind === "queue" && !data.exclusive && (
+                  <Search key={path`${vhost}/${name}`} queue={data} changed={queue.reload} />
+                )}
               </>
             )}
           </>
@@ -95,6 +102,7 @@ function Actions({ queue, live }: { queue: Document; live: Live<Document> }) {
   return (
     <div class="tools">
       <Publish vhost={vhost} exchange="amq.default" routingKey={name} done={live.reload} />
+      {!isStream && <Pause queue={queue} done={live.reload} />}
       {!isStream && <MoveAndPurge queue={queue} live={live} />}
       {administrates() && <ChangeGroup queue={queue} done={live.reload} />}
       <Action
@@ -114,6 +122,24 @@ function Actions({ queue, live }: { queue: Document; live: Live<Document> }) {
         </p>
       </Action>
     </div>
+  );
+}
+
+function Pause({ queue: { vhost, name, paused = false }, done }: { queue: Document; done: () => void }) {
+  const verb = paused ? "Resume" : "Pause";
+  return (
+    <Action
+      key={verb}
+      label={`${verb}…`}
+      title={`${verb} deliveries?`}
+      run={async () => {
+        await request(path`queues/${vhost}/${name}/${verb.toLowerCase()}`, { method: "PUT" });
+        return `Queue ${name} ${paused ? "resumed" : "paused"}.`;
+      }}
+      done={done}
+    >
+      <p>While a queue is paused, its consumers stay connected and get no new messages.</p>
+    </Action>
   );
 }
 
@@ -171,6 +197,7 @@ function Numbers({ queue }: { queue: Document }) {
       : [
           ["Ready", count(queue.messages_ready)],
           ["Unacknowledged", count(queue.messages_unacknowledged)],
+          ["Oldest message", age(queue.head_message_age)],
         ]),
     ["Size", bytes(queue.message_bytes)],
     ["In", rate(queue.message_stats?.publish_details?.rate ?? 0)],
@@ -247,7 +274,13 @@ function About({ queue }: { queue: Document }) {
               {members.map((member) => (
                 <Badge
                   key={member}
-                  kind={!online.includes(member) ? "error" : queue.state === "running" ? "good" : "plain"}
+                  kind={
+                    !online.includes(member)
+                      ? "error"
+                      : queue.state === "running" || queue.state === "paused"
+                        ? "good"
+                        : "plain"
+                  }
                 >
                   <Name name={member} />
                   {member === leader ? " (leader)" : online.includes(member) ? "" : " (down)"}

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { create } from "../core/client";
 import type { Queue } from "../core/documents";
-import { count, rate } from "../core/format";
+import { age, count, rate } from "../core/format";
 import { go, here } from "../core/router";
 import { path } from "../core/url";
 import { Action } from "../ui/action";
@@ -28,6 +28,7 @@ const FIELDS = [
   "consumers",
   "messages",
   "messages_ready",
+  "head_message_age",
   "messages_unacknowledged",
   "message_stats.publish_details.rate",
   "message_stats.deliver_get_details.rate",
@@ -79,6 +80,7 @@ const COLUMNS: readonly Column<Queue>[] = [
     cell: (queue) => unlessStream(queue, queue.messages_unacknowledged),
   },
   { title: "Total", sort: "messages", isNumber: true, cell: (queue) => count(queue.messages) },
+  { title: "Oldest", sort: "head_message_age", isNumber: true, cell: (queue) => age(queue.head_message_age) },
   {
     title: "In",
     sort: "message_stats.publish_details.rate",

@@ -34,7 +34,7 @@ export function Badge({
 
 const STATES = new Map<string, "good" | "warning" | "error">([
   ...["running", "idle", "up", "connected", "single active"].map((state) => [state, "good"] as const),
-  ...["flow", "blocked", "blocking", "starting", "closing", "joining", "draining", "leaving"].map(
+  ...["flow", "blocked", "blocking", "starting", "closing", "joining", "draining", "leaving", "paused"].map(
     (state) => [state, "warning"] as const,
   ),
   ...["down", "minority"].map((state) => [state, "error"] as const),

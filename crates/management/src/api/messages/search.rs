@@ -1,0 +1,123 @@
+//! Searches a queue's messages by a selector, a bounded number for each request.
+
+use std::time::Duration;
+
+use auth::{Access, Kind};
+use axum::{
+    extract::{Query, State},
+    http::StatusCode,
+};
+use broker_core::{FoundMessage, Search, SearchCursor};
+use metadata::STATE_QUEUE;
+use serde::Deserialize;
+use serde_json::json;
+use tokio::time::Instant;
+use types::{QueueId, ShortStr};
+
+use super::{SEEN, SEEN_BODY, SEEN_MAX, SMALL_ANSWER_BYTES, append, record, reserve_answer};
+use crate::{
+    api::{caller::Caller, path::Names, rights::refused},
+    app::App,
+    budgets::holding,
+    outcome::{Failure, Outcome, json_text},
+};
+
+/// A request begins no further page after so many, or after this time.
+const PAGES_MAX: usize = 64;
+const TIME_SLICE: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Parameters {
+    selector: String,
+    cursor: Option<String>,
+    count: Option<usize>,
+    truncate: Option<usize>,
+}
+
+/// The part of a search that one request does.
+#[derive(Debug)]
+pub(super) struct Scan {
+    pub(super) queue: QueueId,
+    /// `None` before the first page of the search, and after its last.
+    pub(super) cursor: Option<SearchCursor>,
+    pub(super) examined: u64,
+    search: Search,
+    /// The number of matches that are still wanted.
+    wanted: usize,
+    pages: usize,
+    began: Instant,
+}
+
+impl Scan {
+    /// Checks the caller's right to read the queue, and the parameters.
+    pub(super) async fn begin(
+        app: &App,
+        caller: &Caller,
+        [vhost, name]: &[ShortStr; 2],
+        selector: &str,
+        cursor: Option<&str>,
+        wanted: usize,
+    ) -> Result<Self, Failure> {
+        caller.may(app, Access::Read, Kind::Queue, (vhost, name)).await?;
+        let queue = usable_queue(app, vhost, name)?;
+        if wanted == 0 {
+            return Err(Failure::bad_request("count must be at least 1"));
+        }
+        let search = app.broker.search(queue, selector).map_err(refused)?;
+        let invalid = || Failure::bad_request("the cursor or id does not belong to this queue: search again");
+        let cursor = cursor.map(|text| SearchCursor::parse(text, queue).ok_or_else(invalid)).transpose()?;
+        Ok(Scan { queue, cursor, examined: 0, search, wanted, pages: 0, began: Instant::now() })
+    }
+
+    /// Returns whether this request examines another page.
+    pub(super) fn continues(&self) -> bool {
+        let has_budget = self.wanted > 0 && self.pages < PAGES_MAX && self.began.elapsed() < TIME_SLICE;
+        self.pages == 0 || (self.cursor.is_some() && has_budget)
+    }
+
+    /// Returns the matches of the next page.
+    pub(super) async fn next_page(&mut self, app: &App) -> Result<Vec<FoundMessage>, broker_core::AdminError> {
+        let page = app.broker.search_page(&self.search, self.cursor, self.wanted).await?;
+        self.pages += 1;
+        self.wanted -= page.messages.len();
+        self.examined += page.examined;
+        self.cursor = page.next;
+        Ok(page.messages)
+    }
+}
+
+/// Returns the id of a queue, unless it is exclusive or has the state of MQTT.
+pub(super) fn usable_queue(app: &App, vhost: &ShortStr, name: &ShortStr) -> Result<QueueId, Failure> {
+    if *name == STATE_QUEUE {
+        return Err(Failure::bad_request("this queue has the state of MQTT: use `quorate ctl mqtt`"));
+    }
+    app.broker.check_unlocked(vhost, name).map_err(refused)
+}
+
+pub(super) async fn list(
+    State(app): State<App>,
+    caller: Caller,
+    Names(names): Names<2>,
+    Query(asked): Query<Parameters>,
+) -> Outcome {
+    let count = asked.count.unwrap_or(SEEN).min(SEEN_MAX);
+    let mut scan = Scan::begin(&app, &caller, &names, &asked.selector, asked.cursor.as_deref(), count).await?;
+    let mut text = br#"{"messages":["#.to_vec();
+    while scan.continues() && text.len() < SMALL_ANSWER_BYTES {
+        for message in scan.next_page(&app).await.map_err(refused)? {
+            let cursor = message.cursor;
+            let origin = message.origin().map(|queue| queue.to_string());
+            let mut view = record(&message.into_amqp091(&names[1]), asked.truncate.unwrap_or(SEEN_BODY));
+            view["id"] = json!(cursor.to_string());
+            view["origin"] = json!(origin);
+            view["delayed_until"] = json!(cursor.due().map(|due| due.0));
+            append(&mut text, &view);
+        }
+    }
+    let next = json!(scan.cursor.map(|cursor| cursor.to_string()));
+    text.extend(format!(r#"],"examined":{},"next":{next}}}"#, scan.examined).as_bytes());
+    let mut reservation = None;
+    reserve_answer(&app, &caller, text.len(), &mut reservation)?;
+    Ok(json_text(StatusCode::OK, holding(text, reservation)))
+}

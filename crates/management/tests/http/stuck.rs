@@ -1,0 +1,250 @@
+//! Work on a stuck queue: pausing it, and searching, deleting, moving and returning its messages.
+
+use std::{
+    pin::pin,
+    sync::Arc,
+    task::{Context, Poll, Waker},
+};
+
+use broker_core::Broker;
+use serde_json::{Value, json};
+
+use crate::{
+    Server,
+    audit::Log,
+    messages::{TO_DEFAULT, declare, message, take},
+    queues::call,
+    rights::{ask, fake::Fake},
+    start_broker,
+};
+
+/// A node with data format 4 and the queue `dead`.
+struct Site {
+    fake: Arc<Fake>,
+    broker: Arc<Broker>,
+    server: Server,
+}
+
+impl Site {
+    async fn start() -> Self {
+        let (fake, broker) = Fake::start();
+        fake.adopt_format_4();
+        let server = start_broker(Arc::clone(&broker)).await;
+        declare(&server, "dead", json!({})).await;
+        Site { fake, broker, server }
+    }
+
+    async fn ok(&self, route: &str, body: Value) -> Value {
+        let (status, answer) = call(&self.server, route, &body).await;
+        assert!(status < 300, "{route}: {answer}");
+        answer
+    }
+
+    async fn publish(&self, queue: &str, payload: &str, headers: Value) {
+        let mut body = message(queue, payload);
+        body["properties"]["headers"] = headers;
+        self.ok(TO_DEFAULT, body).await;
+    }
+
+    async fn declare_origin(&self, name: &str, mut arguments: Value) {
+        arguments["x-dead-letter-exchange"] = json!("");
+        arguments["x-dead-letter-routing-key"] = json!("dead");
+        declare(&self.server, name, arguments).await;
+    }
+
+    /// Rejects all messages of a queue, and waits until `dead` has them.
+    async fn reject_all(&self, queue: &str) {
+        let expected =
+            self.payloads("dead").await.len() + take(&self.server, queue, 500, "reject_requeue_false").await.len();
+        for _ in 0..1000 {
+            if self.payloads("dead").await.len() == expected {
+                return;
+            }
+        }
+        panic!("the dead letters of {queue} have not arrived");
+    }
+
+    async fn search(&self, queue: &str, selector: &str) -> Vec<Value> {
+        let mut messages = Vec::new();
+        let mut cursor = Some(String::new());
+        while let Some(from) = cursor {
+            let route = format!("GET /api/quorate/queues/%2F/{queue}/messages/search?selector={selector}{from}");
+            let page = self.ok(&route, Value::Null).await;
+            messages.extend_from_slice(page["messages"].as_array().unwrap());
+            cursor = page["next"].as_str().map(|next| format!("&cursor={next}"));
+        }
+        messages
+    }
+
+    async fn payloads(&self, queue: &str) -> Vec<Value> {
+        self.search(queue, "").await.into_iter().map(|mut message| message["payload"].take()).collect()
+    }
+
+    /// Follows the cursor of a change in `dead`. Returns the number of changed messages.
+    async fn change(&self, action: &str, mut order: Value) -> u64 {
+        let mut done = 0;
+        loop {
+            let mut report = self.ok(&route(action), order.clone()).await;
+            done += report["done"].as_u64().unwrap();
+            order["cursor"] = report["next"].take();
+            if order["cursor"].is_null() {
+                return done;
+            }
+        }
+    }
+}
+
+fn route(action: &str) -> String {
+    format!("POST /api/quorate/queues/%2F/dead/messages/{action}")
+}
+
+#[tokio::test]
+async fn ready_and_delayed_messages_are_found_deleted_and_moved() {
+    const DUE: u64 = 9_000_000_000_000;
+    let site = Site::start().await;
+    declare(&site.server, "to", json!({})).await;
+    for n in 0..150 {
+        let due = if n < 70 { 0 } else { DUE };
+        site.publish("dead", &n.to_string(), json!({"n": n, "x-odd": n % 2, "x-opt-delivery-time": due})).await;
+    }
+    assert_eq!(site.change("delete", json!({"selector": r#""x-odd" = 1"#})).await, 75);
+    for n in [4, 100] {
+        let order = json!({"id": site.search("dead", &format!("n%3D{n}")).await[0]["id"]});
+        assert_eq!(site.change("delete", order.clone()).await, 1);
+        assert_eq!(site.change("delete", order).await, 0, "the id does not name the next message");
+    }
+    assert_eq!(site.change("move", json!({"selector": "n BETWEEN 67 AND 71", "to": "to"})).await, 2);
+    assert_eq!(site.payloads("to").await, ["68", "70"]);
+    assert_eq!(site.search("to", "").await[1]["delayed_until"], DUE);
+    assert_eq!(site.payloads("dead").await.len(), 71);
+}
+
+#[tokio::test]
+async fn invalid_orders_change_nothing() {
+    let site = Site::start().await;
+    site.publish("dead", "m", json!({})).await;
+    for (action, order, status) in [
+        ("delete", json!({}), 400),
+        ("delete", json!({"selector": "n ="}), 400),
+        ("delete", json!({"selector": "TRUE", "dryrun": true}), 400),
+        ("delete", json!({"selector": "TRUE", "count": 0}), 400),
+        ("delete", json!({"selector": "TRUE", "to": "q"}), 400),
+        ("delete", json!({"id": "999999-9-0"}), 400),
+        ("return", json!({"cursor": "1"}), 400),
+        ("move", json!({}), 400),
+        ("move", json!({"to": "dead"}), 400),
+        ("move", json!({"to": "none"}), 404),
+    ] {
+        assert_eq!(call(&site.server, &route(action), &order).await.0, status, "{action} {order}");
+    }
+    assert_eq!(site.payloads("dead").await, ["m"]);
+}
+
+#[tokio::test]
+async fn dead_letters_return_to_the_origins_that_can_take_them() {
+    let site = Site::start().await;
+    site.declare_origin("once", json!({"x-message-deduplication": true, "x-cache-size": 9})).await;
+    site.declare_origin("full", json!({"x-max-length": 2, "x-overflow": "reject-publish"})).await;
+    site.declare_origin("gone", json!({})).await;
+    for (queue, payload) in [("once", "a"), ("full", "b"), ("gone", "c"), ("full", "d"), ("full", "e")] {
+        site.publish(queue, payload, json!({"x-deduplication-header": "key", "x-delivery-count": 7})).await;
+        site.reject_all(queue).await;
+    }
+    site.ok("DELETE /api/queues/%2F/gone", Value::Null).await;
+    site.publish("dead", "forged", json!({"x-death": [{"queue": "once", "exchange": "", "routing-keys": ["k"]}]}))
+        .await;
+    assert_eq!(site.change("return", json!({"dry_run": true})).await, 4);
+
+    let results = json!([
+        {"queue": null, "skipped": "not a dead letter", "messages": 1},
+        {"queue": "full", "skipped": null, "messages": 2},
+        {"queue": "full", "skipped": "queue full", "messages": 1},
+        {"queue": "gone", "skipped": "queue not found", "messages": 1},
+        {"queue": "once", "skipped": null, "messages": 1},
+    ]);
+    assert_eq!(site.ok(&route("return"), json!({})).await["results"], results);
+    assert_eq!(site.payloads("full").await, ["b", "d"]);
+    assert_eq!(site.payloads("dead").await, ["c", "e", "forged"]);
+    let returned = &take(&site.server, "once", 9, "ack_requeue_false").await[0];
+    assert_eq!(returned["routing_key"], "once");
+    assert_eq!(returned["properties"]["headers"]["x-delivery-count"], Value::Null);
+}
+
+#[tokio::test]
+async fn a_return_needs_the_right_to_publish_and_is_audited() {
+    let (log, _guard) = Log::start();
+    let site = Site::start().await;
+    site.declare_origin("q", json!({})).await;
+    site.publish("q", "m", json!({})).await;
+    site.reject_all("q").await;
+    site.ok("PUT /api/users/u", json!({"password": "pw", "tags": "management"})).await;
+    for (write, expected) in [("^$", "access refused"), (".*", "done=1")] {
+        site.ok("PUT /api/permissions/%2F/u", json!({"configure": "^$", "write": write, "read": "dead"})).await;
+        assert_eq!(ask(&site.server, Some(("u", "pw")), &route("return"), "{}").await.0, 200);
+        let entry = log.lines().pop().unwrap();
+        assert!(entry.contains(expected), "{entry}");
+    }
+    assert_eq!(ask(&site.server, Some(("u", "pw")), "PUT /api/queues/%2F/dead/pause", "").await.0, 401);
+}
+
+#[tokio::test]
+async fn a_run_ends_although_its_messages_die_again() {
+    let site = Site::start().await;
+    site.declare_origin("q", json!({})).await;
+    for n in 0..100 {
+        site.publish("q", "m", json!({"n": n})).await;
+    }
+    site.reject_all("q").await;
+    // With a gap, the number of messages does not give the last position.
+    assert_eq!(site.change("delete", json!({"selector": "n BETWEEN 10 AND 29"})).await, 20);
+    let first = site.ok(&route("return"), json!({"count": 60})).await;
+    site.reject_all("q").await;
+    assert_eq!(site.change("return", json!({"cursor": first["next"]})).await, 20);
+    assert_eq!(site.payloads("dead").await.len(), 60);
+}
+
+#[tokio::test]
+async fn operators_get_and_move_the_messages_of_a_paused_queue() {
+    let site = Site::start().await;
+    declare(&site.server, "q", json!({})).await;
+    site.ok("PUT /api/queues/%2F/q/pause", Value::Null).await;
+    assert_eq!(site.ok("GET /api/queues/%2F/q", Value::Null).await["paused"], true);
+    // The fake does not pass changed settings on to its groups.
+    let listed = site.broker.read_metadata().queue(b"/", b"q").unwrap().clone();
+    let config = queue::QueueConfig { is_paused: listed.is_paused, ..Default::default() };
+    let configure = queue::Command::ConfigureQueue { queue: listed.id, config };
+    let session = site.fake.log()[0].session;
+    site.broker.groups().submit(listed.group, session, u64::MAX, vec![configure], types::Blob::default());
+    for payload in ["a", "b", "c"] {
+        site.publish("q", payload, json!({})).await;
+    }
+    assert_eq!(take(&site.server, "q", 9, "ack_requeue_true").await.len(), 3);
+    assert_eq!(take(&site.server, "q", 1, "ack_requeue_false").await[0]["payload"], "a");
+    site.ok("POST /api/quorate/queues/%2F/q/move", json!({"to": "dead"})).await;
+    assert_eq!(site.payloads("dead").await, ["b", "c"]);
+    let mut commands = site.fake.log().into_iter().flat_map(|chunk| chunk.commands);
+    assert!(commands.any(|command| matches!(command, queue::Command::Take { .. })), "the queue was not paused");
+    site.ok("PUT /api/queues/%2F/q/resume", Value::Null).await;
+    assert_eq!(site.ok("GET /api/queues/%2F/q", Value::Null).await["paused"], Value::Null);
+}
+
+#[tokio::test]
+async fn a_move_between_groups_is_whole_or_undone_when_answers_are_lost() {
+    // The rounds are take, prepare, decide and finish. A decision without an answer stays locked for the leaders.
+    for (lost_round, expected) in [(0, [1, 0]), (1, [1, 0]), (2, [0, 0]), (3, [0, 1])] {
+        let site = Site::start().await;
+        declare(&site.server, "to", json!({"x-queue-leader-locator": "balanced"})).await;
+        site.publish("dead", "m", json!({})).await;
+        let [from, to] =
+            ["dead", "to"].map(|name| site.broker.read_metadata().queue(b"/", name.as_bytes()).unwrap().id);
+        let page = site.broker.search_page(&site.broker.search(from, "").unwrap(), None, 9).await.unwrap();
+        let mut moving = pin!(site.broker.move_found(&page.messages, to));
+        for round in 0..=lost_round {
+            site.fake.hold();
+            assert_eq!(moving.as_mut().poll(&mut Context::from_waker(Waker::noop())), Poll::Pending);
+            if round == lost_round { site.fake.release_without_answers() } else { site.fake.release() }
+        }
+        assert_eq!(moving.await.stopped.is_none(), lost_round == 3);
+        assert_eq!([site.payloads("dead").await.len(), site.payloads("to").await.len()], expected, "{lost_round}");
+    }
+}
