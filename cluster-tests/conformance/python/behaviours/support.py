@@ -313,6 +313,10 @@ class Consumer:
             self.serve()
         return self.messages[:count]
 
+    def receives(self, *bodies):
+        """Checks that its first messages have these bodies."""
+        expect([message.body.decode() for message in self.wait(len(bodies))], list(bodies), "deliveries")
+
     def wait_cancelled(self):
         until = time.monotonic() + DEADLINE_S
         while not self.cancelled:

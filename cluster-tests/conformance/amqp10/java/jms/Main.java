@@ -10,6 +10,8 @@ public class Main {
         Topics.addTo(cases);
         Subscriptions.addTo(cases);
         Selectors.addTo(cases);
+        SharedQueues.addTo(cases);
+        Groups.addTo(cases);
         cases.runAndExit(args);
     }
 }

@@ -1,4 +1,4 @@
-// Selectors on topics and streams, and their refusal on queues.
+// Selectors on topics, streams, queues and browsers.
 
 import jakarta.jms.*;
 import java.util.ArrayList;
@@ -20,6 +20,7 @@ final class Selectors {
         {"colour = 'it''s 100%'", "c"},
         {"size BETWEEN 2 AND 3", "bc"},
         {"size * 2 + 1 > 6", "cd"},
+        {"weight = 3", "d"},
         {"weight < 1.0 OR size = 4", "ad"},
         {"urgent AND NOT (size = 2)", "d"},
         {"NOT (missing = 1)", ""},
@@ -37,11 +38,11 @@ final class Selectors {
         cases.add("selectors on a stream match properties and headers", trial -> {
             select(trial, new JmsQueue(trial.declare("stream")));
         });
-        cases.add("a selector on a queue is refused with a reason, and the queue is unchanged", Selectors::onQueue);
+        cases.add("selectors on a queue match properties and headers", Selectors::onQueue);
         cases.add("a browser's selector is applied or refused, but not ignored", Selectors::onBrowser);
         cases.add("the broker refuses a selector with a syntax error", trial -> {
             Session session = Jms.session(trial, 1, "jms.validateSelector=false");
-            for (Destination from : List.of(Jms.topic(), new JmsQueue(trial.declare("stream")))) {
+            for (Destination from : List.of(Jms.topic(), Jms.queue(trial), new JmsQueue(trial.declare("stream")))) {
                 Exception error = Cases.refused(JMSException.class, () -> session.createConsumer(from, "a = "));
                 Cases.mentions("selector", error);
             }
@@ -90,13 +91,21 @@ final class Selectors {
         producer.send(last);
     }
 
+    /** Each consumer's session ends without a commit, so the next one finds all messages again. */
     private static void onQueue(Trial trial) throws Exception {
-        Queue queue = Jms.queue(trial);
-        Session session = Jms.session(trial, 1);
-        Jms.sendColours(session, queue, "red", "blue");
-        Exception error = Cases.refused(JMSException.class, () -> session.createConsumer(queue, "colour = 'blue'"));
-        Cases.mentions("selector", error);
-        Cases.same(false, Jms.expect(session.createConsumer(queue), "red", "blue").getJMSRedelivered());
+        Queue queue = new JmsQueue(trial.declareWith("\"x-max-priority\":0"));
+        sendSamples(Jms.session(trial, 1, "jms.forceSyncSend=true"), queue);
+        Connection connection = Jms.connect(trial, 2);
+        for (String[] row : SELECTORS) {
+            try (Session session = connection.createSession(Session.SESSION_TRANSACTED)) {
+                MessageConsumer consumer = session.createConsumer(queue, row[0]);
+                String got = "";
+                for (Message next; (next = consumer.receiveNoWait()) != null; ) {
+                    got += next.getBooleanProperty("isLast") ? "" : next.getBody(String.class);
+                }
+                Cases.check(got.equals(row[1]), row[0] + " matched " + got);
+            }
+        }
     }
 
     private static void onBrowser(Trial trial) throws Exception {

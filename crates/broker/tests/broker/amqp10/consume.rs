@@ -131,10 +131,24 @@ async fn a_browser_reads_all_pages_and_leaves_the_queue_alone() {
 }
 
 #[tokio::test]
+async fn a_queue_keeps_the_messages_that_a_selector_skips() {
+    let (fake, _broker, mut client, mut peer) = start().await;
+    fake.adopt_format_4();
+    let sender = peer.sender(target("/queues/q")).await;
+    for n in 0..3 {
+        peer.transfer(sender, numbered(n), None);
+    }
+    let link = peer.receiver(Source { filter: selector("n = 1"), ..source("/queues/q") }).await;
+    assert_eq!(peer.bodies(link, 10).await, ["1"]);
+    assert_eq!(ready(&mut client).await, 2);
+}
+
+#[tokio::test]
 async fn a_filter_that_cannot_be_applied_refuses_the_link() {
     let (_fake, _broker, _client, mut peer) = start().await;
     for (filter, condition) in [
-        (selector("n = 1"), "amqp:not-implemented"),
+        // The cluster lacks data format 4.
+        (selector("n = 1"), "amqp:precondition-failed"),
         (selector("n = "), "amqp:invalid-field"),
         (filter("amqp:sql-filter", Value::String(b"n = 1")), "amqp:not-implemented"),
         (filter("rabbitmq:stream-offset-spec", Value::String(b"first")), "amqp:not-implemented"),
