@@ -7,7 +7,7 @@ use broker_core::{
     request::{Call, StateCall, StateResponse},
 };
 use bytes::Bytes;
-use mqtt_codec::{Error, Options, Packet, Properties, Reason, Version};
+use mqtt_codec::{Error, Packet, Properties, Reason, Version};
 use types::ShortStr;
 
 use crate::{
@@ -22,6 +22,10 @@ use crate::{
 
 /// How often a subscription is tried again whose queue has just ended, or still belongs to the last connection.
 const RETRIES_MAX: u8 = 3;
+/// The first byte of a SUBSCRIBE.
+pub(crate) const SUBSCRIBE: u8 = 0x82;
+/// The first byte of an UNSUBSCRIBE.
+pub(crate) const UNSUBSCRIBE: u8 = 0xa2;
 
 #[derive(Debug)]
 pub(crate) struct Job {
@@ -34,6 +38,8 @@ pub(crate) struct Job {
     batched: Vec<(usize, Change)>,
     /// The number of the last items, which no batch has looked at.
     unbatched: usize,
+    /// Set if the calls only open the queue of that item, whose binding then joins a batch.
+    opens_queue: bool,
     retries: u8,
     reasons: Vec<Reason>,
     explanation: Option<Error>,
@@ -45,7 +51,7 @@ pub(crate) enum ControlPacket {
     Connect(Box<StoredSession>),
     /// The packet id and the number of filters of each packet.
     Subscribe(Vec<(u16, usize)>),
-    Unsubscribe(u16),
+    Unsubscribe(Vec<(u16, usize)>),
 }
 
 /// A part of a job.
@@ -68,6 +74,7 @@ impl Job {
             calls: VecDeque::new(),
             batched: Vec::new(),
             unbatched: usize::MAX,
+            opens_queue: false,
             retries: 0,
             reasons: Vec::new(),
             explanation: None,
@@ -84,8 +91,12 @@ impl MqttConnection {
     pub(crate) fn continue_job(&mut self, mut job: Box<Job>) -> Result<(), Error> {
         if let Some(call) = job.calls.pop_front() {
             self.call(call, Pending::Job);
-        } else if let Some((_, change)) = job.current.take() {
-            job.reasons.extend(change.map(|change| self.apply_change(change)));
+        } else if let Some((item, change)) = job.current.take() {
+            if job.opens_queue {
+                job.items.push_front(item);
+            } else {
+                job.reasons.extend(change.map(|change| self.apply_change(change)));
+            }
         } else if let Some(call) = self.next_batch(&mut job) {
             self.call(call, Pending::Job);
         } else if let Some(item) = job.items.pop_front() {
@@ -98,7 +109,12 @@ impl MqttConnection {
                 Item::Unsubscribe(filter) => self.plan_unsubscribe(filter).map(|(calls, change)| (calls, Some(change))),
             };
             match planned {
-                Ok((calls, change)) => {
+                Ok((mut calls, change)) => {
+                    job.opens_queue = matches!(calls.first(), Some(Call::DeclareQueue(_)))
+                        && change.as_ref().is_some_and(|change| !change.is_shared);
+                    if job.opens_queue {
+                        calls.retain(|call| !matches!(call, Call::Bind(_) | Call::Unbind(_)));
+                    }
                     job.calls = calls.into();
                     job.current = Some((item, change));
                 }
@@ -178,21 +194,25 @@ impl MqttConnection {
     fn finish_job(&mut self, Job { packet, reasons, explanation, .. }: Job) -> Result<(), Error> {
         let properties = self.wire.explain(explanation.as_ref().filter(|_| !self.wire.is_terse), reasons.len());
         let is_fatal = self.config.disconnects_unauthorized && reasons.contains(&Reason::NOT_AUTHORIZED);
+        let is_subscribe = matches!(packet, ControlPacket::Subscribe(_));
         match (packet, &explanation) {
             (ControlPacket::Connect(found), _) => self.open_session(&found),
-            (ControlPacket::Subscribe(packets), _) => {
+            (ControlPacket::Unsubscribe(_), Some(error)) if self.wire.version != Version::V5 => {
+                return Err(error.clone());
+            }
+            (ControlPacket::Subscribe(packets) | ControlPacket::Unsubscribe(packets), _) => {
                 let mut all = reasons.into_iter();
                 for (id, count) in packets {
                     let reasons: Vec<Reason> = all.by_ref().take(count).collect();
                     let is_explained = explanation.as_ref().is_some_and(|error| reasons.contains(&error.reason));
                     let properties = if is_explained { properties.clone() } else { Properties::default() };
-                    self.wire.send(&Packet::SubAck { id, properties, reasons });
+                    self.wire.send(&if is_subscribe {
+                        Packet::SubAck { id, properties, reasons }
+                    } else {
+                        Packet::UnsubAck { id, properties, reasons }
+                    });
                 }
             }
-            (ControlPacket::Unsubscribe(_), Some(error)) if self.wire.version != Version::V5 => {
-                return Err(error.clone());
-            }
-            (ControlPacket::Unsubscribe(id), _) => self.wire.send(&Packet::UnsubAck { id, properties, reasons }),
         }
         match explanation {
             Some(error) if is_fatal => Err(error),
@@ -202,17 +222,20 @@ impl MqttConnection {
 }
 
 impl Job {
-    pub(crate) fn takes_subscribe(&self) -> bool {
-        matches!(self.packet, ControlPacket::Subscribe(_)) && self.items.len() < FILTERS_MAX
+    /// Returns whether a packet with this first byte can join it.
+    pub(crate) fn takes(&self, first: u8) -> bool {
+        let is_alike = matches!(
+            (&self.packet, first),
+            (ControlPacket::Subscribe(_), SUBSCRIBE) | (ControlPacket::Unsubscribe(_), UNSUBSCRIBE)
+        );
+        is_alike && self.items.len() < FILTERS_MAX
     }
 
-    pub(crate) fn add_subscribe(&mut self, packet_id: u16, id: Option<u32>, filters: Vec<(Bytes, Options)>) {
-        if let ControlPacket::Subscribe(packets) = &mut self.packet {
-            packets.push((packet_id, filters.len()));
+    pub(crate) fn add_packet(&mut self, id: u16, items: impl ExactSizeIterator<Item = Item>) {
+        if let ControlPacket::Subscribe(packets) | ControlPacket::Unsubscribe(packets) = &mut self.packet {
+            packets.push((id, items.len()));
         }
-        self.items.extend(
-            filters.into_iter().map(|(filter, options)| Item::Subscribe(filter, SubscribeParams { options, id })),
-        );
+        self.items.extend(items);
     }
 
     fn refuse_item(&mut self, error: Error) -> Result<(), Error> {

@@ -7,12 +7,17 @@ use broker_core::{
 };
 use mqtt_codec::{AckKind, Connect, Error, Packet, Reason, Version};
 
-use crate::{MqttConnection, connection::Phase, deliver::Outgoing, errors, update::Action};
+use crate::{
+    MqttConnection,
+    connection::Phase,
+    deliver::Outgoing,
+    errors,
+    job::{SUBSCRIBE, UNSUBSCRIBE},
+    update::Action,
+};
 
 /// The largest CONNECT: its will and its password may have 64 KiB each. Unit: bytes.
 const CONNECT_BYTES_MAX: usize = 256 * 1024;
-/// The first byte of a SUBSCRIBE.
-const SUBSCRIBE: u8 = 0x82;
 /// The number of packets between two readings of the clock.
 const PACKETS_PER_READING: usize = 8;
 
@@ -141,7 +146,7 @@ impl MqttConnection {
                 break;
             }
             self.on_packet(packet)?;
-            self.join_subscribes()?;
+            self.join_packets()?;
             // A refusal may end the connection, and must do so before later messages are routed.
             while let Some(event) = self.driver.inbox.next_event() {
                 self.on_event(event)?;
@@ -151,13 +156,15 @@ impl MqttConnection {
         Ok(count > 0)
     }
 
-    /// Adds the SUBSCRIBE packets that directly follow one to its job, so that their filters share commits.
-    fn join_subscribes(&mut self) -> Result<(), Error> {
-        while self.job.as_ref().is_some_and(|job| job.takes_subscribe())
-            && self.driver.input.first() == Some(&SUBSCRIBE)
+    /// Adds the packets of the same kind that directly follow a SUBSCRIBE or UNSUBSCRIBE to its job, so that they share commits.
+    fn join_packets(&mut self) -> Result<(), Error> {
+        while let Some(&first) = self.driver.input.first()
+            && self.job.as_ref().is_some_and(|job| job.takes(first))
         {
+            // One that was held back comes before the input.
             match self.next_packet()? {
-                Some(packet @ Packet::Subscribe { .. }) => self.on_packet(packet)?,
+                Some(packet @ Packet::Subscribe { .. }) if first == SUBSCRIBE => self.on_packet(packet)?,
+                Some(packet @ Packet::Unsubscribe { .. }) if first == UNSUBSCRIBE => self.on_packet(packet)?,
                 other => {
                     self.deferred = other.map(Box::new);
                     break;

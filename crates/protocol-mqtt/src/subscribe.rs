@@ -38,12 +38,15 @@ impl MqttConnection {
             return Err(Error::protocol("a shared subscription may not have the option No Local"));
         }
         let job = self.job.get_or_insert_with(|| Job::new(ControlPacket::Subscribe(Vec::new()), []));
-        job.add_subscribe(id, properties.number(Property::SubscriptionId), filters);
+        let subscription_id = properties.number(Property::SubscriptionId);
+        let item = |(filter, options)| Item::Subscribe(filter, SubscribeParams { options, id: subscription_id });
+        job.add_packet(id, filters.into_iter().map(item));
         Ok(())
     }
 
     pub(crate) fn on_unsubscribe(&mut self, id: u16, filters: Vec<Bytes>) {
-        self.job = Some(Job::new(ControlPacket::Unsubscribe(id), filters.into_iter().map(Item::Unsubscribe)));
+        let job = self.job.get_or_insert_with(|| Job::new(ControlPacket::Unsubscribe(Vec::new()), []));
+        job.add_packet(id, filters.into_iter().map(Item::Unsubscribe));
     }
 
     pub(crate) fn plan_subscribe(

@@ -145,6 +145,11 @@ impl Client {
         self.throttle.accounts.iter().any(|account| account.counts_objects())
     }
 
+    pub(crate) fn has_rate(&mut self, measure: Measure) -> bool {
+        self.follow_quotas();
+        self.throttle.accounts.iter().any(|account| account.has_rate(measure))
+    }
+
     /// Returns the client as the creator of exchanges and bindings.
     pub(crate) fn creator(&self) -> Creator {
         Creator { user: self.user_name(), connection: Some(self.id) }

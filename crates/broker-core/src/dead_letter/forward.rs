@@ -168,7 +168,9 @@ impl Worker {
                 // Only a will still has an expiration.
                 let ttl_ms =
                     settings.exchange.is_none().then(|| rewritten.stored.view().options().ok()?.ttl_ms).flatten();
-                let options = EnqueueOptions { priority: rewritten.priority, ttl_ms, ..EnqueueOptions::default() };
+                let is_qos0 = settings.exchange.is_none() && is_qos0(&rewritten.stored);
+                let options =
+                    EnqueueOptions { priority: rewritten.priority, ttl_ms, is_qos0, ..EnqueueOptions::default() };
                 let (parts, meta) = (rewritten.stored.parts(), rewritten.stored.meta(&stamp));
                 finished.extend(self.gather(&mut drafts, id, route, (&parts, &meta), Asks { options, delay }));
             }
@@ -222,4 +224,8 @@ fn draft_of(drafts: &mut Vec<Draft>, group: GroupId) -> &mut Draft {
         drafts.len() - 1
     });
     &mut drafts[at]
+}
+
+fn is_qos0(will: &Stored) -> bool {
+    message::mqtt::Head::decode(&will.message.properties).is_some_and(|head| head.qos.number() == 0)
 }

@@ -32,12 +32,16 @@ use self::{
     cache::{Cache, LIFETIME},
     guesses::{Admission, Guesses, Pair},
     pool::{Cost, Lane, Pool},
+    recent::Recent,
 };
 use super::{
     attempts::LoginProtocol,
     mailbox::{Mail, Mailbox},
 };
 use crate::passwords;
+
+/// More than the pool can hash in one period.
+const REFUSED_MAX: usize = 8192;
 
 /// The logins of a node.
 pub(crate) struct Logins {
@@ -56,6 +60,8 @@ struct State {
     guesses: Guesses,
     /// The guesses from all addresses together.
     guesses_by_user: Guesses<ShortStr>,
+    /// The credentials that were refused beyond a limit. A repetition learns nothing, and so need not cost a hash.
+    refused: Recent<Fingerprint, ()>,
     /// Those of SCRAM.
     proofs: Guesses,
     /// Who waits for the check of which credentials.
@@ -166,6 +172,13 @@ impl State {
         self.guesses_by_user.forgive(user, who, now);
     }
 
+    /// Returns whether the same credentials were refused lately.
+    fn note_refusal(&mut self, who: Fingerprint, now: Instant) -> bool {
+        let is_repeated = self.refused.take(&who, now).is_some();
+        self.refused.put(who, (), now);
+        is_repeated
+    }
+
     /// Caches right credentials, which no longer count as a guess.
     fn accept(&mut self, pair: &Pair, who: Fingerprint, now: Instant) -> Verdict {
         self.cache.keep_until(who, now + LIFETIME);
@@ -179,6 +192,7 @@ impl Default for Logins {
         let state = State {
             cache: Cache::new(cache::ENTRIES_MAX),
             next_renewal: None,
+            refused: Recent::new(GUESSING_PERIOD, REFUSED_MAX),
             connected: HashMap::new(),
             guesses: Guesses::new(guesses::PASSWORDS_MAX),
             guesses_by_user: Guesses::new(guesses::PASSWORDS_OF_USER_MAX),
@@ -328,6 +342,10 @@ impl Logins {
         }
         let who = attempt.fingerprint();
         let is_cached = self.state.lock().is_cached(who, now);
+        if !is_cached && on_miss == OnMiss::Refuse && self.state.lock().note_refusal(who, now) {
+            asker.tell(Verdict::TooMany);
+            return Cost::Nothing;
+        }
         let stored = attempt.stored().filter(|_| on_miss == OnMiss::Check);
         let verdict = if is_cached || auth::check_login(stored, &attempt.password) {
             self.state.lock().accept(&attempt.pair(), who, now)

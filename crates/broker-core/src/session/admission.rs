@@ -26,7 +26,6 @@ impl Session {
                 Demand::Publish { messages: 1, bytes, is_confirmed }
             }
             Request::Settle { .. } if cx.shared.has_own_gate => Demand::Ordered,
-            Request::Call(Call::State(call)) if call.declarations() > 0 => Demand::Declare(call.declarations()),
             Request::Call(call) if call.is_declaration() => Demand::Declare(1),
             Request::Settle { disposition: Disposition::Ack | Disposition::Discard, transactional: false, .. } => {
                 Demand::Acknowledge

@@ -172,7 +172,6 @@ impl Session {
 
     /// Attaches the owner, and returns the command that has to follow in the same chunk.
     fn claim(&mut self, shared: &mut Shared, place: Place, claim: &Claim) -> Result<KeyedCommand, Failure> {
-        let awaited_nodes = self.awaited_nodes(&shared.client)?;
         queues::check_claim(&mut shared.client, claim)?;
         let handover = queues::handover(&mut shared.client, claim)?;
         claim.will.iter().try_for_each(|will| retained::check_publish(&mut shared.client, &will.publish))?;
@@ -199,7 +198,7 @@ impl Session {
             quota,
             user,
             handover,
-            awaited_nodes,
+            ..self.waiting_claim(&mut shared.client)
         }))
     }
 }

@@ -46,6 +46,7 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
     let dead_letter_exchange = name(&sources, DEAD_LETTER_EXCHANGE);
     let strategy = strategy(&sources, overflow, dead_letter_exchange.is_some());
     // MQTT resends in the first order, and QoS 2 takes a message that is overtaken for one that has left the queue.
+    // Each lost connection counts as a failed delivery.
     let is_session = subscriptions::is_session(queue.name.as_bytes()) && !queue.is_stream();
     let ordering = if is_session { Sources::new(&queue.arguments, None) } else { sources };
     let of_session = |name| if is_session { queue.arguments.get(name) } else { None };
@@ -67,7 +68,7 @@ pub(crate) fn settings(queue: &Queue, applied: Option<&AppliedPolicies>) -> Queu
         max_priority: max_priority(&ordering),
         is_priority_by_policy: max_priority(&ordering).is_some() && sources.argument(MAX_PRIORITY.0).is_none(),
         single_active_consumer: matches!(sources.argument("x-single-active-consumer"), Some(FieldValue::Bool(true))),
-        delivery_limit: delivery_limit(&sources, queue.declared_type),
+        delivery_limit: delivery_limit(&ordering, queue.declared_type),
         delayed_retry: delayed_retry(&ordering),
         deduplication: super::deduplication::of(&sources),
         groups: super::groups::of(&ordering),

@@ -338,8 +338,10 @@ fn a_policy_does_not_reorder_an_mqtt_session() {
         ("delayed-retry-type", text("all")),
         ("delayed-retry-min", number(5)),
         ("max-priority", number(5)),
+        ("delivery-limit", number(2)),
         ("max-length", number(7)),
     ]);
     let settings = given.settings_of("mqtt-subscription-lampqos1");
+    assert_ne!(settings.delivery_limit, Some(2));
     assert_eq!((settings.delayed_retry, settings.max_priority, settings.max_length), (None, None, Some(7)));
 }

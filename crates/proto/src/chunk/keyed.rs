@@ -11,29 +11,40 @@ use super::wire::{
 
 pub(super) fn to_wire(queue: QueueId, number: u32, command: &KeyedCommand) -> Keyed {
     let command = match command {
-        KeyedCommand::Claim(Claim { id, is_clean, expiry_ms, will, quota, user, handover, awaited_nodes }) => {
-            W::Claim(w::Claim {
-                id: id.bytes(),
-                awaited_nodes: awaited_nodes.iter().map(|node| node.0).collect(),
-                is_clean: *is_clean,
-                expiry_ms: *expiry_ms,
-                will: will.as_ref().map(|&NewWill { slot, size, delay_ms, ref retained }| w::Will {
-                    slot,
-                    size,
-                    delay_ms,
-                    retained: retained.as_ref().map(retained_to_wire),
-                }),
-                messages_max: quota.messages,
-                bytes_max: quota.bytes,
-                user: user.as_ref().map(|user| user.name.bytes()),
-                will_key: user.as_ref().map(|user| user.will_key.bytes()).unwrap_or_default(),
-                handover: match handover {
-                    Handover::Resume => 0,
-                    Handover::Discard => 1,
-                    Handover::Refuse => 2,
-                },
-            })
-        }
+        KeyedCommand::Claim(Claim {
+            id,
+            is_clean,
+            expiry_ms,
+            will,
+            quota,
+            user,
+            handover,
+            awaited_nodes,
+            wait_ms,
+            has_waited,
+        }) => W::Claim(w::Claim {
+            id: id.bytes(),
+            awaited_nodes: awaited_nodes.iter().map(|node| node.0).collect(),
+            wait_ms: *wait_ms,
+            has_waited: *has_waited,
+            is_clean: *is_clean,
+            expiry_ms: *expiry_ms,
+            will: will.as_ref().map(|&NewWill { slot, size, delay_ms, ref retained }| w::Will {
+                slot,
+                size,
+                delay_ms,
+                retained: retained.as_ref().map(retained_to_wire),
+            }),
+            messages_max: quota.messages,
+            bytes_max: quota.bytes,
+            user: user.as_ref().map(|user| user.name.bytes()),
+            will_key: user.as_ref().map(|user| user.will_key.bytes()).unwrap_or_default(),
+            handover: match handover {
+                Handover::Resume => 0,
+                Handover::Discard => 1,
+                Handover::Refuse => 2,
+            },
+        }),
         &KeyedCommand::Release { expiry_ms, keeps_will } => W::Release(w::Release { expiry_ms, keeps_will }),
         KeyedCommand::Update { notes, retained } => W::Update(w::Update {
             notes: notes.iter().map(|(name, value)| w::Note { name: name.bytes(), value: value.clone() }).collect(),
@@ -69,6 +80,8 @@ pub(super) fn from_wire(Keyed { queue, number, command }: Keyed) -> Option<Comma
             will_key,
             handover,
             awaited_nodes,
+            wait_ms,
+            has_waited,
         }) => {
             let will = match will {
                 Some(will) => Some(will_from_wire(will)?),
@@ -77,6 +90,8 @@ pub(super) fn from_wire(Keyed { queue, number, command }: Keyed) -> Option<Comma
             KeyedCommand::Claim(Claim {
                 id: short(id)?,
                 awaited_nodes: awaited_nodes.into_iter().map(NodeId).collect(),
+                wait_ms,
+                has_waited,
                 is_clean,
                 expiry_ms,
                 will,

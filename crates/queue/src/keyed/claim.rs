@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
-use types::{ConsumerKey, ShortStr, Timestamp};
+use bytes::{Buf, Bytes};
+use types::{ConsumerKey, NodeId, SessionId, ShortStr, Timestamp};
 
 use super::{
     Claim, ClientState, DISCARDED_NOTE, Earlier, Handover, INHERITED_NOTE, Presence, SessionUser, Will,
-    clients::WILL_LETTER,
+    clients::{CLAIMANT, WILL_LETTER},
 };
 use crate::{
     CancelReason, Cancelled, Refusal, Reply,
@@ -41,11 +41,12 @@ impl Queue {
             release(work);
             return repeated.claimed();
         }
-        let Takeover { changes_user, is_clean } = match self.vacate(claim, will.as_ref(), work) {
+        let Takeover { changes_user, is_clean } = match self.vacate(owner.session, claim, will.as_ref(), work) {
             Ok(takeover) => takeover,
             Err(refusal) => {
                 release(work);
                 if refusal == Refusal::InUse {
+                    self.note_claimant(&claim.id, owner.session, work.now);
                     // A new leader would take an attached consumer without an id for a displaced one.
                     self.detach(&owner, work);
                 }
@@ -62,6 +63,7 @@ impl Queue {
             if earlier == Earlier::Resumed {
                 notes = old.notes;
                 notes.remove(&WILL_LETTER);
+                notes.remove(&CLAIMANT);
                 if changes_user {
                     notes.insert(INHERITED_NOTE, Bytes::from_static(&[1]));
                 }
@@ -102,9 +104,20 @@ impl Queue {
     ///
     /// # Errors
     /// `InUse` if the claim has to wait.
-    fn vacate(&mut self, claim: &Claim, will: Option<&Will>, work: &mut Work<'_>) -> Result<Takeover, Refusal> {
+    fn vacate(
+        &mut self,
+        session: SessionId,
+        claim: &Claim,
+        will: Option<&Will>,
+        work: &mut Work<'_>,
+    ) -> Result<Takeover, Refusal> {
+        let waiting = self.claimant(&claim.id);
+        if claim.has_waited && waiting.is_none_or(|(_, last)| last != session) {
+            return Err(Refusal::Superseded);
+        }
+        // A client that gives up and connects again does not start the wait anew.
+        let is_overdue = waiting.is_some_and(|(since, _)| since.plus_ms(claim.wait_ms) <= work.now);
         let keyed = self.keyed.get_or_insert_default();
-
         let users = keyed.clients.user_of(&claim.id, work.now).zip(user_of(claim, work));
         let change = users.filter(|(old, new)| old.name != new.name);
         let changes_user = change.is_some();
@@ -120,6 +133,7 @@ impl Queue {
         let awaited = if work.has_format_4 { &claim.awaited_nodes[..] } else { &[] };
         if let Some(consumer) = keyed.clients.owner_of(&claim.id)
             && awaited.contains(&consumer.session.node)
+            && !is_overdue
         {
             work.cancelled.push(Cancelled { consumer, queue: work.id, reason: CancelReason::Contested });
             return Err(Refusal::InUse);
@@ -144,6 +158,23 @@ impl Queue {
         // All else that was due has been done before this command.
         let mut budget = u64::MAX;
         self.keyed_due(&mut budget, work);
+    }
+
+    /// Returns since when claims wait for a client id, and the session of the last.
+    fn claimant(&self, id: &ShortStr) -> Option<(Timestamp, SessionId)> {
+        let mut note = self.keyed.as_ref()?.clients.get(id)?.notes.get(&CLAIMANT)?.clone();
+        let mut next = || note.try_get_u64().ok();
+        Some((Timestamp(next()?), SessionId { node: NodeId(next()?), serial: next()? }))
+    }
+
+    fn note_claimant(&mut self, id: &ShortStr, session: SessionId, now: Timestamp) {
+        let since = self.claimant(id).map_or(now, |(since, _)| since);
+        let clients = &mut self.keyed.get_or_insert_default().clients;
+        if let Some(mut client) = clients.remove(id.as_bytes()) {
+            let note = [since.0, session.node.0, session.serial].map(u64::to_be_bytes).concat();
+            client.notes.insert(CLAIMANT, note.into());
+            clients.insert(id.compact(), client);
+        }
     }
 
     fn will_in_flight_since(&self, id: &ShortStr) -> Option<Timestamp> {

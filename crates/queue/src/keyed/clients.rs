@@ -25,6 +25,8 @@ pub(super) const SHARED: &[u8] = b"s";
 const ENDED_SHARE: &[u8] = b"x";
 /// The note with the number of the dead letter that the last will has become. No owner sees it.
 pub(super) const WILL_LETTER: ShortStr = ShortStr::from_static("w");
+/// The note with the time of the first claim that waits for the client id, and the session of the last. No owner sees it.
+pub(super) const CLAIMANT: ShortStr = ShortStr::from_static("c");
 
 /// All sessions of a queue.
 #[derive(Clone, Debug, Default)]
@@ -44,7 +46,7 @@ pub(crate) struct ClientState {
     pub(crate) user: Option<Box<SessionUser>>,
     pub(crate) expiry_ms: u64,
     pub(crate) will: Option<Box<Will>>,
-    /// Apart from [`DISCARDED_NOTE`] and [`WILL_LETTER`], only the client's protocol reads their values.
+    /// Apart from [`DISCARDED_NOTE`], [`WILL_LETTER`] and [`CLAIMANT`], only the client's protocol reads their values.
     pub(crate) notes: BTreeMap<ShortStr, Bytes>,
 }
 
@@ -76,7 +78,10 @@ impl Will {
 impl ClientState {
     pub(super) fn claimed(&self) -> Reply {
         let earlier = if let Presence::Connected { earlier, .. } = self.presence { earlier } else { Earlier::Unknown };
-        Reply::Claimed { earlier, notes: self.notes.clone().into_iter().collect() }
+        Reply::Claimed {
+            earlier,
+            notes: self.notes.clone().into_iter().filter(|(name, _)| *name != CLAIMANT).collect(),
+        }
     }
 
     pub(super) fn has_expired(&self, now: Timestamp) -> bool {

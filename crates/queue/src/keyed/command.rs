@@ -83,6 +83,10 @@ pub struct Claim {
     /// The nodes whose owners are asked to leave instead of being cancelled. If there are any, the claim is refused with `InUse`
     /// until the last owner has left and its will is routed. Ignored before data format 4.
     pub awaited_nodes: Vec<NodeId>,
+    /// How long such an owner may stay after the first claim has asked it to leave. Unit: milliseconds.
+    pub wait_ms: u64,
+    /// Set if it was refused with `InUse` before. It is then refused with `Superseded` if another claim has come since.
+    pub has_waited: bool,
 }
 
 /// The name of the note that a session gets when it passes to another user. Its value is 1.

@@ -115,6 +115,7 @@ fn beyond_the_limit_each_guess_costs_a_hash_and_a_cached_login_only_waits_its_tu
     }
     assert_eq!(limited(&logins, &right, now), (accepted, Cost::Nothing));
     assert_eq!(limited(&logins, &attempt("6", Some(&stored)), now), (Verdict::TooMany, Cost::Hash));
+    assert_eq!(limited(&logins, &attempt("6", Some(&stored)), now), (Verdict::TooMany, Cost::Nothing));
     assert_eq!(at_once(&logins, &Attempt { from: [10, 0, 0, 2].into(), ..right.clone() }, now), Some(accepted));
     assert_eq!(at_once(&logins, &right, now + GUESSING_PERIOD), Some(accepted));
 }

@@ -101,6 +101,10 @@ impl Account {
         }
     }
 
+    pub(crate) fn has_rate(&self, measure: Measure) -> bool {
+        self.state.lock().bucket(measure).is_some()
+    }
+
     /// Returns how long the next request would wait for a rate.
     pub(crate) fn next_wait(&self, measure: Measure) -> Option<Duration> {
         self.state.lock().bucket(measure)?.next_wait(Instant::now())

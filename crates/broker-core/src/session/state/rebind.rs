@@ -2,7 +2,7 @@
 
 use auth::{Access, Kind};
 use identity::Question;
-use metadata::Command;
+use metadata::{Command, Measure};
 
 use crate::{
     Client, Failure,
@@ -11,18 +11,10 @@ use crate::{
         caller::Caller,
         declaring::{Prepared, Step, There},
         order::Session,
-        request::{Destination, Rebinding, StateCall, StateResponse},
+        request::{Destination, Rebinding, StateResponse},
         shared::Context,
     },
 };
-
-impl StateCall {
-    /// Returns the number of bindings that it may create.
-    pub(crate) fn declarations(&self) -> usize {
-        let StateCall::Rebind(changes) = self else { return 0 };
-        changes.iter().filter(|change| change.new.is_some()).count()
-    }
-}
 
 impl Session {
     pub(super) fn rebind(
@@ -33,10 +25,13 @@ impl Session {
     ) -> Result<(), Failure> {
         ask_together(&mut cx.shared.client, changes)?;
         let has_format_4 = cx.shared.client.services.metadata().read().has_format_4();
+        // Under a rate each binding waits for its turn, or other clients would wait for the whole batch.
+        let has_rate = cx.shared.client.has_rate(Measure::DeclareRate);
         let mut commands = Vec::new();
         let mut are_made = Vec::new();
         for change in changes {
-            let checked = if has_format_4 { self.commands_of(cx, change) } else { None };
+            let may_join = has_format_4 && !(has_rate && change.new.is_some());
+            let checked = if may_join { self.commands_of(cx, change) } else { None };
             are_made.push(checked.is_some());
             commands.extend(checked.into_iter().flatten());
         }

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use metadata::Measure;
 use tokio::time::Instant;
-use types::NodeId;
 
-use super::{Asked, client_id_lost};
+use super::Asked;
 use crate::{
-    Client, Failure,
+    Client,
     session::{
         Protocol,
         caller::Caller,
@@ -17,12 +17,10 @@ use crate::{
     },
 };
 
-/// The time after which a connection is cancelled that is stuck, or whose client does not stop sending.
-const WAIT_MAX: Duration = Duration::from_secs(5);
-/// The same under quotas, whose rates may hold its last messages back.
-const THROTTLED_WAIT_MAX: Duration = Duration::from_secs(30);
-/// The same for a client that has closed its own socket. It must not take the id from its next attempt.
-const GONE_WAIT_MAX: Duration = Duration::from_secs(1);
+/// The time after which a connection is cancelled that is stuck, or whose client does not stop sending. Unit: milliseconds.
+const WAIT_MS: u64 = 5000;
+/// The same if a rate may hold its last messages back.
+const THROTTLED_WAIT_MS: u64 = 30_000;
 /// The longest pause between two claims.
 const PAUSE_MAX: Duration = Duration::from_millis(250);
 /// The longest that a closed session keeps its client id for publishes that are not committed.
@@ -36,21 +34,19 @@ pub(crate) struct Waits {
 }
 
 impl Session {
-    /// Returns the nodes for whose connections the next claim waits.
-    pub(super) fn awaited_nodes(&self, client: &Client) -> Result<Vec<NodeId>, Failure> {
-        let waited = self.waits.as_ref().and_then(|waits| waits.claimed_at).map_or(Duration::ZERO, |at| at.elapsed());
-        if client.is_gone() && waited >= GONE_WAIT_MAX {
-            return Err(client_id_lost());
-        }
-        let limit = if client.has_quotas() { THROTTLED_WAIT_MAX } else { WAIT_MAX };
-        if waited >= limit {
-            return Ok(Vec::new());
-        }
+    /// Returns a claim with only the fields that say what it waits for.
+    pub(super) fn waiting_claim(&self, client: &mut Client) -> queue::Claim {
         let own = client.services.config().node;
-        let mut nodes = client.services.groups().member_ids();
-        nodes.retain(|node| *node != own && client.services.groups().is_node_up(*node));
-        nodes.push(own);
-        Ok(nodes)
+        let mut awaited_nodes = client.services.groups().member_ids();
+        awaited_nodes.retain(|node| *node != own && client.services.groups().is_node_up(*node));
+        awaited_nodes.push(own);
+        let is_throttled = client.has_rate(Measure::PublishRate) || client.has_rate(Measure::PublishByteRate);
+        queue::Claim {
+            awaited_nodes,
+            wait_ms: if is_throttled { THROTTLED_WAIT_MS } else { WAIT_MS },
+            has_waited: self.waits.as_ref().is_some_and(|waits| waits.claimed_at.is_some()),
+            ..queue::Claim::default()
+        }
     }
 
     /// Repeats a claim, with growing pauses. That also repeats the request to leave, which a change of leader may lose.

@@ -54,15 +54,24 @@ async fn a_connect_waits_until_the_last_connection_has_read_its_socket() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_connection_that_is_stuck_loses_its_client_id() {
-    let (_fake, broker) = start();
+async fn a_stuck_connection_loses_its_client_id_to_the_last_connect_five_seconds_after_the_first() {
+    let (fake, broker) = start();
     let mut old = connect(&broker, named("c")).await;
-    assert!(!connect(&broker, named("c")).await.server.is_closed());
+    let mut waiting = Vec::new();
+    for _ in 0..2 {
+        let mut peer = Peer::open(&broker, Config::default(), named("c"));
+        assert_eq!(peer.take().await, []);
+        waiting.push(peer);
+        fake.pass_ms(2500);
+    }
+    for (peer, expected) in waiting.iter_mut().zip([Reason::SERVER_UNAVAILABLE, Reason::SUCCESS]) {
+        assert!(matches!(peer.next_answers().await[..], [Packet::ConnAck { reason, .. }] if reason == expected));
+    }
     assert!(matches!(old.take().await[..], [Packet::Disconnect { reason: Reason::SESSION_TAKEN_OVER, .. }]));
 }
 
 #[tokio::test]
-async fn five_hundred_filters_take_three_commits_and_each_gets_its_own_result() {
+async fn five_hundred_filters_take_two_commits_and_each_gets_its_own_result() {
     let (fake, broker) = start();
     let mut peer = connect(&broker, named("c")).await;
     for topic in ["t/7", "t/400"] {
@@ -79,10 +88,10 @@ async fn five_hundred_filters_take_three_commits_and_each_gets_its_own_result() 
         peer.ask(&Packet::Subscribe { id: 1, properties: Properties::default(), filters: with_options }).await;
     assert!(matches!(&answers[0], Packet::SubAck { reasons, .. } if *reasons == expected));
     assert_eq!(payloads(answers), ["t/7", "t/400"]);
-    assert_eq!(fake.proposed() - before, 3);
+    assert_eq!(fake.proposed() - before, 2);
     assert_eq!(broker.read_metadata().bindings(b"/").count(), 499);
     peer.ask(&Packet::Unsubscribe { id: 2, properties: Properties::default(), filters }).await;
-    assert_eq!(fake.proposed() - before, 4);
+    assert_eq!(fake.proposed() - before, 3);
     assert_eq!(broker.read_metadata().bindings(b"/").count(), 0);
 }
 

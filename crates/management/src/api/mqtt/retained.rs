@@ -41,7 +41,10 @@ pub(super) async fn list(
     check_topic(&app, &caller, Access::Read, &vhost, &pattern).await?;
     let is_administrator = caller.administrates().is_ok();
     let is_shown = |Stored { message, .. }: &Stored| {
-        let is_public = message.exchange == *exchange && !routing::is_private_key(message.routing_key.as_bytes());
+        // A subscriber's first wildcard does not match these, so its permission does not cover them [MQTT-4.7.2-1].
+        let is_hidden = message.routing_key.as_bytes().starts_with(b"$") && !pattern.as_bytes().starts_with(b"$");
+        let is_public =
+            message.exchange == *exchange && !is_hidden && !routing::is_private_key(message.routing_key.as_bytes());
         message.routing_key != after && (is_public || is_administrator)
     };
 
