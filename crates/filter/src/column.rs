@@ -6,7 +6,8 @@
 //! Queues store definitions and hashes of values, so both are part of data format 4:
 //! ```text
 //! definition = 'S' selector | 'E' ( 'h' header or 'p' property, as a part )*
-//! value      = ( 's' string, 'n' decimal number or 'b' boolean, as a part )*
+//! value      = ( 's' string, number in decimal or 'b' boolean, as a part )*
+//! number     = 'f' float from 2^24 on | 'd' double from 2^53 on | 'n' any other
 //! part       = kind | length (4, big-endian) | bytes
 //! ```
 
@@ -20,14 +21,14 @@ use crate::{
     expression::Expression,
     jms::Header,
     name::Name,
-    number::Number,
+    number::{Number, nearest_float},
     parser,
     scalar::{Comparison, Literal, Scalar},
     view::{Plan, View},
 };
 
 /// The most values of a look-up. Each delivery to its consumer looks at all of them.
-const VALUES_MAX: usize = 1024;
+const VALUES_MAX: usize = 64;
 /// The most properties of a column.
 const NAMES_MAX: usize = 4;
 /// The longest string that is looked up. With the other limits it bounds the size of a look-up. Unit: bytes.
@@ -125,17 +126,14 @@ fn alternatives(expression: &Expression) -> Option<Vec<Equalities<'_>>> {
     let mut all = Vec::new();
     match expression {
         Expression::Compare(Comparison::Equal, operands) => {
-            let ([Expression::Name(name), Expression::Literal(literal)]
-            | [Expression::Literal(literal), Expression::Name(name)]) = &**operands
-            else {
-                return None;
-            };
-            let value = match literal {
-                Literal::Bytes(bytes) => Scalar::Bytes(bytes),
-                Literal::Bool(truth) => Scalar::Bool(*truth),
-                Literal::Number(number @ Number::Integer(_)) => Scalar::Number(*number),
-                Literal::Number(_) => return None,
-            };
+            let ([Expression::Name(name), other] | [other, Expression::Name(name)]) = &**operands else { return None };
+            let value = constant(other)?;
+            if let Scalar::Number(number) = value {
+                let Number::Integer(integer) = number else { return None };
+                let promoted = [Number::Float(nearest_float(integer)), Number::Double(number.to_double())];
+                let rounded = promoted.into_iter().filter(|promoted| kind_of(*promoted) != b'n');
+                all.extend(rounded.map(|rounded| Equalities::from([(name, Scalar::Number(rounded))])));
+            }
             all.push(Equalities::from([(name, value)]));
         }
         Expression::InStrings(operand, strings) => {
@@ -161,6 +159,17 @@ fn alternatives(expression: &Expression) -> Option<Vec<Equalities<'_>>> {
     (all.len() <= VALUES_MAX).then_some(all)
 }
 
+/// Returns the value of a literal, which may have a minus sign.
+fn constant(expression: &Expression) -> Option<Scalar<'_>> {
+    if let Expression::Minus(operand) = expression
+        && let Expression::Literal(Literal::Number(number)) = &**operand
+    {
+        return number.negate().map(Scalar::Number);
+    }
+    let Expression::Literal(literal) = expression else { return None };
+    Some(literal.as_scalar())
+}
+
 fn product<'a>(left: &[Equalities<'a>], right: &[Equalities<'a>]) -> Option<Vec<Equalities<'a>>> {
     if left.len() * right.len() > VALUES_MAX {
         return None;
@@ -178,11 +187,20 @@ fn encode<'a>(scalars: impl Iterator<Item = Scalar<'a>>) -> Option<Vec<u8>> {
         match scalar {
             Scalar::Bytes(bytes) => put(&mut out, b's', bytes)?,
             Scalar::Bool(truth) => put(&mut out, b'b', &[truth.into()])?,
-            Scalar::Number(number) => put(&mut out, b'n', whole(number)?.as_bytes())?,
+            Scalar::Number(number) => put(&mut out, kind_of(number), whole(number)?.as_bytes())?,
             Scalar::Null | Scalar::Opaque => return None,
         }
     }
     Some(out)
+}
+
+/// Returns the kind of a number's part. A large floating-point number equals all integers that round to it, so it has its own.
+fn kind_of(number: Number) -> u8 {
+    match number {
+        Number::Float(float) if float.abs() >= 16_777_216.0 => b'f',
+        Number::Double(float) if float.abs() >= 9_007_199_254_740_992.0 => b'd',
+        Number::Integer(_) | Number::Float(_) | Number::Double(_) => b'n',
+    }
 }
 
 /// Returns the digits of a number that equals an integer.

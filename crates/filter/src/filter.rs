@@ -67,7 +67,7 @@ impl Filter {
     /// epoch.
     ///
     /// A message does not match if a section that the filter refers to cannot be read. Memory is allocated only if the
-    /// filter names more than 16 application properties, or a JMS ID that has more than 128 bytes.
+    /// filter names more than 16 application properties, one with `x-`, or a JMS ID that has more than 128 bytes.
     pub fn matches(&self, sections: &Sections<'_>, now_ms: u64) -> bool {
         let Ok(view) = &View::read(&self.plan, sections) else { return false };
         let evaluation = Evaluation::new(view, now_ms);

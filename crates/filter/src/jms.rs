@@ -10,6 +10,9 @@ use crate::{dialect::Dialect, name::Field, scalar::Scalar, view::View};
 /// The application property that Qpid JMS returns as `JMSXUserID` if a message has no `user-id`.
 pub(crate) const USER_ID_KEY: &[u8] = b"JMSXUserID";
 
+/// The header in which the other protocols name a group.
+pub(crate) const GROUP_ID_KEY: &[u8] = b"JMSXGroupID";
+
 /// JMS has the priorities 0 to 9, and AMQP those up to 255.
 const PRIORITY_MAX: u8 = 9;
 
@@ -73,7 +76,10 @@ impl Header {
                 Some(user) if !user.is_empty() => Scalar::Bytes(user),
                 Some(_) | None => view.application_scalar(USER_ID_KEY, Dialect::Jms),
             },
-            Header::GroupId => field(Field::GroupId),
+            Header::GroupId => match view.application_scalar(GROUP_ID_KEY, Dialect::Jms) {
+                Scalar::Null => field(Field::GroupId),
+                header => header,
+            },
             // Qpid JMS sends a negative `int` as the `uint` with the same bits, and omits 0.
             Header::GroupSeq => {
                 Scalar::integer(view.field(Field::GroupSequence).as_integer().map_or(0, u32::cast_signed))

@@ -63,7 +63,7 @@
 //! | `JMSTimestamp` | `creation-time` | 0 |
 //! | `JMSType` | `subject` | null |
 //! | `JMSXUserID` | `user-id`, unless it is empty | the application property `JMSXUserID`, which no broker validates |
-//! | `JMSXGroupID` | `group-id` | null |
+//! | `JMSXGroupID` | the application property `JMSXGroupID`, or else `group-id` | null |
 //! | `JMSXGroupSeq` | `group-sequence`, as a signed integer of 32 bits | 0 |
 //! | `JMSXDeliveryCount` | `delivery-count` plus 1 | 1 |
 //!
@@ -71,7 +71,8 @@
 //! `ID:` gets the prefix `ID:AMQP_NO_PREFIX:`. A string that already has a prefix with `AMQP_` gets `ID:AMQP_STRING:`.
 //!
 //! The other headers of JMS (`JMSDestination`, `JMSReplyTo`, `JMSExpiration`, `JMSRedelivered`, `JMSDeliveryTime`) and names
-//! that begin with `JMS_AMQP_` are errors. Any other name is an application property. Of Qpid's extensions, quoted
+//! that begin with `JMS_AMQP_` are errors. Any other name is an application property,
+//! or else a message annotation if it begins with `x-`. Of Qpid's extensions, quoted
 //! identifiers are accepted, and `%`, comments and `= NULL` are errors. `NOT a = 1` means `NOT (a = 1)`, as in SQL. Every
 //! integer literal is a `long`, so `0xFFFFFFFF` is positive. The letters of an identifier are Unicode's alphabetic
 //! characters, `_` and the common currency signs.

@@ -22,6 +22,7 @@ type KeyValues<'a> = SmallVec<[Option<Value<'a>>; ENTRIES_MAX]>;
 pub(crate) struct Plan {
     needs_header: bool,
     needs_properties: bool,
+    needs_annotations: bool,
     needs_jms_message_id: bool,
     needs_jms_correlation_id: bool,
     /// The keys of application properties, sorted and distinct.
@@ -36,6 +37,8 @@ pub(crate) struct View<'a> {
     fields: [Value<'a>; FIELD_COUNT],
     keys: &'a [Box<[u8]>],
     values: KeyValues<'a>,
+    /// Headers that begin with `x-` are converted to message annotations.
+    annotations: Option<Box<KeyValues<'a>>>,
 }
 
 /// The fields of the header section that filters can refer to.
@@ -56,18 +59,24 @@ impl Plan {
 
     fn add(&mut self, name: &Name) {
         match name {
-            Name::Key(key) => self.keys.push(key.clone()),
+            Name::Key(key) => {
+                self.needs_annotations |= key.starts_with(b"x-");
+                self.keys.push(key.clone());
+            }
             Name::Priority
             | Name::Jms(jms::Header::DeliveryMode | jms::Header::Priority | jms::Header::DeliveryCount) => {
                 self.needs_header = true;
             }
-            Name::Field(_)
-            | Name::Jms(jms::Header::Timestamp | jms::Header::Type | jms::Header::GroupId | jms::Header::GroupSeq) => {
+            Name::Field(_) | Name::Jms(jms::Header::Timestamp | jms::Header::Type | jms::Header::GroupSeq) => {
                 self.needs_properties = true;
             }
             Name::Jms(jms::Header::MessageId) => (self.needs_properties, self.needs_jms_message_id) = (true, true),
             Name::Jms(jms::Header::CorrelationId) => {
                 (self.needs_properties, self.needs_jms_correlation_id) = (true, true);
+            }
+            Name::Jms(jms::Header::GroupId) => {
+                self.needs_properties = true;
+                self.keys.push(jms::GROUP_ID_KEY.into());
             }
             Name::Jms(jms::Header::UserId) => {
                 self.needs_properties = true;
@@ -89,6 +98,10 @@ impl<'a> View<'a> {
             jms_correlation_id: correlation_id.and_then(jms::correlation_id),
             fields,
             keys: &plan.keys,
+            annotations: plan
+                .needs_annotations
+                .then(|| read_values(&plan.keys, Section::items(sections.annotations)).map(Box::new))
+                .transpose()?,
             values: read_values(&plan.keys, items(sections.application_properties, !plan.keys.is_empty()))?,
         })
     }
@@ -112,7 +125,11 @@ impl<'a> View<'a> {
 
     /// Returns the value of an application property, which is null if the message lacks it.
     pub(crate) fn application_scalar(&self, key: &[u8], dialect: Dialect) -> Scalar<'_> {
-        self.application_property(key).map_or(Scalar::Null, |value| Scalar::of(value, dialect))
+        let annotation = || match dialect {
+            Dialect::Jms => self.annotations.as_ref()?[index_of(self.keys, key)?].as_ref(),
+            Dialect::Sql => None,
+        };
+        self.application_property(key).or_else(annotation).map_or(Scalar::Null, |value| Scalar::of(value, dialect))
     }
 }
 

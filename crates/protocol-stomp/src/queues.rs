@@ -17,8 +17,10 @@ use crate::{
 /// The most declarations that a connection remembers.
 const REMEMBERED_MAX: usize = 1024;
 
-/// These are RabbitMQ's. With any more, a client's declaration could differ from that of its imported queue.
-const ARGUMENTS: [Argument; 11] = [
+/// These are RabbitMQ's, and two that declarations do not compare. With any more, a client's declaration could differ from that of its imported queue.
+const ARGUMENTS: [Argument; 13] = [
+    ("x-message-groups", TEXT),
+    ("x-group-key", TEXT),
     ("x-dead-letter-exchange", TEXT),
     ("x-dead-letter-routing-key", TEXT),
     ("x-expires", INTEGER),

@@ -23,6 +23,8 @@ pub use columns::COLUMNS_MAX;
 const ANY: u64 = 0;
 /// The number of low bits in which a rank has its position or turn, and a term its value.
 const LOW_BITS: u32 = 56;
+/// Added to the priority in the row of a declined message.
+pub(crate) const DECLINED: u64 = 256;
 
 /// The labelled messages of a queue, and its consumers' selectors. Private fields are derived from the others.
 #[derive(Clone, Debug, Default)]
@@ -44,10 +46,12 @@ pub(crate) struct Index {
     pub(crate) columns: BTreeMap<u8, Column>,
     /// The attached consumers, by their [`order`](crate::consumers::Consumer::order).
     pub(crate) subscribers: BTreeMap<u64, Subscriber>,
+    /// The result of [`Index::would_overtake`] when the queue was last served. It is not stored.
+    pub(crate) is_held_up: bool,
     is_ordered: bool,
     is_fair: bool,
-    /// The line, rank and position of the messages in lines.
-    waiting: Rows<3>,
+    /// The line, rank, position and priority of the messages in lines.
+    waiting: Rows<4>,
     /// The number of groups that each consumer owns and is not giving up.
     owned: BTreeMap<u64, u64>,
     offers: Offers,
@@ -60,6 +64,8 @@ struct Entry {
     priority: u8,
     /// Zero for none.
     group: u64,
+    /// Set if it takes its own turns in a fair queue, since it would block its line for the consumers that have declined it.
+    is_declined: bool,
 }
 
 /// A labelled message that is unacknowledged, delayed, or to be labelled again.
@@ -73,12 +79,15 @@ pub(crate) struct Absence {
 
 impl Entry {
     fn from_row([position, priority, group]: [u64; 3]) -> Self {
-        Entry { position, priority: number::narrow(priority), group }
+        Entry { position, priority: number::narrow(priority % DECLINED), group, is_declined: priority >= DECLINED }
     }
 
-    /// Returns a number that is lower for a higher priority, and then for a lower `order`.
+    fn to_row(self) -> [u64; 3] {
+        [self.position, u64::from(self.priority) + DECLINED * u64::from(self.is_declined), self.group]
+    }
+
     fn rank(self, order: u64) -> u64 {
-        u64::from(u8::MAX - self.priority) << LOW_BITS | low_bits(order)
+        rank(self.priority, order)
     }
 }
 
@@ -99,20 +108,26 @@ impl Index {
     }
 
     /// Makes a message ready that was just labelled.
-    pub(crate) fn add(&mut self, message: Taken, label: &Label) {
+    pub(crate) fn add(&mut self, message: Taken, label: &Label, is_declined: bool) {
         let Taken { position, priority, .. } = message;
         if self.absent.contains_key(&position) {
             self.forget(position);
         }
         self.ready.insert(message);
-        self.entries.insert([position, priority.into(), label.group]);
+        let entry = Entry { position, priority, group: label.group, is_declined };
+        self.entries.insert(entry.to_row());
         for &(column, value) in &label.values {
             // A consumer must not get it before the earlier messages that a scan has yet to find.
             if self.columns.get(&column).is_some_and(|column| position < column.scanned_to) {
-                self.terms.insert([position, columns::term(column, value)]);
+                self.terms.insert([position, self.term(column, value)]);
             }
         }
-        self.link(Entry { position, priority, group: label.group });
+        self.link(entry);
+    }
+
+    /// Returns whether a returned message waits for its labels ahead of labelled ones. Deliveries then wait for that job.
+    pub(crate) fn would_overtake(&self, unlabelled: &Lanes) -> bool {
+        unlabelled.oldest().is_some_and(|first| self.entries.last_key().is_some_and(|(last, _)| first.position < last))
     }
 
     /// Takes a ready message for a consumer, which then owns its ordered group.
@@ -146,17 +161,22 @@ impl Index {
             && std::mem::take(&mut absence.is_owned)
             && let Some(entry) = self.entry(position)
         {
-            self.release(entry.group);
             self.link(entry);
+            self.release(entry.group);
         }
     }
 
     /// Makes a returned message ready. Returns false if it has to be labelled first.
-    pub(crate) fn make_ready(&mut self, message: Taken) -> bool {
-        let Some(entry) = self.entry(message.position) else { return false };
+    pub(crate) fn make_ready(&mut self, message: Taken, is_declined: bool) -> bool {
+        let Some(mut entry) = self.entry(message.position) else { return false };
         if self.is_scanning() || self.absent.get(&entry.position).is_none_or(|absence| absence.version != self.version)
         {
             return false;
+        }
+        if entry.is_declined != is_declined {
+            self.remove_entry(entry);
+            entry.is_declined = is_declined;
+            self.entries.insert(entry.to_row());
         }
         self.absent.remove(&entry.position);
         self.ready.insert(message);
@@ -170,12 +190,11 @@ impl Index {
         match self.absent.remove(&position) {
             Some(Absence { is_owned: true, .. }) => {
                 self.release(entry.group);
-                self.refresh(entry.group, None);
             }
             Some(_) if !self.is_in_order(entry) => {}
             Some(_) | None => self.unlink(entry, false),
         }
-        self.entries.remove((position, entry.priority.into()));
+        self.remove_entry(entry);
         for term in Vec::from_iter(self.terms_of(position)) {
             self.terms.remove((position, term));
         }
@@ -190,6 +209,11 @@ impl Index {
         self.entries.with_first(position).next().map(Entry::from_row)
     }
 
+    fn remove_entry(&mut self, entry: Entry) {
+        let [position, priority, _] = entry.to_row();
+        self.entries.remove((position, priority));
+    }
+
     fn is_in_order(&self, entry: Entry) -> bool {
         self.is_ordered && entry.group != 0
     }
@@ -198,6 +222,11 @@ impl Index {
         self.next_turn += 1;
         self.next_turn
     }
+}
+
+/// Returns a number that is lower for a higher priority, and then for a lower `order`.
+fn rank(priority: u8, order: u64) -> u64 {
+    u64::from(u8::MAX - priority) << LOW_BITS | low_bits(order)
 }
 
 fn low_bits(number: u64) -> u64 {

@@ -32,7 +32,7 @@ use stream::Index;
 use types::{ConsumerKey, QueueId, SeqRange, SessionId, Timestamp};
 
 use crate::{
-    CancelReason, Cancelled, ConsumerOptions, DeadLetterStats, DeadLetters, DeathReason, Delivery, EndReason,
+    CancelReason, Cancelled, ConsumerOptions, DeadLetterStats, DeadLetters, DeathReason, Delivery, EndReason, Overflow,
     QueueConfig, QueueStats, Reference,
     consumers::{Consumer, Consumers},
     keyed::Keyed,
@@ -199,8 +199,7 @@ impl Queue {
         self.elect();
         self.retain(&mut 0, work);
         if before.grouping != config.grouping {
-            self.start_index();
-            self.tidy_index(work.now);
+            self.regroup(before.grouping.as_deref(), work.now);
         }
         if before.is_paused
             && let Some(index) = &mut self.index
@@ -247,6 +246,11 @@ impl Queue {
     /// Gives ready messages to consumers, and tells the leader of dead letters.
     pub(crate) fn attend(&mut self, work: &mut Work<'_>) {
         self.serve(work);
+        // Deliveries use up the room that unlabelled messages had, and a dropped message can free its group.
+        while self.index.is_some() && self.config.overflow == Overflow::DropHead && self.is_over() {
+            self.drop_overflow(work);
+            self.serve(work);
+        }
         if let Some(letters) = &mut self.letters {
             letters.tell(work.id, &self.config, work.dead_letters);
         }
@@ -256,7 +260,9 @@ impl Queue {
     /// Whether there are both ready messages and consumers that may have them.
     pub(crate) fn wants_service(&self) -> bool {
         if let Some(index) = &self.index {
-            return index.has_pending() || self.consumers.has_ring_changes();
+            return index.has_pending()
+                || self.consumers.has_ring_changes()
+                || index.is_held_up != index.would_overtake(&self.lanes);
         }
         let has_match = (self.ready() > 0 && !self.consumers.is_ring_empty()) || self.next_declined().is_some();
         has_match && !self.config.is_paused

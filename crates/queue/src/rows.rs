@@ -8,6 +8,7 @@ mod block;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ops::Bound,
     sync::Arc,
 };
 
@@ -69,21 +70,32 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
     pub(crate) fn iter_from(&self, first: u64) -> impl Iterator<Item = [u64; N]> + '_ {
         let key = (first, 0);
         let start = self.blocks.range(..=key).next_back().map_or(key, |(bound, _)| *bound);
-        self.blocks
-            .range(start..)
-            .flat_map(move |(_, block)| block.rows_from(block.search(key).unwrap_or_else(|at| at)))
+        self.blocks.range(start..).flat_map(move |(_, block)| block.rows_from(block.count_below(key)))
     }
 
     /// The rows whose first column is `first`, ascending.
     pub(crate) fn with_first(&self, first: u64) -> impl Iterator<Item = [u64; N]> + '_ {
-        self.iter_from(first).take_while(move |row| row[0] == first)
+        // An index does this some ten times for each delivery, so it descends the tree only once.
+        let key = (first, 0);
+        let mut current = self.blocks.range(..=key).next_back().or_else(|| self.blocks.first_key_value());
+        let mut at = current.map_or(0, |(_, block)| block.count_below(key));
+        std::iter::from_fn(move || {
+            let (bound, block) = current?;
+            if at == block.len() {
+                current = self.blocks.range((Bound::Excluded(bound), Bound::Unbounded)).next();
+                at = 0;
+            }
+            let (_, block) = current?;
+            at += 1;
+            Some(block.row(at - 1)).filter(|row| row[0] == first)
+        })
     }
 
     /// As [`Rows::iter_from`], but without the first `skipped` rows. It passes over whole blocks.
     pub(crate) fn iter_from_nth(&self, first: u64, skipped: u64) -> impl Iterator<Item = [u64; N]> + '_ {
         let key = (first, 0);
         let start = self.blocks.range(..=key).next_back();
-        let before = start.map_or(0, |(_, block)| block.search(key).unwrap_or_else(|at| at));
+        let before = start.map_or(0, |(_, block)| block.count_below(key));
         let mut left = usize::try_from(skipped).unwrap_or(usize::MAX).saturating_add(before);
         self.blocks.range(start.map_or(key, |(bound, _)| *bound)..).flat_map(move |(_, block)| {
             let here = left.min(block.len());

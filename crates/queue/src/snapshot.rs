@@ -49,10 +49,10 @@
 //! arrivals = tag 43 | first time | list of position and time (4)
 //! early    = tag 44 | position | due | 1 or 0: it was never ready (4)
 //! index    = tag 45 | epoch | round | version | next turn (4), then its
-//! column   = tag 46 | length | definition | number | scanned to | consumers | end
+//! column   = tag 46 | length | definition | number | scanned to | consumers | end | salt
 //! selector = tag 47 | order | node | serial | number | priority, zigzag | turn | 1 or 0 | column | list of terms
 //! line     = tag 48 | id | turn | 1 or 0 | term | 1 or 0: it is draining
-//! labels   = tag 49 | position | priority | group | list of terms
+//! labels   = tag 49 | position | priority, + 256 if it is declined | group | list of terms
 //! absent   = tag 50 | position | version | 1 or 0: its group's owner holds it
 //! labelled = tag 51 | message
 //! consumer = tag 4 | place in the ring + 1 or 0 | node | serial | number | flags | prefetch | initial credit | credit

@@ -15,6 +15,8 @@ mod deduplication;
 #[path = "support/group.rs"]
 #[allow(dead_code, unreachable_pub, clippy::wildcard_enum_match_arm, reason = "shared by tests only")]
 mod group;
+#[path = "moves/index.rs"]
+mod index;
 #[path = "moves/notices.rs"]
 mod notices;
 #[path = "support/plans.rs"]

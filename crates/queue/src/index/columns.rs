@@ -10,6 +10,8 @@ use crate::{Grouping, held::Taken, lanes::Lanes, machine::NEVER};
 pub const COLUMNS_MAX: u8 = 128;
 /// How long a column outlives its last consumer. Frameworks create a consumer for each receive. Unit: milliseconds.
 const IDLE_MS: u64 = 60_000;
+/// A longer definition ends with its last consumer. It is costly, and mostly a list of ids that never comes again. Unit: bytes.
+const IDLE_BYTES_MAX: usize = 1024;
 /// The most labels and values of one job. Applying that many takes some ten milliseconds.
 const JOB_LABELS_MAX: usize = 8192;
 /// The most log entries whose bodies a job has in memory.
@@ -25,14 +27,17 @@ pub(crate) struct Column {
     pub(crate) consumers: u64,
     /// When it is dropped; never while it has consumers.
     pub(crate) ends_at: Timestamp,
-}
-
-/// Returns the term for a value in a column. Its highest bit tells it from those of owners.
-pub(super) fn term(column: u8, value: u64) -> u64 {
-    u64::from(column | COLUMNS_MAX) << LOW_BITS | low_bits(value)
+    /// Tells its terms from those that a dropped column has left on some messages, which would otherwise overtake the rest.
+    pub(crate) salt: u64,
 }
 
 impl Index {
+    /// Returns the term for a value in a column. Its highest bit tells it from those of owners.
+    pub(super) fn term(&self, column: u8, value: u64) -> u64 {
+        let salt = self.columns.get(&column).map_or(0, |column| column.salt);
+        u64::from(column | COLUMNS_MAX) << LOW_BITS | low_bits(value ^ salt)
+    }
+
     /// Counts a consumer of a column, and returns the column's number; `None` if there is no room for it.
     pub(crate) fn use_column(&mut self, definition: &Bytes) -> Option<u8> {
         if let Some((number, column)) = self.columns.iter_mut().find(|(_, column)| column.definition == definition) {
@@ -45,7 +50,8 @@ impl Index {
         }
         let number = (0..COLUMNS_MAX).find(|number| !self.columns.contains_key(number))?;
         let definition = Bytes::copy_from_slice(definition);
-        self.columns.insert(number, Column { definition, scanned_to: 0, consumers: 1, ends_at: NEVER });
+        let salt = self.take_turn();
+        self.columns.insert(number, Column { definition, scanned_to: 0, consumers: 1, ends_at: NEVER, salt });
         Some(number)
     }
 
@@ -53,7 +59,7 @@ impl Index {
         let Some(column) = self.columns.get_mut(&number) else { return };
         column.consumers = column.consumers.saturating_sub(1);
         if column.consumers == 0 {
-            column.ends_at = now.plus_ms(IDLE_MS);
+            column.ends_at = if column.definition.len() > IDLE_BYTES_MAX { now } else { now.plus_ms(IDLE_MS) };
         }
     }
 
@@ -61,8 +67,7 @@ impl Index {
         self.columns.values().map(|column| column.ends_at).min().unwrap_or(NEVER)
     }
 
-    /// Drops the idle columns that end by then. Their terms stay with their messages, and match no other column's, since the
-    /// hash of a value covers the definition.
+    /// Drops the idle columns that end by then. Their terms stay with their messages, and match no other column's.
     pub(crate) fn drop_columns(&mut self, time: Timestamp) {
         let before = self.columns.len();
         self.columns.retain(|_, column| column.ends_at > time || column.ends_at == NEVER);
@@ -110,7 +115,8 @@ impl Index {
                 continue;
             }
             self.unlink(entry, false);
-            for new in values.iter().map(|&(column, value)| term(column, value)) {
+            for &(column, value) in values {
+                let new = self.term(column, value);
                 let of_dropped_column = self.terms_of(position).find(|old| old >> LOW_BITS == new >> LOW_BITS);
                 if let Some(old) = of_dropped_column {
                     self.terms.remove((position, old));

@@ -3,7 +3,7 @@
 //! An ordered group is one line, by position. In a fair queue any other group has a line for each term, by priority and position,
 //! so that a message that no consumer wants holds up no other.
 
-use super::{ANY, Entry, Index, offers::owner_term};
+use super::{ANY, Entry, Index, offers::owner_term, rank};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Line {
@@ -37,13 +37,13 @@ impl Index {
     pub(super) fn link(&mut self, entry: Entry) {
         let Entry { position, group, .. } = entry;
         if self.is_in_order(entry) {
-            self.waiting.insert([group, position, position]);
+            self.waiting.insert([group, position, position, entry.priority.into()]);
             return self.refresh(group, None);
         }
         for term in Vec::from_iter(self.terms_of(position)).into_iter().chain([ANY]) {
             if self.is_fair {
-                let line = fair_line(group, term);
-                self.waiting.insert([line, entry.rank(position), position]);
+                let line = fair_line(entry, term);
+                self.waiting.insert([line, entry.rank(position), position, entry.priority.into()]);
                 self.refresh(line, Some(term));
             } else {
                 self.offers.post(term, entry.rank(position), position);
@@ -59,7 +59,7 @@ impl Index {
         }
         for term in Vec::from_iter(self.terms_of(position)).into_iter().chain([ANY]) {
             if self.is_fair {
-                self.leave_line(fair_line(group, term), entry.rank(position), is_served);
+                self.leave_line(fair_line(entry, term), entry.rank(position), is_served);
             } else {
                 self.offers.retract(term, entry.rank(position));
             }
@@ -82,12 +82,14 @@ impl Index {
         }
     }
 
-    /// Undoes [`Index::acquire`]. The caller refreshes the line.
+    /// Undoes [`Index::acquire`].
     pub(super) fn release(&mut self, group: u64) {
         let Some(line) = self.lines.get_mut(&group) else { return };
         line.held -= 1;
-        if line.held == 0
-            && let Some(owner) = line.term.take()
+        if line.held > 0 {
+            return;
+        }
+        if let Some(owner) = line.term.take()
             && !std::mem::take(&mut line.is_draining)
             && let Some(owns) = self.owned.get_mut(&owner)
         {
@@ -96,21 +98,20 @@ impl Index {
                 self.owned.remove(&owner);
             }
         }
+        self.refresh(group, None);
     }
 
     /// Offers the head of a line if that is ready. Creates the line with `term`, or removes it, as needed.
     pub(super) fn refresh(&mut self, id: u64, term: Option<u64>) {
-        let head = self.waiting.with_first(id).next().map(|[_, _, position]| position);
-        let ready =
-            head.filter(|position| !self.absent.contains_key(position)).and_then(|position| self.entry(position));
+        let head = self.waiting.with_first(id).next();
         let line = self.lines.entry(id).or_insert_with(|| {
             self.next_turn += 1;
             Line::new(self.next_turn, term, false)
         });
-        let offer = match ready {
-            Some(entry) if !line.is_draining => {
-                let rank = entry.rank(if self.is_fair { line.turn } else { entry.position });
-                Some(Offer { rank, position: entry.position, term: line.term })
+        let offer = match head {
+            Some([_, _, position, priority]) if !line.is_draining && !self.absent.contains_key(&position) => {
+                let rank = rank(crate::number::narrow(priority), if self.is_fair { line.turn } else { position });
+                Some(Offer { rank, position, term: line.term })
             }
             Some(_) | None => None,
         };
@@ -143,7 +144,8 @@ impl Index {
     }
 }
 
-/// Both are hashes, so the result is as unlikely to collide as they are.
-fn fair_line(group: u64, term: u64) -> u64 {
+/// Groups and terms are hashes, so the result is as unlikely to collide as they are.
+fn fair_line(entry: Entry, term: u64) -> u64 {
+    let group = if entry.is_declined { !entry.position } else { entry.group };
     group ^ term.wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }

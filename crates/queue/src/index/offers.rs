@@ -4,7 +4,7 @@ use std::{cmp::Reverse, collections::BTreeSet};
 
 use types::{ConsumerKey, Timestamp};
 
-use super::{ANY, Index, columns};
+use super::{ANY, Index};
 use crate::{consumers::Consumer, rows::Rows, steps::step};
 
 /// The position of a message, and a consumer that has declined it.
@@ -75,7 +75,7 @@ impl Index {
     /// Adds a consumer, with its column and values if it has a selector.
     pub(crate) fn subscribe(&mut self, consumer: &Consumer, selector: Option<(u8, &[u64])>) {
         let mut terms = match selector {
-            Some((column, values)) => values.iter().map(|value| columns::term(column, *value)).collect(),
+            Some((column, values)) => values.iter().map(|value| self.term(column, *value)).collect(),
             None => vec![ANY],
         };
         terms.sort_unstable();
@@ -140,7 +140,9 @@ impl Index {
             if self.offers.has_any(term)
                 && let Some(mut found) = self.first_taker(term, refusals)
             {
-                while let Some(better) = self.better_taker(found, refusals) {
+                while !self.columns.is_empty()
+                    && let Some(better) = self.better_taker(found, refusals)
+                {
                     found = better;
                 }
                 let (taker, position) = found;

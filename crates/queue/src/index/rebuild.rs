@@ -41,6 +41,16 @@ impl Index {
         self.rebuild(consumers);
     }
 
+    /// Changes the fairness of ordered groups, which keep their owners. Returns the ready messages, to be labelled anew.
+    pub(crate) fn set_fair(&mut self, is_fair: bool, consumers: &Consumers) -> Lanes {
+        self.is_fair = is_fair;
+        // Neither the job in flight nor a returned message may overtake them.
+        self.round.number += 1;
+        self.version += 1;
+        self.forget_ready(consumers);
+        std::mem::take(&mut self.ready)
+    }
+
     pub(crate) fn check(&self, queue: &Queue) -> Result<(), String> {
         self.ready.check()?;
         let present = self.entries.iter().map(|[position, ..]| position).filter(|at| !self.absent.contains_key(at));

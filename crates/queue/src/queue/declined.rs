@@ -21,6 +21,11 @@ pub(crate) struct Declined {
 }
 
 impl Declined {
+    /// Returns whether a consumer has declined the message at a position.
+    pub(super) fn has(&self, position: u64) -> bool {
+        self.refusals.range((position, ConsumerKey::default())..).next().is_some_and(|(first, _)| *first == position)
+    }
+
     /// Returns the first lanes that have messages.
     pub(super) fn first_lanes(&mut self) -> Option<&mut Lanes> {
         self.waiting.values_mut().find(|lanes| lanes.messages() > 0)
@@ -40,7 +45,8 @@ impl Queue {
     /// Makes a returned message ready for the consumers that have not declined it.
     pub(super) fn make_ready(&mut self, message: Taken) {
         if let Some(index) = &mut self.index {
-            if !index.make_ready(message) {
+            let is_declined = self.declined.as_ref().is_some_and(|declined| declined.has(message.position));
+            if !index.make_ready(message, is_declined) {
                 self.lanes.insert(message);
             }
             return;
@@ -61,6 +67,16 @@ impl Queue {
             excluded = self.consumers.iter().filter(|other| other.attached).map(|other| other.key).collect();
         }
         declined.waiting.entry(excluded).or_default().insert(message);
+    }
+
+    /// Takes the declined messages out of the queue's lanes, when its index has ended.
+    pub(super) fn set_declined_apart(&mut self) {
+        let refusals = self.declined.iter().flat_map(|declined| &declined.refusals);
+        for position in Vec::from_iter(refusals.map(|(position, _)| *position)) {
+            if let Some(message) = self.lanes.remove(position) {
+                self.make_ready(message);
+            }
+        }
     }
 
     /// Returns the lanes of the declined messages. Some may be empty.

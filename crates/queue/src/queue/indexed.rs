@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use types::{ConsumerKey, Timestamp};
 
 use super::{Queue, Work};
-use crate::{ConsumerOptions, LabelJob, LabelRound, Labels, Refusal, Selector, index::Index};
+use crate::{ConsumerOptions, Grouping, LabelJob, LabelRound, Labels, Refusal, Selector, index::Index};
 
 impl Queue {
     /// Returns whether the leader has to label messages.
@@ -28,7 +28,8 @@ impl Queue {
         for label in &labels.messages {
             // It may have expired, or have been dropped or fetched, since the job was made.
             if let Some(message) = self.lanes.remove(label.position) {
-                index.add(message, label);
+                let is_declined = self.declined.as_ref().is_some_and(|declined| declined.has(message.position));
+                index.add(message, label, is_declined);
             }
         }
     }
@@ -48,6 +49,18 @@ impl Queue {
             self.index.as_mut().and_then(|index| index.use_column(&selector.column)).ok_or(Refusal::TooManyNames)?;
         self.attach(key, options, Some((column, &selector.values)), work);
         Ok(())
+    }
+
+    /// Adapts the index to a change of the queue's grouping.
+    pub(super) fn regroup(&mut self, before: Option<&Grouping>, now: Timestamp) {
+        if let Some(index) = &mut self.index
+            && let Some(after) = self.config.grouping.as_deref().filter(|after| after.is_ordered)
+            && before.is_some_and(|before| before.is_ordered && before.key == after.key)
+        {
+            return self.lanes.absorb(index.set_fair(after.is_fair, &self.consumers));
+        }
+        self.start_index();
+        self.tidy_index(now);
     }
 
     /// Gives the queue a new index with the selectors of its last one. All messages are labelled anew.
@@ -83,6 +96,7 @@ impl Queue {
             self.lanes.absorb(std::mem::take(&mut index.ready));
             self.consumers.watch_rings(false);
             self.index = None;
+            self.set_declined_apart();
         }
     }
 
@@ -108,8 +122,12 @@ impl Queue {
         for (consumer, has_capacity) in self.consumers.take_ring_changes() {
             index.set_taking(consumer, has_capacity);
         }
-        if self.config.is_paused {
+        let was_held_up = index.is_held_up;
+        index.is_held_up = index.would_overtake(&self.lanes);
+        if self.config.is_paused || index.is_held_up {
             index.set_all_pending(false);
+        } else if was_held_up {
+            index.set_all_pending(true);
         }
         let none = BTreeSet::new();
         let mut served = Vec::new();

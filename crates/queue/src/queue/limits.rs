@@ -6,6 +6,7 @@ use super::{Queue, Work, death::bury};
 use crate::{
     DeadLetterStrategy, DeathReason, Overflow, SlotRange,
     backlog::{Piece, Sizes},
+    consumers::Consumer,
     lanes::{Portion, Side},
     number,
     steps::step,
@@ -24,11 +25,12 @@ impl Queue {
         }
         self.serve(work);
         while self.is_over() {
+            let (length, _) = self.length();
             let Queue { lanes, declined, index, letters, counters, config, .. } = self;
             let labelled = index.as_mut().map(|index| &mut index.ready);
             let lanes = labelled.filter(|labelled| labelled.is_dropped_before(lanes)).unwrap_or(lanes);
             let lanes = declined.as_mut().and_then(|declined| declined.first_lanes()).unwrap_or(lanes);
-            let excess = config.max_length.map_or(0, |max| lanes.messages().saturating_sub(max));
+            let excess = config.max_length.map_or(0, |max| lanes.messages().min(length).saturating_sub(max));
             lanes.take(Side::Lowest, excess.max(1), |portion| {
                 counters.dropped += portion.count();
                 bury(letters, config, &portion, DeathReason::MaxLength, work);
@@ -78,6 +80,12 @@ impl Queue {
             messages += lanes.messages();
             bytes += lanes.bytes();
         }
+        let expected = self.expected_deliveries();
+        if expected > 0 {
+            messages -= expected;
+            bytes -=
+                self.lanes.bytes().div_ceil(self.lanes.messages()).saturating_mul(expected).min(self.lanes.bytes());
+        }
         // Only what can be dropped may make for drops.
         if self.config.overflow == Overflow::DropHead {
             return (messages, bytes);
@@ -92,6 +100,17 @@ impl Queue {
             bytes += letters_bytes;
         }
         (messages, bytes)
+    }
+
+    /// Returns how many of the messages that wait for their labels the consumers could take. They count once they have them.
+    fn expected_deliveries(&self) -> u64 {
+        /// Each message that a full queue takes or drops asks this.
+        const CONSUMERS_MAX: usize = 64;
+        if self.index.is_none() || self.config.is_paused {
+            return 0;
+        }
+        let capacities = self.consumers.ring().take(CONSUMERS_MAX).map(Consumer::capacity);
+        capacities.fold(0, u64::saturating_add).min(self.lanes.messages())
     }
 
     /// Returns whether the messages of prepared transactions fit, without those that consumers could take at once.

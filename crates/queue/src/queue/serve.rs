@@ -81,6 +81,9 @@ impl Queue {
         if self.config.is_paused {
             return Reply::Empty;
         }
+        if self.index.as_ref().is_some_and(|index| index.is_held_up) {
+            return Reply::Unfinished;
+        }
         let message = match self.take_labelled(session) {
             None if self.config.grouping.is_none() => self.take_one(),
             None if self.lanes.messages() > 0 => return Reply::Unfinished,

@@ -53,6 +53,7 @@ impl<const N: usize> Block<N> {
     }
 
     /// The key of a row.
+    #[inline]
     pub(super) fn key(&self, at: usize) -> Key {
         let offset = self.offset(at);
         (self.read(offset, 0), self.read(offset + usize::from(self.widths[0]), 1))
@@ -65,16 +66,29 @@ impl<const N: usize> Block<N> {
 
     /// Where the row with this key is, or else where it belongs.
     pub(super) fn search(&self, key: Key) -> Result<usize, usize> {
-        let (mut low, mut high) = (0, self.len);
-        while low < high {
-            let middle = low.midpoint(high);
-            if self.key(middle) < key {
-                low = middle + 1;
-            } else {
-                high = middle;
-            }
+        let at = self.count_below(key);
+        if at < self.len && self.key(at) == key { Ok(at) } else { Err(at) }
+    }
+
+    /// The number of rows with a lower key.
+    pub(super) fn count_below(&self, (first, second): Key) -> usize {
+        let is_below = |at| {
+            let offset = self.offset(at);
+            let own = self.read(offset, 0);
+            if own == first { self.read(offset + usize::from(self.widths[0]), 1) < second } else { own < first }
+        };
+        // Queues mostly work at their heads.
+        if self.len == 0 || !is_below(0) {
+            return 0;
         }
-        if low < self.len && self.key(low) == key { Ok(low) } else { Err(low) }
+        let mut last_below = 0;
+        let mut left = self.len;
+        while left > 1 {
+            let middle = last_below + left / 2;
+            last_below = std::hint::select_unpredictable(is_below(middle), middle, last_below);
+            left -= left / 2;
+        }
+        last_below + 1
     }
 
     /// The least value of a column that is not zero, with the key of the first row that has it.
@@ -119,7 +133,8 @@ impl<const N: usize> Block<N> {
         at * usize::from(self.stride)
     }
 
-    fn row(&self, at: usize) -> [u64; N] {
+    #[inline]
+    pub(super) fn row(&self, at: usize) -> [u64; N] {
         let mut offset = self.offset(at);
         std::array::from_fn(|column| {
             let value = self.read(offset, column);
@@ -128,6 +143,7 @@ impl<const N: usize> Block<N> {
         })
     }
 
+    #[inline]
     fn read(&self, offset: usize, column: usize) -> u64 {
         let word = self.bytes[offset..].first_chunk().expect("padding follows the last row");
         self.bases[column].wrapping_add(u64::from_le_bytes(*word) & mask(self.widths[column]))

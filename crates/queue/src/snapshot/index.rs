@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     LabelRound, Machine,
-    index::{Absence, Column, Index, Line, Subscriber},
+    index::{Absence, Column, DECLINED, Index, Line, Subscriber},
     queue::Queue,
 };
 
@@ -21,6 +21,7 @@ pub(super) fn write(out: &mut Segments<'_>, queue: &Queue) {
     for (number, column) in &index.columns {
         out.bytes(TAG_COLUMN, &column.definition);
         out.values(&[u64::from(*number), column.scanned_to, column.consumers, column.ends_at.0.wrapping_add(1)]);
+        out.values(&[column.salt]);
     }
     for (order, subscriber) in &index.subscribers {
         out.item(TAG_SELECTOR, &[*order]);
@@ -66,6 +67,7 @@ pub(super) fn read(tag: u8, values: &mut Values<'_>, queue: &mut Queue, machine:
                 scanned_to: values.value()?,
                 consumers: values.counter()?,
                 ends_at: values.expiry()?,
+                salt: values.value()?,
             };
             index.columns.insert(number, column).is_none()
         }
@@ -75,7 +77,8 @@ pub(super) fn read(tag: u8, values: &mut Values<'_>, queue: &mut Queue, machine:
         }
         TAG_LABELS => {
             let position = values.counter()?;
-            let is_new = index.entries.insert([position, values.byte()?.into(), values.value()?]);
+            let priority = Some(values.value()?).filter(|it| *it < 2 * DECLINED).ok_or("a number is too large")?;
+            let is_new = index.entries.insert([position, priority, values.value()?]);
             is_new && values.list(Values::word)?.into_iter().all(|term| index.terms.insert([position, term]))
         }
         TAG_ABSENT => index

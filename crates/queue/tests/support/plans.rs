@@ -153,6 +153,7 @@ fn config() -> impl Strategy<Value = QueueConfig> {
             delivery_limit,
             delayed_retry,
             deduplication: None,
+            ..QueueConfig::default()
         }
     })
 }

@@ -191,6 +191,11 @@ fn release_tests() -> Stage {
     let computing = [
         special_seeds(),
         step("optimised simulation", sim::full).needing(Built::RocksDb),
+        step("queue index at full size", |root| {
+            let mut tests = cargo::for_tests(root, "test")?;
+            shell::run(tests.args(["--lib", "scaling::index"]).env("QUORATE_FULL_SIZES", "1"))
+        })
+        .needing(Built::Tests),
         step("libFuzzer", fuzz::bounded).needing(Built::Tests),
         Step { tests_last_commit: true, ..step("cargo install --git", shipped::check_cargo_install) }
             .needing(Built::RocksDb),

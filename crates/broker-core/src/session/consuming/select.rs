@@ -17,8 +17,6 @@ use crate::{Failure, message::labels};
 
 /// The names of a consumer's JMS selector: our own, that of Qpid, and that of Tanzu RabbitMQ.
 const ARGUMENTS: [&str; 3] = ["x-selector", "x-filter-jms-selector", "x-jms-selector"];
-/// The longest selector that a queue stores as text. Unit: bytes.
-const DEFINITION_BYTES_MAX: usize = 16 * 1024;
 
 /// Reads the selector in a consumer's arguments. Returns it if the queue has to apply it, and else gives it to the consumer.
 pub(super) fn read(
@@ -43,11 +41,6 @@ pub(super) fn read(
         return Ok(None);
     }
     let lookup = Lookup::of(text).map_err(|error| invalid(error.to_string()))?;
-    if lookup.column.len() > DEFINITION_BYTES_MAX {
-        return Err(invalid(format!(
-            "a selector that does not only test for equality must be shorter than {DEFINITION_BYTES_MAX} bytes"
-        )));
-    }
     Ok(Some(Box::new(labels::selector_of(lookup))))
 }
 
