@@ -6,6 +6,8 @@
 #[expect(dead_code, reason = "only single commands are generated here")]
 #[path = "../../metadata/tests/behaviour/generate.rs"]
 mod generate;
+#[path = "golden/index.rs"]
+mod index;
 #[path = "golden/moves.rs"]
 mod moves;
 #[path = "golden/quotas.rs"]
@@ -547,6 +549,9 @@ fn golden_entry(name: &str, written: Chunk) -> Machine {
     parts.extend(machine.snapshot().into_iter().map(|(_, segment)| segment));
     let kept = golden(name, &parts);
     assert_eq!(chunk::decode(kept[0].clone()), Ok(written));
-    assert_eq!(Machine::restore((0..).zip(kept[1..].to_vec())).unwrap().snapshot(), machine.snapshot());
+    assert_eq!(
+        Machine::restore((0..).zip(kept[1..].to_vec())).expect("the snapshot opens").snapshot(),
+        machine.snapshot()
+    );
     machine
 }

@@ -200,6 +200,11 @@ impl Index {
         }
     }
 
+    /// Returns the number of messages that have left `ready` and are yet to be forgotten.
+    pub(crate) fn dead_labels(&self) -> u64 {
+        self.entries.len().saturating_sub(self.ready.messages() + number::count(self.absent.len()))
+    }
+
     /// Returns the terms of a message, without [`ANY`].
     pub(crate) fn terms_of(&self, position: u64) -> impl Iterator<Item = u64> + '_ {
         self.terms.with_first(position).map(|[_, term]| term)

@@ -126,7 +126,7 @@ fn messages() -> Vec<Kind> {
             number: 3,
             queue: 5,
             timeout_ms: 10,
-            is_taken_over: false,
+            ..p::Cancelled::default()
         }),
         Kind::Health(p::Health { clock_ms: 1, failed_groups: vec![1, 7], ..p::Health::default() }),
         Kind::Health(p::Health { clock_ms: 1, may_have_clients: true, ..p::Health::default() }),

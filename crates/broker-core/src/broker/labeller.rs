@@ -1,6 +1,10 @@
 //! Labels the messages of the queues with groups or selectors that this node leads (ADR 0078). Each queue with work has a task.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
 
 use bytes::Bytes;
 use message::{Format, Stored, amqp10::Sections};
@@ -24,6 +28,13 @@ const JOBS_MAX: usize = 4;
 const SLICES_MAX: u32 = 4;
 /// The pause while the broker is not attached, or the group has no majority.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
+/// The most queues whose compiled columns outlive their task. A quiet queue would compile them for each message.
+const KEPT_MAX: usize = 32;
+/// Definitions up to this size in all are cheap to compile again. Unit: bytes.
+const CHEAP_BYTES: usize = 4096;
+
+/// The definition that each column number has had last, compiled.
+type Columns = BTreeMap<u8, (Bytes, Option<HashedColumn>)>;
 
 /// The tasks of a node.
 #[derive(Debug, Default)]
@@ -32,6 +43,8 @@ pub(super) struct Labellers {
     tasks: Mutex<BTreeMap<(GroupId, QueueId), bool>>,
     /// By group, since reads from a group with a slow disk must not hold up the others.
     permits: Mutex<BTreeMap<GroupId, Arc<Semaphore>>>,
+    /// The costly columns of the tasks that ended last.
+    kept: Mutex<VecDeque<(QueueId, Columns)>>,
 }
 
 #[derive(Debug)]
@@ -39,8 +52,7 @@ struct Labeller {
     group: GroupId,
     queue: QueueId,
     permits: Arc<Semaphore>,
-    /// The definition that each column number has had last, compiled.
-    columns: BTreeMap<u8, (Bytes, Option<HashedColumn>)>,
+    columns: Columns,
 }
 
 /// The time that a job has taken.
@@ -57,7 +69,7 @@ impl Labellers {
         }
         let permits =
             Arc::clone(self.permits.lock().entry(group).or_insert_with(|| Arc::new(Semaphore::new(JOBS_MAX))));
-        let mut labeller = Labeller { group, queue, permits, columns: BTreeMap::new() };
+        let mut labeller = Labeller { group, queue, permits, columns: self.take_kept(queue).unwrap_or_default() };
         let all = Arc::clone(self);
         let services = Arc::clone(services);
         telemetry::spawn(TaskKind::Background, "labeller", async move {
@@ -67,7 +79,22 @@ impl Labellers {
             while all.take_report((group, queue)) {
                 while labeller.do_job(services.backend()).await {}
             }
+            all.keep(queue, labeller.columns);
         });
+    }
+
+    fn take_kept(&self, queue: QueueId) -> Option<Columns> {
+        let mut kept = self.kept.lock();
+        let at = kept.iter().position(|(other, _)| *other == queue)?;
+        kept.remove(at).map(|(_, columns)| columns)
+    }
+
+    fn keep(&self, queue: QueueId, columns: Columns) {
+        if columns.values().map(|(definition, _)| definition.len()).sum::<usize>() > CHEAP_BYTES {
+            let mut kept = self.kept.lock();
+            kept.push_front((queue, columns));
+            kept.truncate(KEPT_MAX);
+        }
     }
 
     /// Returns false, and forgets the task, if no work was reported.
@@ -108,6 +135,9 @@ impl Labeller {
 
     async fn evaluate(&mut self, job: LabelJob, records: Vec<Bytes>) -> Labels {
         let mut effort = Effort::default();
+        if job.scan.is_none() {
+            self.columns.retain(|number, _| job.columns.iter().any(|(used, _)| used == number));
+        }
         for (number, definition) in &job.columns {
             if self.columns.get(number).is_none_or(|(known, _)| known != definition) {
                 self.columns.insert(*number, (definition.clone(), HashedColumn::compile(definition)));

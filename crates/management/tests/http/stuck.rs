@@ -56,12 +56,16 @@ impl Site {
     async fn reject_all(&self, queue: &str) {
         let expected =
             self.payloads("dead").await.len() + take(&self.server, queue, 500, "reject_requeue_false").await.len();
+        self.wait_for_dead_letters(expected).await;
+    }
+
+    async fn wait_for_dead_letters(&self, expected: usize) {
         for _ in 0..1000 {
             if self.payloads("dead").await.len() == expected {
                 return;
             }
         }
-        panic!("the dead letters of {queue} have not arrived");
+        panic!("the dead letters have not arrived");
     }
 
     async fn search(&self, queue: &str, selector: &str) -> Vec<Value> {
@@ -185,6 +189,18 @@ async fn a_return_needs_the_right_to_publish_and_is_audited() {
         assert!(entry.contains(expected), "{entry}");
     }
     assert_eq!(ask(&site.server, Some(("u", "pw")), "PUT /api/queues/%2F/dead/pause", "").await.0, 401);
+}
+
+#[tokio::test]
+async fn a_dead_letter_that_is_moved_to_the_start_of_its_way_is_no_cycle() {
+    let site = Site::start().await;
+    site.declare_origin("second", json!({"x-max-length": 0})).await;
+    let arguments = json!({"x-max-length": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "second"});
+    declare(&site.server, "first", arguments).await;
+    site.publish("first", "m", json!({})).await;
+    site.wait_for_dead_letters(1).await;
+    assert_eq!(site.change("move", json!({"to": "first"})).await, 1);
+    site.wait_for_dead_letters(1).await;
 }
 
 #[tokio::test]

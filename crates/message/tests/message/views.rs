@@ -34,6 +34,7 @@ fn asking() -> BasicProperties {
 #[test]
 fn options_and_properties_are_read() {
     let expected = Options {
+        has_group: false,
         ttl_ms: Some(250),
         priority: Some(3),
         delivery_time: Some(Timestamp(7000)),

@@ -89,6 +89,8 @@ fn a_plain_queue_has_no_limits_but_a_quorum_queues_delivery_limit() {
         delivery_limit: None,
         delayed_retry: None,
         deduplication: None,
+        groups: None,
+        drops_qos0_offline: false,
         consumer_timeout_ms: None,
         consumer_disconnected_timeout_ms: None,
         auto_delete: false,

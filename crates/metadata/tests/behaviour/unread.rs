@@ -29,6 +29,8 @@ fn sample(key: &str) -> (FieldValue, &'static [&'static str]) {
         "cache-size" | "cache-ttl" => (FieldValue::I64(16), &["message-deduplication"]),
         "deduplication-key" => (text("message_id"), &["message-deduplication"]),
         "deduplication-header" | "deduplication-scope" => (text("queue"), &["message-deduplication"]),
+        "message-groups" => (text("ordered"), &[]),
+        "group-key" => (text("routing-key"), &["message-groups"]),
         "queue-leader-locator" => (text("balanced"), &[]),
         "max-age" => (text("1h"), &[]),
         "delayed-retry-type" => (text("all"), &["delayed-retry-min"]),

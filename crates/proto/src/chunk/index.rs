@@ -38,6 +38,7 @@ pub(super) fn labels_to_wire(queue: QueueId, Labels { round, scan, messages }: &
         queue: queue.0,
         epoch: round.epoch,
         round: round.number,
+        scan_turn: scan.as_ref().map_or(0, |scan| scan.turn),
         scan_end: scan.as_ref().map(|scan| scan.end),
         scan_columns: scan.iter().flat_map(|scan| &scan.columns).copied().collect(),
         position_steps: messages
@@ -62,6 +63,6 @@ pub(super) fn labels_from_wire(labels: wire::Labels) -> Option<Command> {
         messages.push(Label { position, group: *labels.groups.get(at)?, values });
     }
     let round = LabelRound { epoch: labels.epoch, number: labels.round };
-    let scan = labels.scan_end.map(|end| Scan { columns: labels.scan_columns.to_vec(), end });
+    let scan = labels.scan_end.map(|end| Scan { columns: labels.scan_columns.to_vec(), end, turn: labels.scan_turn });
     Some(Command::Label { queue: QueueId(labels.queue), labels: Box::new(Labels { round, scan, messages }) })
 }

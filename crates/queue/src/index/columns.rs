@@ -69,10 +69,7 @@ impl Index {
 
     /// Drops the idle columns that end by then. Their terms stay with their messages, and match no other column's.
     pub(crate) fn drop_columns(&mut self, time: Timestamp) {
-        let before = self.columns.len();
         self.columns.retain(|_, column| column.ends_at > time || column.ends_at == NEVER);
-        // The job in flight may name a number that is given out again.
-        self.round.number += u64::from(self.columns.len() < before);
     }
 
     pub(crate) fn is_scanning(&self) -> bool {
@@ -89,13 +86,17 @@ impl Index {
         match cursor {
             Some(from) if unlabelled.messages() == 0 || self.round.number % 3 < 2 => {
                 job.columns = self.columns.iter().filter(|(_, column)| column.scanned_to == from).map(define).collect();
-                let end = job.fill(Lanes::in_order([&self.ready], from));
-                job.scan = Some(Scan { columns: job.columns.iter().map(|(number, _)| *number).collect(), end });
+                let end = job.fill(Lanes::in_order([&self.ready], from), |position| self.terms_of(position).count());
+                job.scan = Some(Scan {
+                    columns: job.columns.iter().map(|(number, _)| *number).collect(),
+                    end,
+                    turn: self.next_turn,
+                });
             }
             Some(_) | None => {
                 job.group_key = grouping.map(|grouping| grouping.key.clone());
                 job.columns = self.columns.iter().map(define).collect();
-                job.fill(Lanes::in_order([unlabelled], 0));
+                job.fill(Lanes::in_order([unlabelled], 0), |_| 0);
             }
         }
         job
@@ -105,7 +106,7 @@ impl Index {
     pub(crate) fn scanned(&mut self, scan: &Scan, labels: &[Label]) {
         self.version += 1;
         for number in &scan.columns {
-            if let Some(column) = self.columns.get_mut(number) {
+            if let Some(column) = self.columns.get_mut(number).filter(|column| column.salt <= scan.turn) {
                 column.scanned_to = scan.end;
             }
         }
@@ -116,6 +117,9 @@ impl Index {
             }
             self.unlink(entry, false);
             for &(column, value) in values {
+                if self.columns.get(&column).is_none_or(|column| column.salt > scan.turn) {
+                    continue;
+                }
                 let new = self.term(column, value);
                 let of_dropped_column = self.terms_of(position).find(|old| old >> LOW_BITS == new >> LOW_BITS);
                 if let Some(old) = of_dropped_column {
@@ -130,15 +134,17 @@ impl Index {
 
 impl LabelJob {
     /// Takes as many messages as a job may have. Returns the position of the next; `u64::MAX` if there is none.
-    fn fill(&mut self, messages: impl Iterator<Item = Taken>) -> u64 {
-        let most = JOB_LABELS_MAX / self.columns.len().max(1);
+    fn fill(&mut self, messages: impl Iterator<Item = Taken>, terms_of: impl Fn(u64) -> usize) -> u64 {
+        let mut labels = 0;
         let mut entries = 0;
         let mut bytes = 0;
         for message in messages {
             entries += usize::from(self.messages.last().is_none_or(|(_, last)| last.index != message.index));
-            if self.messages.len() == most || entries > JOB_ENTRIES_MAX || bytes >= JOB_BYTES {
+            if labels >= JOB_LABELS_MAX || entries > JOB_ENTRIES_MAX || bytes >= JOB_BYTES {
                 return message.position;
             }
+            // A message that gets a new term is offered anew under all that it has.
+            labels += self.columns.len().max(1) + terms_of(message.position);
             bytes += u64::from(message.size);
             self.messages.push((message.position, message.message()));
         }

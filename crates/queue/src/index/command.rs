@@ -43,6 +43,8 @@ pub struct Scan {
     pub columns: Vec<u8>,
     /// The position at which the next step begins; `u64::MAX` after the last.
     pub end: u64,
+    /// The index's turn when the job was made. A column that has got one of these numbers since is not meant.
+    pub turn: u64,
 }
 
 /// The result of a [`LabelJob`].

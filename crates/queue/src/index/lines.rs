@@ -3,7 +3,11 @@
 //! An ordered group is one line, by position. In a fair queue any other group has a line for each term, by priority and position,
 //! so that a message that no consumer wants holds up no other.
 
-use super::{ANY, Entry, Index, offers::owner_term, rank};
+use super::{
+    ANY, Entry, Index,
+    offers::{owner_of, owner_term},
+    rank,
+};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Line {
@@ -108,8 +112,13 @@ impl Index {
             self.next_turn += 1;
             Line::new(self.next_turn, term, false)
         });
+        // Otherwise each delivery to an owner would pass over all that its selector does not match.
+        let owner = line.term.and_then(|term| self.subscribers.get(&owner_of(term)));
+        let is_wanted = |position| owner.is_none_or(|owner| owner.wants(&self.terms, position));
         let offer = match head {
-            Some([_, _, position, priority]) if !line.is_draining && !self.absent.contains_key(&position) => {
+            Some([_, _, position, priority])
+                if !line.is_draining && !self.absent.contains_key(&position) && is_wanted(position) =>
+            {
                 let rank = rank(crate::number::narrow(priority), if self.is_fair { line.turn } else { position });
                 Some(Offer { rank, position, term: line.term })
             }

@@ -7,6 +7,9 @@ use types::{ConsumerKey, Timestamp};
 use super::{ANY, Index};
 use crate::{consumers::Consumer, rows::Rows, steps::step};
 
+/// A consumer gets nothing that lies behind this many messages which it has declined, since each delivery passes over them.
+const DECLINED_MAX: usize = 1024;
+
 /// The position of a message, and a consumer that has declined it.
 type Refusals = BTreeSet<(u64, ConsumerKey)>;
 
@@ -43,6 +46,17 @@ pub(crate) struct Subscriber {
 /// Returns the term under which the ordered groups of a consumer are offered.
 pub(super) fn owner_term(consumer: u64) -> u64 {
     ANY + 1 + consumer
+}
+
+/// Undoes [`owner_term`].
+pub(super) fn owner_of(term: u64) -> u64 {
+    term.wrapping_sub(ANY + 1)
+}
+
+impl Subscriber {
+    pub(super) fn wants(&self, terms: &Rows<2>, position: u64) -> bool {
+        self.column.is_none() || terms.with_first(position).any(|[_, term]| self.terms.binary_search(&term).is_ok())
+    }
 }
 
 impl Offers {
@@ -95,6 +109,16 @@ impl Index {
         self.set_taking(consumer, false);
         if let Some(column) = self.subscribers.remove(&consumer).and_then(|subscriber| subscriber.column) {
             self.leave_column(column, now);
+            if self.owned.contains_key(&owner_term(consumer)) {
+                // Its selector no longer restricts the offers of its groups, as it would not in a restored index.
+                let held: BTreeSet<u64> = self
+                    .absent
+                    .iter()
+                    .filter(|(_, absence)| absence.is_owned)
+                    .filter_map(|(position, _)| Some(self.entry(*position)?.group))
+                    .collect();
+                held.into_iter().for_each(|group| self.refresh(group, None));
+            }
         }
     }
 
@@ -183,11 +207,9 @@ impl Index {
     }
 
     fn first_offer(&self, consumer: u64, wanted: &[u64], accepts: impl Fn(u64) -> bool) -> Option<u64> {
-        let offered = |term| self.offers.rows.with_first(term).filter(|[_, _, position]| accepts(*position));
-        let is_wanted =
-            |position| wanted == [ANY] || self.terms_of(position).any(|term| wanted.binary_search(&term).is_ok());
-        let of_own_group = offered(owner_term(consumer)).find(|[_, _, position]| is_wanted(*position));
-        let firsts = wanted.iter().filter_map(|term| offered(*term).next()).chain(of_own_group);
+        let first =
+            |term| self.offers.rows.with_first(term).take(DECLINED_MAX).find(|[_, _, position]| accepts(*position));
+        let firsts = wanted.iter().copied().chain([owner_term(consumer)]).filter_map(first);
         firsts.min_by_key(|[_, rank, _]| *rank).map(|[_, _, position]| position)
     }
 }

@@ -44,6 +44,11 @@ impl Index {
     /// Changes the fairness of ordered groups, which keep their owners. Returns the ready messages, to be labelled anew.
     pub(crate) fn set_fair(&mut self, is_fair: bool, consumers: &Consumers) -> Lanes {
         self.is_fair = is_fair;
+        self.unlabel_ready(consumers)
+    }
+
+    /// Returns the ready messages, to be labelled anew.
+    pub(crate) fn unlabel_ready(&mut self, consumers: &Consumers) -> Lanes {
         // Neither the job in flight nor a returned message may overtake them.
         self.round.number += 1;
         self.version += 1;

@@ -7,6 +7,9 @@ use types::{ConsumerKey, Timestamp};
 use super::{Queue, Work};
 use crate::{ConsumerOptions, Grouping, LabelJob, LabelRound, Labels, Refusal, Selector, index::Index};
 
+/// The most labels that are dropped one by one. If more messages die at once, the others are labelled anew, which goes in steps.
+const FORGOTTEN_MAX: u64 = 16_384;
+
 impl Queue {
     /// Returns whether the leader has to label messages.
     #[inline]
@@ -106,6 +109,9 @@ impl Queue {
         if let Some(index) = &mut self.index
             && let Some(buried) = &mut work.buried
         {
+            if !buried.is_empty() && index.dead_labels() > FORGOTTEN_MAX {
+                self.lanes.absorb(index.unlabel_ready(&self.consumers));
+            }
             buried.drain(..).for_each(|position| index.forget(position));
         }
     }

@@ -6,7 +6,6 @@ use super::{Queue, Work, death::bury};
 use crate::{
     DeadLetterStrategy, DeathReason, Overflow, SlotRange,
     backlog::{Piece, Sizes},
-    consumers::Consumer,
     lanes::{Portion, Side},
     number,
     steps::step,
@@ -44,7 +43,11 @@ impl Queue {
         let mut from = 0;
         while from < piece.count {
             let left = piece.count - from;
-            let taken_at_once = self.next_capacity().min(u64::from(left));
+            let taken_at_once = if self.delivers_after_labels() && !self.is_over() {
+                self.spare_capacity(left.into())
+            } else {
+                self.next_capacity().min(left.into())
+            };
             let count = match self.room_for(&piece.part(from, left)) {
                 0 => u32::try_from(taken_at_once).expect("no more than are left"),
                 room => room,
@@ -80,7 +83,7 @@ impl Queue {
             messages += lanes.messages();
             bytes += lanes.bytes();
         }
-        let expected = self.expected_deliveries();
+        let expected = if self.delivers_after_labels() { self.capacity_up_to(self.lanes.messages()) } else { 0 };
         if expected > 0 {
             messages -= expected;
             bytes -=
@@ -102,29 +105,42 @@ impl Queue {
         (messages, bytes)
     }
 
-    /// Returns how many of the messages that wait for their labels the consumers could take. They count once they have them.
-    fn expected_deliveries(&self) -> u64 {
-        /// Each message that a full queue takes or drops asks this.
-        const CONSUMERS_MAX: usize = 64;
-        if self.index.is_none() || self.config.is_paused {
-            return 0;
+    /// Returns how many of `wanted` messages the consumers could take. It looks at no more consumers than that.
+    fn capacity_up_to(&self, wanted: u64) -> u64 {
+        let mut left = wanted;
+        let mut consumers = self.consumers.ring();
+        while left > 0
+            && let Some(consumer) = consumers.next()
+        {
+            left = left.saturating_sub(consumer.capacity());
         }
-        let capacities = self.consumers.ring().take(CONSUMERS_MAX).map(Consumer::capacity);
-        capacities.fold(0, u64::saturating_add).min(self.lanes.messages())
+        wanted - left
+    }
+
+    /// Returns whether new messages wait for their labels. Until then, those for which consumers have capacity do not count.
+    fn delivers_after_labels(&self) -> bool {
+        self.index.is_some() && !self.config.is_paused
+    }
+
+    /// Returns how many of `wanted` messages the consumers could take after the unlabelled ones.
+    fn spare_capacity(&self, wanted: u64) -> u64 {
+        let ahead = self.lanes.messages();
+        self.capacity_up_to(ahead + wanted).saturating_sub(ahead)
     }
 
     /// Returns whether the messages of prepared transactions fit, without those that consumers could take at once.
     pub(super) fn has_room_for_reserved(&self) -> bool {
         let Some(prepared) = self.prepared.as_ref().filter(|_| self.is_over()) else { return true };
-        if !self.delivers_at_once() {
+        let taken = if self.delivers_at_once() {
+            self.capacity_up_to(prepared.reserved_messages)
+        } else if self.delivers_after_labels() {
+            self.spare_capacity(prepared.reserved_messages)
+        } else {
             return false;
-        }
-        let mut taken = 0_u64;
-        for consumer in self.consumers.ring() {
-            taken = taken.saturating_add(consumer.capacity());
-            if taken >= prepared.reserved_messages {
-                return true;
-            }
+        };
+        // With an index the consumers may want none of them, so a queue that is too long already takes no more.
+        if taken == prepared.reserved_messages && self.index.is_none() {
+            return true;
         }
         let taken_bytes = prepared.reserved_bytes / prepared.reserved_messages.max(1) * taken;
         let (length, bytes) = self.length();

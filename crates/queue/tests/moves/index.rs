@@ -173,3 +173,66 @@ fn a_message_deep_in_a_run_is_taken_in_steps() {
     assert!(matches!(group.run(take), Reply::Got(got) if got.message == MessageRef { index, slot: 8500 }));
     assert_eq!(group.act(attach(1, prefetch(1))).1.deliveries[0].messages, [fresh(index, 0)]);
 }
+
+fn submit_labels(group: &mut Group, job: queue::LabelJob) {
+    let messages = job.messages.iter().map(|&(position, _)| queue::Label { position, ..Default::default() }).collect();
+    let labels = Box::new(queue::Labels { round: job.round, scan: job.scan, messages });
+    group.run(Command::Label { queue: QUEUE, labels });
+}
+
+#[test]
+fn a_length_limit_spares_the_messages_that_a_consumer_is_about_to_get() {
+    for overflow in [queue::Overflow::DropHead, queue::Overflow::RejectPublish] {
+        for limit in [0, 2] {
+            let mut group = Group::with(QueueConfig { max_length: Some(limit), overflow, ..grouped(true, false) });
+            group.run(attach(1, prefetch(10)));
+            group.publish(20);
+            let job = group.machine.label_job(QUEUE).unwrap();
+            submit_labels(&mut group, job);
+            let stats = group.machine.stats(QUEUE).unwrap();
+            assert_eq!((stats.unacked, stats.ready), (10, limit));
+        }
+    }
+}
+
+#[test]
+fn a_selector_that_comes_and_goes_voids_no_labels() {
+    let mut group = Group::with(grouped(true, false));
+    group.run(attach(1, prefetch(1)));
+    group.publish(1);
+    let job = group.machine.label_job(QUEUE).unwrap();
+    let selector = Box::new(Selector { column: vec![0; 2000].into(), values: vec![1] });
+    group.run(Command::AttachSelective { queue: QUEUE, number: 2, options: prefetch(1), selector });
+    group.run(Command::Detach { queue: QUEUE, number: 2 });
+    submit_labels(&mut group, job);
+    assert_eq!(group.ready(QUEUE), 0);
+}
+
+fn label_all(group: &mut Group) {
+    while let Some(job) = group.machine.label_job(QUEUE) {
+        submit_labels(group, job);
+    }
+}
+
+#[test]
+fn a_length_limit_counts_the_capacity_of_every_consumer() {
+    let mut group = Group::with(QueueConfig { max_length: Some(10), ..grouped(false, true) });
+    for number in 1..=200 {
+        group.run(attach(number, prefetch(1)));
+    }
+    group.publish(200);
+    label_all(&mut group);
+    assert_eq!(group.machine.stats(QUEUE).unwrap().unacked, 200);
+}
+
+#[test]
+fn after_many_deaths_at_once_the_other_messages_are_labelled_anew() {
+    let mut group = Group::with(QueueConfig { max_length: Some(17_000), ..grouped(true, false) });
+    let index = group.publish(17_000);
+    label_all(&mut group);
+    group.publish(16_999);
+    let survivor = MessageRef { index, slot: 16_999 };
+    assert_eq!(group.machine.label_job(QUEUE).unwrap().messages[0].1, survivor);
+    label_all(&mut group);
+    assert_eq!(group.act(attach(1, prefetch(1))).1.deliveries[0].messages, [fresh(index, 16_999)]);
+}

@@ -21,8 +21,8 @@ pub struct FoundMessage {
 }
 
 /// The queue in which a message died last, and its way there.
-struct Origin {
-    queue: ShortStr,
+pub(super) struct Origin {
+    pub(super) queue: ShortStr,
     exchange: ShortStr,
     routing_key: ShortStr,
 }
@@ -48,7 +48,7 @@ impl FoundMessage {
 
 impl Origin {
     /// A history that a publisher has written does not count: it could send the message into any queue of the operator.
-    fn of(stored: &Stored) -> Option<Self> {
+    pub(super) fn of(stored: &Stored) -> Option<Self> {
         if !stored.is_dead_letter {
             return None;
         }

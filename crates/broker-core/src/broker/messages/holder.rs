@@ -85,10 +85,16 @@ impl Holder {
         let queue = self.queue;
         let is_open = |answer: &Answer| matches!(answer, Answer::Reply(Reply::Unfinished));
         let mut answers: Vec<Answer> = places.iter().map(|_| Answer::Reply(Reply::Unfinished)).collect();
+        // Each unfinished command does a full step of work, so one goes ahead until it has reached its message.
+        let mut size = 1;
         while answers.iter().any(is_open) {
-            let open: Vec<usize> = (0..places.len()).filter(|at| is_open(&answers[*at])).collect();
+            let open: Vec<usize> = (0..places.len()).filter(|at| is_open(&answers[*at])).take(size).collect();
+            size = places.len();
             let takes = open.iter().map(|at| Command::Take { queue, place: places[*at] }).collect();
             for (at, answer) in open.into_iter().zip(self.fetch(takes).await?) {
+                if is_open(&answer) {
+                    size = 1;
+                }
                 answers[at] = answer;
             }
         }

@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use queue::{Command, Enqueue, Reply, RollbackCause, SettlementKind};
 use replication::Answer;
 use routing::QueueRef;
-use types::{Blob, ConsumerKey, GroupId, QueueId};
+use types::{Blob, ConsumerKey, GroupId, QueueId, ShortStr};
 
 use super::{
+    found::Origin,
     gone,
     holder::{Held, Holder},
 };
@@ -114,13 +115,27 @@ impl Holder {
     fn batch(&self, held: &[Held], target: QueueRef) -> (Enqueue, Blob) {
         let part = RoutePart { group: target.group, queues: vec![target.queue], special: Vec::new() };
         let mut batch = Batch::new(target.group);
+        let dies_in = self.name_if_dead_lettering(target.queue);
         for Held { stored, .. } in held {
             let stamp = self.services.senders().passed_on(&stored.stamp, "moved", self.name.as_bytes());
             // Invalid options were refused when the message was published.
             let options = options::for_queues(&stored.view().options().unwrap_or_default());
-            batch.push(&part, &stored.parts(), &stored.meta(&stamp), Asks { options, ..Asks::default() });
+            let mut meta = stored.meta(&stamp);
+            // With its old history, a message that takes the same way again would be dropped as a dead-letter cycle.
+            if let Some(name) = &dies_in
+                && Origin::of(stored).is_some_and(|origin| origin.queue != *name)
+            {
+                meta.is_dead_letter = false;
+            }
+            batch.push(&part, &stored.parts(), &meta, Asks { options, ..Asks::default() });
         }
         batch.finish()
+    }
+
+    fn name_if_dead_lettering(&self, queue: QueueId) -> Option<ShortStr> {
+        let machine = self.services.metadata().read();
+        let queue = machine.queue_by_id(queue)?;
+        machine.effective_queue(queue).dead_letter_exchange.map(|_| queue.name.clone())
     }
 }
 

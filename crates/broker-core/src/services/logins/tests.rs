@@ -21,7 +21,9 @@ fn asker() -> (Asker, oneshot::Receiver<Verdict>) {
 
 /// Begins a login whose client does not wait, and returns the verdict if it is immediate.
 pub(super) fn at_once(logins: &Logins, attempt: &Attempt, now: Instant) -> Option<Verdict> {
-    match logins.begin(attempt, asker().0, now) {
+    let (gone, heard) = asker();
+    drop(heard);
+    match logins.begin(attempt, gone, now) {
         Begun::Decided(verdict) => return Some(verdict),
         Begun::Alone(who) => assert_eq!(logins.find_out(who, attempt, now), Cost::Nothing),
         Begun::Joined | Begun::Limited(..) => {}
