@@ -208,10 +208,18 @@ impl Rig {
             delivered.push(sent.message);
         }
         let stored = Vec::from_iter(self.group.machine.messages_of(QUEUE));
+        let before_drops = has_dropped.then(|| self.model.clone());
         if has_dropped {
             self.drop_overflow(&stored, &delivered);
         }
+        let serve_before_drops = |count: usize| {
+            let (early, late) = out.deliveries.split_at(count);
+            let mut model = interleave(before_drops.as_ref()?, early).ok()?;
+            model.messages.retain(|record, _| self.model.messages.contains_key(record));
+            interleave(&model, late).ok()
+        };
         self.model = interleave(&self.model, &out.deliveries)
+            .or_else(|broken| (1..=out.deliveries.len()).find_map(serve_before_drops).ok_or(broken))
             .unwrap_or_else(|broken| panic!("{broken}: {:?} in {:?}", out.deliveries, self.model));
         self.model.is_labelled = !has_job;
         let model = &self.model;
