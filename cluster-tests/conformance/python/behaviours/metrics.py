@@ -7,7 +7,7 @@ import urllib.parse
 from .support import *
 
 REFERENCE = pathlib.Path(__file__).parents[4] / "docs/reference/metrics.md"
-# Not there without a backup, TLS, a panic, a login back end, a limit, or a consumer of a stream.
+# Not there without a backup, TLS, a panic, a login back end, a limit, a consumer of a stream, or an MQTT client.
 SELDOM = {
     "quorate_backup_last_timestamp_seconds",
     "quorate_certificate_expires_timestamp_seconds",
@@ -16,6 +16,11 @@ SELDOM = {
     "quorate_limit_usage",
     "quorate_limit_value",
     "quorate_stream_consumer_offset_lag",
+    "quorate_mqtt_connected_sessions",
+    "quorate_mqtt_offline_sessions",
+    "quorate_mqtt_subscriptions",
+    "quorate_mqtt_retained_messages",
+    "quorate_mqtt_retained_bytes",
 }
 PANELS = pathlib.Path(__file__).parent.parent / "dashboards.txt"
 SAMPLE = re.compile(r'([a-zA-Z_:][\w:]*)(?:\{((?:\w+="(?:[^"\\\n]|\\[\\"n])*",?)*)\})? (\S+)')
