@@ -98,7 +98,7 @@ impl MqttConnection {
         arguments
     }
 
-    /// Returns the call by which an earlier connection of this client id keeps a shared queue no longer.
+    /// Returns the call that releases the hold of an earlier connection of this client id on a shared queue.
     pub(crate) fn revoke_lease(&self, queue: ShortStr) -> Call {
         state(StateCall::RevokeLease { queue, holder: self.session.publisher })
     }

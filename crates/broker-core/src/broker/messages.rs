@@ -57,7 +57,7 @@ struct Page {
     next: Option<u64>,
 }
 
-/// What became of an order to move or delete messages.
+/// The result of a request to move or delete messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Moved {
     /// The number of messages that are known to have left their queue.

@@ -110,7 +110,7 @@ impl Index {
         if let Some(column) = self.subscribers.remove(&consumer).and_then(|subscriber| subscriber.column) {
             self.leave_column(column, now);
             if self.owned.contains_key(&owner_term(consumer)) {
-                // Its selector no longer restricts the offers of its groups, as it would not in a restored index.
+                // A restored index has no selector for it, so its groups are offered anew without one.
                 let held: BTreeSet<u64> = self
                     .absent
                     .iter()
