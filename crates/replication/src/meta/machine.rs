@@ -3,7 +3,14 @@
 //! Every node applies the whole metadata log. A proposal names the node that made it, and that node finds the answer
 //! when it applies the entry itself. So only the command travels.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use parking_lot::{Mutex, RwLock};
@@ -42,6 +49,8 @@ pub(crate) struct MetaState {
     pending: Mutex<Pending>,
     members: Arc<Members>,
     changes: Changes,
+    /// Mirrors the machine, for those who cannot lock it.
+    pub has_format_4: Arc<AtomicBool>,
     spread: Arc<Spread>,
 }
 
@@ -74,12 +83,17 @@ impl MetaState {
             pending: Mutex::default(),
             members,
             changes: Changes::default(),
+            has_format_4: Arc::default(),
             spread: Arc::default(),
         }
     }
 
     pub(crate) fn read(&self) -> parking_lot::RwLockReadGuard<'_, metadata::Machine> {
         self.machine.read()
+    }
+
+    fn mirror_format(&self) {
+        self.has_format_4.store(self.read().has_format_4(), Ordering::Release);
     }
 
     /// Queues whose settings have changed.
@@ -238,6 +252,7 @@ impl MetaMachine {
             return;
         }
         let (reply, events) = self.state.machine.write().apply(&command, now);
+        self.state.mirror_format();
         // Observers hear of a change before the answer is given: who is answered sees it.
         if !events.is_empty() {
             self.state.observer.changed(&self.state.machine.read(), &events);
@@ -302,6 +317,7 @@ impl Machine for MetaMachine {
         let proposals = segments.iter().position(|(key, _)| *key == PROPOSALS_KEY).map(|at| segments.remove(at).1);
         self.proposals = proposals.map(Proposals::decode).transpose()?.unwrap_or_default();
         *self.state.machine.write() = proto::metadata::decode_snapshot(segments)?;
+        self.state.mirror_format();
         let machine = self.state.machine.read();
         self.state.members.update(&machine);
         self.state.observer.replaced(&machine);

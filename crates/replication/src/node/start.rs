@@ -397,7 +397,8 @@ impl Inner {
             Arc::clone(&deadlines),
             Arc::clone(&context.store),
             Arc::clone(&cache),
-        );
+        )
+        .following_format(Arc::clone(&self.meta.has_format_4));
         let blobs = Arc::clone(machine.body_store());
         let effects = self.effects(id, Arc::clone(&queue), blobs, Arc::clone(&cache));
         let kind = || TaskKind::Critical(context.shutdown.clone());

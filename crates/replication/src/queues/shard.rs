@@ -1,7 +1,10 @@
 //! The machine of a shard group: a queue machine, together with the code that passes on its outcomes while this node
 //! leads.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::AtomicBool},
+};
 
 use bytes::Bytes;
 use queue::{At, Chunk, Command, Mark, Move, Outcome, StreamFacts, StreamQuestion, StreamStart};
@@ -15,6 +18,7 @@ use crate::{
     machine::{Encoded, EntryAt, Frozen, Machine, Urgency},
     metrics,
     queues::{
+        chores::system_chunk,
         deadlines::{self, Deadlines},
         disconnected::Disconnected,
         effects::{Effect, EffectQueue, MESSAGE_OVERHEAD, PART_BYTES, PendingJob},
@@ -52,6 +56,7 @@ pub(crate) struct ShardMachine {
     /// The number of messages in the entries since the last sample.
     messages: u64,
     urgency: Urgency,
+    cluster_has_format_4: Arc<AtomicBool>,
 }
 
 /// A leader's answer about a stream.
@@ -93,7 +98,14 @@ impl ShardMachine {
             disconnected: Disconnected::default(),
             replies: ReplyCache::default(),
             timeouts: TimeoutCache::default(),
+            cluster_has_format_4: Arc::default(),
         }
+    }
+
+    /// Has the group adopt data format 4 ahead of any command that this node proposes after the flag has been set.
+    /// The supervisor comes too late for a new group, whose first commands or queues already rely on the format.
+    pub(crate) fn following_format(self, cluster_has_format_4: Arc<AtomicBool>) -> Self {
+        ShardMachine { cluster_has_format_4, ..self }
     }
 
     /// Returns a channel that closes when a stream may have grown; `None` when it has or had a message at that place.
@@ -292,6 +304,10 @@ impl Machine for ShardMachine {
             metrics::leadership();
         }
         self.batcher.lead(term, self.queues.time());
+        if !self.queues.has_format_4() {
+            let adopt = system_chunk(vec![Command::AdoptFormat4]);
+            self.batcher.set_preamble(Arc::clone(&self.cluster_has_format_4), adopt);
+        }
         // The last leader may not have told of its last commits.
         self.urgency.raise_to(self.queues.next_index());
         let mut outcome = Outcome::default();
@@ -401,6 +417,26 @@ mod tests {
     use storage::sim::{SimStore, SyncMode};
 
     use super::*;
+
+    #[test]
+    fn a_group_adopts_format_4_ahead_of_the_first_command_after_the_switch() {
+        let store = Arc::new(SimStore::new(SyncMode::Immediate));
+        let switched = Arc::new(AtomicBool::new(false));
+        let mut shard =
+            ShardMachine::new(GroupId(1), Arc::default(), Arc::default(), Arc::default(), store, Arc::default())
+                .following_format(Arc::clone(&switched));
+        shard.lead(1);
+        let next_entry = || -> Vec<Command> {
+            shard.batcher.push(system_chunk(vec![Command::Tick]));
+            let (_, chunks) = decode(&shard.batcher.next(|| Timestamp(0)).unwrap()).unwrap();
+            shard.batcher.applied();
+            chunks.into_iter().flat_map(|chunk| chunk.commands).collect()
+        };
+        assert_eq!(next_entry(), [Command::Tick]);
+        switched.store(true, std::sync::atomic::Ordering::Release);
+        assert_eq!(next_entry(), [Command::AdoptFormat4, Command::Tick]);
+        assert_eq!(next_entry(), [Command::Tick]);
+    }
 
     #[test]
     fn acks_do_not_wait_in_a_queue_with_ready_messages_or_past_a_deadline() {

@@ -8,6 +8,7 @@
 mod ack_timer;
 mod deferral;
 mod pause;
+mod preamble;
 
 use std::{collections::VecDeque, sync::atomic::AtomicUsize};
 
@@ -21,6 +22,7 @@ pub(crate) use self::pause::Pause;
 use self::{
     ack_timer::{AckTimer, Check},
     deferral::Deferral,
+    preamble::Preamble,
 };
 use crate::{
     raft::{entry_cache::CACHE_BYTES_MAX, group_time::GroupTime},
@@ -87,6 +89,7 @@ struct State {
     ack_timer: AckTimer,
     /// The number of chunks that are still proposed during a pause, because they were deferred when it began.
     before_pause: usize,
+    preamble: Option<Preamble>,
 }
 
 impl Submission {
@@ -208,6 +211,9 @@ impl Batcher {
         state.queued_bytes -= bytes;
         state.before_pause = state.before_pause.saturating_sub(chunks.len());
         state.in_flight.push_back(bytes);
+        if let Some(preamble) = state.take_due_preamble() {
+            chunks.insert(0, preamble);
+        }
         drop(state);
         Some(assemble(&chunks, self.time(clock())))
     }
