@@ -338,10 +338,11 @@ fn end(stage: &mut Stage) -> Result<u64> {
     stage.load.stop_publishing();
     // A queue that is empty before has not been drained: consumers would end before the last message is there.
     let all_published = stage.wait(PUBLISHED_TIME_MAX, |stage| stage.load.is_all_published());
+    // Also after a failure: without a drain, every message that still waits would count as lost.
+    let drained = drain(stage).context("the queues are not drained, so I1 also counts messages that wait");
+    stage.findings.extend(drained?);
     flowing?;
     ensure!(all_published, "publishers do not end");
-    let drained = drain(stage)?;
-    stage.findings.extend(drained);
     let level = level(stage)?;
     stage.findings.extend(level);
     stage.findings.extend(false_damage(&stage.world));

@@ -240,14 +240,8 @@ impl Shared {
         goes_on: &dyn Fn() -> bool,
         work: impl AsyncFn(Workload<'_>, &mut Client<Socket>) -> Result<(), Error>,
     ) -> Result<()> {
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
-            let done = self.connect(node, u64::MAX, goes_on, &work);
-            if done.is_ok() || Instant::now() > deadline {
-                return done.with_context(|| format!("a stream client of node{node} does not finish"));
-            }
-            thread::sleep(PAUSE);
-        }
+        until_done(|| self.connect(node, u64::MAX, goes_on, &work))
+            .with_context(|| format!("a stream client of node{node} does not finish"))
     }
 
     /// Does the work on one connection of the stream protocol.
@@ -277,6 +271,18 @@ fn named_publisher(node: usize) -> String {
 
 fn stream_reader(node: usize) -> String {
     format!("stream reader {node}")
+}
+
+/// Repeats an attempt until it succeeds, or returns its error after [`TIMEOUT`].
+fn until_done<T>(attempt: impl Fn() -> Result<T>) -> Result<T> {
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        let done = attempt();
+        if done.is_ok() || Instant::now() > deadline {
+            return done;
+        }
+        thread::sleep(PAUSE);
+    }
 }
 
 fn amqp_reader(node: usize) -> String {

@@ -7,7 +7,7 @@ use anyhow::{Result, bail, ensure};
 use test_streams::Oracle;
 use types::FieldValue;
 
-use super::{PAUSE, STREAM, Shared, Signed, TIMEOUT};
+use super::{PAUSE, STREAM, Shared, Signed, TIMEOUT, until_done};
 use crate::amqp::{Client, Incoming, table};
 
 /// Declares the stream, and returns the number of its messages.
@@ -65,7 +65,8 @@ pub(super) fn audit(shared: &Shared) -> Result<()> {
     for (number, node) in &shared.nodes {
         let (reader, deadline) = (format!("AMQP auditor {number}"), Instant::now() + TIMEOUT);
         let known = shared.oracle.end();
-        let end = declare(node.amqp)?;
+        // A node that has just come back may still learn that the groups have ended its sessions.
+        let end = until_done(|| declare(node.amqp))?;
         let is_behind = || shared.oracle.position(&reader) < end;
         read(shared, *number, &reader, &|| is_behind() && Instant::now() < deadline)?;
         ensure!(!is_behind(), "node{number} does not deliver all {end} messages of the stream");
