@@ -210,6 +210,10 @@ impl Session {
             return;
         }
         if number == super::state::OWNER {
+            // After a move, the router reports each consumer that the queue does not have.
+            if matches!(reason, CancelReason::SessionLost { .. }) && self.is_claim_waiting() {
+                return;
+            }
             return self.client_id_lost(cx);
         }
         if let CancelReason::SessionLost { queue } = reason

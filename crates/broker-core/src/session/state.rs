@@ -133,7 +133,10 @@ impl Session {
                 )));
             }
             (_, Answer::Reply(Reply::Refused(_))) => return Err(client_id_lost()),
-            (_, Answer::Reply(Reply::Claimed { earlier, notes })) => StateResponse::Claimed { earlier, notes },
+            (_, Answer::Reply(Reply::Claimed { earlier, notes })) => {
+                self.claim_granted();
+                StateResponse::Claimed { earlier, notes }
+            }
             (StateCall::Update { .. }, Answer::Reply(reply)) => {
                 retained::updated(&cx.shared.client, asked.outcomes, &reply)
             }

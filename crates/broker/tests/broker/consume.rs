@@ -78,7 +78,7 @@ async fn a_priority_must_be_a_number() {
 }
 
 /// The options with which the last consumer was attached, and its key.
-fn attached(fake: &Fake) -> (ConsumerOptions, ConsumerKey) {
+pub(crate) fn attached(fake: &Fake) -> (ConsumerOptions, ConsumerKey) {
     let chunks = fake.log();
     let attach = chunks.iter().flat_map(|chunk| chunk.commands.iter().map(|command| (chunk.session, command)));
     let attach = attach.filter_map(|(session, command)| match command {

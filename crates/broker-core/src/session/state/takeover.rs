@@ -44,8 +44,19 @@ impl Session {
         queue::Claim {
             awaited_nodes,
             wait_ms: if is_throttled { THROTTLED_WAIT_MS } else { WAIT_MS },
-            has_waited: self.waits.as_ref().is_some_and(|waits| waits.claimed_at.is_some()),
+            has_waited: self.is_claim_waiting(),
             ..queue::Claim::default()
+        }
+    }
+
+    /// Returns whether the session waits for its predecessor. The queue does not have its consumer meanwhile.
+    pub(crate) fn is_claim_waiting(&self) -> bool {
+        self.waits.as_ref().is_some_and(|waits| waits.claimed_at.is_some())
+    }
+
+    pub(super) fn claim_granted(&mut self) {
+        if let Some(waits) = &mut self.waits {
+            waits.claimed_at = None;
         }
     }
 
