@@ -20,6 +20,8 @@ pub struct Failure {
     is_overload: bool,
     /// Set if a commit has changed nothing.
     is_rollback: bool,
+    /// Set if a limit of a virtual host, a user or a connection refuses a new object.
+    is_over_limit: bool,
 }
 
 /// The kinds of [`Failure`].
@@ -84,7 +86,14 @@ pub(crate) fn exchange(name: &ShortStr, vhost: &ShortStr) -> String {
 
 impl Failure {
     fn new(kind: FailureKind, text: impl Into<String>) -> Self {
-        Failure { kind, text: text.into(), is_denial: false, is_overload: false, is_rollback: false }
+        Failure {
+            kind,
+            text: text.into(),
+            is_denial: false,
+            is_overload: false,
+            is_rollback: false,
+            is_over_limit: false,
+        }
     }
 
     /// Returns whether the client lacks a right, whatever the kind.
@@ -159,7 +168,13 @@ impl Failure {
 
     /// Makes a failure of what metadata refuses: its codes and texts are RabbitMQ's.
     pub(crate) fn from_metadata(refusal: &metadata::Refusal) -> Self {
-        Self::new(FailureKind::of_code(refusal.reply_code()), refusal.reply_text())
+        let is_over_limit = matches!(refusal, metadata::Refusal::LimitReached(_));
+        Failure { is_over_limit, ..Self::new(FailureKind::of_code(refusal.reply_code()), refusal.reply_text()) }
+    }
+
+    /// Returns whether a limit has refused a new queue, exchange or binding.
+    pub fn is_over_limit(&self) -> bool {
+        self.is_over_limit
     }
 
     /// Makes a 403 for a queue with an exclusive consumer, or for a consumer that wants to be exclusive and cannot.

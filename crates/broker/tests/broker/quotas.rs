@@ -23,7 +23,7 @@ pub(crate) const VHOST: &str = "vhost '/'";
 const USER: &str = "user 'guest'";
 
 /// The tenants, with the suffixes of their quotas.
-const SCOPES: [(&str, &str); 3] = [(VHOST, ""), (USER, ""), (USER, "-per-connection")];
+pub(crate) const SCOPES: [(&str, &str); 3] = [(VHOST, ""), (USER, ""), (USER, "-per-connection")];
 
 pub(crate) fn set(fake: &Fake, tenant: &str, name: &str, value: Option<i64>) {
     let quota = Quota::parse(name.as_bytes()).unwrap();

@@ -247,7 +247,11 @@ impl Machine {
         Some(())
     }
 
-    fn check_creator(&self, creator: &Creator, command: &Command) -> Result<(), Refusal> {
+    /// Checks the quotas of a user and its connection against a command that creates an exchange or a binding.
+    ///
+    /// # Errors
+    /// The refusal that the command would get now.
+    pub fn check_creator(&self, creator: &Creator, command: &Command) -> Result<(), Refusal> {
         let Some((vhost, measure)) = subject(command) else { return Ok(()) };
         for (tenant, quota, limit) in self.quotas_of_creator(creator, vhost, measure) {
             let used = match creator.connection {

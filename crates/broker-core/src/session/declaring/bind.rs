@@ -42,7 +42,8 @@ impl Declaring {
         let machine = cx.shared.client.services.metadata().read();
         let is_awaited =
             |what: &Resource| awaited.is_some_and(|name| *what == Resource::queue(&cx.shared.client.vhost, &name));
-        let there = match machine.refusal_now(&command) {
+        let over_quota = || machine.check_creator(&cx.shared.client.creator(), &command).err();
+        let there = match machine.refusal_now(&command).or_else(over_quota) {
             Some(Refusal::NotFound(what)) if is_awaited(&what) => There::Nothing,
             Some(refusal) => return Err(Failure::from_metadata(&refusal)),
             None if machine.answer_if_unchanged(&command).is_some() => There::Same(()),

@@ -101,7 +101,8 @@ pub(crate) fn prepare_declare(
 /// What is there of what a client declares.
 fn look_up(cx: &Context<'_, impl Protocol>, command: &Command) -> Result<There<()>, Failure> {
     let machine = cx.shared.client.services.metadata().read();
-    match machine.refusal_now(command) {
+    let over_quota = || machine.check_creator(&cx.shared.client.creator(), command).err();
+    match machine.refusal_now(command).or_else(over_quota) {
         // A node that is cut off may not know yet that what differs is gone: a majority decides.
         Some(Refusal::Inequivalent(_)) => Ok(There::Differs),
         Some(refusal) => Err(Failure::from_metadata(&refusal)),

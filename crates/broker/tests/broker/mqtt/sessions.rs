@@ -2,8 +2,10 @@
 
 use std::num::NonZeroU64;
 
+use ::queue::{CancelReason, Cancelled};
 use bytes::Bytes;
 use mqtt_codec::{Options, Properties, Will};
+use replication::Sessions as _;
 
 use super::*;
 
@@ -68,6 +70,37 @@ async fn a_stuck_connection_loses_its_client_id_to_the_last_connect_five_seconds
         assert!(matches!(peer.next_answers().await[..], [Packet::ConnAck { reason, .. }] if reason == expected));
     }
     assert!(matches!(old.take().await[..], [Packet::Disconnect { reason: Reason::SESSION_TAKEN_OVER, .. }]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiting_connect_survives_a_move_of_the_state_queue() {
+    let (fake, broker) = start();
+    let mut old = connect(&broker, named("c")).await;
+    let mut new = Peer::open(&broker, Config::default(), named("c"));
+    assert_eq!(new.take().await, []);
+    let queue = types::QueueId(1);
+    let (_, consumer) = crate::consume::attached(&fake);
+    let missing = Cancelled { consumer, queue, reason: CancelReason::SessionLost { queue } };
+    broker.cancelled(missing);
+    old.take().await;
+    assert!(matches!(new.next_answers().await[..], [Packet::ConnAck { reason: Reason::SUCCESS, .. }]));
+    broker.cancelled(missing);
+    assert!(matches!(new.take().await[..], [Packet::Disconnect { .. }]));
+}
+
+#[tokio::test]
+async fn filters_beyond_a_quota_take_no_commits() {
+    for (tenant, suffix) in crate::quotas::SCOPES {
+        let (fake, broker) = start();
+        crate::quotas::set(&fake, tenant, &format!("max-bindings{suffix}"), Some(250));
+        let mut peer = connect(&broker, named("c")).await;
+        let before = fake.proposed();
+        let filters = (0..500).map(|n| (format!("t/{n}").into(), Options::default())).collect();
+        let answers = peer.ask(&Packet::Subscribe { id: 1, properties: Properties::default(), filters }).await;
+        let [Packet::SubAck { reasons, .. }] = &answers[..] else { panic!("{answers:?}") };
+        assert_eq!(*reasons, [[Reason::SUCCESS; 250], [Reason::QUOTA_EXCEEDED; 250]].concat());
+        assert_eq!(fake.proposed() - before, 2);
+    }
 }
 
 #[tokio::test]
