@@ -43,6 +43,8 @@ const MQTT_SEED: &str = "5000014";
 const MESSAGE_GROUPS_SEED: &str = "6000002";
 /// A seed in which a shovel reorders messages unless its new owner waits for the old one.
 const HANDOVER_SEED: &str = "334";
+/// A seed in which the only good copy of a body passes to another replica while a third looks for it.
+const PASSING_COPY_SEED: &str = "5000599";
 
 /// What to run.
 #[derive(Debug, Args)]
@@ -140,6 +142,7 @@ pub(crate) fn full(root: &Path) -> Result<()> {
     shell::run(sim()?.args(["batch", "--from", DISASTERS_FROM, "--seeds", "128"]))?;
     shell::run(sim()?.args(["batch", "--from", BANK_FROM, "--seeds", "128"]))?;
     shell::run(sim()?.args(["batch", "--from", MQTT_FROM, "--seeds", "128"]))?;
+    shell::run(sim()?.args(["run", "--seed", PASSING_COPY_SEED]))?;
     shell::run(sim()?.args(["batch", "--from", MESSAGE_GROUPS_FROM, "--seeds", "128"]))?;
     shell::run(sim()?.args(["batch", "--seeds", FULL_SEEDS]))
 }

@@ -77,10 +77,14 @@ impl<'a> Search<'a> {
         let slow = *self.repairer.slow_peer.lock();
         peers.sort_by_key(|peer| (Some(*peer) == slow, Some(*peer) != leader));
         for peer in &peers {
-            self.ask(*peer).await;
-            if self.bytes >= BYTES_MAX {
-                return self.verdicts;
-            }
+            self.ask(*peer, self.open.keys().copied().collect()).await;
+        }
+        // The answers are not of one moment: a replica may have been repaired from a later one, which has then lost its copy.
+        for peer in peers.iter().rev().skip(1) {
+            self.ask(*peer, self.missing_everywhere()).await;
+        }
+        if self.bytes >= BYTES_MAX {
+            return self.verdicts;
         }
         if leads {
             self.hand_over_to_older(&peers).await;
@@ -100,8 +104,12 @@ impl<'a> Search<'a> {
         self.verdicts
     }
 
-    async fn ask(&mut self, peer: NodeId) {
-        let mut left: Vec<u64> = self.open.keys().copied().collect();
+    fn missing_everywhere(&self) -> Vec<u64> {
+        let missing = self.open.iter().filter(|(_, (_, unanswered))| unanswered.is_empty());
+        missing.map(|(index, _)| *index).collect()
+    }
+
+    async fn ask(&mut self, peer: NodeId, mut left: Vec<u64>) {
         left.sort_by_cached_key(|index| !self.repairer.group.bodies.faults().is_requested(*index));
         while !left.is_empty() && self.bytes < BYTES_MAX {
             let Some(reply) = self.repairer.ask(peer, left.clone(), ANSWER_TIMEOUT).await else {
