@@ -27,7 +27,7 @@ SKIPPED_PAGES = {
 SKIPPED_BLOCKS = {
     r"^cargo xtask ": "needs a build; an equivalent cluster is started instead",
     r"pip install ": "needs a package registry",
-    r"^(apt|install|systemctl) ": "needs the installed package and systemd",
+    r"(^|\| )(apt|install|systemctl) ": "needs the installed package and systemd",
     r"^rabbitmqctl export_definitions ": "needs RabbitMQ",
     r"^age-keygen ": "needs age; cluster-tests/links runs these commands",
     r"^quorate (ctl migrate|restore) ": "needs a second cluster; cluster-tests/links runs these commands",
