@@ -39,7 +39,7 @@ pub struct KnownDamage {
 }
 
 impl KnownDamage {
-    /// Returns whether [`rebuild`] is worth trying.
+    /// Returns whether [`rebuild()`] is worth trying.
     pub fn may_be_rebuilt(&self) -> bool {
         self.may_be_rebuilt
     }
@@ -135,7 +135,7 @@ pub fn rebuild(data_dir: &Path, options: &Options, references: References<'_>) -
     Ok(left_out)
 }
 
-/// Completes a [`rebuild`] or [`set_aside`] that a crash has interrupted. Changes nothing otherwise.
+/// Completes a [`rebuild()`] or [`set_aside`] that a crash has interrupted. Changes nothing otherwise.
 ///
 /// # Errors
 /// When a folder cannot be renamed, or the note cannot be removed.

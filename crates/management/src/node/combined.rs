@@ -18,7 +18,7 @@ use crate::{
     },
 };
 
-/// The methods of [`NodeAccess`](super::NodeAccess), which documents them, in one trait.
+/// The methods of [`NodeAccess`](crate::NodeAccess), which documents them, in one trait.
 ///
 /// The defaults describe a healthy node without peers. In particular, that of `critical_groups` reports that the node
 /// is safe to stop. A member of a cluster implements `NodeAccess` instead.
@@ -126,7 +126,7 @@ pub trait View: Send + Sync + 'static {
     }
 }
 
-/// Offers a [`View`] as a [`NodeAccess`](super::NodeAccess).
+/// Offers a [`View`] as a [`NodeAccess`](crate::NodeAccess).
 pub(crate) struct Adapter(pub(crate) Arc<dyn View>);
 
 /// Implements the parts for [`Adapter`] by [`View`], and `View` for [`Node`] by the parts.

@@ -4,7 +4,7 @@
 //! Each group has one task for this, which works in the order of the log. When too much waits for it, no further
 //! entries are applied. However many messages the machine gives a consumer, its session gets a bounded number of bytes
 //! at once, and [asks](behind) for the rest. A consumer whose next message is being repaired waits in the same way, while
-//! the task goes on with the others. It never waits for a repair. While it waits for the disk, it [confirms](confirms) later publishes.
+//! the task goes on with the others. It never waits for a repair. While it waits for the disk, it [confirms] later publishes.
 
 mod behind;
 mod bodies;
