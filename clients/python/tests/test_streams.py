@@ -116,9 +116,13 @@ def test_policies_set_retention_and_deletion_cancels_readers(cluster, vhost, cha
     until(lambda: publish(channel, [b"x" * 1000]) or depth(channel) < next(count))
     cluster.api("PUT", f"policies/{vhost}/p", {**policy, "definition": {"max-age": "2s"}})
     until(lambda: depth(channel) == 0)
-    reader, cancelled = Reader(channel, 0), []
+    cluster.api("DELETE", f"policies/{vhost}/p")
+    reader, cancelled = Reader(channel, "next"), []
     publish(channel, "z")
-    assert reader.read(1) == [(next(count) - 1, b"z")]
+    only = [(next(count) - 1, b"z")]
+    # The leader has reported the depth. This read shows that the replica which readers use has come as far.
+    assert reader.read(1) == only
+    assert Reader(channel, 0).read(1) == only
     channel.add_on_cancel_callback(cancelled.append)
     cluster.api("DELETE", f"queues/{vhost}/s")
     until(lambda: channel.connection.process_data_events() or cancelled)
