@@ -51,7 +51,6 @@ impl ScaleDown {
             return Ok(ExitCode::SUCCESS);
         }
         let end = Instant::now() + self.within;
-        let client = Client::direct(&self.target, TIMEOUT)?;
         let mut told = String::new();
         let mut tell = |text: String| {
             if text != told {
@@ -59,42 +58,50 @@ impl ScaleDown {
                 told = text;
             }
         };
-        let done = wait(end, || {
-            let cluster = match client.get("cluster") {
-                Ok(cluster) => cluster,
-                Err(error) => {
-                    tell(error.to_string());
-                    return None;
-                }
-            };
-            let Some(members) = members(&cluster) else {
-                tell("the node's answer lists no members".to_owned());
-                return None;
-            };
-            let surplus = surplus(members, &self.name_prefix, self.to);
-            for member in &surplus {
-                if !member.is_live
-                    && let Err(why) = check_forgettable(&client, &member.name)
-                {
-                    tell(format!("node {}: {why}", member.name));
-                    continue;
-                }
-                // A node that is dead has nothing to give away.
-                let order = if member.is_live { "decommission" } else { "forget" };
-                let path = format!("cluster/nodes/{}/{order}", part(&member.name));
-                match client.post_for(&path, &json!({ "force": true })) {
-                    Ok(answer) => tell(answer["answer"].as_str().unwrap_or_default().to_owned()),
-                    Err(error) => tell(format!("node {}: {error}", member.name)),
-                }
-            }
-            surplus.is_empty().then_some(())
+        let done = wait(end, || match self.remove_surplus(&mut tell) {
+            Ok(false) => None,
+            result => Some(result),
         });
-        if done.is_some() {
+        if done.transpose()?.is_some() {
             println!("the cluster has no node beyond {}{}", self.name_prefix, self.to - 1);
             return Ok(ExitCode::SUCCESS);
         }
         eprintln!("error: the nodes have not left in time; run this again, or see `quorate ctl cluster status`");
         Ok(ExitCode::FAILURE)
+    }
+
+    /// Orders each surplus node to leave. Returns whether there was none.
+    fn remove_surplus(&self, mut tell: impl FnMut(String)) -> anyhow::Result<bool> {
+        // A new connection each time: the Service may have led the last one to a node that has left since.
+        let client = Client::direct(&self.target, TIMEOUT)?;
+        let cluster = match client.get("cluster") {
+            Ok(cluster) => cluster,
+            Err(error) => {
+                tell(error.to_string());
+                return Ok(false);
+            }
+        };
+        let Some(members) = members(&cluster) else {
+            tell("the node's answer lists no members".to_owned());
+            return Ok(false);
+        };
+        let surplus = surplus(members, &self.name_prefix, self.to);
+        for member in &surplus {
+            if !member.is_live
+                && let Err(why) = check_forgettable(&client, &member.name)
+            {
+                tell(format!("node {}: {why}", member.name));
+                continue;
+            }
+            // A node that is dead has nothing to give away.
+            let order = if member.is_live { "decommission" } else { "forget" };
+            let path = format!("cluster/nodes/{}/{order}", part(&member.name));
+            match client.post_for(&path, &json!({ "force": true })) {
+                Ok(answer) => tell(answer["answer"].as_str().unwrap_or_default().to_owned()),
+                Err(error) => tell(format!("node {}: {error}", member.name)),
+            }
+        }
+        Ok(surplus.is_empty())
     }
 }
 
@@ -137,7 +144,37 @@ fn surplus(members: Vec<Member>, prefix: &str, to: u64) -> Vec<Member> {
 
 #[cfg(test)]
 mod tests {
+    use std::{
+        io::{BufRead, BufReader, Write},
+        net::{TcpListener, TcpStream},
+        thread,
+    };
+
+    use clap::{Args, Command, FromArgMatches};
+
     use super::*;
+
+    /// Gives the same answer to all requests of a connection.
+    fn serve(mut socket: &TcpStream, answer: &Value) {
+        let body = answer.to_string();
+        for _ in BufReader::new(socket).lines().map_while(Result::ok).filter(String::is_empty) {
+            write!(socket, "HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+        }
+    }
+
+    #[test]
+    fn the_command_does_not_stay_with_a_node_that_cannot_help() {
+        let service = TcpListener::bind("127.0.0.1:0").unwrap();
+        let node = format!("--node=http://{}", service.local_addr().unwrap());
+        thread::spawn(move || {
+            for answer in [json!({}), json!({"nodes": [{"name": "mq-0"}]})] {
+                serve(&service.accept().unwrap().0, &answer);
+            }
+        });
+        let line = ["scale-down", "--to=1", "--name-prefix=mq-", "--within=1min", "--user=u", "--password=p", &node];
+        let matches = ScaleDown::augment_args(Command::new("scale-down")).try_get_matches_from(line).unwrap();
+        assert_eq!(ScaleDown::from_arg_matches(&matches).unwrap().run().unwrap(), ExitCode::SUCCESS);
+    }
 
     #[test]
     fn only_a_running_set_with_more_replicas_shrinks() {
