@@ -62,7 +62,13 @@ impl Collector {
         }
         if steps > 0 {
             let after = disk.blobs().bytes;
-            tracing::info!(before_bytes = before.bytes, after_bytes = after, "freed disk space of consumed messages");
+            if after < before.bytes {
+                tracing::info!(
+                    before_bytes = before.bytes,
+                    after_bytes = after,
+                    "freed disk space of consumed messages"
+                );
+            }
             self.look(disk);
         }
     }

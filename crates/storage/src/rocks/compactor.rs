@@ -94,16 +94,9 @@ impl Compactor {
             if self.end.recv_timeout(round) != Err(Nothing::Empty) || self.watch.failure().is_some() {
                 return;
             }
-            if self.disk.has_views() {
-                // A compaction would free nothing now, and would not be repeated later.
-                continue;
-            }
-            self.collector.look(&self.disk);
-            let written = self.disk.wal_bytes();
-            let since = written - std::mem::replace(&mut self.seen_bytes, written);
-            if (is_quiet(since, round) || self.watch.is_short_of_space())
-                && let Err(error) = self.tidy(written)
-            {
+            let tidied = self.tidy_if_due(round);
+            // An idle store has no write that would meet the error of a compaction.
+            if let Err(error) = self.disk.check_background().and(tidied) {
                 if error.is_damage() {
                     return self.watch.fail(error);
                 }
@@ -111,6 +104,17 @@ impl Compactor {
                 tracing::warn!(%error, "cannot free disk space");
             }
         }
+    }
+
+    fn tidy_if_due(&mut self, round: Duration) -> Result<(), Error> {
+        if self.disk.has_views() {
+            // A compaction would free nothing now, and would not be repeated later.
+            return Ok(());
+        }
+        self.collector.look(&self.disk);
+        let written = self.disk.wal_bytes();
+        let since = written - std::mem::replace(&mut self.seen_bytes, written);
+        if is_quiet(since, round) || self.watch.is_short_of_space() { self.tidy(written) } else { Ok(()) }
     }
 
     fn next_round(&self) -> Duration {
@@ -228,7 +232,9 @@ impl Disk {
         self.db.compact_range_cf_opt(family, None::<&[u8]>, None::<&[u8]>, &compaction());
         let now = self.tables(family);
         let after = now.bytes + now.blob_bytes;
-        tracing::info!(family = name, before_bytes = before, after_bytes = after, "freed disk space");
+        if after < before {
+            tracing::info!(family = name, before_bytes = before, after_bytes = after, "freed disk space");
+        }
     }
 
     fn tables(&self, family: &ColumnFamily) -> Tables {

@@ -8,7 +8,10 @@ use std::{
     },
 };
 
-use rocksdb::{ColumnFamily, DB, Options as RocksOptions, ReadOptions, WriteBatch, WriteOptions, statistics::Ticker};
+use rocksdb::{
+    ColumnFamily, DB, ErrorKind, Options as RocksOptions, ReadOptions, WaitForCompactOptions, WriteBatch, WriteOptions,
+    statistics::Ticker,
+};
 use types::GroupId;
 
 use super::{chain, classify, mark::SyncMark, space::Sizes};
@@ -116,6 +119,18 @@ impl Disk {
     /// Value of a property that RocksDB keeps of a family; zero when RocksDB does not say.
     pub(super) fn property(&self, family: &ColumnFamily, name: &CStr) -> u64 {
         self.db.property_int_value_cf(family, name).ok().flatten().unwrap_or(0)
+    }
+
+    /// Returns the error of a failed flush or compaction. RocksDB's C interface does not return a compaction's result,
+    /// and otherwise reports it only to the next write.
+    pub(super) fn check_background(&self) -> Result<(), Error> {
+        let mut options = WaitForCompactOptions::default();
+        // One microsecond, since zero waits for all running compactions. An error is returned without waiting.
+        options.set_timeout(1);
+        match self.db.wait_for_compact(&options) {
+            Err(error) if matches!(error.kind(), ErrorKind::TimedOut | ErrorKind::ShutdownInProgress) => Ok(()),
+            result => result.map_err(|e| classify::of_write("flushing or compacting table files", &e)),
+        }
     }
 
     /// Ends flushes and compactions as soon as they can, and lets no more begin.

@@ -1,5 +1,7 @@
 //! What only a look into the database shows: foreign formats, damage, and that nothing is left behind.
 
+use std::{os::unix::fs::FileExt, time::Duration};
+
 use bytes::Bytes;
 use types::GroupId;
 
@@ -170,4 +172,29 @@ fn a_backlog_that_grows_is_not_written_again() {
     let statistics = store.statistics();
     assert!(statistics.blob_files_bytes > 64 << 20, "{statistics:?}");
     assert!(statistics.compaction_write_bytes < 1 << 20, "{statistics:?}");
+}
+
+#[test]
+fn an_idle_store_fails_when_a_compaction_meets_damage() {
+    let folder = tempfile::tempdir().unwrap();
+    let (failed, failures) = std::sync::mpsc::channel();
+    let mut options = Options::new(Arc::new(move |error| failed.send(error.clone()).unwrap()));
+    options.quiet_after = Duration::from_millis(1);
+    let store = RocksStore::open(folder.path(), options).unwrap();
+    let (db, bodies) = (&store.disk.db, store.disk.families().body);
+    append(&store, 1..100, 1000);
+    db.flush_cf(bodies).unwrap();
+    store.disk.check_background().unwrap();
+
+    let table = db.live_files().unwrap().into_iter().find(|file| file.column_family_name == keys::CF_BODY).unwrap();
+    let path = folder.path().join(table.name.trim_start_matches('/'));
+    let file = std::fs::File::options().write(true).open(path).unwrap();
+    file.write_all_at(b"damage", 100).unwrap();
+    let mut rewrite = compactor::compaction();
+    rewrite.set_bottommost_level_compaction(rocksdb::BottommostLevelCompaction::Force);
+    db.compact_range_cf_opt(bodies, None::<&[u8]>, None::<&[u8]>, &rewrite);
+
+    assert!(store.disk.check_background().unwrap_err().is_damage());
+    let error = failures.recv_timeout(Duration::from_secs(60)).expect("the store fails without another write");
+    assert!(error.is_damage(), "{error:?}");
 }
