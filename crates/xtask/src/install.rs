@@ -107,6 +107,21 @@ pub fn unpack(package: &str, optional: &[&str]) -> Result<PathBuf> {
     Ok(folder)
 }
 
+/// Does the same as [`unpack`], and installs the shared libraries that the package depends on.
+pub(crate) fn unpack_with_libraries(package: &str) -> Result<PathBuf> {
+    let folder = unpack(package, &[])?;
+    let listing = shell::capture(Command::new("apt-cache").args(["depends", package]).env("LC_ALL", "C"))?;
+    let dependencies = listing.lines().filter_map(|line| line.trim().strip_prefix("Depends: "));
+    let missing: Vec<_> = dependencies.filter(|name| name.starts_with("lib") && !is_installed(name)).collect();
+    install(&missing)?;
+    Ok(folder)
+}
+
+fn is_installed(package: &str) -> bool {
+    let query = Command::new("dpkg-query").args(["--show", "--showformat=${db:Status-Status}", package]).output();
+    query.is_ok_and(|output| output.stdout.starts_with(b"installed"))
+}
+
 /// Waits for the other users of apt-get, which fails while another runs. Tests in parallel lanes install packages.
 fn lock_apt() -> Result<File> {
     let cache = paths::cache()?;

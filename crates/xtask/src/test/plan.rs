@@ -10,7 +10,7 @@ use std::{
 use anyhow::Result;
 
 use crate::{
-    cargo, chart, faults, fuzz, lints, openstack, page,
+    cargo, chart, faults, fuzz, install, lints, openstack, page,
     released::{self, Build},
     rocksdb, shell, shipped, sim, tidy, verify,
 };
@@ -186,7 +186,7 @@ fn release_tests() -> Stage {
         step("faults", |root| {
             faults::test_shim(root).and_then(|()| with_release(root, true, |old| faults::full(root, old)))
         }),
-        step("manual: shell blocks", |root| python(root, "manual", &[])),
+        step("manual: shell blocks", shell_blocks),
     ];
     let computing = [
         special_seeds(),
@@ -260,13 +260,28 @@ fn conformance_part(name: &'static str, port_offset: u16, is_full: bool) -> Step
     part.needing(if is_full { Built::Packages } else { Built::Broker })
 }
 
+/// Runs the manual's commands. One page bridges a Mosquitto broker, and reports a skipped test without it.
+fn shell_blocks(root: &Path) -> Result<()> {
+    let mut path: Vec<_> = env::split_paths(&env::var_os("PATH").unwrap_or_default()).collect();
+    for (package, programs) in [("mosquitto", "usr/sbin"), ("mosquitto-clients", "usr/bin")] {
+        match install::unpack_with_libraries(package) {
+            Ok(folder) => path.push(folder.join(programs)),
+            Err(error) => println!("{package} cannot be installed: {error:#}"),
+        }
+    }
+    run_python(Command::new("python3").env("PATH", env::join_paths(path)?), root, "manual", &[])
+}
+
 /// Runs a Python program of `cluster-tests` on the broker.
 fn python(root: &Path, program: &str, args: &[&str]) -> Result<()> {
+    run_python(&mut Command::new("python3"), root, program, args)
+}
+
+fn run_python(python: &mut Command, root: &Path, program: &str, args: &[&str]) -> Result<()> {
     if shell::which("python3").is_none() {
         println!("skipped: no python3");
         return Ok(());
     }
-    let mut python = Command::new("python3");
     python.current_dir(root).arg("-B").arg(Path::new("cluster-tests").join(program));
     shell::run(python.arg("--broker").arg(cargo::binary(cargo::BROKER)?).args(args))
 }
