@@ -53,6 +53,7 @@ pub(super) fn streams(place: &Place, package: &str) -> Result<Prepared> {
     if package == "ha" {
         limit_backoff(&folder.join("reliable_common.go"))?;
         wait_for_resubscription(&folder.join("ha_consumer_test.go"))?;
+        wait_for_last_offset(&folder.join("ha_consumer_test.go"))?;
     }
     go::compile_tests(&folder, &[])?;
     let skipped = parse_skipped(&fs::read_to_string(place.suites.join("skipped.txt"))?, &format!("go-{package}"));
@@ -70,6 +71,13 @@ fn limit_backoff(file: &Path) -> Result<()> {
 fn wait_for_resubscription(file: &Path) -> Result<()> {
     const QUERY: &str = "Eventually(func() (int64, error) { return consumer.QueryOffset() }, 10*time.Second)";
     patch(file, QUERY, &format!("Eventually(consumer.GetStatus, 10*time.Second).Should(Equal(StatusOpen)); {QUERY}"))
+}
+
+/// Makes the same test wait for its last offset before it kills the connection. Its handler fails on any write to a closed
+/// socket, and on a busy machine is still storing offsets by then.
+fn wait_for_last_offset(file: &Path) -> Result<()> {
+    const RESUME: &str = "dropSignal <- struct{}{}";
+    patch(file, RESUME, &format!("{RESUME}; Eventually(consumer.QueryOffset, 10*time.Second).Should(Equal(int64(98)))"))
 }
 
 fn patch(file: &Path, old: &str, new: &str) -> Result<()> {
