@@ -203,9 +203,17 @@ impl Api {
     /// # Errors
     /// When the node does not answer.
     pub fn metric(&self, name: &str) -> Result<u64> {
+        Ok(figure(&self.scrape()?, name).unwrap_or_default())
+    }
+
+    /// Returns the value of a gauge without labels. A missing one is an error, so that it cannot pass for zero.
+    pub(crate) fn gauge(&self, name: &str) -> Result<u64> {
+        figure(&self.scrape()?, name).with_context(|| format!("{} does not report {name}", self.node))
+    }
+
+    fn scrape(&self) -> Result<String> {
         let request = self.agent.get(format!("{}/metrics", self.node));
-        let text = request.call()?.body_mut().read_to_string()?;
-        Ok(figure(&text, name).unwrap_or_default())
+        Ok(request.call()?.body_mut().read_to_string()?)
     }
 
     /// Returns all replicas that the node has.

@@ -19,15 +19,17 @@ use anyhow::{Result, anyhow, ensure};
 use rand::{SeedableRng, rngs::StdRng};
 use test_streams::bank::{Ledger, Moment, QUEUES};
 
-use crate::{api::Api, check::Finding, stage::Stage};
+use crate::{api::Api, check::Finding, stage::Stage, steady};
 
 /// The pause of a client between two connections.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(20);
 /// How long clients may take to make progress after a fault, and the cluster to finish their transactions.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// The gauge of prepared and decided transactions, and a time within which nodes refresh it.
+/// The gauge of prepared and decided transactions.
 const UNFINISHED: &str = "quorate_replication_unfinished_transactions";
-const UNFINISHED_REFRESH: Duration = Duration::from_millis(1200);
+/// How long the gauge must stay at zero. Leaders refresh it once a second, so when a group's leader changes, the old one
+/// may stop counting a transaction before the new one begins.
+const REST_MIN: Duration = Duration::from_secs(3);
 /// The number of commits that count as progress.
 const PROGRESS_COMMITS: u64 = 10;
 
@@ -90,9 +92,7 @@ impl Bank {
         println!("   bank: {}, {} backups", ledger.counts(), self.backups.len());
         stage.findings.extend(ledger.take_violations().into_iter().map(finding));
         publisher::repeat_unconfirmed(ledger, stage.world.amqp(1))?;
-        stage.work_for(UNFINISHED_REFRESH);
-        stage.wait(TIMEOUT, |stage| expect_rest(stage).is_ok());
-        expect_rest(stage)?;
+        steady::wait(TIMEOUT, REST_MIN, || expect_rest(stage))?;
         if let Err(what) = ledger.audit(ledger.now(), &queues::read_all(stage.world.amqp(1))?) {
             stage.findings.push(finding(format!("at the end: {what}")));
         }
@@ -134,7 +134,7 @@ fn expect_rest(stage: &Stage) -> Result<()> {
         for queue in QUEUES {
             ensure!(api.depth(queue.name)?.unacked == 0, "node{node} has unacknowledged messages in {}", queue.name);
         }
-        ensure!(api.metric(UNFINISHED)? == 0, "node{node} has unfinished transactions");
+        ensure!(api.gauge(UNFINISHED)? == 0, "node{node} has unfinished transactions");
     }
     Ok(())
 }

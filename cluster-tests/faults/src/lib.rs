@@ -29,6 +29,7 @@ pub mod scenario;
 pub mod secure;
 mod socket;
 pub mod stage;
+mod steady;
 mod streams;
 mod tour;
 pub mod witness;

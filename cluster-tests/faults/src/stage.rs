@@ -42,7 +42,7 @@ const LEVEL_TIME_MAX: Duration = Duration::from_secs(20);
 /// message is due.
 const MEASURING: Duration = Duration::from_millis(50);
 /// The pause between two looks at what is waited for.
-const POLL: Duration = Duration::from_millis(50);
+pub(crate) const POLL: Duration = Duration::from_millis(50);
 
 /// The parameters of a run.
 #[derive(Clone, Debug)]

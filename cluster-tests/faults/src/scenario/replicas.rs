@@ -12,6 +12,7 @@ use crate::{
     host::Need,
     plan::Plan,
     stage::{RECOVERY_MAX, Stage},
+    steady,
 };
 
 pub(super) const FIVE: Scenario = Scenario {
@@ -30,8 +31,7 @@ fn plan() -> Plan {
 }
 
 fn kill_pairs(stage: &mut Stage) -> Result<()> {
-    stage.wait(RECOVERY_MAX, |stage| ensure_five_replicas(stage).is_ok());
-    ensure_five_replicas(stage)?;
+    steady::wait(RECOVERY_MAX, Duration::ZERO, || ensure_five_replicas(stage))?;
     for queue in stage.plan.queues.clone() {
         stage.fault(format!("the leaders of {} and the metadata are killed", queue.name), bounds::KILL, |stage| {
             let victims = choose_victims(stage, &queue.name)?;
