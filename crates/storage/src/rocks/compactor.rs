@@ -89,6 +89,7 @@ impl Compactor {
 
     /// Works until the store is dropped or has failed.
     pub(super) fn run(mut self) {
+        let mut reported = None;
         loop {
             let round = self.next_round();
             if self.end.recv_timeout(round) != Err(Nothing::Empty) || self.watch.failure().is_some() {
@@ -96,12 +97,18 @@ impl Compactor {
             }
             let tidied = self.tidy_if_due(round);
             // An idle store has no write that would meet the error of a compaction.
-            if let Err(error) = self.disk.check_background().and(tidied) {
-                if error.is_damage() {
-                    return self.watch.fail(error);
-                }
-                // What cannot be flushed is in the log; writes will meet the same error.
-                tracing::warn!(%error, "cannot free disk space");
+            let Err(error) = self.disk.check_background().and(tidied) else {
+                reported = None;
+                continue;
+            };
+            if error.is_damage() {
+                return self.watch.fail(error);
+            }
+            // What cannot be flushed is in the log. Unless RocksDB recovers, the next write fails the store.
+            let error = error.with_cause();
+            if reported.as_ref() != Some(&error) {
+                tracing::warn!(error, "cannot free disk space");
+                reported = Some(error);
             }
         }
     }
