@@ -24,10 +24,12 @@ kombu_reconnect_delay = 0.1
 WORK_S, STEP_S = 45, 6
 
 
-def under_fire(work: Callable[[int], Outcome]) -> Outcome:
-    """Runs a work while each node is killed and started again."""
+def under_fire(work: Callable[[int], Outcome], warm_up: Callable[[], None] | None = None) -> Outcome:
+    """Runs a work while each node is killed and started again. The kills begin after `warm_up` has returned."""
     with ThreadPoolExecutor() as pool:
         outcome = pool.submit(work, WORK_S)
+        if warm_up:
+            warm_up()
         for order in (f"{verb} node{number}" for number in (1, 2, 3) for verb in ("kill", "start")):
             time.sleep(STEP_S)
             input(f"  {order}\n")
@@ -45,7 +47,7 @@ def main() -> int:
     Path("messaging.conf").write_text(settings + ("" if args.defaults else REPLICATED))
     with Processes() as processes:
         print("the simulator of oslo.messaging", flush=True)
-        outcomes = {"RPC calls": under_fire(simulator.prepare(processes))}
+        outcomes = {"RPC calls": under_fire(simulator.prepare(processes), lambda: simulator.await_replies(processes))}
     with Processes() as processes:
         print(f"keystone, placement and nova with {args.computes} computes", flush=True)
         outcomes["servers booted"] = under_fire(Cloud(processes, args.computes).boot_servers)

@@ -45,7 +45,9 @@ class Processes(contextlib.ExitStack):
         """Waits for a condition, as long as all services run."""
         deadline = time.monotonic() + DEADLINE_S
         while time.monotonic() < deadline:
-            if ended := [name for name, process in self.services.items() if process.poll() is not None]:
+            # Another thread may be starting a program.
+            services = self.services.copy()
+            if ended := [name for name, process in services.items() if process.poll() is not None]:
                 raise RuntimeError(f"{ended[0]} has ended: see {ended[0]}.log")
             with contextlib.suppress(OSError):
                 if condition():

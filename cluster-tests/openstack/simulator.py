@@ -1,6 +1,7 @@
 """The simulator that the source distribution of oslo.messaging has: ten clients call one server."""
 
 import json
+import re
 import shutil
 import sys
 from collections.abc import Callable
@@ -8,6 +9,8 @@ from importlib.metadata import version
 from pathlib import Path
 
 from processes import Outcome, Processes
+
+CLIENTS = 10
 
 
 def prepare(processes: Processes) -> Callable[[int], Outcome]:
@@ -23,10 +26,25 @@ def prepare(processes: Processes) -> Callable[[int], Outcome]:
     processes.until("the server", lambda: "seq: 1 " in Path("rpc-server.log").read_text())
 
     def call(seconds: int) -> Outcome:
-        processes.run("rpc-client", *simulator, f"-l{seconds}", "-jcalls.json", "rpc-client", "-p10", "--timeout=30")
+        clients = ["rpc-client", f"-p{CLIENTS}", "--timeout=30"]
+        processes.run("rpc-client", *simulator, f"-l{seconds}", "-jcalls.json", *clients)
         calls = json.loads(Path("calls.json").read_text())["summary"]["round_trip"]
         # The simulator's own count leaves out the calls that fail after its last second.
         failures = Path("rpc-client.log").read_text().count(" on CALL for message ")
         return Outcome(calls["count"], failures, calls.get("max_latency", 0))
 
     return call
+
+
+def await_replies(processes: Processes) -> None:
+    """Waits until every client has had a reply.
+
+    The first calls fill the connection pools. With any broker, oslo.messaging drops a request or reply if the node
+    fails while a new connection opens its channel.
+    """
+
+    def have_replies() -> bool:
+        answered = re.findall(r"round-trip-(\d+) *: seq: \d+ +count: [1-9]", Path("rpc-client.log").read_text())
+        return len(set(answered)) == CLIENTS
+
+    processes.until("a reply to every client", have_replies)
