@@ -70,10 +70,14 @@ fn deposed_leader(stage: &mut Stage) -> Result<()> {
     /// Longer than the others wait for the node's consumers.
     const APART: Duration = Duration::from_secs(13);
     let leader = 2;
-    let leads = |stage: &Stage| stage.plan.queues.iter().any(|queue| stage.leader_of(&queue.name).ok() == Some(leader));
+    // The groups that balancing gives this node may hold none of the queues.
+    let queue = stage.plan.queues[0].name.clone();
+    let api = stage.world.api(leader);
+    api.transfer_leader(api.group_of(&queue)?, leader)?;
+    let leads = |stage: &Stage| stage.leader_of(&queue).ok() == Some(leader);
     while stage.goes_on() {
         stage.fault(format!("node{leader} stops receiving, and then sending"), None, |stage| {
-            ensure!(stage.wait(Duration::from_secs(60), leads), "node{leader} leads no queue");
+            ensure!(stage.wait(Duration::from_secs(60), leads), "node{leader} does not lead {queue}");
             let others = stage.world.others(&[leader]);
             for other in &others {
                 stage.world.break_link(End::Node(*other), End::Node(leader), Fate::Cut)?;
