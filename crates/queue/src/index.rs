@@ -50,7 +50,7 @@ pub(crate) struct Index {
     pub(crate) is_held_up: bool,
     is_ordered: bool,
     is_fair: bool,
-    /// The line, rank, position and priority of the messages in lines.
+    /// The line, order, position and priority of the messages behind the heads of lines.
     waiting: Rows<4>,
     /// The number of groups that each consumer owns and is not giving up.
     owned: BTreeMap<u64, u64>,
@@ -110,7 +110,7 @@ impl Index {
     /// Makes a message ready that was just labelled.
     pub(crate) fn add(&mut self, message: Taken, label: &Label, is_declined: bool) {
         let Taken { position, priority, .. } = message;
-        if self.absent.contains_key(&position) {
+        if is_absent(&self.absent, position) {
             self.forget(position);
         }
         self.ready.insert(message);
@@ -148,7 +148,7 @@ impl Index {
         let message = self.ready.remove(position)?;
         self.absent.insert(position, Absence { version: self.version, is_owned: false });
         if self.is_in_order(entry) {
-            self.refresh(entry.group, None);
+            self.refresh(entry.group);
         } else {
             self.unlink(entry, false);
         }
@@ -174,7 +174,7 @@ impl Index {
             return false;
         }
         if entry.is_declined != is_declined {
-            self.remove_entry(entry);
+            self.entries.remove_with_first(entry.position);
             entry.is_declined = is_declined;
             self.entries.insert(entry.to_row());
         }
@@ -186,7 +186,7 @@ impl Index {
 
     /// Drops the labels of a message that has left the queue, or `ready`, if it has any.
     pub(crate) fn forget(&mut self, position: u64) {
-        let Some(entry) = self.entry(position) else { return };
+        let Some(entry) = self.entries.remove_with_first(position).map(Entry::from_row) else { return };
         match self.absent.remove(&position) {
             Some(Absence { is_owned: true, .. }) => {
                 self.release(entry.group);
@@ -194,10 +194,7 @@ impl Index {
             Some(_) if !self.is_in_order(entry) => {}
             Some(_) | None => self.unlink(entry, false),
         }
-        self.remove_entry(entry);
-        for term in Vec::from_iter(self.terms_of(position)) {
-            self.terms.remove((position, term));
-        }
+        while self.terms.remove_with_first(position).is_some() {}
     }
 
     /// Returns the number of messages that have left `ready` and are yet to be forgotten.
@@ -214,11 +211,6 @@ impl Index {
         self.entries.with_first(position).next().map(Entry::from_row)
     }
 
-    fn remove_entry(&mut self, entry: Entry) {
-        let [position, priority, _] = entry.to_row();
-        self.entries.remove((position, priority));
-    }
-
     fn is_in_order(&self, entry: Entry) -> bool {
         self.is_ordered && entry.group != 0
     }
@@ -227,6 +219,11 @@ impl Index {
         self.next_turn += 1;
         self.next_turn
     }
+}
+
+/// Most messages that are asked for are newer than all absent ones, which takes no search.
+fn is_absent(absent: &BTreeMap<u64, Absence>, position: u64) -> bool {
+    absent.last_key_value().is_some_and(|(last, _)| position <= *last) && absent.contains_key(&position)
 }
 
 /// Returns a number that is lower for a higher priority, and then for a lower `order`.

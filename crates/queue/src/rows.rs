@@ -7,7 +7,7 @@
 mod block;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, btree_map::OccupiedEntry},
     ops::Bound,
     sync::Arc,
 };
@@ -74,20 +74,18 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
     }
 
     /// The rows whose first column is `first`, ascending.
+    #[inline]
     pub(crate) fn with_first(&self, first: u64) -> impl Iterator<Item = [u64; N]> + '_ {
-        // An index does this some ten times for each delivery, so it descends the tree only once.
-        let key = (first, 0);
-        let mut current = self.blocks.range(..=key).next_back().or_else(|| self.blocks.first_key_value());
-        let mut at = current.map_or(0, |(_, block)| block.count_below(key));
+        // An index does this several times for each delivery, often on no rows at all, so it descends the tree at most once.
+        let mut current = if self.len == 0 { None } else { self.seek((first, 0)) };
         std::iter::from_fn(move || {
-            let (bound, block) = current?;
-            if at == block.len() {
-                current = self.blocks.range((Bound::Excluded(bound), Bound::Unbounded)).next();
-                at = 0;
+            let (bound, block, at) = current.as_mut()?;
+            if *at == block.len() {
+                (*bound, *block) = self.block_after(bound)?;
+                *at = 0;
             }
-            let (_, block) = current?;
-            at += 1;
-            Some(block.row(at - 1)).filter(|row| row[0] == first)
+            *at += 1;
+            Some(block.row(*at - 1)).filter(|row| row[0] == first)
         })
     }
 
@@ -113,14 +111,13 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
     /// Adds a row. Returns false, and changes nothing, when there is one with its key.
     pub(crate) fn insert(&mut self, row: [u64; N]) -> bool {
         let key = (row[0], row[1]);
-        if self.blocks.first_key_value().is_some_and(|(bound, _)| key < *bound)
-            && let Some((_, first)) = self.blocks.pop_first()
-        {
-            self.blocks.insert((0, 0), first);
-        }
         let is_last = self.last_key().is_none_or(|last| last < key);
-        let found =
-            if is_last { self.blocks.values_mut().next_back() } else { block_of(&mut self.blocks, key).map(|it| it.1) };
+        let found = if is_last {
+            self.blocks.last_entry().map(OccupiedEntry::into_mut)
+        } else {
+            self.lower_first_bound(key);
+            block_of(&mut self.blocks, key).map(|(_, block)| block)
+        };
         // Rows that come in ascending order leave full blocks behind.
         let Some(block) = found.filter(|block| !is_last || block.len() < BLOCK_ROWS) else {
             self.add_block(key, &[row]);
@@ -143,12 +140,27 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
 
     /// Removes the row with that key, and returns it.
     pub(crate) fn remove(&mut self, key: Key) -> Option<[u64; N]> {
+        self.remove_found(key, |block| block.search(key).ok())
+    }
+
+    /// Removes the first row whose first column is `first`, and returns it.
+    pub(crate) fn remove_with_first(&mut self, first: u64) -> Option<[u64; N]> {
+        self.remove_found((first, 0), |block| block.search_first(first)).or_else(|| {
+            // It may begin the next block.
+            let (_, block) = self.block_after(&(first, 0))?;
+            let key = Some(block.key(0)).filter(|key| key.0 == first)?;
+            self.remove(key)
+        })
+    }
+
+    /// Removes the row that `find` names in the block in which `key` belongs.
+    fn remove_found(&mut self, key: Key, find: impl FnOnce(&Block<N>) -> Option<usize>) -> Option<[u64; N]> {
         let (bound, block) = block_of(&mut self.blocks, key)?;
-        let at = block.search(key).ok()?;
+        let at = find(block)?;
         let block = Arc::make_mut(block);
         let row = block.remove(at);
         self.len -= 1;
-        if block.earliest.is_some_and(|(_, earliest)| earliest == key) {
+        if block.earliest.is_some_and(|(_, earliest)| earliest == (row[0], row[1])) {
             let next = block.least(DEADLINE);
             relist(&mut self.deadlines, block, next);
         }
@@ -186,6 +198,25 @@ impl<const N: usize, const HAS_DEADLINES: bool> Rows<N, HAS_DEADLINES> {
 
     fn deadline(row: &[u64; N]) -> Option<(u64, Key)> {
         (HAS_DEADLINES && row[DEADLINE] != 0).then(|| (row[DEADLINE], (row[0], row[1])))
+    }
+
+    /// Returns the block in which a key belongs, or else the first: its bound, the block, and its number of lower keys.
+    fn seek(&self, key: Key) -> Option<(&Key, &Arc<Block<N>>, usize)> {
+        let (bound, block) = self.blocks.range(..=key).next_back().or_else(|| self.blocks.first_key_value())?;
+        Some((bound, block, block.count_below(key)))
+    }
+
+    fn block_after(&self, key: &Key) -> Option<(&Key, &Arc<Block<N>>)> {
+        self.blocks.range((Bound::Excluded(key), Bound::Unbounded)).next()
+    }
+
+    /// Makes the first block take a key that is below all bounds.
+    fn lower_first_bound(&mut self, key: Key) {
+        if self.blocks.first_key_value().is_some_and(|(bound, _)| key < *bound)
+            && let Some((_, first)) = self.blocks.pop_first()
+        {
+            self.blocks.insert((0, 0), first);
+        }
     }
 
     /// Halves the block that has this key.

@@ -2,12 +2,17 @@
 //!
 //! An ordered group is one line, by position. In a fair queue any other group has a line for each term, by priority and position,
 //! so that a message that no consumer wants holds up no other.
+//!
+//! A line keeps its head itself, and only the messages behind that in rows. While consumers keep up, there are none.
+
+use std::{cmp::Ordering, collections::btree_map};
 
 use super::{
-    ANY, Entry, Index,
+    ANY, Entry, Index, is_absent,
     offers::{owner_of, owner_term},
     rank,
 };
+use crate::{number, rows::Rows};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Line {
@@ -19,36 +24,96 @@ pub(crate) struct Line {
     pub(crate) is_draining: bool,
     /// The number of its messages that its owner holds.
     pub(super) held: u32,
-    pub(super) offer: Option<Offer>,
+    head: Option<Member>,
+    /// How its head is offered, if it is.
+    offer: Option<Offer>,
+}
+
+/// A message in a line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Member {
+    position: u64,
+    priority: u8,
+    /// Set if its rank sorts it, and not its position. Storing the order itself would cost each line 16 bytes.
+    is_ranked: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Offer {
+struct Offer {
     rank: u64,
-    position: u64,
     /// `None` for all terms of the message.
     term: Option<u64>,
+}
+
+impl Member {
+    /// `order` must be the position or the rank.
+    fn new(position: u64, priority: u8, order: u64) -> Self {
+        Member { position, priority, is_ranked: order != position }
+    }
+
+    fn from_row([_, order, position, priority]: [u64; 4]) -> Self {
+        Member::new(position, number::narrow(priority), order)
+    }
+
+    fn to_row(self, line: u64) -> [u64; 4] {
+        [line, self.order(), self.position, self.priority.into()]
+    }
+
+    /// Returns the number by which its line is sorted.
+    fn order(self) -> u64 {
+        if self.is_ranked { rank(self.priority, self.position) } else { self.position }
+    }
 }
 
 impl Line {
     pub(crate) fn new(turn: u64, term: Option<u64>, is_draining: bool) -> Self {
         Line { turn, term, is_draining, ..Line::default() }
     }
+
+    /// Returns whether none of its messages waits or is held.
+    pub(super) fn is_empty(&self) -> bool {
+        self.head.is_none() && self.held == 0
+    }
+
+    /// Adds a message, unless it is in the line already.
+    fn join(&mut self, id: u64, member: Member, waiting: &mut Rows<4>) {
+        let head = self.head.get_or_insert(member);
+        let behind = match member.order().cmp(&head.order()) {
+            Ordering::Equal => return,
+            Ordering::Less => std::mem::replace(head, member),
+            Ordering::Greater => member,
+        };
+        waiting.insert(behind.to_row(id));
+    }
+
+    fn leave(&mut self, id: u64, order: u64, waiting: &mut Rows<4>) {
+        if self.head.is_some_and(|head| head.order() == order) {
+            self.head = waiting.remove_with_first(id).map(Member::from_row);
+        } else {
+            waiting.remove((id, order));
+        }
+    }
+
+    /// Returns the position of its head and the offer of that, if there is one.
+    fn offered(&self) -> Option<(u64, Offer)> {
+        Some((self.head?.position, self.offer?))
+    }
 }
 
 impl Index {
     /// Puts a message into its lines, or offers it if it has none.
     pub(super) fn link(&mut self, entry: Entry) {
-        let Entry { position, group, .. } = entry;
+        let Entry { position, priority, group, .. } = entry;
         if self.is_in_order(entry) {
-            self.waiting.insert([group, position, position, entry.priority.into()]);
-            return self.refresh(group, None);
+            return self.join_line(group, None, Member::new(position, priority, position));
         }
         for term in Vec::from_iter(self.terms_of(position)).into_iter().chain([ANY]) {
             if self.is_fair {
-                let line = fair_line(entry, term);
-                self.waiting.insert([line, entry.rank(position), position, entry.priority.into()]);
-                self.refresh(line, Some(term));
+                self.join_line(
+                    fair_line(entry, term),
+                    Some(term),
+                    Member::new(position, priority, entry.rank(position)),
+                );
             } else {
                 self.offers.post(term, entry.rank(position), position);
             }
@@ -88,7 +153,8 @@ impl Index {
 
     /// Undoes [`Index::acquire`].
     pub(super) fn release(&mut self, group: u64) {
-        let Some(line) = self.lines.get_mut(&group) else { return };
+        let btree_map::Entry::Occupied(mut found) = self.lines.entry(group) else { return };
+        let line = found.get_mut();
         line.held -= 1;
         if line.held > 0 {
             return;
@@ -102,54 +168,71 @@ impl Index {
                 self.owned.remove(&owner);
             }
         }
-        self.refresh(group, None);
+        if line.is_empty() {
+            found.remove();
+        } else {
+            self.refresh(group);
+        }
     }
 
-    /// Offers the head of a line if that is ready. Creates the line with `term`, or removes it, as needed.
-    pub(super) fn refresh(&mut self, id: u64, term: Option<u64>) {
-        let head = self.waiting.with_first(id).next();
+    /// Offers the head of an ordered group if that is ready, and takes the offer back if not.
+    pub(super) fn refresh(&mut self, group: u64) {
+        self.change_line(group, None, |_, _| {});
+    }
+
+    fn join_line(&mut self, id: u64, term: Option<u64>, member: Member) {
+        self.change_line(id, term, |line, waiting| line.join(id, member, waiting));
+    }
+
+    fn leave_line(&mut self, id: u64, order: u64, is_served: bool) {
+        let turn = (is_served && self.is_fair).then(|| self.take_turn());
+        self.change_line(id, None, |line, waiting| {
+            line.turn = turn.unwrap_or(line.turn);
+            line.leave(id, order, waiting);
+        });
+    }
+
+    /// Changes a line, and offers its head if that is ready. Creates the line with `term`, or removes it, as needed.
+    fn change_line(&mut self, id: u64, term: Option<u64>, change: impl FnOnce(&mut Line, &mut Rows<4>)) {
         let line = self.lines.entry(id).or_insert_with(|| {
             self.next_turn += 1;
             Line::new(self.next_turn, term, false)
         });
+        let before = line.offered();
+        change(line, &mut self.waiting);
         // Otherwise each delivery to an owner would pass over all that its selector does not match.
-        let owner = line.term.and_then(|term| self.subscribers.get(&owner_of(term)));
-        let is_wanted = |position| owner.is_none_or(|owner| owner.wants(&self.terms, position));
-        let offer = match head {
-            Some([_, _, position, priority])
-                if !line.is_draining && !self.absent.contains_key(&position) && is_wanted(position) =>
+        let is_wanted = |position| {
+            let owner = line.term.and_then(|term| self.subscribers.get(&owner_of(term)));
+            owner.is_none_or(|owner| owner.wants(&self.terms, position))
+        };
+        line.offer = match line.head {
+            Some(Member { position, priority, .. })
+                if !line.is_draining && !is_absent(&self.absent, position) && is_wanted(position) =>
             {
-                let rank = rank(crate::number::narrow(priority), if self.is_fair { line.turn } else { position });
-                Some(Offer { rank, position, term: line.term })
+                Some(Offer { rank: rank(priority, if self.is_fair { line.turn } else { position }), term: line.term })
             }
             Some(_) | None => None,
         };
-        let before = std::mem::replace(&mut line.offer, offer);
-        if head.is_none() && line.held == 0 {
+        let after = line.offered();
+        if line.is_empty() {
             self.lines.remove(&id);
         }
-        if before == offer {
-            return;
-        }
-        let terms_of = |offer: Offer| {
-            let own = offer.term.is_none().then(|| self.terms.with_first(offer.position));
-            own.into_iter().flatten().map(|[_, term]| term).chain([offer.term.unwrap_or(ANY)])
-        };
-        if let Some(old) = before {
-            terms_of(old).for_each(|term| self.offers.retract(term, old.rank));
-        }
-        if let Some(new) = offer {
-            terms_of(new).for_each(|term| self.offers.post(term, new.rank, new.position));
+        if before != after {
+            self.replace_offer(before, after);
         }
     }
 
-    fn leave_line(&mut self, id: u64, rank: u64, is_served: bool) {
-        self.waiting.remove((id, rank));
-        if is_served && self.is_fair {
-            let turn = self.take_turn();
-            self.lines.entry(id).and_modify(|line| line.turn = turn);
+    fn replace_offer(&mut self, before: Option<(u64, Offer)>, after: Option<(u64, Offer)>) {
+        let terms_of = |position, offer: Offer| {
+            let own = offer.term.is_none().then(|| self.terms.with_first(position));
+            own.into_iter().flatten().map(|[_, term]| term).chain([offer.term.unwrap_or(ANY)])
+        };
+        if let Some((position, old)) = before {
+            terms_of(position, old).for_each(|term| self.offers.retract(term, old.rank));
         }
-        self.refresh(id, None);
+        if let Some((position, new)) = after {
+            terms_of(position, new).for_each(|term| self.offers.post(term, new.rank, position));
+        }
     }
 }
 

@@ -57,18 +57,32 @@ impl Subscriber {
     pub(super) fn wants(&self, terms: &Rows<2>, position: u64) -> bool {
         self.column.is_none() || terms.with_first(position).any(|[_, term]| self.terms.binary_search(&term).is_ok())
     }
+
+    fn taker(&self, order: u64) -> Taker {
+        Taker { priority: Reverse(self.priority), turn: self.turn, order }
+    }
+
+    /// Returns the terms under which it is listed while it has capacity.
+    fn taken_terms(&self, order: u64, is_ordered: bool) -> impl Iterator<Item = u64> + '_ {
+        self.terms.iter().copied().chain(is_ordered.then(|| owner_term(order)))
+    }
 }
 
 impl Offers {
     pub(super) fn post(&mut self, term: u64, rank: u64, position: u64) {
         self.rows.insert([term, rank, position]);
-        if self.takers_of(term).next().is_some() {
+        if !self.pending.contains(&term) && self.takers_of(term).next().is_some() {
             self.pending.insert(term);
         }
     }
 
     pub(super) fn retract(&mut self, term: u64, rank: u64) {
         self.rows.remove((term, rank));
+    }
+
+    fn enlist(&mut self, term: u64, taker: Taker) {
+        self.takers.insert((term, taker));
+        self.pending.insert(term);
     }
 
     fn has_any(&self, term: u64) -> bool {
@@ -117,7 +131,7 @@ impl Index {
                     .filter(|(_, absence)| absence.is_owned)
                     .filter_map(|(position, _)| Some(self.entry(*position)?.group))
                     .collect();
-                held.into_iter().for_each(|group| self.refresh(group, None));
+                held.into_iter().for_each(|group| self.refresh(group));
             }
         }
     }
@@ -125,11 +139,10 @@ impl Index {
     /// Notes whether a consumer has capacity.
     pub(crate) fn set_taking(&mut self, order: u64, is_taking: bool) {
         let Some(subscriber) = self.subscribers.get(&order) else { return };
-        let taker = Taker { priority: Reverse(subscriber.priority), turn: subscriber.turn, order };
-        for term in subscriber.terms.iter().copied().chain(self.is_ordered.then(|| owner_term(order))) {
+        let taker = subscriber.taker(order);
+        for term in subscriber.taken_terms(order, self.is_ordered) {
             if is_taking {
-                self.offers.takers.insert((term, taker));
-                self.offers.pending.insert(term);
+                self.offers.enlist(term, taker);
             } else {
                 self.offers.takers.remove(&(term, taker));
             }
@@ -138,11 +151,15 @@ impl Index {
 
     /// Puts a consumer that was served behind the others.
     pub(crate) fn rotate(&mut self, consumer: u64, is_taking: bool) {
-        self.set_taking(consumer, false);
         let turn = self.take_turn();
-        self.subscribers.entry(consumer).and_modify(|subscriber| subscriber.turn = turn);
-        if is_taking {
-            self.set_taking(consumer, true);
+        let Some(subscriber) = self.subscribers.get_mut(&consumer) else { return };
+        let before = subscriber.taker(consumer);
+        subscriber.turn = turn;
+        for term in subscriber.taken_terms(consumer, self.is_ordered) {
+            self.offers.takers.remove(&(term, before));
+            if is_taking {
+                self.offers.enlist(term, Taker { turn, ..before });
+            }
         }
     }
 

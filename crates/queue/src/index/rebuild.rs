@@ -21,7 +21,7 @@ impl Index {
                 Some(_) | None => self.link(entry),
             }
         }
-        self.lines.retain(|id, line| line.held > 0 || self.waiting.with_first(*id).next().is_some());
+        self.lines.retain(|_, line| !line.is_empty());
         for owner in self.lines.values().filter(|line| line.held > 0 && !line.is_draining).filter_map(|line| line.term)
         {
             *self.owned.entry(owner).or_default() += 1;

@@ -2,14 +2,13 @@
 
 use types::Timestamp;
 
-use crate::{
-    held::Taken,
-    rows::{Key, Rows},
-};
+use crate::{held::Taken, rows::Rows};
+
+type Messages = Rows<{ Taken::COLUMNS }, true>;
 
 /// Messages apart from the backlog. Takes no memory while there are none.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Loose(Option<Box<Rows<{ Taken::COLUMNS }, true>>>);
+pub(crate) struct Loose(Option<Box<Messages>>);
 
 impl Loose {
     /// Allocated memory, beside that of the value itself. Unit: bytes.
@@ -52,18 +51,17 @@ impl Loose {
 
     /// Removes the message with the least position.
     pub(super) fn pop_first(&mut self) -> Option<Taken> {
-        self.remove(self.0.as_ref()?.first_key()?)
+        self.remove(Rows::pop_first)
     }
 
     /// Removes the message at a position.
     pub(super) fn take(&mut self, position: u64) -> Option<Taken> {
-        let row = self.0.as_ref()?.with_first(position).next()?;
-        self.remove((position, row[1]))
+        self.remove(|rows| rows.remove_with_first(position))
     }
 
     /// Removes the message that [`Loose::first_to_expire`] names.
     pub(super) fn pop_first_to_expire(&mut self) -> Option<Taken> {
-        self.remove(self.0.as_ref()?.earliest()?.1)
+        self.remove(|rows| rows.remove(rows.earliest()?.1))
     }
 
     /// Checks the order of the messages and the index of their times of expiry.
@@ -71,8 +69,8 @@ impl Loose {
         self.0.as_ref().map_or(Ok(()), |rows| rows.check())
     }
 
-    fn remove(&mut self, key: Key) -> Option<Taken> {
-        let row = self.0.as_mut()?.remove(key)?;
+    fn remove(&mut self, remove_row: impl FnOnce(&mut Messages) -> Option<[u64; Taken::COLUMNS]>) -> Option<Taken> {
+        let row = remove_row(self.0.as_mut()?)?;
         self.0.take_if(|rows| rows.len() == 0);
         Some(Taken::from_row(row))
     }

@@ -70,25 +70,34 @@ impl<const N: usize> Block<N> {
         if at < self.len && self.key(at) == key { Ok(at) } else { Err(at) }
     }
 
+    /// Where the first row is whose first column is `first`.
+    pub(super) fn search_first(&self, first: u64) -> Option<usize> {
+        let at = self.count_below((first, 0));
+        (at < self.len && self.read(self.offset(at), 0) == first).then_some(at)
+    }
+
     /// The number of rows with a lower key.
-    pub(super) fn count_below(&self, (first, second): Key) -> usize {
-        let is_below = |at| {
-            let offset = self.offset(at);
-            let own = self.read(offset, 0);
-            if own == first { self.read(offset + usize::from(self.widths[0]), 1) < second } else { own < first }
-        };
+    pub(super) fn count_below(&self, key: Key) -> usize {
         // Queues mostly work at their heads.
-        if self.len == 0 || !is_below(0) {
+        if self.len == 0 || !self.is_below(0, key) {
             return 0;
         }
         let mut last_below = 0;
         let mut left = self.len;
         while left > 1 {
             let middle = last_below + left / 2;
-            last_below = std::hint::select_unpredictable(is_below(middle), middle, last_below);
+            last_below = std::hint::select_unpredictable(self.is_below(middle, key), middle, last_below);
             left -= left / 2;
         }
         last_below + 1
+    }
+
+    /// Inlined, so that a search computes the masks of the columns only once.
+    #[inline(always)]
+    fn is_below(&self, at: usize, (first, second): Key) -> bool {
+        let offset = self.offset(at);
+        let own = self.read(offset, 0);
+        if own == first { self.read(offset + usize::from(self.widths[0]), 1) < second } else { own < first }
     }
 
     /// The least value of a column that is not zero, with the key of the first row that has it.
@@ -112,7 +121,9 @@ impl<const N: usize> Block<N> {
             self.bytes.reserve_exact(GROWTH_ROWS * stride);
         }
         self.bytes.resize(end + stride + PADDING, 0);
-        self.bytes.copy_within(start..end, start + stride);
+        if start < end {
+            self.bytes.copy_within(start..end, start + stride);
+        }
         self.len += 1;
         self.write(at, row);
     }
@@ -128,6 +139,7 @@ impl<const N: usize> Block<N> {
         row
     }
 
+    #[inline]
     fn offset(&self, at: usize) -> usize {
         step();
         at * usize::from(self.stride)
@@ -143,23 +155,36 @@ impl<const N: usize> Block<N> {
         })
     }
 
-    #[inline]
+    #[inline(always)]
     fn read(&self, offset: usize, column: usize) -> u64 {
-        let word = self.bytes[offset..].first_chunk().expect("padding follows the last row");
-        self.bases[column].wrapping_add(u64::from_le_bytes(*word) & mask(self.widths[column]))
+        self.bases[column].wrapping_add(word(&self.bytes, offset) & mask(self.widths[column]))
     }
 
+    /// Writes a row that fits the columns. Each value is stored as a whole word, whose excess the next store overwrites.
     fn write(&mut self, at: usize, row: &[u64; N]) {
         let mut offset = self.offset(at);
-        for ((value, base), width) in row.iter().zip(self.bases).zip(self.widths) {
-            let word = self.bytes[offset..].first_chunk_mut().expect("padding follows the last row");
-            *word = (u64::from_le_bytes(*word) & !mask(width) | value.wrapping_sub(base)).to_le_bytes();
-            offset += usize::from(width);
+        let bytes = self.bytes.as_mut_slice();
+        let behind = word(bytes, offset + usize::from(self.stride));
+        for (column, value) in row.iter().enumerate() {
+            set_word(bytes, offset, value.wrapping_sub(self.bases[column]));
+            offset += usize::from(self.widths[column]);
         }
+        set_word(bytes, offset, behind);
     }
 }
 
+#[inline(always)]
+fn word(bytes: &[u8], offset: usize) -> u64 {
+    u64::from_le_bytes(*bytes[offset..].first_chunk().expect("padding follows the last row"))
+}
+
+#[inline(always)]
+fn set_word(bytes: &mut [u8], offset: usize, word: u64) {
+    *bytes[offset..].first_chunk_mut().expect("padding follows the last row") = word.to_le_bytes();
+}
+
 /// The greatest number that fits in `width` bytes.
+#[inline]
 fn mask(width: u8) -> u64 {
     u64::MAX.checked_shr(64 - 8 * u32::from(width)).unwrap_or(0)
 }

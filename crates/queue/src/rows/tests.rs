@@ -12,6 +12,8 @@ enum Step {
     PopEarliest(usize),
     /// Removes all rows but each so-manieth.
     Thin(usize),
+    /// For each so-manieth row, removes the first row that has its first column, and the first that has the next number there.
+    ThinByFirst(usize),
 }
 
 fn value() -> impl Strategy<Value = u64> {
@@ -25,6 +27,7 @@ fn step() -> impl Strategy<Value = Step> {
         1 => (1..200_usize).prop_map(Step::PopFirst),
         1 => (1..200_usize).prop_map(Step::PopEarliest),
         1 => (2..50_usize).prop_map(Step::Thin),
+        1 => (1..5_usize).prop_map(Step::ThinByFirst),
     ]
 }
 
@@ -54,6 +57,13 @@ fn apply(step: &Step, rows: &mut Rows<4, true>, model: &mut BTreeMap<Key, [u64; 
                 assert_eq!(rows.remove(*key), None);
             }
         }
+        Step::ThinByFirst(distance) => {
+            let firsts: Vec<u64> = model.keys().step_by(distance).map(|(first, _)| *first).collect();
+            for first in firsts.into_iter().flat_map(|first| [first, first.wrapping_add(1)]) {
+                let key = model.range((first, 0)..=(first, u64::MAX)).next().map(|(key, _)| *key);
+                assert_eq!(rows.remove_with_first(first), key.and_then(|key| model.remove(&key)));
+            }
+        }
     }
 }
 
@@ -72,6 +82,7 @@ proptest! {
             rows.check().unwrap();
             prop_assert!(rows.iter().eq(model.values().copied()));
             prop_assert!(rows.iter_from(from).eq(model.range((from, 0)..).map(|(_, row)| *row)));
+            prop_assert!(rows.with_first(from).eq(model.range((from, 0)..=(from, u64::MAX)).map(|(_, row)| *row)));
             prop_assert_eq!(rows.last_key(), model.keys().next_back().copied());
             prop_assert!(clone.iter().eq(before.into_values()));
         }
