@@ -2,10 +2,13 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+#[path = "support/ports.rs"]
+mod ports;
+
 use std::{
     fs,
     io::{Read, Write},
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     path::{Path, PathBuf},
     process::{Child, Command, Output, Stdio},
     thread,
@@ -13,6 +16,8 @@ use std::{
 };
 
 use tempfile::TempDir;
+
+use self::ports::reserve_port;
 
 const BINARY: &str = env!("CARGO_BIN_EXE_quorate");
 /// Longest start of a node, on a machine that is busy with other tests.
@@ -38,15 +43,12 @@ struct Nodes {
 impl Nodes {
     fn new(count: usize) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        // All are held until all are known, so that no two are the same.
-        let held: Vec<TcpListener> = (0..count * 4).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        let ports: Vec<u16> = held.iter().map(|port| port.local_addr().unwrap().port()).collect();
-        let place = |(at, ports): (usize, &[u16])| Place {
+        let place = |at| Place {
             name: format!("node{at}"),
-            ports: ports.try_into().unwrap(),
+            ports: [(); 4].map(|()| reserve_port()),
             data: folder.path().join(format!("data{at}")),
         };
-        let places = ports.chunks(4).enumerate().map(place).collect();
+        let places = (0..count).map(place).collect();
         Nodes { folder, places, running: Vec::new(), strict: false }
     }
 

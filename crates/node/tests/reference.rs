@@ -2,10 +2,13 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+#[path = "support/ports.rs"]
+mod ports;
+
 use std::{
     collections::BTreeMap,
     io::{Read, Write},
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     process::{Child, Command, Stdio},
     thread,
     time::{Duration, Instant},
@@ -13,6 +16,8 @@ use std::{
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use tempfile::TempDir;
+
+use self::ports::reserve_port;
 
 const BINARY: &str = env!("CARGO_BIN_EXE_quorate");
 const HTTP_API: &str = include_str!("../../../docs/reference/http-api.md");
@@ -57,9 +62,7 @@ struct Node {
 impl Node {
     fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let held: Vec<TcpListener> = (0..3).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        let [amqp, http, peer] = [0, 1, 2].map(|at: usize| held[at].local_addr().unwrap().to_string());
-        drop(held);
+        let [amqp, http, peer] = [(); 3].map(|()| format!("127.0.0.1:{}", reserve_port()));
         let mut command = Command::new(BINARY);
         command.args(["server", "--amqp", &amqp, "--http", &http, "--peer", &peer, "--storage-memory-mb", "64"]);
         let command = command.arg("--data-dir").arg(folder.path()).stdout(Stdio::null()).stderr(Stdio::null());

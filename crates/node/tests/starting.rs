@@ -2,19 +2,22 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+#[path = "support/ports.rs"]
+mod ports;
+
 use std::{
-    collections::BTreeSet,
     fs::{self, File},
     io::{Read, Write},
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
-    sync::Mutex,
     thread,
     time::{Duration, Instant},
 };
 
 use tempfile::TempDir;
+
+use self::ports::reserve_port;
 
 const BINARY: &str = env!("CARGO_BIN_EXE_quorate");
 /// Longest start of a node, on a machine that is busy with other tests.
@@ -36,7 +39,7 @@ struct Running {
 
 impl Cluster {
     fn new(nodes: usize) -> Self {
-        let ports = (0..nodes).map(|_| [(); 3].map(|()| free_port())).collect();
+        let ports = (0..nodes).map(|_| [(); 3].map(|()| reserve_port())).collect();
         Cluster { folder: tempfile::tempdir().unwrap(), ports }
     }
 
@@ -123,17 +126,6 @@ impl Drop for Running {
     fn drop(&mut self) {
         self.process.kill().ok();
         self.process.wait().ok();
-    }
-}
-
-/// Returns a port that is free and that no other test has got. The system may offer a port again until a node has bound it.
-fn free_port() -> u16 {
-    static TAKEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
-    loop {
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        if TAKEN.lock().unwrap().insert(port) {
-            return port;
-        }
     }
 }
 
