@@ -125,9 +125,9 @@ impl Index {
         self.link(entry);
     }
 
-    /// Returns whether a returned message waits for its labels ahead of labelled ones. Deliveries then wait for that job.
+    /// Returns whether a returned message waits for its labels ahead of ready ones. Deliveries then wait for that job.
     pub(crate) fn would_overtake(&self, unlabelled: &Lanes) -> bool {
-        unlabelled.oldest().is_some_and(|first| self.entries.last_key().is_some_and(|(last, _)| first.position < last))
+        unlabelled.oldest().is_some_and(|first| self.ready.last_loose().is_some_and(|last| first.position < last))
     }
 
     /// Takes a ready message for a consumer, which then owns its ordered group.

@@ -273,9 +273,7 @@ impl Queue {
         self.forget_refusals(|_| true);
         let purged = self.ready() + self.purge_withheld(releaser);
         if let Some(index) = &mut self.index {
-            index.ready.clear(|slots| releaser.remove(slots));
-            index.absent.retain(|position, _| !self.lanes.has(*position));
-            index.forget_ready(&self.consumers);
+            index.purge(&self.lanes, &self.consumers).clear(|slots| releaser.remove(slots));
         }
         self.lanes.clear(|slots| releaser.remove(slots));
         // The dead letters of keyed state are wills.
@@ -377,7 +375,9 @@ impl Queue {
             self.due_at = self.due_at.min(keyed.next_due());
         }
         if let Some(index) = &mut self.index {
-            index.unsubscribe(order, now);
+            let held = self.consumers.get(slot).held.iter().map(|(_, message)| message);
+            let orphans = self.prepared.iter().flat_map(|prepared| prepared.orphans_of(key));
+            index.unsubscribe(order, held.chain(orphans).map(|message| message.position), now);
             self.due_at = self.due_at.min(index.columns_due());
         }
         self.consumers.detach(slot);

@@ -119,19 +119,18 @@ impl Index {
         self.set_taking(consumer.order, consumer.capacity() > 0);
     }
 
-    pub(crate) fn unsubscribe(&mut self, consumer: u64, now: Timestamp) {
+    /// Removes a consumer. `unacked` has the positions of the messages by which it may own groups.
+    pub(crate) fn unsubscribe(&mut self, consumer: u64, unacked: impl Iterator<Item = u64>, now: Timestamp) {
         self.set_taking(consumer, false);
         if let Some(column) = self.subscribers.remove(&consumer).and_then(|subscriber| subscriber.column) {
             self.leave_column(column, now);
             if self.owned.contains_key(&owner_term(consumer)) {
                 // A restored index has no selector for it, so its groups are offered anew without one.
-                let held: BTreeSet<u64> = self
-                    .absent
-                    .iter()
-                    .filter(|(_, absence)| absence.is_owned)
-                    .filter_map(|(position, _)| Some(self.entry(*position)?.group))
+                let groups: BTreeSet<u64> = unacked
+                    .filter(|position| self.absent.get(position).is_some_and(|absence| absence.is_owned))
+                    .filter_map(|position| Some(self.entry(position)?.group))
                     .collect();
-                held.into_iter().for_each(|group| self.refresh(group));
+                groups.into_iter().for_each(|group| self.refresh(group));
             }
         }
     }

@@ -30,8 +30,22 @@ impl Index {
         self.set_all_pending(false);
     }
 
+    /// Returns the ready messages, and drops their labels and those of `unlabelled`. Takes time in the number of these messages or
+    /// of the absent ones, whichever is less.
+    pub(crate) fn purge(&mut self, unlabelled: &Lanes, consumers: &Consumers) -> Lanes {
+        let ready = std::mem::take(&mut self.ready);
+        if ready.messages() + unlabelled.messages() < number::count(self.absent.len()) {
+            Lanes::in_order([&ready, unlabelled], 0).for_each(|message| self.forget(message.position));
+            self.set_all_pending(false);
+        } else {
+            self.absent.retain(|position, _| !unlabelled.has(*position));
+            self.forget_ready(consumers);
+        }
+        ready
+    }
+
     /// Drops the labels of all ready messages, in time that does not depend on their number.
-    pub(crate) fn forget_ready(&mut self, consumers: &Consumers) {
+    fn forget_ready(&mut self, consumers: &Consumers) {
         let entries = std::mem::take(&mut self.entries);
         let terms = std::mem::take(&mut self.terms);
         for position in self.absent.keys() {

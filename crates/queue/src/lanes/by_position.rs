@@ -22,6 +22,11 @@ impl Lanes {
         })
     }
 
+    /// Returns the greatest position of a loose message.
+    pub(crate) fn last_loose(&self) -> Option<u64> {
+        self.iter().filter_map(|lane| lane.loose.last_position()).max()
+    }
+
     pub(crate) fn has(&self, position: u64) -> bool {
         Lanes::in_order([self], position).next().is_some_and(|message| message.position == position)
     }

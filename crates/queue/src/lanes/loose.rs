@@ -28,6 +28,11 @@ impl Loose {
         self.0.as_ref()?.first_key().map(|(position, _)| position)
     }
 
+    /// The position of the last message.
+    pub(super) fn last_position(&self) -> Option<u64> {
+        self.0.as_ref()?.last_key().map(|(position, _)| position)
+    }
+
     /// Time of expiry and position of the message that expires first; `None` when none expires.
     pub(super) fn first_to_expire(&self) -> Option<(Timestamp, u64)> {
         let (expiry, (position, _)) = self.0.as_ref()?.earliest()?;

@@ -31,6 +31,11 @@ pub(crate) struct Lock {
 }
 
 impl Prepared {
+    /// Returns the locked messages that a consumer has lost.
+    pub(super) fn orphans_of(&self, consumer: ConsumerKey) -> impl Iterator<Item = &Taken> {
+        self.locks.range((consumer, 0)..=(consumer, u64::MAX)).flat_map(|(_, lock)| &lock.orphans)
+    }
+
     fn overlapping(&mut self, consumer: ConsumerKey, range: SeqRange) -> impl Iterator<Item = (&LockKey, &mut Lock)> {
         let up_to_last = self.locks.range_mut((consumer, 0)..=(consumer, range.last));
         up_to_last.rev().take_while(move |(_, lock)| lock.last >= range.first)

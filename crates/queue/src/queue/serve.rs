@@ -110,7 +110,7 @@ impl Queue {
     ) -> Got {
         let remaining = self.all_lanes().map(Lanes::messages).sum();
         let key = ConsumerKey { session, number: ConsumerKey::GET };
-        let slot = self.consumers.find(&key).unwrap_or_else(|| self.consumers.insert_next(Consumer::getter(session)));
+        let slot = self.consumers.find(&key).unwrap_or_else(|| self.add_getter(session));
         let held = &mut self.consumers.get_mut(slot).held;
         let seq = held.next_seq();
         work.sessions.insert(session, work.id);
@@ -127,6 +127,14 @@ impl Queue {
         }
         let Taken { redelivered, delivery_count, .. } = message;
         Got { seq, message: message.message(), redelivered, delivery_count, remaining }
+    }
+
+    fn add_getter(&mut self, session: SessionId) -> u32 {
+        let mut getter = Consumer::getter(session);
+        getter.halted = self.config.single_active_consumer;
+        let slot = self.consumers.insert_next(getter);
+        self.elect();
+        slot
     }
 
     fn take_one(&mut self) -> Option<Taken> {

@@ -108,3 +108,23 @@ fn other_selectors_and_unwanted_replies_cost_a_reply_nothing() {
         1 + key
     });
 }
+
+#[test]
+fn the_messages_of_another_consumer_cost_a_cancel_and_a_purge_nothing() {
+    let [small, large] = [500, 5000].map(|held| {
+        let mut group = Group::grouped(true, false);
+        group.attach(1, |_| prefetch(held));
+        group.publish_labelled(held.into(), |position| position + 1);
+        let selector = Box::new(Selector { column: Bytes::from_static(b"id"), values: vec![hash(0)] });
+        group.run(2, Command::AttachSelective { queue: QUEUE, number: 1, options: prefetch(1), selector });
+        group.publish_labelled(2, |_| 0);
+        let steps = steps::count(|| {
+            group.run(2, Command::Detach { queue: QUEUE, number: 1 });
+            group.run(0, Command::Purge { queue: QUEUE });
+        });
+        assert_eq!((group.stats().unacked, group.stats().purged), (u64::from(held) + 1, 1));
+        group.machine.check().unwrap();
+        steps
+    });
+    assert!(small > 0 && large <= small * 3 / 2, "{small} steps, and {large} beside ten times as many messages");
+}

@@ -70,6 +70,32 @@ fn a_group_stays_with_its_consumer_when_the_queue_becomes_fair() {
 }
 
 #[test]
+fn an_unacknowledged_message_holds_up_no_backlog_that_is_labelled_anew() {
+    let mut rig = Rig::new(grouped(true, false));
+    let consumers = [1, 1].map(|limit| consume(&mut rig, limit));
+    send(&mut rig, &[1, 1, 1, 2].map(of_group));
+    rig.configure(grouped(true, true));
+    let first_step = rig.evaluate(1).unwrap();
+    rig.label(first_step);
+    settle_oldest(&mut rig, consumers[0], SettlementKind::Settle, settle(1, 1, 1));
+    assert_eq!(consumers.map(|key| groups_with(&rig, key)), [vec![1], vec![2]]);
+}
+
+#[test]
+fn a_quota_counts_a_fair_group_once_more_for_each_selector_that_matches_it() {
+    let stored = |config| {
+        let mut rig = Rig::new(config);
+        rig.attach(Consumer { selector: Some((0, vec![2])), limit: 1, no_ack: false }, 0);
+        send(&mut rig, &[1, 1, 2].map(|group| Body { group, properties: [1, 0, 0] }));
+        rig.group.machine.stored_bytes(QUEUE)
+    };
+    let messages = 3 * (10 + 64 + 64);
+    assert_eq!(stored(grouped(false, false)), messages);
+    assert_eq!(stored(grouped(true, false)), messages + 2 * 128);
+    assert_eq!(stored(grouped(false, true)), messages + 4 * 128);
+}
+
+#[test]
 fn a_backlog_delays_no_other_tenant() {
     let mut rig = Rig::new(grouped(false, true));
     send(&mut rig, &[1, 1, 1, 1, 2, 2, 3].map(of_group));
@@ -172,6 +198,16 @@ fn a_message_deep_in_a_run_is_taken_in_steps() {
     assert_eq!(group.run(take.clone()), Reply::Unfinished);
     assert!(matches!(group.run(take), Reply::Got(got) if got.message == MessageRef { index, slot: 8500 }));
     assert_eq!(group.act(attach(1, prefetch(1))).1.deliveries[0].messages, [fresh(index, 0)]);
+}
+
+#[test]
+fn a_message_is_taken_beside_a_single_active_consumer() {
+    let mut group = Group::with(QueueConfig { single_active_consumer: true, ..QueueConfig::default() });
+    group.publish(1);
+    assert!(matches!(group.run(Command::Take { queue: QUEUE, place: Place::Ready(0) }), Reply::Got(_)));
+    assert_eq!(group.machine.check(), Ok(()));
+    group.run(Command::ConfigureQueue { queue: QUEUE, config: QueueConfig::default() });
+    assert_eq!(group.machine.check(), Ok(()));
 }
 
 fn submit_labels(group: &mut Group, job: queue::LabelJob) {
