@@ -380,7 +380,7 @@ spec:
           value: /etc/quorate-peer-tls/tls.key
         - name: QUORATE_PEER_TLS_CA
           value: /etc/quorate-peer-tls/ca.crt
-        image: quorate:0.4.0
+        image: quorate:0.5.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -550,7 +550,7 @@ spec:
               optional: true
         - name: QUORATE_SCALE_DOWN_STATEFUL_SET
           value: mq-quorate
-        image: quorate:0.4.0
+        image: quorate:0.5.0
         imagePullPolicy: IfNotPresent
         name: quorate
         resources:
@@ -608,10 +608,10 @@ spec:
         - --common-name
         - mq-quorate
         - --login
-        - "{\"apiVersion\":\"v1\",\"data\":{\"connection_string\":\"YW1xcDovL2FkbWluOntwYXNzd29yZH1AbXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3ZjOjU2NzI=\",\"host\":\"bXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3Zj\",\"password\":\"\",\"port\":\"NTY3Mg==\",\"provider\":\"cXVvcmF0ZQ==\",\"type\":\"cmFiYml0bXE=\",\"uri\":\"YW1xcDovL2FkbWluOntwYXNzd29yZH1AbXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3ZjOjU2NzI=\",\"username\":\"YWRtaW4=\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"helm.sh/resource-policy\":\"keep\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.4.0\",\"helm.sh/chart\":\"quorate-0.4.0\"},\"name\":\"mq-quorate-admin\",\"namespace\":\"messaging\"},\"type\":\"servicebinding.io/rabbitmq\"}"
+        - "{\"apiVersion\":\"v1\",\"data\":{\"connection_string\":\"YW1xcDovL2FkbWluOntwYXNzd29yZH1AbXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3ZjOjU2NzI=\",\"host\":\"bXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3Zj\",\"password\":\"\",\"port\":\"NTY3Mg==\",\"provider\":\"cXVvcmF0ZQ==\",\"type\":\"cmFiYml0bXE=\",\"uri\":\"YW1xcDovL2FkbWluOntwYXNzd29yZH1AbXEtcXVvcmF0ZS5tZXNzYWdpbmcuc3ZjOjU2NzI=\",\"username\":\"YWRtaW4=\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"helm.sh/resource-policy\":\"keep\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.5.0\",\"helm.sh/chart\":\"quorate-0.5.0\"},\"name\":\"mq-quorate-admin\",\"namespace\":\"messaging\"},\"type\":\"servicebinding.io/rabbitmq\"}"
         - --certificate
-        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"*.mq-quorate-nodes.messaging.svc\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.4.0\",\"helm.sh/chart\":\"quorate-0.4.0\"},\"name\":\"mq-quorate-peer-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
-        image: quorate:0.4.0
+        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"*.mq-quorate-nodes.messaging.svc\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.5.0\",\"helm.sh/chart\":\"quorate-0.5.0\"},\"name\":\"mq-quorate-peer-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
+        image: quorate:0.5.0
         imagePullPolicy: IfNotPresent
         name: quorate
         resources:
@@ -673,7 +673,7 @@ spec:
           name: mq-quorate-admin
     - name: QUORATE_TEST_AMQP
       value: amqp://mq-quorate.messaging.svc:5672
-    image: quorate:0.4.0
+    image: quorate:0.5.0
     imagePullPolicy: IfNotPresent
     name: quorate
     resources:

@@ -649,7 +649,7 @@ spec:
           value: "*:5555"
         - name: RUST_BACKTRACE
           value: "1"
-        image: quorate:0.4.0
+        image: quorate:0.5.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -858,7 +858,7 @@ spec:
               optional: true
         - name: QUORATE_SCALE_DOWN_STATEFUL_SET
           value: mq-quorate
-        image: quorate:0.4.0
+        image: quorate:0.5.0
         imagePullPolicy: IfNotPresent
         name: quorate
         resources:
@@ -917,10 +917,10 @@ spec:
         - --common-name
         - mq-quorate
         - --certificate
-        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"*.mq-quorate-nodes.messaging.svc\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.4.0\",\"helm.sh/chart\":\"quorate-0.4.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-peer-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
+        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"*.mq-quorate-nodes.messaging.svc\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.5.0\",\"helm.sh/chart\":\"quorate-0.5.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-peer-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
         - --certificate
-        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"localhost,mq-quorate,mq-quorate.messaging,mq-quorate.messaging.svc,mq-quorate.messaging.svc.cluster.local,*.mq-quorate-nodes,*.mq-quorate-nodes.messaging,*.mq-quorate-nodes.messaging.svc,*.mq-quorate-nodes.messaging.svc.cluster.local,mq.example.org,192.0.2.7\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.4.0\",\"helm.sh/chart\":\"quorate-0.4.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
-        image: quorate:0.4.0
+        - "{\"apiVersion\":\"v1\",\"data\":{\"ca.crt\":\"\",\"ca.key\":\"\",\"tls.crt\":\"\",\"tls.key\":\"\"},\"kind\":\"Secret\",\"metadata\":{\"annotations\":{\"argocd.argoproj.io/compare-options\":\"IgnoreExtraneous\",\"argocd.argoproj.io/sync-options\":\"Prune=false,Delete=false\",\"kustomize.toolkit.fluxcd.io/prune\":\"disabled\",\"quorate/names\":\"localhost,mq-quorate,mq-quorate.messaging,mq-quorate.messaging.svc,mq-quorate.messaging.svc.cluster.local,*.mq-quorate-nodes,*.mq-quorate-nodes.messaging,*.mq-quorate-nodes.messaging.svc,*.mq-quorate-nodes.messaging.svc.cluster.local,mq.example.org,192.0.2.7\"},\"labels\":{\"app.kubernetes.io/instance\":\"mq\",\"app.kubernetes.io/managed-by\":\"Helm\",\"app.kubernetes.io/name\":\"quorate\",\"app.kubernetes.io/version\":\"0.5.0\",\"helm.sh/chart\":\"quorate-0.5.0\",\"team\":\"shop\"},\"name\":\"mq-quorate-tls\",\"namespace\":\"messaging\"},\"type\":\"kubernetes.io/tls\"}"
+        image: quorate:0.5.0
         imagePullPolicy: IfNotPresent
         name: quorate
         resources:
@@ -1308,7 +1308,7 @@ spec:
           name: mq-quorate-admin
     - name: QUORATE_TEST_AMQP
       value: amqp://mq-quorate.messaging.svc:5672
-    image: quorate:0.4.0
+    image: quorate:0.5.0
     imagePullPolicy: IfNotPresent
     name: quorate
     resources:

@@ -242,7 +242,7 @@ spec:
           value: /etc/quorate-peer-tls/tls.key
         - name: QUORATE_PEER_TLS_CA
           value: /etc/quorate-peer-tls/ca.crt
-        image: quorate:0.4.0
+        image: quorate:0.5.0
         imagePullPolicy: IfNotPresent
         lifecycle:
           preStop:
@@ -389,7 +389,7 @@ spec:
           name: mq-login
     - name: QUORATE_TEST_AMQP
       value: amqp://mq-quorate.messaging.svc:5672
-    image: quorate:0.4.0
+    image: quorate:0.5.0
     imagePullPolicy: IfNotPresent
     name: quorate
     resources:
