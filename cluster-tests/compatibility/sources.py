@@ -11,8 +11,8 @@ from typing import Any
 PACKAGE = "quorate_sender"
 # The files with which other tests compare what the code reads and writes.
 GOLDEN_FILES = [
-    "crates/proto/tests/golden/*.bin",
-    "crates/replication/golden/*.bin",
+    "crates/*/golden/*.bin",
+    "crates/*/tests/golden/*.bin",
     "cluster-tests/links/*.backup",
     "cluster-tests/links/packed/*.age",
 ]

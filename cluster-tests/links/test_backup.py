@@ -14,6 +14,8 @@ from sites import Site
 
 # Written once by `fill`, and never again: every later version has to restore it.
 GOLDEN = Path(__file__).with_name("format-1.backup")
+# The same by 898aa8d8 with --skip-unavailable, while the only replica of the queue `dead` was down.
+INCOMPLETE = GOLDEN.with_name("format-2.backup")
 JOBS = 200
 
 
@@ -33,7 +35,7 @@ def moved(site, cluster):
     return site
 
 
-def fill(site, path):
+def fill(site, path, *options):
     site.queue("held", "x", queue_type="quorum", delivery_limit=0)
     site.send("key", range(10), "x", headers={"a": 1})
     site.queue("events", queue_type="stream")
@@ -51,7 +53,7 @@ def fill(site, path):
             site.send(queue, [1])
         channel.basic_consume("auto", print)
         channel.basic_get("held")
-        output(site.broker.ctl("backup", "create", path))
+        output(site.broker.ctl("backup", "create", path, *options))
 
 
 def check(site):
@@ -91,6 +93,20 @@ def test_a_backup_of_format_1_is_restored(new_cluster):
         cluster.kill()
         cluster.start()
         check(site)
+
+
+def test_a_backup_of_format_2_is_restored_without_the_messages_that_it_left_out(new_cluster):
+    listing = output(quorate("backup", "verify", "--list", INCOMPLETE))
+    assert "INCOMPLETE" in listing
+    assert "dead\tquorum\tleft out\n" in listing
+    with new_cluster(1, backup=INCOMPLETE) as cluster:
+        site = Site(cluster)
+        site.name = cluster.api("GET", "queues")[0]["vhost"]
+        cluster.kill()
+        cluster.start()
+        check(site)
+        site.send("dead", [3])
+        assert site.numbers("dead", 1) == [3]
 
 
 def test_no_job_is_missing_from_a_backup_under_load(near, new_cluster, tmp_path):

@@ -30,6 +30,7 @@ const PATHS: &[(&str, &[&str])] = &[
     ("cluster-tests/fuzz/", &[]),
     ("cluster-tests/links/packed/", &["conformance: links", "compatibility", "chart: pods"]),
     ("cluster-tests/links/format-1.backup", &["conformance: links", "compatibility", "chart: pods"]),
+    ("cluster-tests/links/format-2.backup", &["conformance: links", "compatibility"]),
     (
         "cluster-tests/links/brokers.py",
         &["Python lints", "conformance: links", "conformance: mqtt", "conformance: stomp", "conformance: zeromq"],
@@ -41,8 +42,10 @@ const PATHS: &[(&str, &[&str])] = &[
     ("cluster-tests/shim/", &["format", "build and lint the tests", "faults"]),
     ("cluster-tests/sim/", &["simulation"]),
     ("crates/page/tests/", &["management UI"]),
+    ("crates/archive/golden/", &["compatibility"]),
     ("crates/proto/tests/golden/", &["compatibility"]),
     ("crates/replication/golden/", &["compatibility"]),
+    ("crates/storage/tests/golden/", &["compatibility"]),
     ("crates/broker/", &[]),
     ("crates/packaging/", &[]),
     ("crates/test-streams/", &["simulation", "faults", "rolling upgrade"]),
