@@ -12,7 +12,7 @@ use std::{
 use anyhow::{Context, Result};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 use ureq::Agent;
 
 use crate::secure;
@@ -123,6 +123,16 @@ impl Api {
     /// When the node does not answer.
     pub fn data_format(&self) -> Result<u64> {
         self.metric("quorate_storage_data_format")
+    }
+
+    /// Returns the state of the cluster's upgrade.
+    pub(crate) fn upgrade(&self) -> Result<Value> {
+        self.get("/api/upgrade")
+    }
+
+    /// Switches the cluster to the newest data format, despite any hold.
+    pub(crate) fn finish_upgrade(&self) -> Result<()> {
+        self.post("/api/upgrade/finish", &json!({}))
     }
 
     /// Asks the node whether clients can use it; `false` if it does not answer.

@@ -20,6 +20,9 @@ struct Args {
     /// Binary of the last release, from which nodes are upgraded
     #[arg(long)]
     old_binary: Option<PathBuf>,
+    /// Binary of the third release, from which nodes are upgraded
+    #[arg(long)]
+    third_binary: Option<PathBuf>,
     /// Binary of the second release, from which nodes are upgraded
     #[arg(long)]
     second_binary: Option<PathBuf>,
@@ -45,7 +48,7 @@ struct Args {
     #[arg(long)]
     untimed: bool,
     /// TLS for clients and between nodes. An earlier version, which may have none, is left out
-    #[arg(long, conflicts_with_all = ["old_binary", "second_binary", "first_binary"])]
+    #[arg(long, conflicts_with_all = ["old_binary", "third_binary", "second_binary", "first_binary"])]
     tls: bool,
 }
 
@@ -84,6 +87,7 @@ fn start(args: Args) -> Result<bool> {
         binary: args.broker.context("which broker?")?,
         shim: args.shim.context("which library?")?,
         old_binary: args.old_binary,
+        third_binary: args.third_binary,
         second_binary: args.second_binary,
         first_binary: args.first_binary,
         folder: paths::root()?.join("target/faults"),

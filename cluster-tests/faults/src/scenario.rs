@@ -77,7 +77,9 @@ pub enum Release {
     First,
     /// The second one, with data format 2: it has streams, but no AMQP 1.0, MQTT or shovels.
     Second,
-    /// The last one, with data format 3.
+    /// The third one, with data format 3.
+    Third,
+    /// The last one, with data format 4.
     Last,
 }
 
@@ -87,8 +89,14 @@ impl Release {
         match self {
             Release::First => 1,
             Release::Second => 2,
-            Release::Last => 3,
+            Release::Third => 3,
+            Release::Last => 4,
         }
+    }
+
+    /// Returns whether the release has AMQP 1.0, MQTT and shovels.
+    pub const fn has_newer_clients(self) -> bool {
+        !matches!(self, Release::First | Release::Second)
     }
 }
 
@@ -130,7 +138,7 @@ impl Scenario {
     /// Starts the nodes with a release. They listen for MQTT if it has that.
     const fn upgrading(mut self, release: Release) -> Self {
         self.upgrades_from = Some(release);
-        self.has_mqtt = matches!(release, Release::Last);
+        self.has_mqtt = release.has_newer_clients();
         self
     }
 
@@ -203,6 +211,7 @@ pub const ALL: &[Scenario] = &[
     damage::REVERTED,
     restarts::ROLLING,
     upgrades::WITH_DOWNGRADE,
+    upgrades::HELD_AT_THIRD,
     upgrades::HELD_AT_SECOND,
     upgrades::HELD_BY_SENDERS,
     upgrades::HELD_AT_FIRST,
@@ -226,11 +235,13 @@ pub const ALL: &[Scenario] = &[
     fanout::WIDE,
     fanout::KILLS,
     upgrades::FROM_LAST,
+    upgrades::FROM_THIRD,
     upgrades::FROM_SECOND,
     upgrades::FROM_FIRST,
     growth::GROW,
     replicas::FIVE,
     upgrades::then_growth::FROM_LAST,
+    upgrades::then_growth::FROM_THIRD,
     upgrades::then_growth::FROM_SECOND,
     upgrades::then_growth::FROM_FIRST,
     moves::BACKLOG,

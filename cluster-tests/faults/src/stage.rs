@@ -80,6 +80,8 @@ pub struct Stage {
     pub findings: Vec<Finding>,
     /// Whether gaps that exceed their bounds are findings.
     pub is_timed: bool,
+    /// The release with which the nodes started, if they are upgraded.
+    pub upgrades_from: Option<Release>,
     clock: Clock,
     marks: Vec<Mark>,
     until: Instant,
@@ -277,8 +279,7 @@ pub fn run(scenario: &'static Scenario, setting: &Setting) -> Result<Outcome> {
     let world = World::build(&setting.world, &setting.binary, shape, setting.seed)?;
     let clock = Clock::new();
     let mut plan = (scenario.plan)();
-    // The earlier releases have no AMQP 1.0.
-    plan.has_amqp10 &= matches!(scenario.upgrades_from, None | Some(Release::Last));
+    plan.has_amqp10 &= scenario.upgrades_from.is_none_or(Release::has_newer_clients);
     let plan = Arc::new(plan);
     let witness = Witness::start(&setting.world, clock)?;
     let load = Load::start(&plan, &world, &history, clock, setting.seed)?;
@@ -289,6 +290,7 @@ pub fn run(scenario: &'static Scenario, setting: &Setting) -> Result<Outcome> {
         plan: Arc::clone(&plan),
         findings: Vec::new(),
         is_timed: setting.is_timed,
+        upgrades_from: scenario.upgrades_from,
         clock,
         marks: Vec::new(),
         until: Instant::now() + setting.faults_for,

@@ -33,6 +33,8 @@ pub struct Tour {
     pub shim: PathBuf,
     /// The last release of the broker. Without it, the scenarios that upgrade from it are skipped.
     pub old_binary: Option<PathBuf>,
+    /// The third release of the broker. Without it, the scenarios that upgrade from it are skipped.
+    pub third_binary: Option<PathBuf>,
     /// The second release of the broker. Without it, the scenarios that upgrade from it are skipped.
     pub second_binary: Option<PathBuf>,
     /// The first release of the broker. Without it, the scenarios that upgrade from it are skipped.
@@ -100,6 +102,7 @@ pub fn run(tour: &Tour) -> Result<bool> {
         let (old_binary, no_upgrade) = match scenario.upgrades_from {
             None => (None, None),
             Some(Release::Last) => (tour.old_binary.clone(), Some("no --old-binary is given")),
+            Some(Release::Third) => (tour.third_binary.clone(), Some("no --third-binary is given")),
             Some(Release::Second) => (tour.second_binary.clone(), Some("no --second-binary is given")),
             Some(Release::First) => (tour.first_binary.clone(), Some("no --first-binary is given")),
         };

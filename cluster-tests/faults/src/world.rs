@@ -312,9 +312,9 @@ impl World {
         Ok(())
     }
 
-    /// Sets how nodes, from their next start on, keep their data in the format that earlier versions read.
-    pub fn hold_upgrade(&mut self, hold: Option<Hold>) {
-        self.nodes.iter_mut().for_each(|node| node.hold = hold);
+    /// Gives these nodes, and no others, a setting that holds the upgrade, from their next start on.
+    pub fn hold_upgrade(&mut self, numbers: &[usize], hold: Hold) {
+        (1..).zip(&mut self.nodes).for_each(|(number, node)| node.hold = numbers.contains(&number).then_some(hold));
     }
 
     /// Kills nodes, all at once.

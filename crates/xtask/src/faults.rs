@@ -41,6 +41,9 @@ pub struct FaultsArgs {
     /// Binary of the last release, from which nodes are upgraded; without it those scenarios are skipped
     #[arg(long, value_name = "FILE")]
     old_binary: Option<PathBuf>,
+    /// Binary of the third release, from which nodes are upgraded; without it those scenarios are skipped
+    #[arg(long, value_name = "FILE")]
+    third_binary: Option<PathBuf>,
     /// Binary of the second release, from which nodes are upgraded; without it those scenarios are skipped
     #[arg(long, value_name = "FILE")]
     second_binary: Option<PathBuf>,
@@ -54,7 +57,7 @@ pub struct FaultsArgs {
     #[arg(long)]
     untimed: bool,
     /// TLS for clients and between nodes
-    #[arg(long, conflicts_with_all = ["old_binary", "second_binary", "first_binary", "releases"])]
+    #[arg(long, conflicts_with_all = ["old_binary", "third_binary", "second_binary", "first_binary", "releases"])]
     tls: bool,
 }
 
@@ -123,6 +126,7 @@ fn start(root: &Path, args: &FaultsArgs) -> Result<()> {
     }
     for (flag, given, commit) in [
         ("--old-binary", &args.old_binary, released::LAST),
+        ("--third-binary", &args.third_binary, released::THIRD),
         ("--second-binary", &args.second_binary, released::SECOND),
         ("--first-binary", &args.first_binary, released::FIRST),
     ] {

@@ -10,8 +10,10 @@ use anyhow::{Context, Result};
 
 use crate::{cargo, paths, shell, tools};
 
-/// The commit of the last release, which has data format 3.
-pub(crate) const LAST: &str = "97f88e88";
+/// The commit of the last release, which has data format 4.
+pub(crate) const LAST: &str = "898aa8d8";
+/// The commit of the third release, which has data format 3.
+pub(crate) const THIRD: &str = "97f88e88";
 /// The commit of the second release, which has data format 2.
 pub(crate) const SECOND: &str = "60261bd";
 /// The commit of the first release, which has data format 1.
@@ -64,11 +66,12 @@ pub(crate) fn broker(root: &Path, commit: &str, build: Build) -> Result<Option<P
     let Some(sources) = sources(root, commit)? else { return Ok(None) };
     println!("building {commit}, once on this machine");
     // With today's profiles, versions and flags, most dependencies are compiled already.
-    let read = |folder: &Path| fs::read_to_string(folder.join("Cargo.toml")).context("cannot read Cargo.toml");
-    fs::write(sources.join("Cargo.toml"), with_profiles_of(&read(&sources)?, &read(root)?)?)?;
-    for file in ["Cargo.lock", ".cargo/config.toml"] {
-        fs::copy(root.join(file), sources.join(file)).with_context(|| format!("cannot copy {file}"))?;
-    }
+    let read =
+        |folder: &Path, file| fs::read_to_string(folder.join(file)).with_context(|| format!("cannot read {file}"));
+    let (manifest, lock, config) = ("Cargo.toml", "Cargo.lock", ".cargo/config.toml");
+    fs::write(sources.join(manifest), with_profiles_of(&read(&sources, manifest)?, &read(root, manifest)?)?)?;
+    fs::write(sources.join(lock), with_openraft_of(&read(root, lock)?, &read(&sources, lock)?))?;
+    fs::write(sources.join(config), read(root, config)?)?;
     let mut command = cargo::command(root, &["build", "--bin", cargo::BROKER])?;
     // The release's crates have the same names and relative paths as today's, and some the same versions. Cargo keeps apart what each
     // wrapper builds, including the output of build scripts, which other settings of the profile would not.
@@ -78,12 +81,15 @@ pub(crate) fn broker(root: &Path, commit: &str, build: Build) -> Result<Option<P
     Ok(Some(broker))
 }
 
-/// Checks that programs written against the last release's library crates still compile.
+/// Checks that programs written against the library crates of the last two releases still compile.
 pub(crate) fn check_rust_api(root: &Path) -> Result<()> {
-    let Some(sources) = sources(root, LAST)? else { return Ok(()) };
-    let mut check = cargo::command(root, &["semver-checks", "--release-type", "minor", "--baseline-root"])?;
-    check.arg(sources).args(LIBRARIES.iter().flat_map(|name| ["--package", name]));
-    shell::run(check.env("PATH", tools::SEMVER_CHECKS.search_path(root)?))
+    for commit in [LAST, THIRD] {
+        let Some(sources) = sources(root, commit)? else { continue };
+        let mut check = cargo::command(root, &["semver-checks", "--release-type", "minor", "--baseline-root"])?;
+        check.arg(sources).args(LIBRARIES.iter().flat_map(|name| ["--package", name]));
+        shell::run(check.env("PATH", tools::SEMVER_CHECKS.search_path(root)?))?;
+    }
+    Ok(())
 }
 
 fn folder(commit: &str) -> Result<PathBuf> {
@@ -110,4 +116,29 @@ fn with_profiles_of(manifest: &str, other: &str) -> Result<String> {
     let (head, _) = manifest.split_once(PROFILE).context("the release's Cargo.toml has no profiles")?;
     let (_, profiles) = other.split_once(PROFILE).context("Cargo.toml has no profiles")?;
     Ok(format!("{head}{PROFILE}{profiles}"))
+}
+
+/// Replaces openraft's crates in a lock file by those of another. A release pins only `openraft` itself, whose
+/// requirements would accept later versions of `openraft-rt` and the others. Cargo adds the dependencies that are missing.
+fn with_openraft_of(lock: &str, other: &str) -> String {
+    const PACKAGE: &str = "[[package]]\n";
+    let is_openraft = |package: &&str| package.starts_with("name = \"openraft");
+    let kept = lock.split(PACKAGE).filter(|package| !is_openraft(package));
+    kept.chain(other.split(PACKAGE).filter(is_openraft)).collect::<Vec<_>>().join(PACKAGE)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_release_keeps_its_own_versions_only_of_openraft() {
+        let lock = |packages: [(&str, u8); 3]| {
+            let packages =
+                packages.map(|(name, version)| format!("[[package]]\nname = {name:?}\nversion = \"{version}\"\n"));
+            format!("version = 4\n{}", packages.concat())
+        };
+        let all_at = |version| lock(["openraft", "openraft-rt", "tokio"].map(|name| (name, version)));
+        assert_eq!(with_openraft_of(&all_at(2), &all_at(1)), lock([("tokio", 2), ("openraft", 1), ("openraft-rt", 1)]));
+    }
 }

@@ -1,6 +1,6 @@
 //! S21 and S33: the cluster of a release is upgraded node by node under load, and switches to the newest data format.
-//! Beside the usual clients it has definitions, a backlog, and a stream with clients of both protocols. That of the last
-//! release also has MQTT clients and a shovel.
+//! Beside the usual clients it has definitions, a backlog, and a stream with clients of both protocols. From the third
+//! release on, it also has MQTT clients and a shovel.
 
 mod backlog;
 mod shovel;
@@ -8,7 +8,7 @@ pub(super) mod then_growth;
 
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 
 use self::{backlog::Backlog, shovel::Shovel};
@@ -19,49 +19,38 @@ use crate::{
     mqtt::Mqtt,
     stage::Stage,
     streams::{STREAM, Signed, Streams},
-    world::{Hold, Version},
+    world::{Hold, Version, World},
 };
 
 pub(super) const WITH_DOWNGRADE: Scenario = Scenario::new(
     "S21-upgrade",
-    "a rolling upgrade, a downgrade of one node, and an upgrade again",
+    "a rolling upgrade, a rolling downgrade, and an upgrade again",
     Need::Processes,
-    |stage| with_downgrade(stage, Release::Last, Hold::Upgrade),
+    with_full_downgrade,
 )
 .upgrading(Release::Last);
-pub(super) const HELD_AT_SECOND: Scenario =
-    Scenario::new("S21-second", "the same from the second release", Need::Processes, |stage| {
-        with_downgrade(stage, Release::Second, Hold::Upgrade)
-    })
-    .upgrading(Release::Second);
-pub(super) const HELD_BY_SENDERS: Scenario =
-    Scenario::new("S21-senders", "the same, held by senders.record", Need::Processes, |stage| {
-        with_downgrade(stage, Release::Second, Hold::Senders)
-    })
-    .upgrading(Release::Second);
-pub(super) const HELD_AT_FIRST: Scenario =
-    Scenario::new("S21-first", "the same from the first release", Need::Processes, |stage| {
-        with_downgrade(stage, Release::First, Hold::Upgrade)
-    })
-    .upgrading(Release::First);
+pub(super) const HELD_AT_THIRD: Scenario = held(
+    "S21-third",
+    "a rolling upgrade from the third release, a downgrade of one node, and an upgrade again",
+    Release::Third,
+);
+pub(super) const HELD_AT_SECOND: Scenario = held("S21-second", "the same from the second release", Release::Second);
+pub(super) const HELD_BY_SENDERS: Scenario = Scenario {
+    run: |stage| with_downgrade(stage, Hold::Senders),
+    ..held("S21-senders", "the same, held by senders.record", Release::Second)
+};
+pub(super) const HELD_AT_FIRST: Scenario = held("S21-first", "the same from the first release", Release::First);
 pub(super) const FROM_LAST: Scenario =
-    Scenario::new("S33-last", "an upgrade from the last release, and restarts", Need::Processes, |stage| {
-        with_restarts(stage, Release::Last)
-    })
-    .upgrading(Release::Last);
+    restarted("S33-last", "an upgrade from the last release, and restarts", Release::Last);
+pub(super) const FROM_THIRD: Scenario =
+    restarted("S33-third", "an upgrade from the third release, and restarts", Release::Third);
 pub(super) const FROM_SECOND: Scenario =
-    Scenario::new("S33-second", "an upgrade from the second release, and restarts", Need::Processes, |stage| {
-        with_restarts(stage, Release::Second)
-    })
-    .upgrading(Release::Second);
+    restarted("S33-second", "an upgrade from the second release, and restarts", Release::Second);
 pub(super) const FROM_FIRST: Scenario =
-    Scenario::new("S33-first", "an upgrade from the first release, and restarts", Need::Processes, |stage| {
-        with_restarts(stage, Release::First)
-    })
-    .upgrading(Release::First);
+    restarted("S33-first", "an upgrade from the first release, and restarts", Release::First);
 
 /// The data format of the tested version.
-pub(crate) const DATA_FORMAT: u64 = 4;
+pub(crate) const DATA_FORMAT: u64 = 5;
 /// How long the nodes may take to switch to it.
 const SWITCH_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long S33 stays in each state of the cluster. Every stream client reconnects in that time.
@@ -69,34 +58,64 @@ const DWELL: Duration = Duration::from_secs(3);
 const USER: &str = "app";
 const PASSWORD: &str = "s3cret";
 
+const fn held(id: &'static str, title: &'static str, release: Release) -> Scenario {
+    Scenario::new(id, title, Need::Processes, |stage| with_downgrade(stage, Hold::Upgrade)).upgrading(release)
+}
+
+const fn restarted(id: &'static str, title: &'static str, release: Release) -> Scenario {
+    Scenario::new(id, title, Need::Processes, with_restarts).upgrading(release)
+}
+
+/// Upgrades all nodes while the first holds the upgrade, and downgrades them all. In a second round the last node holds
+/// it, until it is finished through the API. After that, the release must refuse a node's data.
+fn with_full_downgrade(stage: &mut Stage) -> Result<()> {
+    // Only the last release is built optimised, so only this scenario has a bound.
+    let bound = Some(bounds::HAND_OVER);
+    let mut upgrade = Upgrade::begin(stage, true)?;
+    stage.world.hold_upgrade(&[1], Hold::Upgrade);
+    upgrade.restart_each(stage, Version::New, bound)?;
+    upgrade.wait_for_hold(stage, &[1])?;
+    upgrade.restart_each(stage, Version::Old, bound)?;
+    upgrade.ensure_old_format(stage)?;
+    stage.world.hold_upgrade(&[3], Hold::Upgrade);
+    upgrade.restart_each(stage, Version::New, bound)?;
+    upgrade.wait_for_hold(stage, &[3])?;
+    stage.world.api(1).finish_upgrade().context("cannot finish the upgrade")?;
+    upgrade.wait_for_switch(stage)?;
+    stage.fault("node2 is refused by the old version, and gets the new one".to_owned(), bound, |stage| {
+        upgrade.disturb(2);
+        stage.world.stop(2)?;
+        ensure_refusal(&mut stage.world, 2)?;
+        stage.world.set_version(2, Version::New)?;
+        stage.world.restart(&[2])
+    })?;
+    upgrade.step(stage)?;
+    upgrade.finish(stage)
+}
+
 /// Upgrades all nodes while they keep their data format, and downgrades one. A second round switches the format.
-fn with_downgrade(stage: &mut Stage, release: Release, hold: Hold) -> Result<()> {
+fn with_downgrade(stage: &mut Stage, hold: Hold) -> Result<()> {
     let all = stage.world.all();
-    // Only the last release is built optimised.
-    let bound = (release == Release::Last).then_some(bounds::HAND_OVER);
-    let mut upgrade = Upgrade::begin(stage, release, hold != Hold::Senders)?;
-    stage.world.hold_upgrade(Some(hold));
-    for node in &all {
-        upgrade.restart(stage, *node, Version::New, bound)?;
-    }
-    upgrade.restart(stage, all[0], Version::Old, bound)?;
-    ensure_format_of(release, stage)?;
-    stage.world.hold_upgrade(None);
-    for node in &all {
-        upgrade.restart(stage, *node, Version::New, bound)?;
-    }
+    let mut upgrade = Upgrade::begin(stage, hold != Hold::Senders)?;
+    stage.world.hold_upgrade(&all, hold);
+    upgrade.restart_each(stage, Version::New, None)?;
+    upgrade.wait_for_hold(stage, &all)?;
+    upgrade.restart(stage, all[0], Version::Old, None)?;
+    upgrade.ensure_old_format(stage)?;
+    stage.world.hold_upgrade(&[], hold);
+    upgrade.restart_each(stage, Version::New, None)?;
     upgrade.wait_for_switch(stage)?;
     upgrade.finish(stage)
 }
 
 /// Upgrades with default settings. Then all nodes are killed, so that they replay the switch from their logs, and
 /// restarted one by one, so that they load checkpoints in the new format.
-fn with_restarts(stage: &mut Stage, release: Release) -> Result<()> {
+fn with_restarts(stage: &mut Stage) -> Result<()> {
     let all = stage.world.all();
-    let mut upgrade = Upgrade::begin(stage, release, true)?;
+    let mut upgrade = Upgrade::begin(stage, true)?;
     for node in &all {
         stage.work_for(DWELL);
-        ensure_format_of(release, stage)?;
+        upgrade.ensure_old_format(stage)?;
         upgrade.restart(stage, *node, Version::New, None)?;
     }
     upgrade.wait_for_switch(stage)?;
@@ -104,19 +123,18 @@ fn with_restarts(stage: &mut Stage, release: Release) -> Result<()> {
     all.iter().for_each(|node| upgrade.disturb(*node));
     stage.restart_all("all nodes are killed".to_owned())?;
     upgrade.step(stage)?;
-    for node in &all {
-        upgrade.restart(stage, *node, Version::New, None)?;
-    }
+    upgrade.restart_each(stage, Version::New, None)?;
     upgrade.finish(stage)
 }
 
 /// The data that an upgrade must keep, and the clients that add to it.
 struct Upgrade {
+    release: Release,
     definitions: Value,
     backlog: Backlog,
     /// The signing keys and the stream's clients. The first release has neither, so they come with the switch.
     senders: Option<(Verifier, Streams)>,
-    /// The MQTT clients and the shovel, which only the last release has.
+    /// The MQTT clients and the shovel, if the release has them.
     newer_clients: Option<(Mqtt, Shovel)>,
     /// Set if nodes record senders whenever the cluster has a key.
     records_senders: bool,
@@ -125,7 +143,8 @@ struct Upgrade {
 
 impl Upgrade {
     /// Fills the cluster of the release.
-    fn begin(stage: &mut Stage, release: Release, records_senders: bool) -> Result<Self> {
+    fn begin(stage: &mut Stage, records_senders: bool) -> Result<Self> {
+        let release = stage.upgrades_from.context("the scenario names no release")?;
         let api = stage.world.api(1);
         api.put("/api/vhosts/shop", &json!({}))?;
         api.put(&format!("/api/users/{USER}"), &json!({"password": PASSWORD, "tags": "monitoring"}))?;
@@ -135,9 +154,12 @@ impl Upgrade {
         let backlog = Backlog::declare(stage.world.amqp(1))?;
         let senders = if release == Release::First { None } else { Some(start_streams(stage, records_senders)?) };
         let definitions = api.definitions()?;
-        let newer_clients =
-            if release == Release::Last { Some((Mqtt::start(&stage.world)?, Shovel::declare(stage)?)) } else { None };
-        let mut upgrade = Upgrade { definitions, backlog, senders, newer_clients, records_senders, steps: 0 };
+        let newer_clients = if release.has_newer_clients() {
+            Some((Mqtt::start(&stage.world)?, Shovel::declare(stage)?))
+        } else {
+            None
+        };
+        let mut upgrade = Upgrade { release, definitions, backlog, senders, newer_clients, records_senders, steps: 0 };
         upgrade.step(stage)?;
         Ok(upgrade)
     }
@@ -150,6 +172,10 @@ impl Upgrade {
             stage.world.restart(&[node])
         })?;
         self.step(stage)
+    }
+
+    fn restart_each(&mut self, stage: &mut Stage, version: Version, bound: Option<Duration>) -> Result<()> {
+        stage.world.all().into_iter().try_for_each(|node| self.restart(stage, node, version, bound))
     }
 
     fn disturb(&self, node: usize) {
@@ -175,11 +201,37 @@ impl Upgrade {
         Ok(())
     }
 
+    fn ensure_old_format(&self, stage: &Stage) -> Result<()> {
+        for node in stage.world.all() {
+            let format = stage.world.api(node).data_format()?;
+            ensure!(format <= self.release.data_format(), "node{node} has switched to data format {format} too early");
+        }
+        Ok(())
+    }
+
+    /// Waits until every node reports that all are upgraded, and that just these hold the upgrade.
+    fn wait_for_hold(&self, stage: &mut Stage, holders: &[usize]) -> Result<()> {
+        let node = |node: usize| {
+            json!({
+                "name": format!("node{node}"), "latest_data_format": DATA_FORMAT, "running": true,
+                "holds_upgrade": holders.contains(&node),
+            })
+        };
+        let nodes: Vec<_> = stage.world.all().into_iter().map(node).collect();
+        let expected = json!({
+            "state": "held", "data_format": self.release.data_format(), "latest_data_format": DATA_FORMAT,
+            "hold": false, "nodes": nodes,
+        });
+        wait_for_status(stage, &expected)?;
+        self.ensure_old_format(stage)
+    }
+
     fn wait_for_switch(&mut self, stage: &mut Stage) -> Result<()> {
         let has_switched = |stage: &Stage, node| stage.world.api(node).data_format().ok() == Some(DATA_FORMAT);
         let all = stage.world.all();
         let is_done = stage.wait(SWITCH_TIMEOUT, |stage| all.iter().all(|node| has_switched(stage, *node)));
         ensure!(is_done, "the nodes do not switch to data format {DATA_FORMAT}");
+        wait_for_status(stage, &json!({"state": "finished", "data_format": DATA_FORMAT}))?;
         if self.senders.is_none() {
             self.senders = Some(start_streams(stage, self.records_senders)?);
         }
@@ -217,13 +269,36 @@ fn start_streams(stage: &mut Stage, requires_sender: bool) -> Result<(Verifier, 
     Ok((verifier, streams))
 }
 
-fn ensure_format_of(release: Release, stage: &Stage) -> Result<()> {
+/// Waits until `GET /api/upgrade` has the expected fields on every node.
+fn wait_for_status(stage: &mut Stage, expected: &Value) -> Result<()> {
     for node in stage.world.all() {
-        let format = stage.world.api(node).data_format()?;
-        ensure!(
-            format <= release.data_format(),
-            "node{node} has data format {format} while another node has the old version"
-        );
+        let api = stage.world.api(node);
+        if !stage.wait(SWITCH_TIMEOUT, |_| api.upgrade().is_ok_and(|status| includes(&status, expected))) {
+            bail!("node{node} reports the upgrade as {}, not as {expected}", api.upgrade()?);
+        }
     }
+    Ok(())
+}
+
+/// Returns whether two values are equal, apart from further fields in the first.
+fn includes(found: &Value, expected: &Value) -> bool {
+    match (found, expected) {
+        (Value::Object(_), Value::Object(fields)) => fields.iter().all(|(key, value)| includes(&found[key], value)),
+        (Value::Array(found), Value::Array(items)) => {
+            found.len() == items.len() && items.iter().all(|item| found.iter().any(|one| includes(one, item)))
+        }
+        _ => found == expected,
+    }
+}
+
+/// Starts the release on a stopped node whose data has the newest format. It must fail, and name that format.
+fn ensure_refusal(world: &mut World, node: usize) -> Result<()> {
+    let logged = world.log(node).len();
+    world.set_version(node, Version::Old)?;
+    world.start(&[node])?;
+    world.wait_ended(node, SWITCH_TIMEOUT).context("the old version runs on data of the new format")?;
+    let has_failed = world.exit_status(node).and_then(|status| status.code()).is_some_and(|code| code != 0);
+    let names_format = world.log(node).split_off(logged).contains(&format!("format {DATA_FORMAT}"));
+    ensure!(has_failed && names_format, "the old version does not refuse the new format{}", world.log_tail(node));
     Ok(())
 }

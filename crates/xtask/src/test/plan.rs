@@ -292,7 +292,7 @@ fn with_release(root: &Path, is_full: bool, work: impl FnOnce(PathBuf) -> Result
 }
 
 fn build_earlier_releases(root: &Path) -> Result<()> {
-    for commit in [released::SECOND, released::FIRST] {
+    for commit in [released::THIRD, released::SECOND, released::FIRST] {
         released::broker(root, commit, Build::Unoptimised)?;
     }
     Ok(())
