@@ -106,7 +106,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    checksum/secrets: 572e573ca0cde2edd750c6ef9f184f85a1363e50fd4db201645dea168efc4cda
+    checksum/secrets: 0baf3e33ed291a3a406d1a9950059e9aa465eefa0df1666c9430174cca5a5e79
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
@@ -512,7 +512,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-scale-down-79363f57
+  name: mq-quorate-scale-down-03ec4a21
   namespace: messaging
 spec:
   activeDeadlineSeconds: 660
@@ -590,7 +590,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-secrets-b12d7a29
+  name: mq-quorate-secrets-edecf8fa
   namespace: messaging
 spec:
   activeDeadlineSeconds: 1800

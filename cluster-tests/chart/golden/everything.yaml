@@ -196,7 +196,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    checksum/secrets: 930d374dd30605ebf4974bedeca5458fcac71423a7ba47d6332935d382a60212
+    checksum/secrets: 99010a6e2c5fe641ae65b5351ac2c97895516bbf1abd184e15e5dff7cfe1945f
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
@@ -820,7 +820,7 @@ metadata:
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
     team: shop
-  name: mq-quorate-scale-down-84893d65
+  name: mq-quorate-scale-down-b997f091
   namespace: messaging
 spec:
   activeDeadlineSeconds: 660
@@ -899,7 +899,7 @@ metadata:
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
     team: shop
-  name: mq-quorate-secrets-eb4f4568
+  name: mq-quorate-secrets-38866e99
   namespace: messaging
 spec:
   activeDeadlineSeconds: 1800

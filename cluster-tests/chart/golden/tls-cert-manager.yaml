@@ -107,7 +107,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    checksum/secrets: 95e9b38db478bf186a44de89656b41f1b8a4a374592dbc9437e4265fb5fb249d
+    checksum/secrets: 63a1cc471638ac290bd75c61d273ae683ee5170a01ae4b9446a5777f4aa8c985
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
@@ -526,7 +526,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-scale-down-87304d46
+  name: mq-quorate-scale-down-8ed55d00
   namespace: messaging
 spec:
   activeDeadlineSeconds: 660
@@ -615,7 +615,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-secrets-1aed918a
+  name: mq-quorate-secrets-e2eb993d
   namespace: messaging
 spec:
   activeDeadlineSeconds: 1800

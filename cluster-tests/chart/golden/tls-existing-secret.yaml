@@ -108,7 +108,7 @@ data:
 kind: ConfigMap
 metadata:
   annotations:
-    checksum/secrets: c56b6f30ebc96b5f892021b6764c43692e4fef42b006d9b1fe4fe2a329ab65d4
+    checksum/secrets: b6fbdbb0a193cba3d44d0693daf5d108cee13761c6a3dc67872ecd3973e6dee7
   labels:
     app.kubernetes.io/instance: mq
     app.kubernetes.io/managed-by: Helm
@@ -540,7 +540,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-scale-down-79363f57
+  name: mq-quorate-scale-down-03ec4a21
   namespace: messaging
 spec:
   activeDeadlineSeconds: 660
@@ -618,7 +618,7 @@ metadata:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/version: VERSION
     helm.sh/chart: quorate-VERSION
-  name: mq-quorate-secrets-2e0dbeac
+  name: mq-quorate-secrets-08eb41cf
   namespace: messaging
 spec:
   activeDeadlineSeconds: 1800
