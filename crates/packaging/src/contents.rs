@@ -9,6 +9,8 @@ use crate::{
     tree::{Entry, OTHER_NAMES, gzip},
 };
 
+const UNIT: &str = include_str!("../assets/quorate.service");
+
 /// The folder in which a kind of package has the completions for zsh.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ZshFolder(pub(crate) &'static str);
@@ -23,7 +25,7 @@ pub(crate) fn contents(origin: &Origin, zsh: ZshFolder) -> Result<Vec<Entry>> {
     let mut entries = vec![
         Entry::file("etc/quorate/quorate.toml", include_bytes!("../assets/quorate.toml")),
         Entry::file("usr/bin/quorate", bytes).mode(0o755),
-        Entry::file("usr/lib/systemd/system/quorate.service", include_bytes!("../assets/quorate.service")),
+        Entry::file("usr/lib/systemd/system/quorate.service", UNIT),
         Entry::file("usr/share/bash-completion/completions/quorate", completions(binary, "bash")?),
         Entry::file("usr/share/fish/vendor_completions.d/quorate.fish", completions(binary, "fish")?),
         Entry::file(&format!("{}/_quorate", zsh.0), completions(binary, "zsh")?),
@@ -61,4 +63,16 @@ fn output(command: &mut Command) -> Result<Vec<u8>> {
     let output = command.output().with_context(|| format!("cannot start {command:?}"))?;
     ensure!(output.status.success(), "{command:?} failed: {}", String::from_utf8_lossy(&output.stderr));
     Ok(output.stdout)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_service_reads_a_file_of_variables_and_starts_without_it() {
+        let (_, service) = UNIT.split_once("[Service]").unwrap();
+        let files: Vec<_> = service.lines().filter_map(|line| line.strip_prefix("EnvironmentFile=")).collect();
+        assert_eq!(files, ["-/etc/quorate/quorate.env"]);
+    }
 }
