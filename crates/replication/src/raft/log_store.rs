@@ -278,10 +278,17 @@ impl RaftLogReader<C> for GroupLog {
         if !entries.is_empty() || self.clamp(start..end).is_empty() {
             return Ok(entries);
         }
-        // openraft takes an empty answer for a heartbeat, and asks again.
         let was_lacking = self.bodies.faults().lacks(start);
         self.bodies.wait_for(REPAIR_TIMEOUT, |faults| was_lacking && !faults.lacks(start)).await;
-        self.read(start..end, READ_BYTES_MAX, true).await
+        let entries = self.read(start..end, READ_BYTES_MAX, true).await?;
+        if !entries.is_empty() {
+            return Ok(entries);
+        }
+        // openraft forbids an empty answer, and an error would stop the replica.
+        if !Follower::withhold() {
+            return Err(io::Error::other(format!("the message bodies of log entry {start} cannot be read")));
+        }
+        self.read(start..start + 1, READ_BYTES_MAX, false).await
     }
 }
 

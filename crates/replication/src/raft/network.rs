@@ -21,7 +21,7 @@ use openraft::{
     errors::{RPCError, ReplicationClosed, StreamingError, Unreachable},
     network::{Backoff, NetBackoff, NetSnapshot, NetStreamAppend, NetTransferLeader, NetVote, RPCOption},
     raft::{
-        AppendEntriesRequest, SnapshotResponse, StreamAppendResult, TransferLeaderError, TransferLeaderRequest,
+        AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderError, TransferLeaderRequest,
         TransferLeaderResponse, VoteRequest, VoteResponse,
     },
     type_config::alias::SnapshotOf,
@@ -164,28 +164,24 @@ impl NetStreamAppend<C> for Client {
         &'s mut self,
         input: S,
         _option: RPCOption,
-    ) -> BoxFuture<'s, Rpc<BoxStream<'s, Rpc<StreamAppendResult<C>>>>>
+    ) -> BoxFuture<'s, Rpc<BoxStream<'s, Rpc<AppendResult<C>>>>>
     where
         S: Stream<Item = AppendEntriesRequest<C>> + OptionalSend + Unpin + 'static,
     {
         let (target, kind) = (self.target, self.kind);
         let outbox = self.shared.peers.outbox(target, kind);
         Box::pin(async move {
-            let Some(outbox) = outbox else {
-                // openraft pauses before it reads the next request, and so not at all when a stream does not begin.
-                tokio::time::sleep(LINK_WAIT).await;
-                return Err(unreachable(target));
-            };
+            let outbox = outbox.ok_or_else(|| unreachable(target))?;
             // A link that comes back is used at once, and nothing is read for one that is down. Heartbeats come by themselves.
             if kind == LinkKind::Raft && tokio::time::timeout(LINK_WAIT, outbox.opened()).await.is_err() {
                 return Err(unreachable(target));
             }
-            let follower = Follower { node: target, health: Arc::clone(&self.shared.health) };
+            let follower = Follower::new(target, Arc::clone(&self.shared.health));
             let state = AppendStream::open(self, outbox, input);
             let answers = futures_util::stream::unfold(state, move |mut state| {
                 follower.scope(async move { state.next().await.map(|answer| (answer, state)) })
             });
-            let answers: BoxStream<'s, Rpc<StreamAppendResult<C>>> = Box::pin(answers);
+            let answers: BoxStream<'s, Rpc<AppendResult<C>>> = Box::pin(answers);
             Ok(answers)
         })
     }
@@ -295,7 +291,7 @@ mod tests {
     #[tokio::test]
     async fn a_stream_to_a_node_that_is_no_member_any_more_is_not_begun_again_at_once() {
         let network = Environment::default().network;
-        let local = Local { cluster_id: bytes::Bytes::new(), node: NodeId(1), boot: 1 };
+        let local = Local { cluster_id: bytes::Bytes::new(), node: NodeId(1), boot: 1, hold: crate::Hold::None };
         let live = snapshot::Live { indexes: Arc::new(Vec::new), bodies: crate::bodies::tests::replica().1 };
         let peers = Arc::new(Peers::new(network, local, Vec::new()));
         let factory = Factory {

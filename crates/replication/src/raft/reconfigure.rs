@@ -143,7 +143,7 @@ impl<M: Machine> Group<M> {
         let membership = now.membership_config.membership();
         Now {
             voters: membership.voter_ids().map(NodeId).collect(),
-            learners: membership.learner_ids().map(NodeId).collect(),
+            learners: membership.non_write_voter_ids().map(NodeId).collect(),
             is_joint: membership.get_joint_config().len() > 1,
             // What is applied is committed.
             index: now.membership_config.log_id().map_or(0, |id| id.index),

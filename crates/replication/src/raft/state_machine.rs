@@ -133,11 +133,7 @@ impl<M: Machine> StateMachine<M> {
         !self.lease.has_majority(self.node, term, HANDOVER_GRACE, &voters, |_| true)
     }
 
-    fn apply_one(
-        &mut self,
-        log_id: LogId,
-        payload: &EntryPayload<crate::raft_types::Batch, u64, openraft::impls::EmptyNode>,
-    ) {
+    fn apply_one(&mut self, log_id: LogId, payload: &crate::raft_types::Payload) {
         let term = log_id.leader_id.term;
         let may_lead = leader_of(&log_id) == self.node && !self.is_deposed(term);
         let mut machine = self.machine.lock();

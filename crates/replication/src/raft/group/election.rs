@@ -122,7 +122,7 @@ impl<M: Machine> Group<M> {
         } else {
             // Without the others' term, its pre-votes would be refused for ever. Nobody gets the answer, so no vote is granted.
             let vote = Vote::new(highest.leader_id.term, highest.leader_id.node_id);
-            let request = VoteRequest { vote, last_log_id: self.log.last_log_id(), leadership_transfer: true };
+            let request = self.exempt_from_lease(VoteRequest::new(vote, self.log.last_log_id())).await?;
             self.raft.vote(request).now_or_never();
         }
         self.release(ballot).await?;
@@ -136,7 +136,7 @@ impl<M: Machine> Group<M> {
         let request = &VoteRequest {
             vote: Vote::new(vote.leader_id.term + 1, self.node.0),
             last_log_id: last,
-            leadership_transfer: cause == Cause::LeaderGone,
+            leadership_transfer_from: (cause == Cause::LeaderGone).then_some(vote),
         };
         let timeout = self.timers.election_max + self.health.round_trip_to_majority(self.node, &voters) * 2;
         let ask = |voter: NodeId| async move { (voter, self.votes.ask(voter, request, true, timeout).await) };

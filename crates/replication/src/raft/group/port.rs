@@ -6,8 +6,7 @@ use bytes::Bytes;
 use futures_util::{FutureExt, Stream, StreamExt};
 use openraft::{
     raft::{
-        AppendEntriesRequest, StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
-        VoteResponse,
+        AppendEntriesRequest, AppendResult, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
     },
     type_config::alias::SnapshotOf,
 };
@@ -18,7 +17,7 @@ use super::{Group, PAUSE, STORE_QUEUED_MAX, highest_position};
 use crate::{
     BoxFuture,
     machine::Machine,
-    peers::{Port, history::Position},
+    peers::{Port, history::Position, server::VoteKind},
     raft_types::{C, SnapshotData, Vote},
 };
 
@@ -36,7 +35,7 @@ impl<M: Machine> Group<M> {
     }
 
     /// Answers a heartbeat without waiting for the disk. The answer only says that this replica has voted for no later leader.
-    async fn answer_heartbeat(&self, request: AppendEntriesRequest<C>) -> Option<StreamAppendResult<C>> {
+    async fn answer_heartbeat(&self, request: AppendEntriesRequest<C>) -> Option<AppendResult<C>> {
         let (leader, acknowledged) = (request.vote, request.prev_log_id);
         let is_current = self.hear(leader).await;
         if is_current {
@@ -50,12 +49,7 @@ impl<M: Machine> Group<M> {
             return None;
         }
         if !is_current || !request.entries.is_empty() {
-            return self
-                .raft
-                .append_entries(request)
-                .await
-                .ok()
-                .map(|answer| answer.into_stream_result(acknowledged, acknowledged));
+            return self.raft.append_entries(request).await.ok();
         }
         // openraft learns what is committed. If it cannot take the request now, the next one tells it.
         self.raft.append_entries(request).now_or_never();
@@ -66,19 +60,10 @@ impl<M: Machine> Group<M> {
         if self.history.is_reverted() {
             return Err("this node runs on an old copy of its data".to_owned());
         }
-        let last = snapshot.meta.last_log_id.map_or(0, |id| id.index);
         if self.hear(vote).await {
             self.snapshots.installing();
         }
         let answer = self.raft.install_full_snapshot(vote, snapshot).await.map_err(|error| error.to_string())?;
-        // openraft answers at once while it installs the same snapshot for an earlier request, but the leader takes the answer
-        // for an acknowledgement.
-        while answer.vote == vote && self.applied() < last {
-            if self.failure().is_some() || self.life.is_triggered() {
-                return Err("the replica has stopped".to_owned());
-            }
-            tokio::time::sleep(PAUSE).await;
-        }
         self.snapshots.installed();
         Ok(answer.vote)
     }
@@ -88,7 +73,7 @@ impl<M: Machine> Port for Group<M> {
     fn stream_append(
         self: Arc<Self>,
         requests: ReceiverStream<AppendEntriesRequest<C>>,
-    ) -> Pin<Box<dyn Stream<Item = Option<StreamAppendResult<C>>> + Send>> {
+    ) -> Pin<Box<dyn Stream<Item = Option<AppendResult<C>>> + Send>> {
         // A stream must not keep a replica that is deleted.
         let group = Arc::downgrade(&self);
         let admit = move |request: AppendEntriesRequest<C>| {
@@ -106,22 +91,26 @@ impl<M: Machine> Port for Group<M> {
         Box::pin(self.raft.stream_append(Box::pin(requests)).map(Result::ok))
     }
 
-    fn heartbeat(self: Arc<Self>, request: AppendEntriesRequest<C>) -> BoxFuture<Option<StreamAppendResult<C>>> {
+    fn heartbeat(self: Arc<Self>, request: AppendEntriesRequest<C>) -> BoxFuture<Option<AppendResult<C>>> {
         Box::pin(async move { self.answer_heartbeat(request).await })
     }
 
-    fn vote(self: Arc<Self>, request: VoteRequest<C>, pre_vote: bool) -> BoxFuture<Option<VoteResponse<C>>> {
+    fn vote(self: Arc<Self>, request: VoteRequest<C>, kind: VoteKind) -> BoxFuture<Option<VoteResponse<C>>> {
         Box::pin(async move {
             if self.history.is_reverted() || self.failure().is_some() {
                 return None;
             }
-            if request.leadership_transfer && request.last_log_id < self.log.last_log_id() {
+            if kind.is_transfer && request.last_log_id < self.log.last_log_id() {
                 self.outdone.send_replace(request.vote.leader_id.term);
             }
             if !self.promise.allows(request.last_log_id) {
                 return Some(VoteResponse::new(self.current_vote(), self.promise.last, false));
             }
-            if pre_vote { Some(self.answer_pre_vote(&request)) } else { self.answer_vote(request).await }
+            if kind.is_pre_vote {
+                Some(self.answer_pre_vote(&request))
+            } else {
+                self.answer_vote(request, kind.is_transfer).await
+            }
         })
     }
 

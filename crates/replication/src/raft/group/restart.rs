@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::AppendEntriesRequest;
 use proto::generated::peer::{SurvivingReplica, Voters};
 use types::{Blob, Timestamp};
 
@@ -47,11 +47,11 @@ impl<M: Machine> Group<M> {
         let entries = indexes.zip(payloads).map(entry).collect();
         let vote = Vote::new_committed(term, NOBODY);
         match self.raft.append_entries(AppendEntriesRequest { vote, prev_log_id, entries, leader_commit: None }).await {
-            Ok(AppendEntriesResponse::Success) => {
+            Ok(Ok(_)) => {
                 tracing::warn!(group_id = %self.id, term, "the group restarts from this node's replica");
                 Ok(())
             }
-            Ok(_) => Err("the replica has changed meanwhile".to_owned()),
+            Ok(Err(_)) => Err("the replica has changed meanwhile".to_owned()),
             Err(error) => Err(error.to_string()),
         }
     }

@@ -18,6 +18,7 @@ use crate::{
     environment::Environment,
     log_codec::log_id,
     machine::EntryAt,
+    peers::server::VoteKind,
     peers::{Local, PeerAddress, Port},
     raft_types::{Batch, Entry, LogId, Membership, Vote},
 };
@@ -77,7 +78,7 @@ fn context_with(store: Arc<SimStore>, peers: Vec<PeerAddress>) -> Context {
         checkpoints: Checkpoints::default(),
         environment: Environment::default(),
     };
-    let local = Local { cluster_id: Bytes::new(), node: NODE, boot: 1 };
+    let local = Local { cluster_id: Bytes::new(), node: NODE, boot: 1, hold: crate::Hold::None };
     let peers = Peers::new(Arc::clone(&config.environment.network), local, peers);
     Context {
         node: NODE,
@@ -149,7 +150,10 @@ async fn a_replica_that_begins_anew_votes_for_nobody_who_lacks_what_the_one_befo
     let behind = Some(log_id(last.leader_id.term, last.leader_id.node_id, last.index - 1));
     for lacking in [None, behind] {
         for pre_vote in [true, false] {
-            let answer = Arc::clone(&new).vote(VoteRequest::new(candidate, lacking), pre_vote).await.unwrap();
+            let answer = Arc::clone(&new)
+                .vote(VoteRequest::new(candidate, lacking), VoteKind { is_pre_vote: pre_vote, is_transfer: false })
+                .await
+                .unwrap();
             assert!(!answer.vote_granted, "{lacking:?}");
             assert_eq!(answer.last_log_id, Some(last));
         }
@@ -180,7 +184,7 @@ async fn a_replica_that_may_not_stand_for_election_does_not_when_its_disk_has_hu
         leader_commit: None,
     };
     let first = log_id(0, 0, 0);
-    new.raft.append_entries(entry(first, EntryPayload::Membership(alone))).await.unwrap();
+    new.raft.append_entries(entry(first, EntryPayload::Membership(alone))).await.unwrap().unwrap();
     for stalled in [true, false] {
         new.health.set_stalled(stalled);
         new.be_silent(stalled);
@@ -193,6 +197,6 @@ async fn a_replica_that_may_not_stand_for_election_does_not_when_its_disk_has_hu
     }
     let rest = log_id(leader.leader_id.term, 2, 1);
     let rest = AppendEntriesRequest { prev_log_id: Some(first), ..entry(rest, EntryPayload::Blank) };
-    new.raft.append_entries(rest).await.unwrap();
+    new.raft.append_entries(rest).await.unwrap().unwrap();
     until(|| new.raft.is_leader()).await;
 }

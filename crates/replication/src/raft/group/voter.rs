@@ -108,15 +108,21 @@ impl<M: Machine> Group<M> {
     }
 
     /// Answers a request for a vote, once the vote is durable.
-    pub(super) async fn answer_vote(&self, request: VoteRequest<C>) -> Option<VoteResponse<C>> {
+    pub(super) async fn answer_vote(&self, request: VoteRequest<C>, is_transfer: bool) -> Option<VoteResponse<C>> {
         let ballot = self.voter.ballot.lock().await;
-        if !request.leadership_transfer && self.is_leased() {
+        if !is_transfer && self.is_leased() {
             return Some(VoteResponse::new(self.current_vote(), self.log.last_log_id(), false));
         }
-        // The flag makes openraft skip its own check of the lease.
-        let answer = self.raft.vote(VoteRequest { leadership_transfer: true, ..request });
+        let answer = self.raft.vote(self.exempt_from_lease(request).await.ok()?);
         // `join` polls in order, so openraft gets the request before it is asked for its vote.
         futures_util::future::join(answer, self.release(ballot)).await.0.ok()
+    }
+
+    /// Makes openraft skip its own check of the lease, as it does for a transfer by the leader that it follows. If it follows
+    /// another one by the time of the request, that lease has just begun, and it rightly refuses.
+    pub(super) async fn exempt_from_lease(&self, request: VoteRequest<C>) -> Result<VoteRequest<C>, Fatal<C>> {
+        let followed = self.raft.with_raft_state(|state| *state.vote_ref()).await?;
+        Ok(VoteRequest { leadership_transfer_from: Some(followed), ..request })
     }
 
     /// Waits until openraft has handled what was sent to it, notes its vote, and lets requests of leaders pass again.

@@ -4,7 +4,7 @@
 use std::{collections::VecDeque, pin::Pin, sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt};
-use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult};
 use proto::generated::peer::{self as p, message::Kind};
 use tokio::{
     sync::mpsc,
@@ -16,7 +16,7 @@ use super::{Asked, Client, Rpc, gather::Gather, unreachable};
 use crate::{
     injected_bugs,
     peers::{health::Health, link::LinkKind, outbox::Outbox, server, wire},
-    raft::lease::Lease,
+    raft::{follower::Follower, lease::Lease},
     raft_types::{C, LogId},
 };
 
@@ -115,7 +115,7 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
     }
 
     /// Sends requests until an answer comes, and returns that; `None` when the stream has ended.
-    pub(super) async fn next(&mut self) -> Option<Rpc<StreamAppendResult<C>>> {
+    pub(super) async fn next(&mut self) -> Option<Rpc<AppendResult<C>>> {
         if self.ended {
             return None;
         }
@@ -138,6 +138,7 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
                 biased;
                 reply = self.replies.recv() => return Some(self.answered(reply)),
                 request = request => match request {
+                    Some(request) if Follower::is_withheld() => self.end_before(request),
                     Some(request) => self.gather.offer(request, Instant::now()),
                     None => {
                         self.input = None;
@@ -160,6 +161,15 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
         }
         self.ended = true;
         Some(Err(unreachable(self.target)))
+    }
+
+    /// Ends the stream before a request's entry, whose bodies cannot be read. Returns the rest of the request, which still
+    /// finds out where the follower is. openraft begins the next stream from the answer.
+    fn end_before(&mut self, mut request: AppendEntriesRequest<C>) -> Option<AppendEntriesRequest<C>> {
+        self.input = None;
+        request.entries.clear();
+        let now = Instant::now();
+        self.gather.offer(request, now).or_else(|| self.gather.take(now))
     }
 
     /// Returns how long the follower has recently taken to answer.
@@ -206,7 +216,7 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
         self.outbox.push(wire::message(Kind::Append(request)))
     }
 
-    fn answered(&mut self, reply: Option<p::AppendReply>) -> Rpc<StreamAppendResult<C>> {
+    fn answered(&mut self, reply: Option<p::AppendReply>) -> Rpc<AppendResult<C>> {
         self.heard = Instant::now();
         let answer_time = self.in_flight.front().map_or(Duration::ZERO, |sent| self.heard - sent.at);
         let result = self.result(reply);
@@ -217,7 +227,7 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
         result
     }
 
-    fn result(&mut self, reply: Option<p::AppendReply>) -> Rpc<StreamAppendResult<C>> {
+    fn result(&mut self, reply: Option<p::AppendReply>) -> Rpc<AppendResult<C>> {
         use p::append_reply::Result as R;
         let (Some(reply), Some(Sent { seq, term, prev, last, at })) = (reply, self.in_flight.pop_front()) else {
             return Err(unreachable(self.target));
@@ -235,12 +245,12 @@ impl<S: Stream<Item = AppendEntriesRequest<C>> + Send + Unpin + 'static> AppendS
             R::Matched => Ok(last),
             R::Partial => Ok(reply.log_id.map(wire::log_id_from)),
             R::Conflict => match prev {
-                Some(prev) => Err(StreamAppendError::Conflict(prev)),
+                Some(prev) => Err(AppendError::Conflict { log_id: prev, hint: None }),
                 None => return Err(unreachable(self.target)),
             },
             R::HigherVote if injected_bugs::ack_of_old_term() => Ok(last),
             R::HigherVote => {
-                Err(StreamAppendError::HigherVote(wire::vote_from(reply.vote).map_err(|_| unreachable(self.target))?))
+                Err(AppendError::HigherVote(wire::vote_from(reply.vote).map_err(|_| unreachable(self.target))?))
             }
             R::Failed => return Err(unreachable(self.target)),
         })

@@ -84,7 +84,7 @@ impl VoteClient {
             seq,
             vote: Some(wire::vote(&request.vote)),
             last: request.last_log_id.as_ref().map(wire::log_id),
-            leadership_transfer: request.leadership_transfer || is_successor,
+            leadership_transfer: request.leadership_transfer_from.is_some() || is_successor,
             pre_vote,
         };
         let outbox = self.peers.outbox(voter, LinkKind::Control);

@@ -61,7 +61,9 @@ impl Script {
     /// Asks for the replica's vote in a term, as node 2.
     fn ask(&self, term: u64, pre_vote: bool) -> impl Future<Output = Option<bool>> + use<> {
         let request = VoteRequest::new(Vote::new(term, 2), self.group.log.last_log_id());
-        Arc::clone(&self.group).vote(request, pre_vote).map(|answer| Some(answer?.vote_granted))
+        Arc::clone(&self.group)
+            .vote(request, VoteKind { is_pre_vote: pre_vote, is_transfer: false })
+            .map(|answer| Some(answer?.vote_granted))
     }
 }
 
