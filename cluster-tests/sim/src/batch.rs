@@ -10,7 +10,10 @@ use std::{
 use anyhow::{Context, Result};
 use clap::Args;
 
-use crate::{damage::Counts, injected_bug::InjectedBug};
+use crate::{
+    damage::Counts,
+    injected_bug::{self, InjectedBug},
+};
 
 /// How often progress is printed.
 const PROGRESS: Duration = Duration::from_secs(10);
@@ -33,7 +36,7 @@ pub(crate) struct BatchArgs {
     /// How many at once
     #[arg(long, default_value_t = 2)]
     jobs: u64,
-    /// Put a bug into the nodes, and stop at the first seed that finds it
+    /// Put a bug into the nodes, and stop at the first seed in which its invariant catches it
     #[arg(long, value_enum)]
     mutation: Option<InjectedBug>,
 }
@@ -100,8 +103,9 @@ fn gather(
         }
         if !ended.is_ok {
             println!("not ok - seed {}", ended.seed);
+            let is_caught = ended.text.contains(injected_bug::CAUGHT);
             failed.push(ended);
-            if args.mutation.is_some() {
+            if is_caught {
                 next.store(u64::MAX / 2, Ordering::Relaxed);
             }
         }

@@ -1,15 +1,16 @@
 //! Parts of a node with deliberate bugs, which test the simulation itself.
 
-use std::{collections::BTreeSet, ops::Range, sync::Arc};
+use std::{collections::BTreeSet, ops::Range, sync::Arc, time::Duration};
 
 use broker_core::Broker;
 use bytes::Bytes;
 use queue::{Command, KeyedCommand, LabelJob, Reply};
 use replication::{
-    AlarmKind, Answer, BoxFuture, ChunkReplies, DeadLetterBatch, Groups, Pace, Replication, SessionDelivery, Sessions,
+    AckOrder, AlarmKind, Answer, BoxFuture, ChunkReplies, DeadLetterBatch, Groups, Pace, Replication, SessionDelivery,
+    Sessions, StoredEntries, StreamBatches, StreamPage,
 };
 use storage::{Change, Checkpoint, Completion, Error, GroupState, LogRecord, LogStore, sim::SimStore};
-use types::{Blob, ConsumerKey, GroupId, NodeId, QueueId, SessionId};
+use types::{Blob, ConsumerKey, GroupId, MessageRef, NodeId, QueueId, SessionId, Timestamp};
 
 use crate::injected_bug::InjectedBug;
 
@@ -103,6 +104,10 @@ impl LogStore for BuggyStore {
         self.store.write_node_value(name, value)
     }
 
+    fn fail(&self, error: Error) {
+        self.store.fail(error);
+    }
+
     fn is_in_memory(&self) -> bool {
         self.store.is_in_memory()
     }
@@ -119,6 +124,7 @@ impl LogStore for BuggyStore {
 /// Hides from sessions that a message was delivered before.
 struct BuggySessions(Arc<Broker>);
 
+#[deny(clippy::missing_trait_methods)]
 impl Sessions for BuggySessions {
     fn replied(&self, session: SessionId, group: GroupId, token: u64, replies: ChunkReplies) {
         self.0.replied(session, group, token, replies);
@@ -152,6 +158,14 @@ impl Sessions for BuggySessions {
     fn sessions_lost(&self, group: GroupId) {
         self.0.sessions_lost(group);
     }
+
+    fn some_sessions_lost(&self, address: GroupId, sessions: &[SessionId]) {
+        self.0.some_sessions_lost(address, sessions);
+    }
+
+    fn messages_dropped(&self, queue: QueueId, reason: queue::DeathReason, count: u64) {
+        self.0.messages_dropped(queue, reason, count);
+    }
 }
 
 /// Answers publishes before anything was done with them, or leaves out a part of a command.
@@ -161,6 +175,7 @@ struct BuggyGroups {
     broker: std::sync::Weak<Broker>,
 }
 
+#[deny(clippy::missing_trait_methods)]
 impl Groups for BuggyGroups {
     fn submit(&self, group: GroupId, session: SessionId, token: u64, mut commands: Vec<Command>, blob: Blob) {
         if self.bug == InjectedBug::FanoutTargetDropped {
@@ -183,12 +198,52 @@ impl Groups for BuggyGroups {
         }
     }
 
+    fn submit_acks(&self, group: GroupId, session: SessionId, token: u64, commands: Vec<Command>, order: AckOrder) {
+        self.replication.submit_acks(group, session, token, commands, order);
+    }
+
     fn is_leader(&self, group: GroupId) -> bool {
         self.replication.is_leader(group)
     }
 
+    fn is_preferred_leader(&self, group: GroupId) -> bool {
+        self.replication.is_preferred_leader(group)
+    }
+
+    fn group_of(&self, address: GroupId, queue: QueueId) -> GroupId {
+        self.replication.group_of(address, queue)
+    }
+
+    fn submit_as_leader(&self, group: GroupId, term: u64, session: SessionId, token: u64, command: Command) {
+        self.replication.submit_as_leader(group, term, session, token, command);
+    }
+
+    fn is_available(&self, group: GroupId) -> bool {
+        self.replication.is_available(group)
+    }
+
+    fn message_rate(&self, group: GroupId) -> Option<u64> {
+        self.replication.message_rate(group)
+    }
+
+    fn leader_name(&self, group: GroupId) -> Option<String> {
+        self.replication.leader_name(group)
+    }
+
+    fn replica_names(&self, group: GroupId) -> Vec<String> {
+        self.replication.replica_names(group)
+    }
+
     fn shards(&self) -> Vec<GroupId> {
         self.replication.shards()
+    }
+
+    fn is_node_up(&self, node: NodeId) -> bool {
+        self.replication.is_node_up(node)
+    }
+
+    fn replica_count(&self, group: GroupId) -> Option<usize> {
+        self.replication.replica_count(group)
     }
 
     fn label_job(&self, group: GroupId, queue: QueueId) -> BoxFuture<Option<(LabelJob, Answer)>> {
@@ -199,12 +254,78 @@ impl Groups for BuggyGroups {
         self.replication.member_ids()
     }
 
-    fn is_node_up(&self, node: NodeId) -> bool {
-        self.replication.is_node_up(node)
+    fn has_peers(&self) -> bool {
+        self.replication.has_peers()
     }
 
     fn pace(&self, group: GroupId, consumer: ConsumerKey, queue: QueueId, pace: Pace) {
         self.replication.pace(group, consumer, queue, pace);
+    }
+
+    fn active_consumer(&self, group: GroupId, queue: QueueId) -> Option<ConsumerKey> {
+        self.replication.active_consumer(group, queue)
+    }
+
+    fn backlog_of_consumers(&self, group: GroupId, queue: QueueId) -> Option<u64> {
+        self.replication.backlog_of_consumers(group, queue)
+    }
+
+    fn backlog_of_pollers(&self, group: GroupId, queue: QueueId, within: Duration) -> Option<u64> {
+        self.replication.backlog_of_pollers(group, queue, within)
+    }
+
+    fn head_message(&self, group: GroupId, queue: QueueId) -> Option<MessageRef> {
+        self.replication.head_message(group, queue)
+    }
+
+    fn head_arrival(&self, group: GroupId, queue: QueueId) -> Option<Timestamp> {
+        self.replication.head_arrival(group, queue)
+    }
+
+    fn read_message(&self, group: GroupId, message: MessageRef) -> BoxFuture<Option<Bytes>> {
+        self.replication.read_message(group, message)
+    }
+
+    fn stored_bytes(&self, group: GroupId, after: Option<QueueId>) -> Vec<(QueueId, u64)> {
+        self.replication.stored_bytes(group, after)
+    }
+
+    fn read_stream(&self, group: GroupId, queue: QueueId, start: queue::StreamStart) -> BoxFuture<StreamPage> {
+        self.replication.read_stream(group, queue, start)
+    }
+
+    fn read_stream_or_gap(&self, group: GroupId, queue: QueueId, start: queue::StreamStart) -> BoxFuture<StreamPage> {
+        self.replication.read_stream_or_gap(group, queue, start)
+    }
+
+    fn read_stream_batches(
+        &self,
+        group: GroupId,
+        queue: QueueId,
+        start: queue::StreamStart,
+    ) -> BoxFuture<StreamBatches> {
+        self.replication.read_stream_batches(group, queue, start)
+    }
+
+    fn ask_stream(
+        &self,
+        group: GroupId,
+        queue: QueueId,
+        question: queue::StreamQuestion,
+    ) -> BoxFuture<queue::StreamFacts> {
+        self.replication.ask_stream(group, queue, question)
+    }
+
+    fn query_stream(&self, group: GroupId, stream: QueueId, query: stream::Query) -> BoxFuture<stream::Answer> {
+        self.replication.query_stream(group, stream, query)
+    }
+
+    fn local_stream_state(&self, group: GroupId, stream: QueueId) -> Option<stream::StreamState> {
+        self.replication.local_stream_state(group, stream)
+    }
+
+    fn stored_entries(&self, group: GroupId, from: u64) -> BoxFuture<Result<StoredEntries, String>> {
+        self.replication.stored_entries(group, from)
     }
 }
 

@@ -1,9 +1,14 @@
-//! The deliberate bugs. Each must be found by some seed (`docs/dev/TESTING.md` lists which).
+//! The deliberate bugs. Each must be caught by its own invariant, with the seed that `docs/dev/TESTING.md` lists.
 
 use std::sync::atomic::Ordering;
 
 use clap::ValueEnum;
 use replication::injected_bugs;
+
+use crate::invariants::Invariant;
+
+/// Marks the line with which a run reports that the invariant of its bug is broken.
+pub(crate) const CAUGHT: &str = "CAUGHT";
 
 /// A bug that is put into the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -59,6 +64,27 @@ impl InjectedBug {
             _ => return,
         };
         switch.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns the invariant that must catch the bug. Another violation may be a side effect, or a fault of the simulation.
+    pub(crate) fn invariant(self) -> Invariant {
+        match self {
+            InjectedBug::SkipFsync => Invariant::LeaderCompleteness,
+            InjectedBug::VoteNotPersisted => Invariant::Monotonic,
+            InjectedBug::ConfirmBeforeCommit | InjectedBug::FanoutTargetDropped => Invariant::ConfirmedIsKept,
+            InjectedBug::RedeliveredDropped => Invariant::RedeliveryIsFlagged,
+            InjectedBug::AckOfOldTerm => Invariant::StateMachineSafety,
+            InjectedBug::GcAheadOfAck | InjectedBug::MissingIsConsumed => Invariant::BodiesAreThere,
+            InjectedBug::SkipDeduplication => Invariant::StreamHasNoDuplicates,
+            InjectedBug::TwoActiveMembers => Invariant::OneActiveMember,
+            InjectedBug::LoseOffsetInCheckpoint => Invariant::OffsetsAreKept,
+            InjectedBug::BackupWithoutPause => Invariant::BackupIsWhole,
+            InjectedBug::HandOverStaleState => Invariant::ConfirmedIsKept,
+            InjectedBug::AbortWithoutAsking => Invariant::AtomicCommits,
+            InjectedBug::PacketIdsNotStored => Invariant::MqttExactlyOnce,
+            InjectedBug::SocketNotDrained => Invariant::MqttNoFalseWill,
+            InjectedBug::GroupLabelDropped => Invariant::OrderedGroups,
+        }
     }
 
     /// Returns the bug's name on the command line.

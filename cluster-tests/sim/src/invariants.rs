@@ -22,12 +22,68 @@ pub(crate) mod redelivery_is_flagged;
 mod replicas_are_equal;
 mod state_machine_safety;
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fmt::Display};
 
+use clap::ValueEnum;
 use replication::{EntryId, ReplicaView};
 use types::GroupId;
 
 use crate::oracle::Verdict;
+
+/// The invariants that a violation can name, so that an injected bug can say which one must catch it. Most are the modules here.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Invariant {
+    AckedNeverReturns,
+    AnnotationsAreKept,
+    BodiesAreThere,
+    ConfirmedIsKept,
+    DeclaredIsThere,
+    ElectionSafety,
+    Fifo,
+    LeaderCompleteness,
+    LogMatching,
+    Monotonic,
+    NoPhantom,
+    NothingIsGivenUp,
+    OneHolder,
+    OrderedGroups,
+    RedeliveryIsFlagged,
+    ReplicasAreEqual,
+    StateMachineSafety,
+    /// The cluster works again, and every queue is drained, after the last fault.
+    Recovers,
+    /// A restored backup has every job.
+    BackupIsWhole,
+    /// A transaction of the bank is whole or absent.
+    AtomicCommits,
+    /// A stream has each message once.
+    StreamHasNoDuplicates,
+    /// A consumer group has one active member.
+    OneActiveMember,
+    /// A stored offset is read back.
+    OffsetsAreKept,
+    /// A message at QoS 2 arrives once.
+    MqttExactlyOnce,
+    /// No will follows a normal DISCONNECT.
+    MqttNoFalseWill,
+}
+
+impl Invariant {
+    /// Returns the invariant's name in violations and in the documentation.
+    pub(crate) fn name(self) -> String {
+        self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
+    }
+
+    /// Returns the text of a violation of this invariant.
+    pub(crate) fn broken(self, what: impl Display) -> String {
+        format!("[{}] {what}", self.name())
+    }
+
+    /// Returns whether a violation is one of this invariant. Its text may have been given a context in front.
+    pub(crate) fn is_broken_by(self, violation: &str) -> bool {
+        violation.contains(&self.broken(""))
+    }
+}
 
 /// Checks Raft's invariants over all nodes of a run.
 #[derive(Debug, Default)]

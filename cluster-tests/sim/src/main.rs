@@ -67,7 +67,7 @@ enum Command {
     },
     /// Many seeds, side by side
     Batch(batch::BatchArgs),
-    /// Names the bugs on purpose
+    /// Names the injected bugs, each with the invariant that must catch it
     Mutations,
     /// Counts how traffic and memory grow with nodes and queues
     Scale(scale::ScaleArgs),
@@ -82,7 +82,7 @@ fn main() -> ExitCode {
         Command::Scale(args) => scale::run(&args).map(|()| true),
         Command::Costs => scale::costs::check(),
         Command::Mutations => {
-            InjectedBug::value_variants().iter().for_each(|bug| println!("{}", bug.name()));
+            InjectedBug::value_variants().iter().for_each(|bug| println!("{} {}", bug.name(), bug.invariant().name()));
             Ok(true)
         }
     };
@@ -147,6 +147,11 @@ fn one(seed: u64, trace: bool, bug: Option<InjectedBug>) -> Result<bool> {
     }
     for violation in &violations {
         println!("seed {seed}: VIOLATION {violation}");
+    }
+    if let Some(bug) = bug
+        && let Some(violation) = violations.iter().find(|violation| bug.invariant().is_broken_by(violation))
+    {
+        println!("seed {seed}: {} {violation}", injected_bug::CAUGHT);
     }
     for (name, progress) in streams {
         println!("seed {seed}: stream {name}: {progress:?}");

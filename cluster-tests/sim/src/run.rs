@@ -22,6 +22,7 @@ use crate::{
     disk::Disk,
     expectations::{Expectation, Expectations},
     injected_bug::InjectedBug,
+    invariants::Invariant,
     moves,
     mqtt::Fleet,
     network::Links,
@@ -214,7 +215,10 @@ impl Run {
         let mut unfinished = vec!["nothing was looked at".to_owned()];
         while self.world.violations().is_empty() {
             if self.sim.elapsed() >= deadline {
-                let what = format!("not well again {CONVERGE:?} after the last fault: {}", unfinished.join("; "));
+                let what = Invariant::Recovers.broken(format_args!(
+                    "not well again {CONVERGE:?} after the last fault: {}",
+                    unfinished.join("; ")
+                ));
                 self.world.violation(what);
                 return Ok(());
             }
@@ -281,7 +285,9 @@ impl Run {
             fleet.poll(&self.world, &self.plan);
         }
         self.world.streams.take_violations().into_iter().for_each(|what| self.world.violation(what));
-        self.world.bank.ledger.take_violations().into_iter().for_each(|what| self.world.violation(what));
+        for what in self.world.bank.ledger.take_violations() {
+            self.world.violation(Invariant::AtomicCommits.broken(what));
+        }
         if PANICKED.load(Ordering::SeqCst) {
             self.world.violation("a task panicked".to_owned());
         }

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use crate::invariants::Invariant;
 use parking_lot::Mutex;
-use test_streams::Oracle;
+use test_streams::{Oracle, Violation};
 
 use crate::plan::{Plan, Retention};
 
@@ -58,7 +59,15 @@ impl Streams {
     pub(crate) fn take_violations(&self) -> Vec<String> {
         let mut found = Vec::new();
         for Stream { name, oracle, .. } in &self.all {
-            found.extend(oracle.take_violations().iter().map(|violation| format!("stream {name}: {violation}")));
+            for violation in oracle.take_violations() {
+                let what = format!("stream {name}: {violation}");
+                found.push(match violation {
+                    Violation::Duplicate { .. } => Invariant::StreamHasNoDuplicates.broken(what),
+                    Violation::TwoActive { .. } => Invariant::OneActiveMember.broken(what),
+                    Violation::StoredOffset { .. } => Invariant::OffsetsAreKept.broken(what),
+                    _ => what,
+                });
+            }
         }
         found
     }

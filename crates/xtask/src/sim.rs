@@ -67,7 +67,7 @@ pub struct SimArgs {
     /// Put this bug into the nodes: with --seed into one run, otherwise look for a seed that finds it
     #[arg(long)]
     mutation: Option<String>,
-    /// Check that each bug on purpose is found by the seed that the documentation names
+    /// Check that each bug on purpose is caught by its invariant, with the seed that the documentation names
     #[arg(long)]
     mutations: bool,
     /// Count how traffic and memory grow with up to 81 nodes and a million queues
@@ -157,36 +157,32 @@ fn sim() -> Result<Command> {
     Ok(Command::new(cargo::binary("sim")?))
 }
 
-/// Checks that each deliberate bug is found by its seed.
+/// Checks that each deliberate bug is caught by its own invariant, with its seed.
 fn mutations(root: &Path) -> Result<()> {
     let text = fs::read_to_string(root.join(TABLE)).with_context(|| format!("cannot read {TABLE}"))?;
-    let rows = rows(&text);
     let known = shell::capture(sim()?.arg("mutations"))?;
-    for mutation in known.lines() {
-        let Some((_, seed)) = rows.iter().find(|(name, _)| name == mutation) else {
-            bail!("{TABLE} does not say which seed finds the bug {mutation}");
+    for (mutation, invariant) in known.lines().filter_map(|line| line.split_once(' ')) {
+        let Some(seed) = seed_of(&text, mutation, invariant) else {
+            bail!("{TABLE} does not say with which seed the invariant {invariant} catches the bug {mutation}");
         };
         let output = sim()?.args(["run", "--seed", &seed.to_string(), "--mutation", mutation]).output()?;
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
-        let Some(found) = text.lines().find(|line| line.contains("VIOLATION")) else {
+        let Some(found) = text.lines().find(|line| line.contains("CAUGHT")) else {
             bail!(
-                "seed {seed} does not find the bug {mutation} any more: name another in {TABLE} \
-                 (cargo xtask sim --mutation {mutation} --seeds 100 looks for one)"
+                "{text}the invariant {invariant} does not catch the bug {mutation} with seed {seed} any more: name another in \
+                 {TABLE} (cargo xtask sim --mutation {mutation} --seeds 100 looks for one)"
             );
         };
-        println!("ok - {mutation} is found: {found}");
+        println!("ok - {mutation}: {found}");
     }
     Ok(())
 }
 
-/// The rows of the table: a bug's name and a seed.
-fn rows(text: &str) -> Vec<(String, u64)> {
-    let cells = |line: &str| line.split('|').map(|cell| cell.trim().trim_matches('`').to_owned()).collect::<Vec<_>>();
-    let row = |line: &str| match cells(line).as_slice() {
-        [_, name, seed, ..] => Some((name.clone(), seed.parse().ok()?)),
-        _ => None,
-    };
-    text.lines().filter_map(row).collect()
+/// Returns the seed in the table's row for a bug and its invariant.
+fn seed_of(text: &str, mutation: &str, invariant: &str) -> Option<u64> {
+    let start = format!("| `{mutation}` | `{invariant}` | ");
+    let (seed, _) = text.lines().find_map(|line| line.strip_prefix(&start))?.split_once(' ')?;
+    seed.parse().ok()
 }
 
 #[cfg(test)]
@@ -194,8 +190,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rows_of_bugs_are_found_among_other_tables() {
-        let text = "| Step | What |\n|---|---|\n| format | text |\n\n| Bug | Seed | Found |\n|---|---|---|\n| `skip-fsync` | 17 | lost |\n";
-        assert_eq!(rows(text), [("skip-fsync".to_owned(), 17)]);
+    fn a_seed_counts_only_in_a_row_with_the_bug_and_its_invariant() {
+        let text = "| Step | What |\n|---|---|\n| format | text |\n\n| `skip-fsync` | `monotonic` | 17 | lost |\n";
+        assert_eq!(seed_of(text, "skip-fsync", "monotonic"), Some(17));
+        assert_eq!(seed_of(text, "skip-fsync", "fifo"), None);
     }
 }

@@ -1,6 +1,8 @@
 //! The annotation of a committed outcome `modified` is on each later delivery, until a later outcome replaces it (AMQP
 //! 1.0 part 3, section 3.4.5). Consumers give it rising values.
 
+use crate::invariants::Invariant;
+
 use crate::oracle::{Message, MessageId, Verdict};
 
 pub(crate) fn check(id: &MessageId, message: &Message, value: u32) -> Verdict {
@@ -8,5 +10,6 @@ pub(crate) fn check(id: &MessageId, message: &Message, value: u32) -> Verdict {
     if possible.contains(&value) {
         return Ok(());
     }
-    Err(format!("{id} was delivered with the annotation {value}, which is not in {possible:?}"))
+    Err(Invariant::AnnotationsAreKept
+        .broken(format_args!("{id} was delivered with the annotation {value}, which is not in {possible:?}")))
 }

@@ -5,7 +5,7 @@
 
 use replication::{EntryId, ReplicaView};
 
-use crate::oracle::Verdict;
+use crate::{invariants::Invariant, oracle::Verdict};
 
 pub(crate) fn check(
     node: usize,
@@ -17,9 +17,11 @@ pub(crate) fn check(
         return Ok(());
     }
     match view.live.iter().find(|index| !is_there_or_damaged(**index)) {
-        Some(index) => {
-            Err(format!("group {}: node {} needs the bodies of entry {index}, which are gone", view.group, node + 1))
-        }
+        Some(index) => Err(Invariant::BodiesAreThere.broken(format_args!(
+            "group {}: node {} needs the bodies of entry {index}, which are gone",
+            view.group,
+            node + 1
+        ))),
         None => Ok(()),
     }
 }

@@ -3,11 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::invariants::Invariant;
+
 use crate::oracle::{Message, MessageId, QueueKey};
 
 pub(crate) fn check(messages: &BTreeMap<MessageId, Message>, deleting: &BTreeSet<QueueKey>) -> Vec<String> {
     let kept = messages.iter().filter(|(id, message)| message.confirmed && !deleting.contains(&id.queue));
     kept.filter(|(_, message)| !message.ack_sent)
-        .map(|(id, message)| format!("{id} was confirmed and is lost; it was delivered {} times", message.deliveries))
+        .map(|(id, message)| {
+            Invariant::ConfirmedIsKept
+                .broken(format_args!("{id} was confirmed and is lost; it was delivered {} times", message.deliveries))
+        })
         .collect()
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::invariants::Invariant;
+
 /// The last answer to the only client that declares and deletes a queue of that name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Told {
@@ -15,8 +17,12 @@ pub(crate) enum Told {
 
 pub(crate) fn check(told: &BTreeMap<String, Told>, has: impl Fn(&str) -> bool) -> Vec<String> {
     let wrong = |(name, told): (&String, &Told)| match (told, has(name)) {
-        (Told::There, false) => Some(format!("queue {name} was declared and is not there")),
-        (Told::Gone, true) => Some(format!("queue {name} was deleted and is there")),
+        (Told::There, false) => {
+            Some(Invariant::DeclaredIsThere.broken(format_args!("queue {name} was declared and is not there")))
+        }
+        (Told::Gone, true) => {
+            Some(Invariant::DeclaredIsThere.broken(format_args!("queue {name} was deleted and is there")))
+        }
         _ => None,
     };
     told.iter().filter_map(wrong).collect()

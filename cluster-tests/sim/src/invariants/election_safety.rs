@@ -5,13 +5,14 @@
 use replication::EntryId;
 use types::GroupId;
 
-use crate::oracle::Verdict;
+use crate::{invariants::Invariant, oracle::Verdict};
 
 /// Checks a node that begins to lead. `first` is the first entry that it has proposed; `committed` is the last entry
 /// before it that any node has applied.
 pub(crate) fn check(group: GroupId, first: EntryId, committed: EntryId) -> Verdict {
     if (first.term, first.leader) < (committed.term, committed.leader) {
-        return Err(format!("group {group}: a leader commits {first:?} after a later one's {committed:?}"));
+        return Err(Invariant::ElectionSafety
+            .broken(format_args!("group {group}: a leader commits {first:?} after a later one's {committed:?}")));
     }
     Ok(())
 }

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::invariants::Invariant;
+
 use crate::oracle::{ConsumerId, MessageId, QueueKey, Verdict};
 
 /// The last first delivery of each publisher to each consumer.
@@ -13,7 +15,7 @@ impl Fifo {
     pub(crate) fn first_delivery(&mut self, id: &MessageId, to: ConsumerId) -> Verdict {
         let last = self.0.entry((to, id.queue.clone(), id.publisher)).or_insert(0);
         if id.seq <= *last {
-            return Err(format!("{id} came to {to:?} after number {last}"));
+            return Err(Invariant::Fifo.broken(format_args!("{id} came to {to:?} after number {last}")));
         }
         *last = id.seq;
         Ok(())

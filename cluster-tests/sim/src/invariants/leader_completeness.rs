@@ -4,7 +4,7 @@
 use replication::EntryId;
 use types::GroupId;
 
-use crate::oracle::Verdict;
+use crate::{invariants::Invariant, oracle::Verdict};
 
 /// What a log has at an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,9 +29,9 @@ pub(crate) fn check(
     match find(committed.index) {
         Found::Covered => Ok(()),
         Found::Entry(found) if found == committed => Ok(()),
-        found => Err(format!(
+        found => Err(Invariant::LeaderCompleteness.broken(format_args!(
             "group {group}: node {} leads from {first:?} on without {committed:?}, which was applied (it has {found:?})",
             node + 1
-        )),
+        ))),
     }
 }

@@ -3,7 +3,7 @@
 use replication::EntryId;
 use types::GroupId;
 
-use crate::oracle::Verdict;
+use crate::{invariants::Invariant, oracle::Verdict};
 
 /// The entries of a log in order, each with a hash of its content.
 pub(crate) type Log = Vec<(EntryId, u64)>;
@@ -26,12 +26,12 @@ fn check_pair(group: GroupId, (one, log): (usize, &Log), (other, other_log): (us
         debug_assert_eq!(found.index, entry.index, "a log has no gaps");
         let equal = content == other_content;
         if entry == found && (!equal || differs_at.is_some()) {
-            return Err(format!(
+            return Err(Invariant::LogMatching.broken(format_args!(
                 "group {group}: the logs of nodes {} and {} agree on {entry:?}, but differ at {}",
                 one + 1,
                 other + 1,
                 differs_at.unwrap_or(entry.index)
-            ));
+            )));
         }
         if entry != found {
             differs_at.get_or_insert(entry.index);

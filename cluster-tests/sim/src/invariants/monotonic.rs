@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use replication::{EntryId, ReplicaView};
 use types::GroupId;
 
-use crate::oracle::Verdict;
+use crate::{invariants::Invariant, oracle::Verdict};
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Replica {
@@ -24,7 +24,12 @@ impl Progress {
     pub(crate) fn applied(&mut self, node: usize, group: GroupId, entry: EntryId) -> Verdict {
         let replica = self.0.entry((node, group)).or_default();
         if replica.applied != 0 && entry.index != replica.applied + 1 {
-            return Err(format!("group {group}: node {} applies {} after {}", node + 1, entry.index, replica.applied));
+            return Err(Invariant::Monotonic.broken(format_args!(
+                "group {group}: node {} applies {} after {}",
+                node + 1,
+                entry.index,
+                replica.applied
+            )));
         }
         replica.applied = entry.index;
         Ok(())
@@ -37,13 +42,13 @@ impl Progress {
     pub(crate) fn seen(&mut self, node: usize, view: &ReplicaView) -> Verdict {
         let replica = self.0.entry((node, view.group)).or_default();
         if view.term < replica.term {
-            return Err(format!(
+            return Err(Invariant::Monotonic.broken(format_args!(
                 "group {}: the term of node {} goes back from {} to {}",
                 view.group,
                 node + 1,
                 replica.term,
                 view.term
-            ));
+            )));
         }
         replica.term = view.term;
         if view.leads {

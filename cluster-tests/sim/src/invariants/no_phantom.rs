@@ -4,6 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::invariants::Invariant;
+
 use crate::oracle::{ConsumerId, Message, MessageId, QueueKey};
 
 pub(crate) fn check<'a>(
@@ -13,11 +15,12 @@ pub(crate) fn check<'a>(
     to: ConsumerId,
 ) -> Result<&'a mut Message, String> {
     if deleted.get(&id.queue).is_some_and(|last| to.number > *last) {
-        return Err(format!("{id} was delivered after its queue was deleted"));
+        return Err(Invariant::NoPhantom.broken(format_args!("{id} was delivered after its queue was deleted")));
     }
     let message = messages.get_mut(id).ok_or_else(|| format!("{id} was delivered and never sent"))?;
     if message.returned {
-        return Err(format!("{id} was delivered though its publisher was told that it is in no queue"));
+        return Err(Invariant::NoPhantom
+            .broken(format_args!("{id} was delivered though its publisher was told that it is in no queue")));
     }
     Ok(message)
 }

@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use crate::invariants::Invariant;
+
 use crate::oracle::{ConsumerId, Message, MessageId, Verdict};
 
 pub(crate) fn check(
@@ -12,9 +14,8 @@ pub(crate) fn check(
     was_calm: impl Fn(ConsumerId, Duration) -> bool,
 ) -> Verdict {
     match message.hold {
-        Some(hold) if was_calm(hold.by, hold.since) => {
-            Err(format!("{id} was delivered to {to:?} while {:?} holds it since {:?}", hold.by, hold.since))
-        }
+        Some(hold) if was_calm(hold.by, hold.since) => Err(Invariant::OneHolder
+            .broken(format_args!("{id} was delivered to {to:?} while {:?} holds it since {:?}", hold.by, hold.since))),
         _ => Ok(()),
     }
 }

@@ -5,6 +5,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use crate::{
+    invariants::Invariant,
     message_groups::key_of,
     oracle::{ConsumerId, Message, MessageId, Verdict},
 };
@@ -36,7 +37,7 @@ impl OrderedGroups {
     /// Checks that each predecessor of a delivery is acknowledged, or is with the same consumer.
     pub(crate) fn check_order(&mut self, messages: &Messages, id: &MessageId, to: ConsumerId, tag: u64) -> Verdict {
         if let Some(later) = self.overtaken.get(id) {
-            return Err(format!("{id} was delivered after {later} of its group"));
+            return Err(Invariant::OrderedGroups.broken(format_args!("{id} was delivered after {later} of its group")));
         }
         self.may_follow_until.insert((to, id.clone()), u64::MAX);
         for earlier in self.predecessors.get(id).into_iter().flatten() {
@@ -46,7 +47,9 @@ impl OrderedGroups {
                 continue;
             }
             if message.confirmed || message.deliveries > 0 {
-                return Err(format!("{id} was delivered to {to:?} ahead of {earlier} of its group: {message:?}"));
+                return Err(Invariant::OrderedGroups.broken(format_args!(
+                    "{id} was delivered to {to:?} ahead of {earlier} of its group: {message:?}"
+                )));
             }
             self.overtaken.insert(earlier.clone(), id.clone());
         }
@@ -67,7 +70,8 @@ pub(crate) fn check_owner(
             && was_calm(hold.by, hold.since)
             && was_calm(to, hold.since)
         {
-            return Err(format!("{id} was delivered to {to:?} while {:?} holds {other} of its group", hold.by));
+            return Err(Invariant::OrderedGroups
+                .broken(format_args!("{id} was delivered to {to:?} while {:?} holds {other} of its group", hold.by)));
         }
     }
     Ok(())

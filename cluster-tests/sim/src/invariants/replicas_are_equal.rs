@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use types::GroupId;
 
-use crate::oracle::Verdict;
+use crate::{invariants::Invariant, oracle::Verdict};
 
 /// Digests by group and index, with who had them first.
 #[derive(Debug, Default)]
@@ -18,11 +18,11 @@ impl Digests {
     pub(crate) fn at(&mut self, node: usize, group: GroupId, index: u64, digest: u64) -> Verdict {
         let (first, known) = *self.0.entry((group, index)).or_insert((node, digest));
         if known != digest {
-            return Err(format!(
+            return Err(Invariant::ReplicasAreEqual.broken(format_args!(
                 "group {group}: after entry {index} the machine of node {} differs from that of node {}",
                 node + 1,
                 first + 1
-            ));
+            )));
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use replication::EntryId;
 use types::GroupId;
 
-use crate::oracle::Verdict;
+use crate::{invariants::Invariant, oracle::Verdict};
 
 /// The entries that were applied, by group and index, each with a hash of its content.
 #[derive(Debug, Default)]
@@ -15,12 +15,12 @@ impl Applied {
     pub(crate) fn applied(&mut self, node: usize, group: GroupId, entry: EntryId, content: u64) -> Verdict {
         let known = *self.0.entry(group).or_default().entry(entry.index).or_insert((entry, content));
         if known != (entry, content) {
-            return Err(format!(
+            return Err(Invariant::StateMachineSafety.broken(format_args!(
                 "group {group}: node {} applies {entry:?}, where {:?} was applied (contents {content:x} and {:x})",
                 node + 1,
                 known.0,
                 known.1
-            ));
+            )));
         }
         Ok(())
     }
@@ -28,10 +28,10 @@ impl Applied {
     /// Checks a state that a node has taken over, which ends with this entry.
     pub(crate) fn covers(&self, node: usize, group: GroupId, entry: EntryId) -> Verdict {
         match self.0.get(&group).and_then(|entries| entries.get(&entry.index)) {
-            Some((known, _)) if *known != entry => Err(format!(
+            Some((known, _)) if *known != entry => Err(Invariant::StateMachineSafety.broken(format_args!(
                 "group {group}: node {} takes over a state up to {entry:?}, but {known:?} was applied",
                 node + 1
-            )),
+            ))),
             _ => Ok(()),
         }
     }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use mqtt_codec::{Publish, Qos};
 
 use super::client_id;
-use crate::oracle::Verdict;
+use crate::{invariants::Invariant, oracle::Verdict};
 
 /// The topic of all wills.
 pub(super) const WILL_TOPIC: &str = "wills";
@@ -115,7 +115,8 @@ impl Ledger {
             return Err(format!("message {number} has arrived at QoS {}", publish.qos.number()));
         }
         if publish.qos == Qos::ExactlyOnce && message.arrivals.contains_key(&device) && !self.has_outage {
-            return Err(format!("message {number} of '{}' has arrived twice at QoS 2", message.topic));
+            return Err(Invariant::MqttExactlyOnce
+                .broken(format_args!("message {number} of '{}' has arrived twice at QoS 2", message.topic)));
         }
         self.deliveries += 1;
         message.arrivals.entry(device).or_insert(self.deliveries);
@@ -158,7 +159,9 @@ impl Ledger {
     fn check(&self, number: usize) -> Verdict {
         let message = &self.messages[number];
         if message.delivery == Delivery::Forbidden && !message.arrivals.is_empty() {
-            return Err(format!("the will of connection {number} is published despite its DISCONNECT or its delay"));
+            return Err(Invariant::MqttNoFalseWill.broken(format_args!(
+                "the will of connection {number} is published despite its DISCONNECT or its delay"
+            )));
         }
         for device in message.arrivals.keys().filter(|_| !self.has_outage) {
             let Some(arrival) = message.ordered_arrival(*device) else { continue };
